@@ -29,9 +29,9 @@ internal sealed class InMemoryConnection(
     private readonly List<(TransportStreamDirection Direction, Completion<bool> Granted)> _pendingOpens = [];
     private readonly int[] _openCount = new int[2]; // the locally opened streams, indexed by TransportStreamDirection
     private readonly int[] _openLimit = [InitialStreamLimit, InitialStreamLimit];
-    private long _nextStreamId = isDialler ? 0 : 1;
+    private long _nextStreamId = isDialler ? 0 : 1; // the connecting side uses even ids, and the accepting side odd ids
     private bool _isIdleTimerRunning;
-    private int _idleTimerGeneration;
+    private int _idleTimerGeneration; // incremented to cancel the running timer
     private long _closedAt;
 
     public long Id { get; } = id;
@@ -196,7 +196,7 @@ internal sealed class InMemoryConnection(
 
     public void ExportKeyingMaterial(ReadOnlySpan<byte> label, ReadOnlySpan<byte> context, Span<byte> output)
     {
-        if (label.Length is 0 or > 249)
+        if (label.Length is 0 or > 249) // the limit of TLS 1.3: 255 bytes, less the prefix "tls13 "
             throw new ArgumentException("The label must be 1 to 249 bytes long.", nameof(label));
         byte[] info = [(byte)label.Length, .. label, .. context];
         HKDF.Expand(HashAlgorithmName.SHA256, exporterSecret, output, info);

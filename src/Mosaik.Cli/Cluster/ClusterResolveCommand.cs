@@ -7,8 +7,8 @@ using Mosaik.Primitives;
 namespace Mosaik.Cli.Cluster;
 
 /// <summary>
-/// <c>mosaik cluster resolve</c>: lists the groups whose members have conflicting log histories (split brain). A side is one history with
-/// its members; sides are ordered oldest first. With <c>--keep</c>, keeps the selected history and discards the others.
+/// <c>mosaik cluster resolve</c>: lists the groups whose members have separate Raft logs, called histories (split brain). A side is one history
+/// with its members; sides are ordered oldest first. With <c>--keep</c>, keeps the selected history and discards the others.
 /// </summary>
 internal static class ClusterResolveCommand
 {

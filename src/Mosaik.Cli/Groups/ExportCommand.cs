@@ -17,9 +17,9 @@ namespace Mosaik.Cli.Groups;
 
 /// <summary><c>mosaik group export</c>: rebuilds a collection from its stored snapshot and log, and writes its items as JSON Lines.</summary>
 /// <remarks>
-/// The group's metadata gives the shape (such as "map of u64, string") and the layout (the schema for converting values to JSON). Some
-/// kinds, such as work queues, provide an <see cref="OfflineReplica"/> into which the log is replayed. For maps, sets and the other basic
-/// collections, the log is replayed into a <see cref="CollectionCore"/>, which applies their commands.
+/// The group's metadata gives the shape (such as "map of u64, string") and the layout (the schema for converting values to JSON). Maps, sets
+/// and the other basic collections are replayed into a <see cref="Replica"/>, as on a running node. Other kinds of groups, such as work
+/// queues, provide their own replay callbacks in an <see cref="OfflineReplica"/>.
 /// </remarks>
 internal static class ExportCommand
 {
@@ -38,25 +38,34 @@ internal static class ExportCommand
     private static void Run(ParseResult parseResult, CancellationToken cancellation)
     {
         var (node, id) = GroupCommands.ResolveGroup(parseResult);
-        using var directory = node.CaptureGroup(id);
+        using var directory = node.CaptureGroup(id); // a frozen, read-only view of the files
         var group = GroupCommands.ReadGroup(directory, id);
         var shape = CollectionShape.Parse(GroupFile.RemoveCollectionId(group.Metadata.Label), static name => new RawType(name))
             ?? throw new ToolException($"group {id:S} is a state machine, not a collection; use 'mosaik group backup'");
         shape.ApplyLayout(group.Metadata.Layout is { } layout ? LayoutRecord.Parse(layout) : null);
         ExportedState state;
-        if (shape.Kind.CreateOfflineReplica() is { } replica)
-            state = RebuildOfflineReplica(group, replica, shape.Kind.UsesLeaderTimestamps, cancellation);
+        if (shape.Kind.CreateOfflineReplica() is { } offlineReplica)
+        {
+            state = RebuildOfflineReplica(group, offlineReplica, shape.Kind.UsesLeaderTimestamps, cancellation);
+        }
         else if (shape.Kind is CollectionKind kind)
-            state = kind.Export(RebuildItems(group, new Replica(CreateCore(shape), node.Peer, TimeProvider.System.GetUtcNow, TimeSpan.Zero), cancellation));
+        {
+            var replica = new Replica(CreateCore(shape), node.Peer, TimeProvider.System.GetUtcNow, maxRequestAge: TimeSpan.Zero);
+            state = kind.Export(RebuildItems(group, replica, cancellation));
+        }
         else
+        {
             throw new ToolException($"the directory of a {shape.Kind.Name} cannot be exported; use 'mosaik group backup'");
+        }
+
         ItemExport.Write(parseResult, state.Items.Select(shape.ToRow), state.Count, cancellation);
     }
 
     private static CollectionCore CreateCore(CollectionShape shape)
     {
         var keyCodec = CanonicalCodec<RawBytes>.Instance;
-        // Keys and values stay raw bytes. The last type name is the value's; a value in JSON or a custom format gets no codec.
+        // Keys and values stay raw bytes. The value codec serves only compare-and-swap, and is null for values in JSON or a custom format.
+        // WireNames lists the collection's type names, with the value type last.
         var valueCodec = JsonTranscoder.IsFormatName(shape.WireNames[^1]) ? null : keyCodec;
         if (shape.Kind == CollectionKind.PriorityQueue)
             throw new ToolException("the directory of a queue does not record its capacity and order; use 'mosaik queue export' with a running member");
@@ -80,17 +89,18 @@ internal static class ExportCommand
         return replica.Core.FreezeItems();
     }
 
-    private static ExportedState RebuildOfflineReplica(StoredGroup group, OfflineReplica replica, bool hasReplicatedClock, CancellationToken cancellation)
+    private static ExportedState RebuildOfflineReplica(StoredGroup group, OfflineReplica replica, bool hasTimestamps, CancellationToken cancellation)
     {
-        // If the group has a replicated clock, the first snapshot chunk holds the clock's time, and each command starts with a timestamp.
+        // In a group with timestamps, the first snapshot chunk holds the replicated clock, and each command starts with the leader's time.
+        // In any other group, the commands are applied with the timestamp 0.
         var clock = new AgreedClock();
-        Replay(group, (chunks, _) => Load(new(chunks)), hasReplicatedClock ? ApplyTimestamped : command => replica.Apply(command, 0), cancellation);
+        Replay(group, (chunks, _) => Load(new(chunks)), hasTimestamps ? ApplyTimestamped : command => replica.Apply(command, 0), cancellation);
         return replica.Export();
 
         void Load(Queue<ReadOnlyMemory<byte>> chunks)
         {
-            if (hasReplicatedClock && chunks.TryDequeue(out var time))
-                clock.Load(time.Span, TimeSpan.Zero);
+            if (hasTimestamps && chunks.TryDequeue(out var time))
+                clock.Load(time.Span, now: TimeSpan.Zero);
             replica.Load(chunks);
         }
 
@@ -98,7 +108,7 @@ internal static class ExportCommand
         {
             if (!AgreedClock.TryRead(ref command, out var time))
                 throw new InvalidDataException("A command lacks its time.");
-            clock.Advance(time, TimeSpan.Zero);
+            clock.Advance(time, now: TimeSpan.Zero);
             replica.Apply(command, clock.Time);
         }
     }
@@ -121,9 +131,11 @@ internal static class ExportCommand
             {
                 cancellation.ThrowIfCancellationRequested();
                 var entry = group.Log.TryGet(index, out var logEntry) ? logEntry.Bytes : throw new InvalidDataException($"Entry {index} is missing.");
+
+                // A group with a voter set also logs membership changes, so each of its entries starts with a kind byte.
                 if (!group.HasVoterSet)
                     apply(entry.Span);
-                else if (entry.Span is [(byte)EntryKind.Command, .. var command]) // in a group with voters, an entry starts with its kind
+                else if (entry.Span is [(byte)EntryKind.Command, .. var command])
                     apply(command);
             }
         }

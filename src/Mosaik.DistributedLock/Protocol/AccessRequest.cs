@@ -7,7 +7,7 @@ namespace Mosaik.DistributedLock.Protocol;
 /// <summary>The kind of access requested. The character is part of the request's name in the lock table.</summary>
 internal enum AccessKind
 {
-    Permit = 's',
+    Permit = 's', // one permit of a semaphore
     Read = 'r',
     Write = 'w',
 }
@@ -15,9 +15,8 @@ internal enum AccessKind
 /// <summary>A request for a semaphore or a reader-writer lock.</summary>
 /// <remarks>
 /// The replicated lock table supports only exclusive locks. An access request is therefore stored as an exclusive lock with a unique name.
-/// The table grants that lock immediately, and the fencing token determines the request's position in the queue for the resource. Older
-/// nodes replicate, snapshot and expire the request like any other lock. An application's lock name in the table never starts with
-/// <see cref="Prefix"/>, because the prefix is a surrogate pair and all versions hash names that contain surrogates.
+/// The table grants that lock immediately, with an increasing fencing token. The tokens order the requests for a resource into a queue.
+/// Older nodes replicate, snapshot and expire the request like any other lock.
 /// </remarks>
 /// <param name="Kind">The kind of access.</param>
 /// <param name="Resource">Identifies the semaphore or the reader-writer lock.</param>
@@ -26,8 +25,9 @@ internal enum AccessKind
 /// </param>
 internal sealed record AccessRequest(AccessKind Kind, string Resource, int MaxPermits = 0)
 {
+    // A surrogate pair. An application's lock name cannot collide with it, because a name with surrogates is hashed before it is stored.
     private const string Prefix = "\U0001F3AB";
-    private const int ResourceLength = 2 * UniqueId.Length;
+    private const int ResourceLength = 2 * UniqueId.Length; // a hash in hexadecimal
 
     /// <summary>A semaphore and a reader-writer lock with the same name are different resources.</summary>
     public static AccessRequest Create(AccessKind kind, string name, int permits = 0)

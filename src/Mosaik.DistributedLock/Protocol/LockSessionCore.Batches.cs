@@ -1,11 +1,13 @@
 namespace Mosaik.DistributedLock.Protocol;
 
-// Turns this process's lock requests (claims) into command batches for the replicated lock table, and protects locks against overload.
+// Builds the command batches that this process (one session) sends to the replicated lock table, and protects locks against overload.
+// A Claim is the local state of one acquire call, and its request number identifies it in the table. _unsentRequests has the numbers of
+// the claims whose acquire or release must still be sent.
 //
 // A claim is abandoned when its caller times out. If the table still grants it the lock, the grant is wasted: the lock is blocked until the
 // release is committed. Under overload, every waiter could time out just before its turn. A wasted grant therefore marks the lock as
 // congested. For a congested lock, the session sends only a few new waiters, and gives them the queue positions of abandoned claims.
-// This is done locally, because changing the table's rules would prevent rolling back an upgrade (docs/protocol/locks.md#overload).
+// The table itself does not do this, because its rules must stay the same as in older releases (docs/protocol/locks.md#overload).
 internal sealed partial class LockSessionCore
 {
     private const int MaxBatchSize = 1024;
@@ -30,8 +32,10 @@ internal sealed partial class LockSessionCore
         var throttledClaims = _congestedUntil.Count > 0 ? RelieveCongestion() : null;
         List<LockCommand> commands = [];
         List<Claim> rejectedClaims = [];
+
+        // The queue length of each semaphore and reader-writer lock, including the requests in this batch so far.
         var plannedCounts = new Dictionary<string, (int Total, int NonReaders)>(StringComparer.Ordinal);
-        var needsRoundTrip = Now >= RenewalAt;
+        var needsRoundTrip = Now >= RenewalAt; // an acquire or release renews the session's lease too, so only an empty batch needs a Renew
         foreach (var claim in _unsentRequests.TakeWhile(_ => commands.Count < MaxBatchSize).Select(number => _claims[number]))
         {
             if (throttledClaims is not null && throttledClaims.Contains(claim))
@@ -60,6 +64,8 @@ internal sealed partial class LockSessionCore
         rejectedClaims.ForEach(claim => Remove(claim, ClaimEvent.Unavailable));
         if (commands.Count == 0 && needsRoundTrip)
             commands.Add(new LockCommand(LockVerb.Renew, localSessionId, Now, _lease));
+
+        // Also ask the table to remove the sessions whose leases have expired.
         commands.AddRange(_leases.GetExpired(Now).Select(static lease => new LockCommand(LockVerb.Expire, lease.Holder, lease.Renewal)));
         return commands;
     }
@@ -83,6 +89,8 @@ internal sealed partial class LockSessionCore
     private HashSet<Claim> RelieveCongestion()
     {
         HashSet<Claim> throttledClaims = [];
+
+        // Per lock, the claims that were sent and are still waiting.
         var queuedCounts = _claims.Values
             .Where(static claim => claim is { WasSent: true, Phase: ClaimPhase.Requested or ClaimPhase.AwaitingAdmission })
             .CountBy(static claim => claim.Target).ToDictionary();

@@ -4,7 +4,10 @@ using System.Text;
 namespace Mosaik.Postcard.Layouts;
 
 /// <summary>Formats type schemas (<see cref="Layout"/>) as human-readable text.</summary>
-/// <remarks>A layout lists types as nodes, which refer to each other by index. Its roles are the named top-level types.</remarks>
+/// <remarks>
+/// A layout lists types as nodes, which refer to each other by index. Its roles are the named top-level types. Enums and unions are "tagged":
+/// a number (the tag) identifies each of their members.
+/// </remarks>
 internal static class LayoutText
 {
     private const int MaxShownDepth = 4;
@@ -29,6 +32,7 @@ internal static class LayoutText
         return text.ToString();
     }
 
+    /// <summary>Formats a tag as a signed number, because enum values can be negative.</summary>
     public static string FormatTag(ulong tag) => ((long)tag).ToString(CultureInfo.InvariantCulture);
 
     /// <summary>Formats a type's name in C# syntax.</summary>

@@ -5,9 +5,9 @@ namespace Mosaik.Relay.Protocol;
 /// <summary>The state machine of a node's connection to a relay: reconnection, failure detection and the send queue.</summary>
 /// <remarks>
 /// <para>The phases cycle through Waiting, Opening and Open. After a failure, the client retries after a random delay, with exponential
-/// backoff from 10 ms to 16 s. A connection that lasts 30 s resets the backoff.</para> <para>The client sends a ping on connecting, after
-/// receiving nothing for 15 s, and when the network changes. The connection is considered lost if no frame arrives within 5 s of a ping, or
-/// if a write blocks for 10 s.</para>
+/// backoff from 10 ms to 16 s. A connection that lasts 30 s resets the backoff.</para>
+/// <para>The client sends a ping on connecting, after receiving nothing for 15 s, and when the network changes. The connection is considered
+/// lost if no frame arrives within 5 s of a ping, or if a write blocks for 10 s. One <see cref="RelayLink"/> per connection tracks this.</para>
 /// </remarks>
 internal sealed class RelayClientCore
 {
@@ -139,7 +139,7 @@ internal sealed class RelayClientCore
         }
         else if (!IsClosing)
         {
-            _phase = Phase.Closing;
+            _phase = Phase.Closing; // makes Disconnect enter Closed instead of Waiting
             Disconnect(State);
         }
     }

@@ -30,7 +30,7 @@ public partial class Group<TCommand, TQuery, TResult>
         ThrowIfDisposed();
         ArgumentOutOfRangeException.ThrowIfLessThan(level, 1);
         ArgumentOutOfRangeException.ThrowIfGreaterThan(level, _instance.Machine.MaxFeatureLevel);
-        if (level > Math.Max(1, Status.Core.ActiveLevel))
+        if (level > Math.Max(1, Status.Core.ActiveLevel)) // level 1 is always active
             await RequestLevelAsync(level, cancellationToken).ConfigureAwait(false);
     }
 
@@ -75,7 +75,7 @@ public partial class Group<TCommand, TQuery, TResult>
             throw new NotSupportedException(
                 $"The group {Id:N} cannot activate feature level {level} without a quorum. Set Replicas, or use Safety.Majority.");
         var deadline = _groups.Context.Now + RetrySettings.DefaultTimeout;
-        FeatureLevelBlocker? blocker = null;
+        FeatureLevelBlocker? blocker = null; // the latest known reason why the level cannot be activated
         while (_groups.Context.Now < deadline)
         {
             cancellationToken.ThrowIfCancellationRequested();

@@ -150,6 +150,8 @@ public sealed partial class WorkQueue<T> : IAsyncDisposable, IDisposable
     internal byte[] EncodeJob(T value, JobOptions? options)
     {
         var job = PrepareJob(value, AddAmbientHeaders(options), Activity.Current);
+
+        // MaxBytes also has to cover the job's id, and the receipts with which the queue deduplicates outbox batches.
         var bytesWithoutId = Driver.Options.MaxBytes - JobIds.GetSize(options?.Id);
         var limit = Driver.Read(replica => replica.GetMaxJobBytes(job.Details.Type, bytesWithoutId - replica.Receipts.Bytes));
         if (job.Body.Length > limit)
@@ -184,7 +186,7 @@ public sealed partial class WorkQueue<T> : IAsyncDisposable, IDisposable
     private async ValueTask<bool> ExecuteOnDeadLetterAsync(Verb verb, DeadLetter<T> deadLetter, CancellationToken cancellationToken)
     {
         ArgumentNullException.ThrowIfNull(deadLetter);
-        if (deadLetter.PayloadCodec != _payloadCodec)
+        if (deadLetter.PayloadCodec != _payloadCodec) // the codec instance identifies the queue
             throw new ArgumentException("The dead letter must have been read from this queue.", nameof(deadLetter));
         var operation = new QueueOperation(verb, deadLetter.ConsumerGroup, deadLetter.Number, Definition: "");
         return await DriverOrThrow.ExecuteOperationAsync(operation, cancellationToken).ConfigureAwait(false) > 0;

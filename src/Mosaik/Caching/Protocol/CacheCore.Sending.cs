@@ -4,7 +4,7 @@ namespace Mosaik.Caching.Protocol;
 /// <remarks>
 /// <para>Each node has its own copy of the cache, called a <i>writer</i>. <see cref="BuildNextMessage"/> builds one of three messages:</para>
 /// <list type="bullet">
-/// <item>A broadcast, with this node's writes (from <c>_log</c>) and its requests, such as <i>lookups</i> (queries after a local miss).</item>
+/// <item>A broadcast, with this node's writes (from <c>_log</c>) and its requests, such as lookups of keys that missed the local cache.</item>
 /// <item>One chunk of a large value.</item>
 /// <item>A reply to one node, with lookup responses and, if that node is copying the whole cache (a <i>refill</i>), a page of entries.</item>
 /// </list>
@@ -25,15 +25,16 @@ internal sealed partial class CacheCore
 
     private readonly Queue<RemoteWriter> _replyQueue = [];
     private readonly Queue<CacheRenewal> _renewals = [];
-    private int _lookupRequestCount, _lookupRequestBytes;
+    private int _lookupRequestCount, _lookupRequestBytes; // the other nodes' lookups that await a response
     private bool _isHeartbeatDue = true;
     private bool _shouldRequestAcks;
     private bool _wasLastMessageBroadcast;
     private long _lastHeartbeatTick;
-    private int _messageNumber;
+    private int _messageNumber; // lets AddWrites mark the entries that are already in the current message
 
     public bool HasMessageToSend => HasBroadcast || HasUnicast;
 
+    /// <summary>Whether a write has never been sent. In contrast, <c>_log.HasUnsent</c> also includes writes that must be resent.</summary>
     public bool HasUnsentWrites => _log.HighestSentSequence < _log.WrittenWatermark.Sequence;
 
     public bool HasWritten => _log.WrittenWatermark.Sequence > 0;
@@ -67,7 +68,7 @@ internal sealed partial class CacheCore
             ValueCount = Table.ValidValueCount,
             DiscardedWatermark = _log.DiscardedWatermark,
             WatermarkBeforeWrites = _log.SentWatermark,
-            WatermarkAfterWrites = _log.SentWatermark,
+            WatermarkAfterWrites = _log.SentWatermark, // FillBroadcast advances it
             SupportsExtensions = true,
         };
 
@@ -115,7 +116,7 @@ internal sealed partial class CacheCore
         if (!message.OmitsWatermarks)
             _writers.AddStatuses(message.WriterStatuses, message.Timestamp);
         else if (recipient is not null)
-            message.WriterStatuses.Add(new WriterStatus(recipient.Id, recipient.KnownWatermark, recipient.LastReceivedTick is not null));
+            message.WriterStatuses.Add(new WriterStatus(recipient.Id, recipient.KnownWatermark, IsReceiving: recipient.LastReceivedTick is not null));
         if (recipient is null && !message.OmitsWatermarks)
             _lastHeartbeatTick = _tick; // any broadcast with all watermarks serves as a heartbeat
     }
@@ -169,8 +170,10 @@ internal sealed partial class CacheCore
     /// <summary>Adds unsent log entries as long as they are invalidations: removals that match keys by prefix or digest.</summary>
     private void AddInvalidations(CacheMessage message)
     {
+        // The receiver scans all its entries once per message with invalidations, so such a message may be larger than usual.
+        var maxBytes = 4 * _settings.TargetMessageBytes;
         var bytes = 0;
-        while (bytes < 4 * _settings.TargetMessageBytes && _log.HasUnsent && message.Invalidations.Count < CacheInvalidation.MaxPerMessage)
+        while (bytes < maxBytes && _log.HasUnsent && message.Invalidations.Count < CacheInvalidation.MaxPerMessage)
         {
             var match = _log.NextKeyMatch;
             if (match == KeyMatch.Exact)
@@ -191,7 +194,7 @@ internal sealed partial class CacheCore
         while (bytes < _settings.TargetMessageBytes && _log.HasUnsent && _log.NextKeyMatch == KeyMatch.Exact)
         {
             bytes += CacheRecord.OverheadBytes;
-            var isResend = _log.SentWatermark.Sequence < _log.HighestSentSequence;
+            var isResend = _log.SentWatermark.Sequence < _log.HighestSentSequence; // a resend request moves SentWatermark back
             var (key, timestamp, sequenceNumber) = _log.TakeNextToSend();
             var entry = Table.Find(key);
             if (entry?.LastSentMessageNumber == _messageNumber)
@@ -207,8 +210,8 @@ internal sealed partial class CacheCore
                 // For a large value, send only the key and version now, which invalidates the old value. The new value follows in chunks.
                 if (includesValue && entry.Value?.Length > _settings.ChunkBytes && _writers.AllSupportExtensions)
                 {
-                    var waitingWrite = isResend ? 0 : sequenceNumber; // 0 means that no write waits for the chunks
-                    var isSentInChunks = _chunkSender.TryAdd(recipient: null, entry, waitingWrite);
+                    // A new write waits until its chunks are transferred. Nothing waits for a resend, which the sequence number 0 indicates.
+                    var isSentInChunks = _chunkSender.TryAdd(recipient: null, entry, writeSequence: isResend ? 0 : sequenceNumber);
                     includesValue = !isSentInChunks;
                 }
 

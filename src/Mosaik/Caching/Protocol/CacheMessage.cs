@@ -25,6 +25,7 @@ internal sealed class CacheMessage
     /// <summary>The watermark up to which the sender has discarded its writes and can no longer resend them.</summary>
     public WriteWatermark DiscardedWatermark { get; set; }
 
+    /// <summary>The message covers the sender's writes after this watermark, up to <see cref="WatermarkAfterWrites"/>.</summary>
     public WriteWatermark WatermarkBeforeWrites { get; set; }
 
     public WriteWatermark WatermarkAfterWrites { get; set; }

@@ -4,7 +4,8 @@ namespace Mosaik.Caching.Protocol;
 
 /// <summary>
 /// Asks other nodes for a value after a local cache miss, and lets only one node compute a missing value (stampede protection).
-/// Each node's cache is called a <i>writer</i>, and the writers connected to this node are its <i>members</i>.
+/// <para>Each node's copy of the cache is called a <i>writer</i>. A lookup waits only for <i>members</i>: the writers with which this node
+/// currently exchanges messages in both directions.</para>
 /// <para>A lookup is either a plain read or a <i>claim</i>: a timestamped request to run the value factory. Each member sends the value,
 /// declines (it has no value), or responds "busy" (it is computing the value or has an earlier claim). Once all members have declined, a read
 /// is a miss, and a claim starts computing. A computation is <i>superseded</i> if its key may have been written in the meantime.</para>
@@ -123,7 +124,8 @@ internal sealed class LookupSet(ulong localWriterId, CacheSettings settings, Rem
     }
 
     /// <summary>
-    /// Resends requests, and times out remote value factories and the members that were silent for a round (one response timeout).
+    /// Resends requests, and enforces two timeouts. Each member must respond once per round, which lasts <c>ResponseTimeoutTicks</c>. A busy
+    /// member must deliver the value within <c>FactoryTimeoutTicks</c>.
     /// </summary>
     public void OnTick(long tick, TimeSpan now)
     {
@@ -162,7 +164,7 @@ internal sealed class LookupSet(ulong localWriterId, CacheSettings settings, Rem
                 writer.DisconnectIfStalled(tick, settings.ResponseTimeoutTicks);
         }
 
-        lookup.BusyMembers.Clear();
+        lookup.BusyMembers.Clear(); // they must respond again in the next round
         lookup.RoundStartTick = tick;
     }
 
@@ -182,6 +184,7 @@ internal sealed class LookupSet(ulong localWriterId, CacheSettings settings, Rem
         return true;
     }
 
+    /// <summary>Stops waiting for the members. A read returns no value, and a claim may now run its value factory.</summary>
     private void CompleteAsMiss(Lookup lookup, TimeSpan now)
     {
         if (lookup.ClaimTimestamp == NoClaim)
@@ -207,9 +210,9 @@ internal sealed class LookupSet(ulong localWriterId, CacheSettings settings, Rem
         CompletedLookups.Enqueue(lookup);
     }
 
-    private void SupersedeIfStartedBy(Lookup lookup, long timestamp)
+    private void SupersedeIfStartedBy(Lookup lookup, long writeTimestamp)
     {
-        if (timestamp < lookup.FactoryStartTimestamp)
+        if (writeTimestamp < lookup.FactoryStartTimestamp)
             return;
         lookup.State = LookupState.Superseded;
         Remove(lookup); // later callers must not receive the possibly stale value

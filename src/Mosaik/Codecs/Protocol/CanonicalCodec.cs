@@ -58,13 +58,13 @@ internal abstract class CanonicalCodec(int bitWidth)
     public abstract bool TryCanonicalize(ReadOnlySpan<byte> bytes, out ReadOnlySpan<byte> canonical);
 
     /// <summary>
-    /// Re-encodes the fields that the local type declares in canonical form, and keeps any trailing bytes. A value that is already
-    /// canonical or cannot be decoded is returned unchanged. .NET nodes write only canonical values, so all application versions get the
-    /// same result for those values.
+    /// Like <see cref="TryCanonicalize"/>, but for values: keeps trailing bytes, which may be fields from a newer application version. Returns
+    /// a value unchanged if it is already canonical or cannot be decoded. .NET nodes write only canonical values, so all application versions
+    /// get the same result for those values.
     /// </summary>
     public abstract ReadOnlySpan<byte> Normalize(ReadOnlySpan<byte> value);
 
-    /// <summary>A function that produces the bytes that Rust nodes hash for a value, or null if those bytes are unknown for this type.</summary>
+    /// <summary>Writes the bytes that Rust nodes hash to order the keys in a snapshot. Null if those bytes are unknown for this type.</summary>
     public abstract HashInputWriter? RustHashInput { get; }
 }
 

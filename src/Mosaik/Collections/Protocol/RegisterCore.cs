@@ -3,6 +3,11 @@ using Mosaik.Codecs.Protocol;
 namespace Mosaik.Collections.Protocol;
 
 /// <summary>The deterministic state machine of a register, which holds at most one value. The last write wins.</summary>
+/// <remarks>
+/// All collections store a sorted list of items, each made of parts such as a key and a value. A register has at most one item, whose only
+/// part (part 0) is the value.
+/// </remarks>
+/// <param name="valueNormalizer">Lets a compare-and-swap match different encodings of a value. If null, only identical bytes match.</param>
 internal sealed class RegisterCore(CanonicalCodec? valueNormalizer) : CollectionCore
 {
     /// <summary>The command tags, which are part of the wire format.</summary>
@@ -41,9 +46,11 @@ internal sealed class RegisterCore(CanonicalCodec? valueNormalizer) : Collection
                 var expectsValue = command.ReadOptionTag();
                 var expected = expectsValue ? command.ReadValue() : default;
                 var replacement = command.ReadOptionTag() ? ReadItem(ref command, out _) : null;
-                // The register must be empty if no value is expected, and must otherwise hold the expected value. A marker byte at the
-                // end of the command means that the expected value is complete, including fields that the sender does not know.
-                var isMatch = expectsValue == Items.Count > 0
+                var hasValue = Items.Count > 0;
+
+                // A stored value may have trailing fields from a newer application version. The command ends with a marker byte if the
+                // expected value includes such fields too.
+                var isMatch = expectsValue == hasValue
                     && (!expectsValue || ValueComparison.Matches(Items[0].GetPart(0), expected, valueNormalizer, command.IsAtCompleteValueMarker));
                 if (isMatch)
                     Write(replacement, ref command);
@@ -59,7 +66,7 @@ internal sealed class RegisterCore(CanonicalCodec? valueNormalizer) : Collection
     private void Write(StoredItem? item, ref CommandReader command)
     {
         if (!command.ShouldApply)
-            return;
+            return; // the command is malformed, or is only being validated
         Items.Clear();
         if (item is not null)
             Items.Add(0, item); // a single value needs no sort key

@@ -14,10 +14,10 @@ namespace Mosaik.Discovery.Protocol;
 /// </summary>
 /// <remarks>
 /// <para>Each node signs a peer entry that describes it, and collects the other nodes' entries in a catalog (<see cref="CatalogStore"/>).
-/// Entries spread in two ways. A node announces its own entry by gossip, after joining some peers as gossip neighbors
-/// (<see cref="AnnounceCore"/>). Two nodes also exchange their whole catalogs in a sync (<see cref="SyncTable"/>).</para>
-/// <para>Entries expire unless keep-alives renew them. A node that stops gracefully announces its departure. A peer that disappears without
-/// a departure is "missing", and this node tries to reconnect to it.</para>
+/// Entries spread in two ways. A node announces its own entry by gossip (<see cref="AnnounceCore"/>). To "join" a peer is to ask it to become
+/// a gossip neighbor. Two nodes also exchange their whole catalogs in a sync (<see cref="SyncTable"/>).</para>
+/// <para>An entry is "fresh" until it expires, and keep-alives renew it. A node that stops gracefully announces its departure. A peer that
+/// disappears without a departure is "missing", and this node tries to reconnect to it.</para>
 /// <para>The driver calls <see cref="GoOnline"/> once. After each input it performs and clears the effects, and it calls
 /// <see cref="HandleTimeout"/> no later than <see cref="GetNextTimeout"/>. Input methods open a scope with <see cref="BeginInput"/>, which
 /// stores the time in <c>_now</c> and collects the effects when it is disposed.</para>
@@ -30,26 +30,28 @@ internal sealed partial class DiscoveryCore
     private readonly CatalogStore _catalog;
     private readonly SyncTable _syncs;
     private readonly KeepAliveSchedule _keepAlives;
-    private readonly AnnounceCore? _announceCore;
+    private readonly AnnounceCore? _announceCore; // null if this node does not use gossip
     private readonly RttProber _rttProber;
-    private readonly RustPeerPings _rustPings = new();
+    private readonly RustPeerPings _rustPings = new(); // makes Rust peers switch to this node's current address
     private readonly IdentityGuard _identityGuard; // detects another process that uses this node's id
     private readonly WallClockJumpDetector _clockJumpDetector;
     private bool _isOnline;
     private bool _hasLeft;
 
-    // Cached delegates, because they are used after every input. An entry is fresh until it expires.
+    // Cached delegates, because they are used after every input.
     private readonly Predicate<PeerId> _isFresh;
     private readonly Predicate<PeerId> _isFreshSigned;
     private readonly Func<IEnumerable<PeerId>> _getSignedPeers;
     private readonly Func<List<PeerId>> _getJoinablePeers;
 
-    /// <summary>Creates the core of one node. Without gossip, periodic syncs keep the node's entry from expiring on its peers.</summary>
     public DiscoveryCore(NetworkId network, PeerId localId, DiscoveryOptions options, RandomSource random, bool usesGossip = false)
     {
         _options = options;
         _catalog = new CatalogStore(network, localId, options);
-        _syncs = new SyncTable(random, usesGossip || options.IsObserver ? null : RefreshInterval);
+
+        // Without gossip, periodic syncs keep the local entry fresh on the peers. An observer only reads catalogs, and shares no entry.
+        var needsPeriodicSyncs = !usesGossip && !options.IsObserver;
+        _syncs = new SyncTable(random, needsPeriodicSyncs ? RefreshInterval : null);
         _keepAlives = new KeepAliveSchedule(options, random);
         _announceCore = usesGossip ? new AnnounceCore(options, random) : null;
         _rttProber = new RttProber(options, random);
@@ -61,7 +63,7 @@ internal sealed partial class DiscoveryCore
         _getJoinablePeers = () => GetJoinablePeers(_now);
     }
 
-    /// <summary>How often each peer is synced while the local entry is not announced by gossip.</summary>
+    /// <summary>If gossip does not carry the local entry, each peer is synced three times per entry lifetime (<c>PurgeAfter</c>).</summary>
     private TimeSpan RefreshInterval => _options.PurgeAfter / 3;
 
     /// <summary>The actions that the driver must perform.</summary>
@@ -148,7 +150,7 @@ internal sealed partial class DiscoveryCore
     {
         using var input = BeginInput(now);
         var decision = _catalog.ApplyDeparture(peer, lastVersion, timestampMs, now.WallMs);
-        if (decision is DepartureDecision.Removed or DepartureDecision.TombstoneOnly)
+        if (decision is DepartureDecision.Removed or DepartureDecision.TombstoneOnly) // accepted, with or without an entry to remove
             OnDeparted(peer);
         return decision;
     }
@@ -210,7 +212,7 @@ internal sealed partial class DiscoveryCore
         _announceCore?.HandleTimeout(now, _getJoinablePeers);
     }
 
-    /// <summary>Stops announcing. Returns the number of gossip neighbors to send a leave notification to.</summary>
+    /// <summary>Stops announcing. Returns the number of gossip neighbors to send this node's departure to.</summary>
     public int Leave()
     {
         _hasLeft = true;
@@ -228,6 +230,7 @@ internal sealed partial class DiscoveryCore
         _announceCore?.OnDialRequested(remotePeers);
     }
 
+    /// <summary>Proposes a sync with a peer. The <see cref="SyncTable"/> decides whether to queue, postpone or skip it.</summary>
     public void AddSyncCandidate(PeerId id, SyncReason reason, DiscoveryTime now)
     {
         if (id == _catalog.State.LocalId)
@@ -276,12 +279,13 @@ internal sealed partial class DiscoveryCore
     /// </summary>
     public SyncStart? RequestSync(PeerId id) => _syncs.Request(id);
 
+    /// <summary>Called just before a sync sends the catalog. Later calls to <see cref="RequestSync"/> cannot share that sync.</summary>
     public void OnSendingSnapshot(long syncId) => _syncs.OnSendingSnapshot(syncId);
 
     /// <summary>
-    /// Whether to postpone the first sync with a bootstrap peer. A bootstrap peer that starts late would otherwise receive syncs from all
-    /// nodes. About 32 randomly selected nodes are enough, because gossip spreads the remaining entries. A node never postpones the sync if
-    /// gossip cannot deliver its own entry.
+    /// Whether to postpone the first sync with a bootstrap peer, so that a bootstrap peer that starts late is not flooded by all nodes. Syncs
+    /// from a random sample of nodes are enough, because gossip delivers the other entries. A node therefore postpones the sync only if gossip
+    /// can deliver its own entry.
     /// </summary>
     public bool ShouldDeferSync(long syncId) =>
         _announceCore is { IsIsolated: false, IsOversized: false } && _syncs.IsFirstBootstrapSync(syncId) && !_syncs.IsRandomlySelected();
@@ -411,7 +415,7 @@ internal sealed partial class DiscoveryCore
 
     private void OnRemoved(PeerId id)
     {
-        if (!_missingPeers.Contains(id))
+        if (!_missingPeers.Contains(id)) // this node still tries to reconnect to a missing peer
             _syncs.RemovePeer(id);
         _rttProber.RemovePeer(id);
         _announceCore?.OnUnreachable(id);

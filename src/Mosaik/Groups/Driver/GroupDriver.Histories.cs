@@ -7,17 +7,19 @@ using Mosaik.Waiting;
 
 namespace Mosaik.Groups.Driver;
 
-// Handles the histories of a quorum-based group (docs/protocol/histories.md). A history is one Raft log: each bootstrap, restore or
-// recovery starts a new history, and histories are never merged. Members announce their history in a claim, and the HistoryGate isolates
-// members with different histories. This file drives the gate and executes the operator commands that recover a group or choose a history.
-// Each command returns null on success, or the reason for a refusal.
+// Handles split brain in a quorum-based group (docs/protocol/histories.md). Each bootstrap, restore or recovery from a lost quorum starts a
+// new Raft log with its own id, called a history. Histories are never merged. The HistoryGate announces the local history to the peers
+// (gate.Claim), and isolates this member from members with another history.
+//
+// This file drives the gate, and executes the operator's commands. Each command returns null on success, or the reason for a refusal.
+// In such a reason, "it" is the group.
 internal sealed partial class GroupDriver
 {
     private HistoryGate? Gate => _localMember.Gate;
 
     private DateTimeOffset WallTime => _context.TimeProvider.GetUtcNow();
 
-    /// <inheritdoc cref="HistoryGate.Recover"/>
+    /// <summary>Recovers from a lost quorum by making this member the only voter of a new history.</summary>
     public Task<string?> RecoverAsync() => RunOperatorCommandAsync(gate =>
     {
         var lastEntry = _core.LogPosition;
@@ -27,11 +29,11 @@ internal sealed partial class GroupDriver
         return refusalReason;
     });
 
-    /// <inheritdoc cref="HistoryGate.KeepLocalHistory"/>
+    /// <summary>Resolves a conflict between histories in favor of the local history.</summary>
     public Task<string?> KeepHistoryAsync(IReadOnlyCollection<UniqueId> historiesToDiscard) =>
         RunOperatorCommandAsync(gate => gate.KeepLocalHistory(historiesToDiscard, _context.Random, WallTime, _context.Now, _effects.Current));
 
-    /// <summary>Restores the group that this node leads to a point in its backup. Returns null on success, or the reason for a refusal.</summary>
+    /// <summary>Restores the group that this node leads to a point in its backup.</summary>
     public async Task<string?> RollBackAsync(GroupRollback rollback, RestorePoint point, UniqueId expectedHistory, CancellationToken cancellationToken)
     {
         Completion<string?>? result = null;
@@ -53,30 +55,30 @@ internal sealed partial class GroupDriver
 
     private async Task<string?> RunOperatorCommandAsync(Func<HistoryGate, string?> command)
     {
-        var refusalReason = "it has no quorum setting, or is stopping or suspended on this node";
+        var refusalReason = "it has no quorum setting, or is stopping or suspended on this node"; // returned if the command does not run
         await _loop.RunAsync(() =>
         {
             // A suspended member is not connected to the other members, so it cannot determine whether a quorum exists.
             if (Gate is not { } gate || _context.IsSuspended)
                 return;
-            if (!_shutdown.IsLeaving && _core.Status.IsAuthorized)
+            if (!_shutdown.IsLeaving && _core.Status.IsAuthorized) // authorized: this node's own credentials are valid
                 refusalReason = command(gate);
         }).ConfigureAwait(false);
         return refusalReason;
     }
 
     /// <summary>
-    /// Updates the history metadata. Runs after the Raft core is flushed and before the journal is written, so that the metadata reaches
-    /// the disk before the history's log entries.
+    /// Updates the history's id and timestamps in each event loop iteration (step). Runs after the Raft core is flushed and before the journal
+    /// is written, so that this metadata reaches the disk before the history's log entries.
     /// </summary>
     private void UpdateHistory()
     {
         if (Gate is not { } gate)
             return;
         gate.EndStep(_context.Now, _effects.Current);
-        if (gate.NeedsId)
+        if (gate.NeedsId) // this node leads a history that has no id yet
             gate.AssignId(_context.Random, WallTime, _context.Now, _effects.Current);
-        if (gate.NeedsWallTime)
+        if (gate.NeedsWallTime) // the group has just had its first write, or gained a quorum
             gate.RecordWallTime(WallTime, _context.Now, _effects.Current);
         Journal?.History = gate.Claim.History;
         Backup?.EndStep(_core, gate);
@@ -91,7 +93,7 @@ internal sealed partial class GroupDriver
     {
         if (!_components.Machine.TryReset())
             throw new GroupDivergedException(GroupId, LogCursor.Zero);
-        if (discard.HasWrites)
+        if (discard.HasWrites) // report that all committed entries were rolled back
             _effects.Current.Divergences.Add(new RaftDivergence(_core.Committed, LogCursor.Zero, discard.Peer, [], IsRebuilt: true));
     }
 }

@@ -19,10 +19,11 @@ namespace Mosaik.Groups.Driver;
 /// (connections to other members), for example because its configuration conflicts with the group's or its disk is full. A <i>restart</i>
 /// creates a new member, but keeps the application's handles, pending calls and the published status. It has four possible causes:</para>
 /// <list type="bullet">
-/// <item>The node finds that the group already exists under another id.</item>
+/// <item>The group already exists under another id. This can happen because the id is derived from the group's configuration.</item>
 /// <item>A suspension that prevented opening the journal is lifted.</item>
-/// <item>Data stored under <c>Safety.Available</c> (a <i>seed</i>) is converted to <c>Safety.Majority</c>.</item>
-/// <item>The local <i>history</i> (the log since the last bootstrap, restore or recovery) is discarded in favor of another history.</item>
+/// <item>The application has switched from <c>Safety.Available</c> (no quorum) to <c>Safety.Majority</c>, and this node converts its old
+/// data (the <i>seed</i> data) into the new group's initial state.</item>
+/// <item>The local <i>history</i> is discarded in favor of another. A history is the log since the last bootstrap, restore or recovery.</item>
 /// </list>
 /// <para>The group's event loop is the only caller. It calls <see cref="StartAsync"/>, and then, in each iteration, <see cref="Advance"/>,
 /// <see cref="HandleHistoryChanges"/> and <see cref="AnnounceAndGetStatus"/>. On <see cref="MustRestart"/>, it closes and starts again.</para>
@@ -46,7 +47,7 @@ internal sealed class LocalMemberManager(
     };
 
     // Compares the group's definition (its name and settings) with those on disk and on peers. From these it resolves the group id, and
-    // decides whether this node may bootstrap the group. Its Pacer staggers the first elections when a node creates many groups.
+    // decides whether this node may bootstrap the group. When a node creates many groups, its Pacer makes their first elections take turns.
     private readonly DefinitionDriver _definitionDriver = new(context, registration);
     private readonly RejoinTimer _rejoinTimer = new(context);
     private DiskJobTracker? _diskJobs;
@@ -83,7 +84,7 @@ internal sealed class LocalMemberManager(
 
     public bool MustRestart { get; private set; }
 
-    /// <summary>Whether this voter may start the group's first election without waiting for the election timeout.</summary>
+    /// <summary>Whether this voter may cut short the timeout before the group's first election. False if that election is due anyway.</summary>
     public bool MayBootstrapEarly =>
         _definitionDriver.Bootstrap is not { Permit: BootstrapPermit.Wait or BootstrapPermit.Refuse } && !_definitionDriver.Pacer.IsElectionDue;
 
@@ -100,10 +101,10 @@ internal sealed class LocalMemberManager(
     /// <returns>The settings of the new member, and its replayed journal if it has one.</returns>
     public async Task<(RaftSettings Settings, OpenedJournal? Journal)> StartAsync(RaftCoreComponents components)
     {
-        // Prepare, below, clears the decision to convert a seed. The decision still applies if the group id stays the same.
+        // Prepare, below, clears the decision to convert the seed data. The decision still applies if the group id stays the same.
         var conversionTargetId = _definitionDriver.Bootstrap is { ConvertsSeed: true } ? context.GroupId : (GroupId?)null;
         if (_hasStarted)
-            context.ResetIncarnation();
+            context.ResetIncarnation(); // a new member identity, because the new core does not inherit the old core's votes and log
         _hasStarted = true;
         MustRestart = false;
         if (context.Now >= _rejoinTimer.Deadline)
@@ -117,11 +118,12 @@ internal sealed class LocalMemberManager(
         {
             Incarnation = context.Incarnation,
             InitialVoterCount = context.Safety.VoterCount,
+            // If the history that replaced the local one has data, wait for that data instead of bootstrapping an empty group.
             AllowBootstrap = components.Settings.AllowBootstrap && _discard is not { AwaitsData: true },
             MaxBootstrapMembers = (context.Safety as Safety.MajorityProfile)?.Members ?? 0,
         };
 
-        // During a fault, the journal is opened only to archive the files of a discarded history.
+        // While waiting to rejoin, the member opens its journal only to archive the files of a discarded history.
         var mayOpenJournal = _definitionDriver.Conflict is null && (_fault is null || _mustArchiveFiles);
         if (dataDirectory is null || _diskJobs is null || !mayOpenJournal)
             return (settings, null);
@@ -131,7 +133,7 @@ internal sealed class LocalMemberManager(
         {
             var shouldConvert = conversionTargetId == context.GroupId;
             var journal = await Journal.OpenAsync(settings, components.Sync?.SnapshotStore, seed, shouldConvert: shouldConvert).ConfigureAwait(false);
-            if (journal is null)
+            if (journal is null) // the stored layouts conflict with this release's types
             {
                 await CloseAsync(cause: null).ConfigureAwait(false);
                 return (settings, null);
@@ -165,7 +167,7 @@ internal sealed class LocalMemberManager(
         core.IsAwaitingBootstrapTurn = _definitionDriver.Pacer.IsWaiting;
         MustRestart |= !isLeaving() && HasReasonToRestart();
         var mayRestore = _definitionDriver.Bootstrap is { ShouldRestore: true } && !MustRestart && ConfigurationConflict is null;
-        if (mayRestore && core is { Leader: null, LogPosition.Index.IsZero: true })
+        if (mayRestore && core is { Leader: null, LogPosition.Index.IsZero: true }) // an empty group starts from its backup
             Backup?.Restore.Start();
         UpdateSuspension(bonds);
     }
@@ -173,7 +175,8 @@ internal sealed class LocalMemberManager(
     /// <summary>Suspends or resumes the connections to other members, depending on configuration conflicts and the state of the disk.</summary>
     public void UpdateSuspension(BondManager bonds)
     {
-        var suspension = ConfigurationConflict ?? RestoreSuspension ?? _fault ?? Journal?.Outage ?? Quota.CheckCapacity(bonds.All);
+        var suspension = ConfigurationConflict ?? RestoreSuspension ?? _fault
+            ?? Journal?.Outage ?? Quota.CheckCapacity(bonds.All);
         if (!ReferenceEquals(suspension, Suspension))
             LogSuspension(suspension);
         Suspension = suspension;
@@ -193,6 +196,7 @@ internal sealed class LocalMemberManager(
             _discard = null;
 
         // In these three cases the state machine lacks the group's data, so the application sees a suspension even if the member is connected.
+        // RaftState.Running only means that the group has not failed permanently.
         if (status.Conflict is { IsFenced: true })
             status = status with { State = RaftState.Running, Suspension = FencedSuspension };
         else if (_discard is not null)
@@ -234,7 +238,7 @@ internal sealed class LocalMemberManager(
         SuspendAndScheduleRetry(HistoryReplacedSuspension); // delay the rejoin, so that the other members discard the old history first
     }
 
-    /// <summary>Waits until the disk has completed a job, or until the timeout.</summary>
+    /// <summary>Waits until the disk has completed a job, or until the timeout. Used while the member is closing.</summary>
     /// <exception cref="DiskTimeoutException">The disk does not respond.</exception>
     public ValueTask WaitForDiskAsync(TimeSpan timeout) => _diskJobs?.WaitAsync(timeout, isClosing: true) ?? ValueTask.CompletedTask;
 
@@ -253,8 +257,8 @@ internal sealed class LocalMemberManager(
     {
         if (Backup?.Rollback is { IsActive: true } rollback && RestoreSuspension is null && Gate is { PendingDiscard: null })
         {
-            var rejoinedReason = core.LogPosition.Index.IsZero ? null : "the node has rejoined the group; try again";
-            rollback.StartDownload(blocker: (ConfigurationConflict ?? _fault)?.Reason ?? rejoinedReason);
+            var logBlocker = core.LogPosition.Index.IsZero ? null : "the node has rejoined the group; try again";
+            rollback.StartDownload(blocker: (ConfigurationConflict ?? _fault)?.Reason ?? logBlocker);
             UpdateSuspension(bonds);
         }
     }
@@ -297,9 +301,10 @@ internal sealed class LocalMemberManager(
             return;
         try
         {
-            // With many groups, the scan joins the queue of jobs that open groups, so that scans do not occupy all disk threads. A scan can
-            // reuse any directory listing that another group starts from now on.
+            // The scan can reuse any directory listing that another group starts from now on.
             var earlierListings = dataDirectory.GroupFiles.ListingCount;
+
+            // Only a few jobs marked opensGroup run at a time. With many groups, that limit keeps the scans from occupying all disk threads.
             var hasManyGroups = context.NodeContext.Definitions.Count > DefinitionRegistry.MaxUnbatchedGroups;
             await _diskJobs.RunAsync(
                 () => _definitionDriver.Scan = DirectoryScan.Run(dataDirectory, context, registration, earlierListings),
@@ -311,9 +316,9 @@ internal sealed class LocalMemberManager(
         }
     }
 
-    private void SuspendAndScheduleRetry(GroupSuspension fault)
+    private void SuspendAndScheduleRetry(GroupSuspension suspension)
     {
-        _fault = fault;
+        _fault = suspension;
         _rejoinTimer.ScheduleRetry();
     }
 

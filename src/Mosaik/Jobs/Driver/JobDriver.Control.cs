@@ -6,9 +6,12 @@ using Mosaik.Waiting;
 namespace Mosaik.Jobs.Driver;
 
 // Inspects and manages the jobs of a work queue without knowing their payload type. Reads use the local replica, and changes go through Raft.
-// A feature level is a version of the queue's command set. Dead letters are managed with a QueueOperation (level 1). All other changes are
-// a JobControl, which needs level 2; the queue activates that level on first use.
-// A parameter named group is a consumer group, and null selects all of them. A job has a number (0 selects all jobs) and may have a string id.
+//
+// Administrative requests have two wire formats. QueueOperation is the original format, and is used here for dead letters. JobControl was
+// added in version 2 of the queue's command set (feature level 2), which the queue activates on first use.
+//
+// A parameter named group is a consumer group, and null selects all of them. A jobNumber is assigned by the queue, and 0 selects all jobs.
+// An id is the optional string that the application has given a job. An int result is the number of affected jobs, or a JobReply code.
 internal sealed partial class JobDriver
 {
     // All callers that wait for one id share an entry, so the number of ids in the queue bounds this dictionary.
@@ -54,7 +57,7 @@ internal sealed partial class JobDriver
             ThrowIfClosed();
             if (!_waiters.TryGetValue(id, out waiter))
                 _waiters.Add(id, waiter = new(Context.Scheduler));
-            NotifyWaiters([id]);
+            NotifyWaiters([id]); // the job may have finished already
         }
 
         return await waiter.WaitAsync(cancellationToken).ConfigureAwait(false);
@@ -93,7 +96,7 @@ internal sealed partial class JobDriver
     }
 
     /// <summary>
-    /// Submits a batch from a transactional outbox, and returns the queue's record of the last batch accepted from that outbox.
+    /// Enqueues a batch of jobs from a transactional outbox. Returns a receipt, which names the last batch accepted from that outbox.
     /// </summary>
     public async ValueTask<OutboxReceipt?> ForwardAsync(OutboxBatch batch, bool outboxUsesNodeQuota, CancellationToken cancellationToken)
     {
@@ -106,6 +109,8 @@ internal sealed partial class JobDriver
         });
         var bytes = chargedCopies * batch.Jobs.Sum(static job => JobLimits.OverheadBytes + job.Job.Length);
         var request = new JobControl(ControlVerb.Forward) { Batch = batch };
+
+        // Group is the queue's Raft group here. AdmitAsync runs the callback only if the bytes fit into the quota.
         await Group.Quota.AdmitAsync(bytes, request, control => ExecuteControlAsync(control, cancellationToken)).ConfigureAwait(false);
         return Read(replica => replica.Receipts.Find(batch.OutboxId));
     }
@@ -120,7 +125,7 @@ internal sealed partial class JobDriver
         return consumerGroup;
     }
 
-    // A level 1 operation would read the empty name as "all groups". The placeholder group has no dead letters, so return 0 instead.
+    // A QueueOperation would read the empty name as "all groups". The placeholder group has no dead letters, so return 0 instead.
     private ValueTask<int> OperateOnDeadLettersAsync(Verb verb, string? group, long jobNumber, CancellationToken cancellationToken) =>
         group is "" ? new(0) : ExecuteOperationAsync(new QueueOperation(verb, ValidateGroup(group) ?? "", jobNumber, ""), cancellationToken);
 

@@ -2,9 +2,11 @@ using static Mosaik.Primitives.TimeMath;
 
 namespace Mosaik.Jobs.Protocol;
 
-// Each process of a work queue holds a lease, which every command of that process renews. When a lease expires, the queue reassigns the
-// jobs of that process. This file decides when this process renews and, on the leader, when other leases expire. Replica is the local
-// copy of the queue's state. It has each process's last heartbeat, with one offer (a number of job slots) per consumer group.
+// Each process of a work queue (identified by a session id) holds a lease, which every command of that process renews. When a lease expires,
+// the queue reassigns the jobs of that process. This file decides when this process renews and, on the leader, when other leases expire.
+//
+// Replica is the local copy of the queue's state. It stores each process's last heartbeat. A heartbeat has the lease duration and one offer
+// per consumer group: the number of jobs that the process can run at a time (its slots).
 //
 // An idle process saves renewals by switching to a long lease:
 // 1. After one lease period without work (_isIdle), the process offers zero slots.
@@ -29,13 +31,14 @@ internal sealed partial class JobSessionCore
     {
         var renewedAt = TimeSpan.FromTicks(localProcess.Heartbeat.RenewalTicks);
         var hasLongLease = IsIdleConfirmed && localProcess.Heartbeat.LeaseMs == LeaseMs;
-        if (hasLongLease)
+        if (hasLongLease) // renew halfway through it
             return RoundDown(renewedAt + TimeSpan.FromMilliseconds(LeaseMs / 2), IdleRenewalAlignment);
         return HasFreeSlotForReadyJob(localProcess) ? Min(_leases.RenewAt, renewedAt + EarlyRenewalInterval) : _leases.RenewAt;
     }
 
-    // A job can stay unassigned despite a free slot: the queue assigns the job of a crashed process only to the sender of a command, and a
-    // clock jump makes every process look unresponsive. An early renewal is a command that gets such a job assigned.
+    // A ready job can stay unassigned despite a free slot, because the queue assigns jobs only to processes that it considers alive. After a
+    // clock jump, no process qualifies. For the job of a crashed process, only the sender of the current command does. In both cases, an
+    // early renewal proves that this process is alive, and gets the job assigned.
     private bool HasFreeSlotForReadyJob(WorkerProcess localProcess) => Array.Exists(localProcess.Heartbeat.Offers, offer =>
         Replica.FindGroup(offer.Group) is { Policy.IsPaused: false, OldestReadyAt: not long.MaxValue } // MaxValue: no job is ready
         && offer.Slots > localProcess.CountRunning(offer.Group));
@@ -50,9 +53,11 @@ internal sealed partial class JobSessionCore
 
     private void DetectIdleness(TimeSpan now)
     {
-        // OldestReadyAt is long.MaxValue if no job is ready. The enqueued count reveals jobs that other processes have already taken.
-        var enqueuedCount = 0L;
+        // The process is not idle while it runs jobs (_attempts), has no workers, or has jobs to enqueue (_requests).
         var hasWork = _attempts.Count > 0 || _workers.Count == 0 || _requests.HasJobs;
+
+        // Nor is it idle if one of its groups has a ready job. A change in the enqueued count reveals jobs that other processes have taken.
+        var enqueuedCount = 0L;
         foreach (var worker in _workers)
         {
             if (Replica.FindGroup(worker.Offer.Group) is not { Policy.IsPaused: false } group)

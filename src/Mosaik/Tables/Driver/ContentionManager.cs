@@ -10,10 +10,13 @@ namespace Mosaik.Tables.Driver;
 /// results.
 /// </summary>
 /// <remarks>
+/// <para>Each attempt of a transaction produces a <see cref="Proposal"/>: its writes, and one <see cref="ReadCondition"/> per key or range
+/// that it has read. The replica rejects the proposal as a conflict if any of those keys has changed.</para>
 /// <para>Within a node, transactions that have conflicted on a key wait in that key's queue. The transaction at the front retries, and may
 /// commit the transactions behind it in the same round trip. Transactions that commit together in this way are called a chain.</para>
 /// <para>Across nodes, the leader would always win, because it sees each commit first. Every node therefore watches the log for starving
-/// transactions, which were rejected repeatedly. For a short time, local transactions with fewer conflicts do not write their keys.</para>
+/// transactions, which were rejected repeatedly. A local transaction with fewer conflicts pauses before it writes a key that a starving
+/// transaction has read.</para>
 /// </remarks>
 internal sealed class ContentionManager(GroupsContext context)
 {
@@ -23,7 +26,7 @@ internal sealed class ContentionManager(GroupsContext context)
 
     private readonly Lock _lock = new();
     private readonly Dictionary<byte[], LinkedList<Waiter>> _queues = new(EncodedKeyComparer.Instance);
-    private readonly List<(ReadCondition Keys, uint Conflicts, TimeSpan Until)> _starvingTransactions = [];
+    private readonly List<(ReadCondition Condition, uint Conflicts, TimeSpan Until)> _starvingTransactions = [];
 
     /// <summary>Called when the replica rejects any node's transaction. A starving one gets priority for one round trip per conflict.</summary>
     public void OnTransactionRejected(uint conflictCount, ReadCondition condition, TimeSpan roundTrip)
@@ -41,7 +44,7 @@ internal sealed class ContentionManager(GroupsContext context)
 
     /// <summary>
     /// Returns a key on which a transaction should yield to other transactions, and how long to pause. Returns null if the transaction can
-    /// be submitted now.
+    /// be submitted now. A transaction that has read nothing never yields. <paramref name="isQueued"/> is true after <see cref="JoinQueue"/>.
     /// </summary>
     public (byte[] Key, TimeSpan Pause)? FindContendedKey(Proposal proposal, bool isQueued)
     {
@@ -54,9 +57,9 @@ internal sealed class ContentionManager(GroupsContext context)
             foreach (var write in proposal.Writes)
             {
                 if (!isQueued && _queues.ContainsKey(write.SortKey))
-                    return (write.SortKey, TimeSpan.Zero);
+                    return (write.SortKey, TimeSpan.Zero); // no pause, but do not overtake the key's queue
                 var starvingIndex = _starvingTransactions.FindLastIndex(
-                    other => other.Conflicts > proposal.Conflicts && other.Keys.Covers(write.SortKey));
+                    other => other.Conflicts > proposal.Conflicts && other.Condition.Covers(write.SortKey));
                 if (starvingIndex >= 0)
                     return (write.SortKey, _starvingTransactions[starvingIndex].Until - now);
             }
@@ -90,7 +93,10 @@ internal sealed class ContentionManager(GroupsContext context)
             return [.. _queues[first.Key].Where(static waiter => !waiter.Turn.IsCompleted).Take(TransactionChain.MaxTransactions - 1)];
     }
 
-    /// <summary>Keeps a transaction in its queue until <see cref="LeaveQueue"/> has been called one more time.</summary>
+    /// <summary>
+    /// Keeps a transaction in its queue until <see cref="LeaveQueue"/> has been called one more time. A chain uses this to block the queue until
+    /// its outcome is known, even if its first caller cancels.
+    /// </summary>
     public void Retain(Waiter waiter)
     {
         lock (_lock)

@@ -6,12 +6,14 @@ using Mosaik.Discovery.Protocol.Readiness;
 namespace Mosaik.Collections.Driver.Migrating;
 
 /// <summary>
-/// Reports the readiness of a migration, which copies a source collection to a target and records its progress in a replicated register.
-/// The gate blocks calls to the target meanwhile. The state <c>AwaitingReplicas</c> keeps the node ready, so that a rollout can continue.
+/// Reports a migration to the node's readiness check. A migration copies a source collection to a target during a rolling update, and records
+/// its progress in a replicated register. Until the migration is complete, the gate blocks the application's calls to the target.
 /// </summary>
 /// <remarks>
-/// The source and the register are the dependencies. They are ignored once the migration is complete and both have been ready, because they
-/// lose their quorum during the rollout of a later release that no longer declares the migration.
+/// <para>A migration may be waiting for the rolling update itself. It then reports <c>AwaitingReplicas</c>. Unlike <c>NotReady</c>, that
+/// state lets the node pass its readiness probe, so that the update can continue.</para>
+/// <para>The source and the register are the dependencies. They are ignored once the migration is complete and both have been ready. Otherwise
+/// they would block the rollout of a later release without the migration, during which they lose their quorum.</para>
 /// </remarks>
 internal sealed class MigrationReadiness(CollectionInstance target, MigrationHandles handles, MigrationGate gate) : IReadinessComponent
 {
@@ -19,7 +21,7 @@ internal sealed class MigrationReadiness(CollectionInstance target, MigrationHan
     private volatile string? _warning;
     private volatile bool _ignoresDependencies;
 
-    public string Kind => "migration to";
+    public string Kind => "migration to"; // followed by Name in messages
 
     public string Name => target.Group.Readiness.Name;
 
@@ -27,7 +29,7 @@ internal sealed class MigrationReadiness(CollectionInstance target, MigrationHan
 
     public MigrationStep Step { get => _step; set => _step = value; }
 
-    /// <summary>A problem that needs attention but does not block the target collection, or null if there is none.</summary>
+    /// <summary>A message if the source was written after it had been copied, but the target still serves calls. Otherwise null.</summary>
     public string? Warning { get => _warning; set => _warning = value; }
 
     public void IgnoreDependencies() => _ignoresDependencies = true;
@@ -35,7 +37,7 @@ internal sealed class MigrationReadiness(CollectionInstance target, MigrationHan
     public ComponentReadiness CheckReadiness(ReadinessContext readinessContext)
     {
         var step = Step;
-        if (step == MigrationStep.RejectCalls)
+        if (step == MigrationStep.RejectCalls) // the source has changed since it was copied
             return ComponentReadiness.NotReady($"has stopped: {gate.ClosedReason}");
         if (_ignoresDependencies)
         {
@@ -58,6 +60,7 @@ internal sealed class MigrationReadiness(CollectionInstance target, MigrationHan
             MigrationStep.AwaitSource => sourceReadiness,
             MigrationStep.AwaitRegister => registerReadiness,
             MigrationStep.AwaitTarget => CheckDependency(target, "the new collection", readinessContext),
+            // The source's name may be misspelled, so the rolling update must not continue yet.
             MigrationStep.VerifySourceName => ComponentReadiness.NotReady($"is not complete: {gate.ClosedReason}"),
             _ => new ComponentReadiness(ComponentState.AwaitingReplicas, $"is not complete: {gate.ClosedReason}"),
         };
@@ -66,13 +69,13 @@ internal sealed class MigrationReadiness(CollectionInstance target, MigrationHan
         return worstDependency.State > stepReadiness.State ? worstDependency : stepReadiness;
     }
 
-    /// <summary>Returns a finding (a problem for the node's status report) if the migration blocks calls, or its target lacks writes.</summary>
+    /// <summary>Returns a finding (a problem for the node's status report) if the migration blocks calls or has missed late writes.</summary>
     public IEnumerable<Finding> ReadFindings()
     {
         var warning = Warning;
         if (gate.IsOpen && warning is null)
             return [];
-        var name = target.Options.Secret is null ? Name : $"{target.Group.Id:S}";
+        var name = target.Options.Secret is null ? Name : $"{target.Group.Id:S}"; // the name of a collection with a secret is private
         var (code, level, state) = Step switch
         {
             _ when warning is not null => ("migration-late-writes", FindingLevel.Degraded, "has missed writes"),

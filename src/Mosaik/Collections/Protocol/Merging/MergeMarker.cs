@@ -6,12 +6,12 @@ namespace Mosaik.Collections.Protocol.Merging;
 
 /// <summary>
 /// A log entry that coordinates the merge after a network partition (docs/protocol/collections.md#markers). When a partition heals, one
-/// side's log entries are rolled back, and one member writes their changes again. That member appends a Claim marker, the changes, and a
-/// Done marker. <c>Entries</c> identifies the rolled-back entries. Versions markers list which writes to each key the member has seen.
+/// side's log entries are rolled back, and one member (the proposer) writes their changes again. The proposer appends a Claim marker, then
+/// the changes with their Versions markers, and finally a Done marker. <c>Entries</c> is the set of rolled-back log entries.
 /// </summary>
 /// <remarks>
 /// Members that cannot merge must ignore markers. A marker is therefore disguised as an expired snapshot request, the only no-op command
-/// that all collections have. The request's time is <c>Kind</c> seconds after 1970, and a payload with the entries or versions follows it.
+/// that all collections have. The request's time is <c>Kind</c> seconds after 1970. A payload follows, with <c>Entries</c> or <c>Versions</c>.
 /// </remarks>
 internal sealed record MergeMarker(MergeMarkerKind Kind, PeerId Sender, VersionVector Entries)
 {
@@ -19,6 +19,7 @@ internal sealed record MergeMarker(MergeMarkerKind Kind, PeerId Sender, VersionV
     private const byte MergeTag = 0x18;
     private const ulong VersionsPayloadType = 0x19;
 
+    /// <summary>For a Versions marker: the writes that the sender has seen for each key. Empty for the other kinds.</summary>
     public IReadOnlyList<KeyVersion> Versions { get; init; } = [];
 
     /// <summary>Decodes a snapshot request command as a marker. Returns null if the command is a real snapshot request.</summary>
@@ -45,6 +46,7 @@ internal sealed record MergeMarker(MergeMarkerKind Kind, PeerId Sender, VersionV
     /// <summary>Tags a command that writes merged changes, to distinguish it from an application command.</summary>
     public static byte[] AppendMergeTag(byte[] command) => [.. command, MergeTag];
 
+    /// <summary>Whether a command has the tag. If the command is incomplete without its last byte, that byte is data and not the tag.</summary>
     public static bool HasMergeTag(CollectionCore core, ReadOnlySpan<byte> command) =>
         command is [.. var untagged, MergeTag] && core.IsWellFormed(untagged);
 
@@ -87,7 +89,7 @@ internal sealed record KeyVersion(ulong KeyHash, EntryId[] Writes);
 /// <summary>The meaning of a marker. The numeric values are part of the wire format.</summary>
 internal enum MergeMarkerKind
 {
-    /// <summary>The sender becomes the proposer (the member that writes the merged changes), unless another member already is.</summary>
+    /// <summary>The sender becomes the proposer, unless another member already is.</summary>
     Claim = 0,
 
     /// <summary>The sender replaces the proposer.</summary>

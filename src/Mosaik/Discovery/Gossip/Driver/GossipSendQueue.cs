@@ -8,9 +8,10 @@ namespace Mosaik.Discovery.Gossip.Driver;
 /// The outgoing messages of one gossip connection. The gossip event loop enqueues without blocking, and a single sender task dequeues.
 /// </summary>
 /// <remarks>
-/// The sender dequeues all messages together, so that they share a write and packets. The first message after an idle period is sent
-/// immediately. Further broadcasts are batched until the interval elapses or the queue is half full. A membership message flushes the queue
-/// immediately. Only broadcast messages are "droppable". The queue can also hold finish markers, which make the sender close its streams.
+/// <para>Gossip has two kinds of messages. Broadcasts may be delayed or dropped (<c>IsDroppable</c>). Membership messages are urgent. The queue
+/// can also hold finish markers, which make the sender close its streams.</para>
+/// <para>The sender dequeues all messages together, so that they share a write and packets. The first message after an idle period is sent
+/// immediately. Further broadcasts are batched until the interval elapses, the queue is half full, or a membership message arrives.</para>
 /// </remarks>
 internal sealed class GossipSendQueue(int capacity, TimeSpan interval, TaskScheduler scheduler, TimeProvider timeProvider)
 {

@@ -38,7 +38,7 @@ internal sealed record CatalogState
     public ImmutableSortedDictionary<GroupId, ImmutableSortedSet<PeerId>> MembersByGroup { get; init; } =
         ImmutableSortedDictionary<GroupId, ImmutableSortedSet<PeerId>>.Empty;
 
-    /// <summary>Nonstandard expiry times. All entries that are not listed here expire <c>PurgeAfter</c> after their update time.</summary>
+    /// <summary>Nonstandard expiry times. Any other signed entry expires <c>PurgeAfter</c> after its timestamp (<c>Version.Update</c>).</summary>
     public ImmutableSortedDictionary<PeerId, long> ExpiryOverrides { get; init; } = ImmutableSortedDictionary<PeerId, long>.Empty;
 
     /// <summary>The number of known peers whose round-trip time exceeds <see cref="DiscoveryOptions.MaxRtt"/>.</summary>

@@ -7,9 +7,11 @@ namespace Mosaik.Groups.Backups.Protocol;
 /// called a log object (docs/protocol/continuous-backup.md#uploading).
 /// </summary>
 /// <remarks>
-/// This leader's buffered and uploaded entries form one range without gaps. The range is <i>linked</i> to the backup if the store can restore
-/// the index at which the range starts. For example, if buffering starts after index 100 and the store ends at 90, the range is not linked
-/// until <see cref="Resume"/> adds entries 91 to 100 from the local log, or until a new snapshot has been uploaded.
+/// <para>A backup consists of a snapshot and the log objects after it. A new leader starts buffering entries at its commit
+/// index, but the stored backup may end earlier. The leader's entries are <i>linked</i> once no gap separates them from the backup. Only
+/// then can they be restored.</para>
+/// <para>For example, buffering starts after index 100 and the backup ends at 90. The entries become linked when <see cref="Resume"/> adds
+/// entries 91 to 100 from the local log, or when a new snapshot has been uploaded.</para>
 /// </remarks>
 /// <param name="limits">The sizes of objects.</param>
 /// <param name="machine">Distinguishes writes from keep-alive commands, such as lease renewals, which an idle application sends too.</param>
@@ -22,7 +24,9 @@ internal sealed class UploadCore(BackupLimits limits, IRaftMachine machine, ulon
 
     private readonly List<LogBatch> _batches = [];
     private readonly long _startUnixTimeMs = startUnixTimeMs;
-    // The entries after index Start are buffered or uploaded, and those up to Uploaded are in the store. Null after the buffer was dropped.
+
+    // This leader is responsible for all entries after index Start, and has uploaded them up to index Uploaded. Null while buffering is
+    // stopped (see DropBufferedEntries).
     private (ulong Start, ulong Uploaded)? _range = (commitIndex, commitIndex);
     private TimeSpan? _unlinkedSince = startedAt;
     private LogBatch? _inFlightBatch;
@@ -33,7 +37,7 @@ internal sealed class UploadCore(BackupLimits limits, IRaftMachine machine, ulon
     private long _lastCommitUnixMs = startUnixTimeMs;
     private long _logReplayCostBytes, _snapshotBytes;
 
-    /// <summary>The last index that the store is known to restore, or 0.</summary>
+    /// <summary>The highest log index up to which the backup is known to be complete, or 0.</summary>
     public ulong RestorableIndex { get; private set; }
 
     public long BufferedBytes { get; private set; }
@@ -53,7 +57,9 @@ internal sealed class UploadCore(BackupLimits limits, IRaftMachine machine, ulon
     public TimeSpan? BehindSince =>
         _unlinkedSince ?? _inFlightBatch?.FirstWriteAt ?? _batches.Find(static batch => batch.FirstWriteAt is not null)?.FirstWriteAt;
 
-    /// <summary>When the next log object is due. Keep-alives wait for a write, unless they have filled half of the reserved memory.</summary>
+    /// <summary>
+    /// When the next log object is due. A batch with only keep-alives is not worth uploading until it fills half of the group's reserved memory.
+    /// </summary>
     public TimeSpan NextDeadline => _batches switch
     {
         { Count: > 1 } => TimeSpan.Zero, // the first batch is complete, so it is due now
@@ -61,12 +67,12 @@ internal sealed class UploadCore(BackupLimits limits, IRaftMachine machine, ulon
         _ => TimeSpan.MaxValue,
     };
 
-    /// <summary>Whether an entry is an application write, activates a new state machine version, or seals the group (makes it read-only).</summary>
+    /// <summary>Whether an entry is an application write, activates a feature level (state machine version), or makes the group read-only.</summary>
     public static bool IsWrite(IRaftMachine machine, ReadOnlySpan<byte> entry) =>
         entry is [(byte)EntryKind.Command, .. var command] ? !machine.IsKeepAlive(command) : IsActivationOrSeal(entry);
 
     private static bool IsActivationOrSeal(ReadOnlySpan<byte> entry) =>
-        ConfigEntry.ReadFeatureLevel(entry) > 1 // a cheap filter: both kinds of entries carry a state machine version above 1
+        ConfigEntry.ReadFeatureLevel(entry) > 1 // a cheap filter: both kinds of entries carry a level above 1
         && ConfigEntry.TryRead(entry, voterCount: 0, out var config)
         && config is { Change: ConfigChangeKind.Activate or ConfigChangeKind.Seal };
 
@@ -118,7 +124,7 @@ internal sealed class UploadCore(BackupLimits limits, IRaftMachine machine, ulon
         BytesSinceSnapshot = _logReplayCostBytes = 0;
         _lastBegunSnapshotIndex = index;
 
-        // The state is only known to be current as of the last commit, because another member may have replaced an isolated leader since then.
+        // Date the snapshot at its last commit, not at the present. This leader may be isolated, and a new leader may have committed more since.
         return index == _lastCapturedIndex ? _lastCommitUnixMs : Math.Max(_lastCommitUnixMs, unixTimeMs);
     }
 
@@ -131,7 +137,7 @@ internal sealed class UploadCore(BackupLimits limits, IRaftMachine machine, ulon
 
     /// <summary>
     /// Returns the next log object if it is due. The caller must upload it and call <see cref="EndUpload"/> before the next call.
-    /// <paramref name="isFinal"/> means that no more entries will be captured, so that waiting for more is pointless.
+    /// <paramref name="isFinal"/> means that no more entries will be buffered, so that waiting for more is pointless.
     /// </summary>
     public (LogObjectName Name, ReadOnlyMemory<byte> Body)? BeginUpload(TimeSpan now, bool isFinal)
     {

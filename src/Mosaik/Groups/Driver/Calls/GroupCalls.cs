@@ -13,9 +13,10 @@ namespace Mosaik.Groups.Driver.Calls;
 /// frees its queue capacity. Weak queries (local reads) bypass the core, but are deferred until the node is online.
 /// </summary>
 /// <remarks>
-/// <para>A command call waits either for the commit or, if it is a <i>feed</i> (<c>WaitForAppend</c>), only until its commands are appended.
-/// Both kinds occupy queue capacity until the commit. A command call with a <c>Retry</c> state is submitted and resubmitted by the retrier.
-/// Other command calls are resubmitted only after a redirect, which is a rejection during a leadership transfer.</para>
+/// <para>A command call normally waits for the commit. A <i>feed</i> (<c>FeedAsync</c>) waits only until its commands are appended to the
+/// log. Both kinds occupy queue capacity until the commit.</para>
+/// <para>If a call allows retries, its <c>Retry</c> property is set, and <see cref="CallRetrier"/> repeats it. Any other call is resubmitted
+/// only if it was <i>redirected</i>: rejected without effect during a leadership transfer.</para>
 /// <para>Used only on the group's event loop, except for <see cref="Queue"/>. A step is one iteration of that loop.</para>
 /// </remarks>
 internal sealed class GroupCalls(GroupContext context, RaftCore core)
@@ -40,6 +41,7 @@ internal sealed class GroupCalls(GroupContext context, RaftCore core)
 
     public CallQueue Queue { get; } = new(context.Options.CommandQueueCapacity, context.Loop.Wake);
 
+    // The core's ShouldPauseCalls is true during a leadership transfer.
     private bool CanResubmit => _redirectedCalls.Count > 0 && !_core.ShouldPauseCalls;
 
     /// <inheritdoc cref="CallRetrier.Attach"/>
@@ -76,8 +78,8 @@ internal sealed class GroupCalls(GroupContext context, RaftCore core)
     }
 
     /// <summary>
-    /// Returns whether commands must stay queued. This is the case during a leadership transfer, while this node is being promoted to
-    /// voter, and briefly while a batch is in flight.
+    /// Returns whether commands must stay queued. This is the case during a leadership transfer, while this node reconnects to the members
+    /// to become a voter, and briefly while a batch is in flight.
     /// </summary>
     public bool MustPauseCommands(RaftCore core, VoterPromotion voterPromotion) => core.ShouldPauseCalls
         || voterPromotion.ShouldPauseCalls(context.Now)
@@ -86,8 +88,8 @@ internal sealed class GroupCalls(GroupContext context, RaftCore core)
     /// <summary>Returns whether a call can be started or retried now. Also decides what wakes the loop while commands are paused.</summary>
     public bool HasWork(bool areCommandsPaused)
     {
-        // A leader with at most one caller rarely receives a command while a batch is in flight. It therefore sets no pacing timer, and
-        // lets a new command wake the loop.
+        // During a pause, the loop normally ignores new commands and sets a timer for the end of the pause. A leader with at most one caller
+        // rarely receives a command during a pause. It therefore saves the timer, and lets a new command wake the loop.
         _isWaitingForPauseToEnd = areCommandsPaused && (_core.Role != RaftRole.Leader || _pendingCalls.Count > 1 || Queue.HasPendingCommand);
         return Queue.HasWork(_isWaitingForPauseToEnd) || _retrier.HasWork || CanResubmit;
     }
@@ -158,6 +160,8 @@ internal sealed class GroupCalls(GroupContext context, RaftCore core)
 
         if (_drainCompletion is null)
             return;
+
+        // A node that is offline only because of a leadership transfer can still complete its calls.
         var canCallsSucceed = (_core.IsOnline || _core.ShouldPauseCalls) && !effects.Status.QuorumStatus.LacksQuorum;
         if ((_pendingCalls.Count == 0 && Queue.IsEmpty) || !canCallsSucceed)
             _drainCompletion.TrySetResult();
@@ -179,10 +183,10 @@ internal sealed class GroupCalls(GroupContext context, RaftCore core)
         _deferredQueries.FailAll(createError(null));
     }
 
-    /// <summary>The outcome of a call that was passed to the Raft core, or was about to be.</summary>
+    /// <summary>Tells the caller of a failed call whether its commands may have been applied. Returns null for a query.</summary>
     private static OfflineOutcome? GetOfflineOutcome(GroupCall call) => call switch
     {
-        CommandCall { Retry: { Phase: RetryPhase.Waiting } retry } => retry.Failure.Outcome,
+        CommandCall { Retry: { Phase: RetryPhase.Waiting } retry } => retry.Failure.Outcome, // between two attempts
         _ => call.CommandCount > 0 ? OfflineOutcome.Unknown : null,
     };
 

@@ -51,6 +51,7 @@ internal sealed class RaftEventLog(GroupContext context)
                 GroupsLog.TooManyVoters(logger, group, e.Count, e.Limit);
                 break;
             case RaftEvent.NoQuorum e:
+                // Before the first leader, the group may just be waiting for the other replicas to start.
                 var level = _lastLeader is null ? context.NodeContext.WaitingLogLevel : LogLevel.Warning;
                 GroupsLog.NoQuorum(logger, level, group, e.PresentCount, e.QuorumSize);
                 break;

@@ -8,7 +8,8 @@ using Mosaik.Waiting;
 
 namespace Mosaik.Groups.Driver.Traces;
 
-/// <summary>Queues trace context records for one peer, and sends them over a link that is closed when idle.</summary>
+/// <summary>Queues trace records for one peer, and sends them over a link that is closed when idle.</summary>
+/// <remarks>A record tells the peer which distributed trace a range of Raft log entries belongs to.</remarks>
 internal sealed class PeerTraceQueue(PeerId peer, GroupsContext context, LocalNode node)
 {
     public const int MaxQueuedRecords = 4096;

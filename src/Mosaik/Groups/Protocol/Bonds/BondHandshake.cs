@@ -46,7 +46,7 @@ internal static class BondHandshake
         var reader = new PostcardReader(payload.Span);
         if (!reader.TryReadRaw(UniqueId.Length, out var network) || !reader.TryReadRaw(UniqueId.Length, out var group))
             return false;
-        if (!TryReadResponse(payload[reader.Position..], out var body))
+        if (!TryReadResponse(payload[reader.Position..], out var body)) // the rest of a request has the format of a response
             return false;
         request = new Request(NetworkId.FromRaw(network), GroupId.FromRaw(group), body);
         return true;
@@ -63,7 +63,7 @@ internal static class BondHandshake
         for (var i = 0; i < count; i++)
         {
             if (!ParsedPeerEntry.TryRead(payload[reader.Position..], out var entry)
-                || !reader.TryReadRaw(entry.Bytes.Length, out _))
+                || !reader.TryReadRaw(entry.Bytes.Length, out _)) // advances past the entry
                 return false;
             if (entries.Count < MaxEntries)
                 entries.Add(entry);

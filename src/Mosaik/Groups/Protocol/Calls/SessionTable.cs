@@ -25,13 +25,12 @@ internal sealed class SessionTable(int capacity = 4096)
 
     private readonly Dictionary<ulong, SessionEntry> _sessions = [];
 
-    // _position counts all recorded commands. _lastEvictedPosition is the position of the last evicted session's final command, so every
-    // session with a later command is still in the table.
+    // _position counts the recorded commands of all sessions, and serves as a logical clock. _lastEvictedPosition is the position of the
+    // newest command that the table has forgotten through an eviction.
     private ulong _position, _lastEvictedPosition;
 
     /// <summary>
-    /// Creates the id of a new command. The local replica should be up to date, because a command from an unknown session is rejected if
-    /// its table position predates the last eviction.
+    /// Creates the id of a new command. The local replica should be up to date, or else <see cref="IsNew"/> may reject the command as too old.
     /// </summary>
     /// <param name="session">A random id, which must be different after each restart.</param>
     /// <param name="number">A sequence number that is greater than the session's previous number.</param>
@@ -40,6 +39,9 @@ internal sealed class SessionTable(int capacity = 4096)
     /// <summary>
     /// Whether the command has provably not been applied yet. If the result is false, the state machine must ignore the command.
     /// </summary>
+    /// <remarks>
+    /// An unknown session is either new or was evicted. Its command is certainly new only if it was created after all forgotten commands.
+    /// </remarks>
     public bool IsNew(CommandNumber command) =>
         _sessions.TryGetValue(command.Session, out var lastCommand) ? command.Number > lastCommand.Number : command.After >= _lastEvictedPosition;
 
@@ -94,7 +96,7 @@ internal sealed class SessionTable(int capacity = 4096)
 /// <summary>Identifies a command and all its retries.</summary>
 /// <param name="Session">The id of the submitting session.</param>
 /// <param name="Number">The command's number in the session.</param>
-/// <param name="After">The number of commands that the sender's table had recorded when this command was created.</param>
+/// <param name="After">The position (number of recorded commands) of the sender's table when this command was created.</param>
 [StructLayout(LayoutKind.Auto)]
 internal readonly record struct CommandNumber(ulong Session, ulong Number, ulong After);
 

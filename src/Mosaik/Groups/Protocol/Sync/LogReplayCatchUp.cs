@@ -15,11 +15,11 @@ namespace Mosaik.Groups.Protocol.Sync;
 /// <item>Check that the target has the term that the leader announced, and append the buffered messages.</item>
 /// </list>
 /// <para>After a mismatch with the leader, the catch-up restarts with the leader as its only source.</para>
-/// <para>Unless the group requires a majority, two nodes can bootstrap it independently, and write different entries with the same index and
-/// term. A log's <i>lineage</i> is the id of the bootstrap that started it. If the lineages may differ, the follower skips probing and
-/// compares the payloads from index 1.</para>
-/// <para>This file processes fetched ranges; the other parts send the requests and validate the responses. A <i>bond</i> is the connection
-/// to a member, and a <i>legacy</i> member runs the Rust implementation.</para>
+/// <para>In Raft, entries with the same index and term are equal. That does not hold in a group without a quorum, which two nodes can
+/// bootstrap independently. A log therefore has a <i>lineage</i>: the id of the bootstrap that started it. Unless both logs are known to
+/// come from the same bootstrap, the follower skips probing and compares the entries' bytes from index 1.</para>
+/// <para>This file processes fetched ranges; the other parts send the requests and validate the responses. <c>Host</c> is this node's Raft
+/// core. A <i>bond</i> is the connection to a member. A <i>legacy</i> peer lacks the .NET protocol extensions, as Rust nodes do.</para>
 /// </remarks>
 internal sealed partial class LogReplayCatchUp : CatchUp
 {
@@ -40,7 +40,7 @@ internal sealed partial class LogReplayCatchUp : CatchUp
     private ulong _probeIndex;
     private ulong _lastIndexToCompare; // fetched entries up to this index are compared with local entries; later ones are appended
     private ulong _startWithVerifiedOverlap; // the start of a range whose preceding entry is known to match, or 0
-    private bool _comparesBytes;
+    private bool _comparesBytes; // the value of NeedsByteComparison at the last Restart
     private bool _usesOnlyLeader;
     private TimeSpan _nextAvailabilityRequestAt;
     private TimeSpan _leaderBackoffUntil;
@@ -51,8 +51,8 @@ internal sealed partial class LogReplayCatchUp : CatchUp
         var limits = new FetchLimits(host.Settings.ReplayFetchTimeout, MaxBackoff, MaxWindow: 1, MaxBatch: host.Settings.ReplayBatchSize);
         _ranges = new RangeFetcher<EntryBlock>(limits);
         _nextAvailabilityRequestAt = host.Now;
-        _usesOnlyLeader = host.HasHadLegacyPeer;
-        host.LegacyBatchLimit.Reset();
+        _usesOnlyLeader = host.HasHadLegacyPeer; // an overlap then proves nothing about a follower's log (see HasAmbiguousTerms)
+        host.LegacyBatchLimit.Reset(); // the adaptive size limit for requests to legacy peers
         Restart();
     }
 
@@ -91,6 +91,7 @@ internal sealed partial class LogReplayCatchUp : CatchUp
         SendRequests();
     }
 
+    /// <summary>Handles a catch-up message. Returns false for a protocol violation.</summary>
     public override bool Receive(BondView sender, ReadOnlyMemory<byte> message)
     {
         switch (ReplayMessage.Read(message, sender.SupportsExtensions))
@@ -187,6 +188,7 @@ internal sealed partial class LogReplayCatchUp : CatchUp
         return true;
     }
 
+    // Returns false if the group cannot continue, which also stops the catch-up.
     private bool TruncateFrom(ulong from)
     {
         _lastIndexToCompare = from - 1;
@@ -227,7 +229,7 @@ internal sealed partial class LogReplayCatchUp : CatchUp
         return last;
     }
 
-    // Returns false only if the leader has sent an invalid entry.
+    // Step 3. Returns false only if the leader has sent an invalid entry. Whether the catch-up has finished is in IsDone.
     private bool FinishIfComplete()
     {
         if (_probeIndex > 0 || _ranges.NextPosition <= TargetIndex)

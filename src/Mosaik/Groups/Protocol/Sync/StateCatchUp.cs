@@ -6,24 +6,27 @@ namespace Mosaik.Groups.Protocol.Sync;
 
 /// <summary>
 /// Catches up a follower whose state machine supports snapshots, using either the leader's retained entries or another member's snapshot.
-/// Entries are compared by term, index and <i>lineage</i>, the id of the bootstrap that started their log. <c>Host</c> is this node's Raft
-/// core, a <i>bond</i> is the connection to another member, and a <i>cursor</i> is an entry's term and index.
+/// <c>Host</c> is this node's Raft core, a <i>bond</i> is the connection to another member, and a <i>cursor</i> is an entry's term and index.
 /// </summary>
 /// <remarks>
 /// <list type="number">
 /// <item>Ask whether the leader's log still contains this node's last committed entry. If so, go to step 4.</item>
-/// <item>Request a snapshot, preferably from a follower (the <i>source</i>). Ask the leader to confirm the snapshot's last entry.</item>
+/// <item>Request a snapshot, preferably from a follower. That member (the <i>source</i>) responds with an <c>Offer</c>, which names the
+/// snapshot's last entry. Ask whether the leader's log contains that entry.</item>
 /// <item>Receive the snapshot in chunks, and load it. For an <see cref="IFetchingStore"/>, the chunks only describe the snapshot, and the
 /// state machine downloads the data itself (a <i>custom fetch</i>).</item>
 /// <item>Fetch the remaining entries from the leader. Keep matching local entries, which may already count toward a quorum.</item>
 /// <item>Append the leader's messages that were buffered in the meantime.</item>
 /// </list>
-/// After a timeout, the catch-up restarts at step 1, with another source if possible.
+/// <para>After a timeout, the catch-up restarts at step 1, with another source if possible.</para>
+/// <para>Both questions to the leader are a <c>CompareRequest</c>, and <c>IsSame</c> in the response means yes. Logs that were bootstrapped
+/// independently can have equal cursors, so the request also has the <i>lineage</i>: the id of the bootstrap that started the log.</para>
 /// </remarks>
 internal sealed class StateCatchUp : CatchUp
 {
     private const int MinChunksInFlight = 2;
     private const int MaxChunksInFlight = 32;
+    private const int MaxRequestsPerReceivedChunk = 2;
     private const int MaxBytesInFlight = 8 * 1024 * 1024;
 
     // The timeout is long enough for a slow link. A failed member is detected sooner, when its connection closes.
@@ -32,7 +35,7 @@ internal sealed class StateCatchUp : CatchUp
     private static readonly TimeSpan PollInterval = TimeSpan.FromMilliseconds(50);
 
     private readonly IStateStore _store;
-    private readonly TermHistory _terms;
+    private readonly TermHistory _terms; // the last index of each term in the local log
     private readonly SortedSet<PeerId> _failedSources = [];
     private readonly Queue<ReadOnlyMemory<byte>> _chunks = [];
     private Phase _phase = Phase.BackingOff;
@@ -46,8 +49,8 @@ internal sealed class StateCatchUp : CatchUp
     private IStateFetch? _fetch;
     private bool _hasInvalidEntry;
 
-    // An upper bound for the last entry shared with the leader's log. If the logs have diverged, the leader answers step 1 twice: first
-    // with this entry and IsSame = true, and then with the entry that was asked about and IsSame = false.
+    // If the logs have diverged, the leader sends an extra response before its "no" in step 1. That response has IsSame set, and its cursor
+    // is stored here. The logs have nothing in common after that cursor.
     private LogCursor? _lastCommonEntry;
 
     public StateCatchUp(ICatchUpHost host, IStateStore store, TermHistory terms, BondView leader, in AppendEntries firstMessage)
@@ -153,7 +156,7 @@ internal sealed class StateCatchUp : CatchUp
         }
         else if (_phase == Phase.Comparing && response.IsSame)
         {
-            _lastCommonEntry = response.Cursor; // the first of the two answers for diverged logs
+            _lastCommonEntry = response.Cursor; // the extra response for diverged logs
         }
         else if (_phase == Phase.ConfirmingSnapshot && response.Cursor == _offer?.Cursor)
         {
@@ -211,7 +214,7 @@ internal sealed class StateCatchUp : CatchUp
         EnterPhase(Phase.AwaitingCustomFetch, PollInterval);
     }
 
-    /// <summary>Polls the state machine's own transfer. Returns false if it has failed.</summary>
+    /// <summary>Polls the custom fetch, and loads the snapshot when it is done. Returns false if the catch-up must restart.</summary>
     private bool TryPollCustomFetch(TimeSpan now)
     {
         var progress = _fetch!.Poll(out var chunks); // _fetch is set in this phase
@@ -228,7 +231,7 @@ internal sealed class StateCatchUp : CatchUp
     private void LoadSnapshot(Queue<ReadOnlyMemory<byte>> chunks)
     {
         var offer = _offer!; // _offer is set in this phase
-        _store.Consume(chunks);
+        _store.Consume(chunks); // replaces the state machine's state
         _chunks.Clear();
 
         // Find where the local log diverges from the snapshot, so that lost entries can be reported. A term history lists the last index
@@ -249,7 +252,7 @@ internal sealed class StateCatchUp : CatchUp
     {
         EnterPhase(Phase.ReceivingSnapshot, ResponseTimeout);
         var window = Math.Clamp(MaxBytesInFlight / Math.Max(_maxChunkBytes, 1), MinChunksInFlight, MaxChunksInFlight);
-        for (var i = 0; i < MinChunksInFlight && _inFlightCount < window; i++, _inFlightCount++)
+        for (var i = 0; i < MaxRequestsPerReceivedChunk && _inFlightCount < window; i++, _inFlightCount++)
             Host.Send(_source, new StateMessage.ChunkRequest(_transferId).ToFrame());
     }
 

@@ -19,6 +19,7 @@ internal abstract record ClusterReply
 
     private const byte EndTag = 0, MemberTag = 1, ExportHeaderTag = 2, BatchTag = 3, RestorePlanTag = 4, ProgressTag = 5;
     private const int MaxTextLength = 4096, MaxNameLength = 256, MaxVoters = 64, MaxPartsPerItem = 3;
+    private const int MaxLayoutLength = 2 * GroupLayouts.MaxBytes; // leaves room for Base64
     private const long MaxUnixMilliseconds = 253_402_300_799_999; // the end of the year 9999
 
     /// <summary>Reads a reply, or returns null if it is malformed. Trailing bytes are reserved for later releases.</summary>
@@ -30,7 +31,7 @@ internal abstract record ClusterReply
             EndTag => new End(ReadOptionalText(ref reader)),
             MemberTag => new Member(ReadReport(ref reader)),
             ExportHeaderTag => new ExportHeader(
-                reader.ReadText(MaxTextLength), Layout: reader.ReadString(2 * GroupLayouts.MaxBytes), Count: (int)reader.ReadUInt32(int.MaxValue)),
+                reader.ReadText(MaxTextLength), Layout: reader.ReadString(MaxLayoutLength), Count: (int)reader.ReadUInt32(int.MaxValue)),
             BatchTag => new Batch(reader.ReadList(MaxItemsPerBatch, static (ref r) =>
                 new ExportedItem(r.ReadList(MaxPartsPerItem, static (ref part) => part.ReadBytes().ToArray()), r.ReadNumber(MaxUnixMilliseconds)))),
             RestorePlanTag => new RestorePlan(reader.ReadNumber(MaxUnixMilliseconds), ReadOptionalText(ref reader)),
@@ -148,6 +149,7 @@ internal abstract record ClusterReply
         protected override void Write(ref PostcardWriter writer) => writer.WriteByte(ProgressTag);
     }
 
+    /// <summary>The next items of an export. An item's parts are its encoded fields, such as a key and a value.</summary>
     internal sealed record Batch(IReadOnlyList<ExportedItem> Items) : ClusterReply
     {
         protected override void Write(ref PostcardWriter writer)

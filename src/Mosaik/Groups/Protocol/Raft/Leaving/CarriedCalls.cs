@@ -1,17 +1,17 @@
 namespace Mosaik.Groups.Protocol.Raft.Leaving;
 
 /// <summary>
-/// Carries this node's pending calls (submitted commands and queries) over a leadership transfer (handover), so that they do not fail. After
+/// Keeps ("carries") this node's pending commands and queries across a leadership transfer ("handover"), so that they do not fail. After
 /// any other term change, pending calls fail with an unknown outcome (docs/protocol/groups.md#calls-during-a-handover).
 /// </summary>
 /// <remarks>
-/// The old leader acknowledges every call that it has appended, and then sends a heartbeat that names its successor and its last log index.
-/// These messages arrive in order. If the successor's log has no entry of the old term after that index, the unacknowledged calls were
-/// never appended. They are then redirected: returned to the caller, which can safely resend them to the successor.
+/// <para>A command may be resent to the new leader (redirected) only if it is certainly not in the log. This node can tell as follows.</para>
+/// <para>The old leader acknowledges every command that it appends, and then sends a final heartbeat with its last log index. These messages
+/// arrive in order, so all acknowledgements up to that index have arrived with the heartbeat. If the successor's log has no entry of the old
+/// term after that index, the unacknowledged commands are not in the log.</para>
 /// </remarks>
 internal sealed class CarriedCalls(RaftSettings settings, StepContext step, PendingCalls pendingCalls)
 {
-    // _latestHandover is the most recently announced handover. _pendingHandover is the handover that still has pending calls.
     private Handover? _latestHandover;
     private Handover? _pendingHandover;
 
@@ -52,7 +52,7 @@ internal sealed class CarriedCalls(RaftSettings settings, StepContext step, Pend
     {
         if (_pendingHandover is null && _latestHandover?.Term != term)
             return false;
-        pendingCalls.RedirectQueries(step.Effects);
+        pendingCalls.RedirectQueries(step.Effects); // queries are always safe to repeat
         if (_pendingHandover is null && pendingCalls.Count > 0)
             _pendingHandover = _latestHandover;
         return true;
@@ -92,7 +92,7 @@ internal sealed class CarriedCalls(RaftSettings settings, StepContext step, Pend
 
         public BondView? LeaderBond => leaderBond;
 
-        /// <summary>The index up to which the leader's acknowledgements have arrived.</summary>
+        /// <summary>The index in the old leader's final heartbeat.</summary>
         public LogIndex? LastAcknowledgedIndex { get; set; }
 
         /// <summary>The last index of the old leader's term in the successor's log.</summary>
