@@ -268,11 +268,14 @@ public ref partial struct PostcardWriter
         Unsafe.WriteUnaligned(ref destination,
             BitConverter.IsLittleEndian ? word : BinaryPrimitives.ReverseEndianness(word));
 
+    /// <summary>Splits 56 bits into eight groups of 7 bits, and puts each group into its own byte.</summary>
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
     private static ulong SpreadSevenBitGroups(ulong value)
     {
         if (Bmi2.X64.IsSupported)
             return Bmi2.X64.ParallelBitDeposit(value, 0x7F7F_7F7F_7F7F_7F7F);
+
+        // Halve the groups three times: 2 x 28 bits, 4 x 14 bits, 8 x 7 bits.
         value = (value & 0x0000_0000_0FFF_FFFF) | ((value & 0x00FF_FFFF_F000_0000) << 4);
         value = (value & 0x0000_3FFF_0000_3FFF) | ((value & 0x0FFF_C000_0FFF_C000) << 2);
         return (value & 0x007F_007F_007F_007F) | ((value & 0x3F80_3F80_3F80_3F80) << 1);

@@ -93,14 +93,15 @@ internal static class BackupRestoreCommand
 
     private static async Task<RestoreStep> PlanAsync(ClusterSession session, MemberReport[] members, DateTimeOffset time, CancellationToken cancellation)
     {
+        // A deposed leader may still claim to lead, so choose the leader with the newest log.
         if (members.Where(static member => member.HasFlag(MemberReportFlags.IsLeader)).MaxBy(static member => member.LastLogPosition) is not { } leader)
             return new RestoreStep(members[0], Plan: null, "it has no leader, or its leader runs a version without continuous backup");
         if (leader.HasFlag(MemberReportFlags.NeedsTicket))
             return new RestoreStep(leader, Plan: null, "it admits only nodes with a ticket, so use Mosaik:RestoreFrom");
         if (leader.DisconnectedVoters is [var missingVoter, ..])
             return new RestoreStep(leader, Plan: null, $"its voter {session.GetNodeName(missingVoter.PeerId)} is not connected");
-        if (session.FindBlocker(leader) is { } blocker)
-            return new RestoreStep(leader, Plan: null, blocker);
+        if (session.FindBlocker(leader) is { } blockingReason)
+            return new RestoreStep(leader, Plan: null, blockingReason);
         var (plan, rejectionReason) = await session.Client.PlanRestoreAsync(leader, time, cancellation);
 
         // Time 0 means that the group's first backup is later than the target. With --all, such a group must become empty. For a named
@@ -133,6 +134,7 @@ internal static class BackupRestoreCommand
         yield return "Each group is unavailable while its members copy the restored data. Do not restart or deploy replicas before the command has finished.";
     }
 
+    /// <summary>The result of planning one group's restore: either the leader's plan, or the reason why there is no plan.</summary>
     private sealed record RestoreStep(MemberReport Member, ClusterReply.RestorePlan? Plan, string? RejectionReason)
     {
         public string Action => Plan switch

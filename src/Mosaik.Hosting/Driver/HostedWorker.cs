@@ -6,7 +6,10 @@ using Mosaik.Networking;
 
 namespace Mosaik.Hosting.Driver;
 
-/// <summary>The worker of one consumer group in a host. Routes each job to the handler of its type, and runs the handler in a new scope.</summary>
+/// <summary>
+/// The worker of one consumer group of a work queue, in a .NET host. Routes each job to the handler of its type, and runs the handler in a
+/// new dependency injection scope.
+/// </summary>
 /// <remarks>A route pairs a handler with its policy: the group's worker options, with the handler's own retry and timeout settings.</remarks>
 internal sealed class HostedWorker<T>
 {
@@ -24,7 +27,8 @@ internal sealed class HostedWorker<T>
         foreach (var handler in handlers)
             _routes.Add(handler.JobType, new(CreatePolicy(options, handler), (job, cancellationToken) => RunAsync(handler, job, cancellationToken)));
 
-        // Draining gets only part of the shutdown timeout. The rest is needed to cancel handlers, return jobs and leave the network.
+        // Draining (waiting for running handlers) gets only part of the shutdown timeout. The rest is needed to cancel the handlers, return
+        // their jobs to the queue, and leave the cluster.
         var shutdownTimeout = provider.ShutdownTimeout;
         var drainTimeout = options.DrainTimeout;
         var isUnlimited = shutdownTimeout == Timeout.InfiniteTimeSpan;
@@ -68,6 +72,7 @@ internal sealed class HostedWorker<T>
     /// </summary>
     private static string[] GetHandledTypes(string group, List<JobHandler<T>> handlers)
     {
+        // Each handler contributes the names of its [JsonDerivedType] types. A handler of T itself, or without such names, needs all jobs.
         var names = handlers.ConvertAll(static handler => handler.JobType == typeof(T) ? [] : JobTypeNames<T>.GetDeclaredNames(handler.JobType));
         var receivesAllTypes = group == WorkerOptions.DefaultGroup || names.Exists(static list => list is []);
         return receivesAllTypes ? [] : [.. names.SelectMany(static list => list).Distinct(StringComparer.Ordinal)];
@@ -77,6 +82,8 @@ internal sealed class HostedWorker<T>
     {
         var policy = handler.Configure?.Invoke(groupOptions) ?? groupOptions;
         policy.Validate();
+
+        // Copy only the options that a handler may change. If the copy differs from the policy, the handler has changed another option.
         var allowedPolicy = groupOptions with
         {
             MaxAttempts = policy.MaxAttempts,

@@ -3,13 +3,14 @@ using System.Collections.Immutable;
 namespace Mosaik.Postcard.Layouts;
 
 /// <summary>
-/// Builds a <see cref="Layout"/>, a schema with one node per type. Node 0 is reserved for the root, which lists the roles: named top-level
-/// types, such as a map's key and value. The schema is derived from the converters, so it always matches the actual encoding.
+/// Builds a <see cref="Layout"/>, a schema that lets two application versions check whether they can read each other's data. It has one node
+/// per type. Node 0 is the root, which lists the <i>roles</i>: named top-level types, such as a map's key and value. The schema is derived
+/// from the converters (serializers), so it always matches the actual encoding.
 /// </summary>
 internal sealed class LayoutBuilder
 {
     private readonly Dictionary<PostcardConverter, int> _indexes = new(ReferenceEqualityComparer.Instance);
-    private readonly Dictionary<int, int> _optionNodeIndexes = [];
+    private readonly Dictionary<int, int> _optionNodeIndexes = []; // maps a type's node to the Option (nullable) node that wraps it
     private readonly List<LayoutNode?> _nodes = [null];
 
     /// <summary>The converters, by node index. The root node and the Option nodes that wrap nullable references have no converter.</summary>
@@ -22,7 +23,7 @@ internal sealed class LayoutBuilder
         var members = ImmutableArray.CreateBuilder<LayoutMember>();
         foreach (var (role, use, converter) in roles)
         {
-            members.Add(CreateMember(role, converter, (ulong)use));
+            members.Add(CreateMember(role, converter, tag: (ulong)use)); // a role's tag says whether it is a value, a key or a message
             // Keys are compared by their bytes, so they cannot gain fields and need no defaults. A member's Type is a node index.
             if (use != LayoutUse.Key)
                 AddDefaults(members[^1].Type, visitedNodes: []);
@@ -56,7 +57,7 @@ internal sealed class LayoutBuilder
 
     private int GetOrAddNode(PostcardConverter converter)
     {
-        while (converter.Inner is { } inner)
+        while (converter.Inner is { } inner) // a wrapper shares the node of the converter that it wraps
             converter = inner;
         if (_indexes.TryGetValue(converter, out var index))
             return index;
@@ -70,8 +71,8 @@ internal sealed class LayoutBuilder
         return index;
     }
 
-    // Records the default values for top-level records only. Nested records never use defaults, and evaluating defaults runs application
-    // constructors.
+    // Records the default values, which a reader uses for members that older data lacks. Only top-level records can use defaults. Nested
+    // records are skipped, because evaluating defaults runs application constructors.
     private void AddDefaults(int index, HashSet<int> visitedNodes)
     {
         if (!visitedNodes.Add(index))

@@ -10,6 +10,8 @@ namespace Mosaik.Quic.Connection;
 // Multipath support. One active path carries all data, and _ids, _addresses and _builder belong to that path. The other open paths are on
 // standby: they carry only ACKs, path validation and keep-alives. This file builds their packets, runs their timers and sends
 // hole-punching probes. PathManager decides which paths to use. It has one slot per path id, which holds a path while that path is open.
+// A Poll method builds a datagram if one is due, and returns whether it did. An off-path datagram goes to an address other than the path's
+// current address.
 internal sealed partial class QuicConnectionCore
 {
     private PathManager? _multipath;    // set when the handshake completes, if multipath was negotiated
@@ -44,7 +46,8 @@ internal sealed partial class QuicConnectionCore
         var addressExchange = new AddressExchange(IsClient, peerParameters.MaxPeerAddresses);
         var scheduler = new PathProbeScheduler(addressExchange, new PathProber(_settings.Random), _settings.PathSelector);
         var table = new PathTable(_activePath, peerParameters.InitialMaxPathId.GetValueOrDefault());
-        _multipath = new PathManager(IsClient, table, scheduler, _settings.IsRelayed!, CreatePath, _events);  // multipath requires IsRelayed
+        // Multipath serves to add a direct path to a relayed connection, so it is negotiated only if the IsRelayed callback is set.
+        _multipath = new PathManager(IsClient, table, scheduler, _settings.IsRelayed!, CreatePath, _events);
         _multipath.SetLocalAddresses(now, _owner.LocalAddresses);
         _levels.HasMultiplePaths = true;
         _activePath.IdleSince = now;
@@ -57,10 +60,10 @@ internal sealed partial class QuicConnectionCore
     private ConnectionPath CreatePath(PathSlot slot, PathAddress address)
     {
         var peerParameters = _handshake.PeerParameters!;  // the handshake is complete
-        var state = CreatePathState(address, isValidated: IsClient);
+        var state = CreatePathState(address, isValidated: IsClient); // the anti-amplification limit applies only to the server
         var loss = CreateLossDetector(state);
         loss.SetPeerAckDelay((int)peerParameters.AckDelayExponent, TimeSpan.FromMilliseconds(peerParameters.MaxAckDelayMilliseconds));
-        loss.OnHandshakeConfirmed(TimeSpan.Zero);
+        loss.OnHandshakeConfirmed(TimeSpan.Zero); // the time is irrelevant here and below, because a new path has nothing pending
         var application = new EncryptionLevelState(EncryptionLevel.OneRtt, loss[PacketSpaceId.Application], _levels.ApplicationLevel.Crypto);
         var path = AssemblePath(slot.Id, state, loss, slot.Ids, application);
         path.Addresses.EnableMigration(TimeSpan.Zero, peerParameters);
@@ -143,10 +146,10 @@ internal sealed partial class QuicConnectionCore
     {
         transmit = default;
         var space = standby.ApplicationLevel.Space;
-        var path = standby.Addresses.Current;
+        var pathState = standby.Addresses.Current;
         var builder = standby.Builder;
         var needsPing = space.PendingProbeCount > 0 || standby.IsPingDue;
-        var datagram = buffer[..(int)Math.Min(PathState.MinDatagramSize, path.SendAllowance)];
+        var datagram = buffer[..(int)Math.Min(PathState.MinDatagramSize, pathState.SendAllowance)];
         standby.Loss.SetAmplificationLimited(now, standby.Addresses.IsAmplificationLimited);
         if (standby.Addresses.IsAmplificationLimited)
             return false;
@@ -174,8 +177,8 @@ internal sealed partial class QuicConnectionCore
         if (standby.Addresses.TryClearPaddingFlag())
             builder.PadTo(datagram, datagram.Length);
         var length = builder.Seal(now, datagram);
-        path.OnDatagramSent(length);
-        transmit = new Transmit(path.Address, length, length, Ecn.NotEct);
+        pathState.OnDatagramSent(length);
+        transmit = new Transmit(pathState.Address, length, length, Ecn.NotEct);
         return true;
     }
 
@@ -217,7 +220,7 @@ internal sealed partial class QuicConnectionCore
                 _idleTimer.RequestPing();
             else
                 path.IsPingDue = true;
-            path.ApplicationLevel.Space.Sent.Trim();
+            path.ApplicationLevel.Space.Sent.Trim(); // the path is idle, so free the memory that tracked its sent packets
         }
     }
 }

@@ -6,7 +6,7 @@ namespace Mosaik.Quic.Tls;
 /// <summary>
 /// The server side of the TLS handshake. Responds to ClientHello with all messages from ServerHello to Finished, after at most one
 /// HelloRetryRequest, and then authenticates the client. For the reasons to reject a handshake, see
-/// docs/protocol/quic.md#refused-handshakes.
+/// docs/protocol/quic.md#refused-handshakes. TlsServerHandshake.ClientHello.cs validates the ClientHello and calls the Send methods below.
 /// </summary>
 internal sealed partial class TlsServerHandshake : TlsHandshakeCore
 {
@@ -79,12 +79,13 @@ internal sealed partial class TlsServerHandshake : TlsHandshakeCore
         return true;
     }
 
-    private bool SendFlight(KeyExchange exchange, ReadOnlySpan<byte> share, ReadOnlySpan<byte> alpn)
+    /// <summary>Sends all messages from ServerHello to Finished.</summary>
+    private bool SendFlight(KeyExchange exchange, ReadOnlySpan<byte> clientShare, ReadOnlySpan<byte> alpn)
     {
         Span<byte> random = stackalloc byte[TlsConstants.RandomLength];
         _settings.Random.Fill(random);
         var hello = WriteServerHello(random, exchange.Group, exchange.PublicShare);
-        if (!TryDeriveHandshakeSecrets(exchange, share))
+        if (!TryDeriveHandshakeSecrets(exchange, clientShare))
             return Fail(TlsAlert.IllegalParameter, "an unusable key share");
         var schedule = KeySchedule!; // created by TryDeriveHandshakeSecrets
         SendCrypto(EncryptionLevel.Initial, hello);
@@ -94,7 +95,7 @@ internal sealed partial class TlsServerHandshake : TlsHandshakeCore
         var writer = new TlsWriter(512);
         WriteEncryptedExtensions(writer, alpn);
         if (_settings.Certificate is null)
-            WriteCertificateRequest(writer); // raw public keys are mutual; with a server certificate, the client is anonymous
+            WriteCertificateRequest(writer); // both sides present raw public keys; with an X.509 server certificate, the client is anonymous
         WriteAuthentication(writer, signerIsServer: true, schedule.ServerHandshakeTraffic, _settings.Certificate);
         DeriveApplicationSecrets(schedule);
         SendCrypto(EncryptionLevel.Handshake, writer.WrittenMemory);

@@ -8,14 +8,14 @@ namespace Mosaik.Groups;
 /// Lets new and lagging members catch up by fetching the log from other members and replaying it. The log is never
 /// compacted, so the state machine can always be rebuilt. Use it when the full history stays small enough to keep.
 /// </summary>
-/// <remarks>Both options and the state machine's wire name are part of the group id.</remarks>
+/// <remarks>Both options and the state machine's type name are hashed into the group id, so all members must use the same values.</remarks>
 public sealed record LogReplaySync : IStateSync
 {
     private static readonly UniqueId BaseSignature = UniqueId.From("mosaik_log_replay_sync");
 
     /// <summary>Creates the log replay options for a state machine type.</summary>
     /// <param name="machine">
-    /// The state machine's type. Its wire name (<see cref="WireNames"/>) becomes part of the group id.
+    /// The state machine's type. Its name, as computed by <see cref="WireNames"/>, becomes part of the group id.
     /// </param>
     public LogReplaySync(Type machine)
     {

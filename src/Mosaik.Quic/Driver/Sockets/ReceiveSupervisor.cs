@@ -13,8 +13,9 @@ namespace Mosaik.Quic.Driver.Sockets;
 /// continuation returns. Inlining is disabled until then, so at most one thread is stuck. Slow continuations also disable inlining for a
 /// cooldown period (<see cref="ReceiveSchedulingPolicy.ComputeCooldown"/>).</para>
 /// <para>Receive threads are numbered by <em>generation</em>. The _state field holds the current generation times two, plus one while a
-/// continuation is running. For example, thread 0 sets the state to 1 before a continuation and back to 0 afterwards. To retire the thread
-/// in between, the watchdog or Dispose changes the 1 to 2. The thread's compare-and-swap from 1 to 0 then fails, and the thread exits.</para>
+/// continuation is running. For example, thread 0 sets the state to 1 before a continuation and back to 0 afterwards. In between, the
+/// watchdog or Dispose can <em>retire</em> the thread by changing the 1 to 2. The thread's compare-and-swap from 1 to 0 then fails, and the
+/// thread exits.</para>
 /// </remarks>
 /// <param name="startThread">Creates and starts the receive thread for a generation.</param>
 /// <param name="watchdogName">The name of the watchdog thread.</param>
@@ -35,7 +36,10 @@ internal sealed class ReceiveSupervisor(Func<long, Thread> startThread, string w
     /// <summary>Whether the receive thread may run a continuation inline now.</summary>
     public bool CanRunInline => !_hasStuckThread && ReceiveSchedulingPolicy.AllowsInlining(GetRemainingCooldown(Elapsed));
 
-    /// <summary>The continuations that <see cref="RunInline"/> runs after the first one, unless they are moved to other threads.</summary>
+    /// <summary>
+    /// Further continuations that the same received datagrams have woken. <see cref="RunInline"/> runs them after the first one, unless they
+    /// are moved to other threads.
+    /// </summary>
     public ContinuationBatch Batch { get; } = new();
 
     private static TimeProvider Clock => TimeProvider.System;
@@ -51,7 +55,7 @@ internal sealed class ReceiveSupervisor(Func<long, Thread> startThread, string w
     /// <summary>Runs a continuation on the calling thread, or posts it if the socket is being closed.</summary>
     /// <param name="generation">The calling thread's generation.</param>
     /// <param name="work">The continuation.</param>
-    /// <returns>False if the calling thread was replaced and must not use the socket again.</returns>
+    /// <returns>False if the calling thread was retired and must not use the socket again.</returns>
     public bool RunInline(long generation, IChainableContinuation work)
     {
         var idleState = generation * 2;
@@ -109,9 +113,9 @@ internal sealed class ReceiveSupervisor(Func<long, Thread> startThread, string w
         var start = batchStart;
         for (var work = first; work is not null; work = Batch.TakeNext())
         {
-            ContinuationChain.Run(work);
+            ContinuationChain.Run(work); // may also run a continuation that this one wakes
             var end = Elapsed;
-            // A built-in step (the event loop of QUIC or of a replicated data type) may run longer than application code.
+            // Mosaik's own event loops (built-in steps) may run longer than application code before they cause a cooldown.
             var cooldown = ReceiveSchedulingPolicy.ComputeCooldown(GetRemainingCooldown(end), end - start, ContinuationChain.HasRunBuiltInStep);
             Volatile.Write(ref _cooldownEndTicks, (end + cooldown).Ticks);
             if (end - batchStart >= ReceiveSchedulingPolicy.MaxBatchTime)

@@ -6,9 +6,10 @@ namespace Mosaik.Collections.Protocol;
 // means that the key is absent. A single-value collection is treated as having one implicit key.
 internal abstract partial class CollectionCore
 {
+    /// <summary>Returns an immutable snapshot of the items.</summary>
     public Tree<StoredItem> FreezeItems() => Items.Freeze();
 
-    /// <summary>Resets the items to a previously frozen state, in constant time.</summary>
+    /// <summary>Resets the items to an earlier snapshot, in constant time.</summary>
     public virtual void Restore(CollectionState state) => Items.Reset(state.Items);
 
     /// <summary>Enumerates the items that were added, removed or changed between two states.</summary>
@@ -33,11 +34,11 @@ internal abstract partial class CollectionCore
         {
             Items.Clear();
             if (item is not null)
-                Items.Add(0, item);
+                Items.Add(0, item); // 0 takes the place of the key's hash
             return;
         }
 
-        var probe = new KeyProbe(key.KeyBytes);
+        var probe = new KeyProbe(key.KeyBytes); // the key in the form that the tree searches for
         if (item is not null)
             Items.Upsert(in probe, item);
         else if (Items.TryFind(in probe, out var path, out _))

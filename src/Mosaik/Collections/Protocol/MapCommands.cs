@@ -6,6 +6,7 @@ namespace Mosaik.Collections.Protocol;
 /// <summary>Encodes map operations as commands for <see cref="MapCore"/>.</summary>
 internal static class MapCommands<TKey, TValue>
 {
+    // The unused parameter lets callers pass this method as a one-argument encoder, like the others.
     public static byte[] EncodeClear(Groups.Unit noArguments) => CommandWriter.Encode((uint)Clear);
 
     public static byte[] EncodeSet(KeyValuePair<TKey, TValue> entry, ValueCodec<TValue>? codec = null) =>
@@ -30,6 +31,8 @@ internal static class MapCommands<TKey, TValue>
             w.WriteValue(args.key);
             w.WriteOptionalBytes(args.expected);
             w.WriteOptionalBytes(args.replacement);
+
+            // Tells the replicas that the expected value still has all fields, including those that this application version does not know.
             w.WriteCompleteValueMarker(args.codec);
         });
 

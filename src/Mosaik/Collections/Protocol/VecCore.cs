@@ -4,7 +4,8 @@ namespace Mosaik.Collections.Protocol;
 
 /// <summary>The deterministic state machine of a replicated list. A command with an out-of-range index has no effect.</summary>
 /// <remarks>
-/// Elements are ordered by position. The tree's rank field stores the XXH3 hash of each encoded element, which speeds up searches by value.
+/// <c>Items</c> is a tree that holds the elements in list order. Each item has one <i>part</i> (serialized field), the element. Beside each
+/// item, the tree stores a number, the <i>rank</i>. Here the rank is the element's hash, which speeds up searches by value.
 /// </remarks>
 internal sealed class VecCore : CollectionCore
 {
@@ -32,13 +33,17 @@ internal sealed class VecCore : CollectionCore
 
         PushBackMany = 9,
 
-        TakeSnapshot = 10,
+        TakeSnapshot = 10, // handled by the base class
     }
 
     public override uint SnapshotCommandTag => (uint)Command.TakeSnapshot;
 
-    public override int PackedPartCount => 1; // a stored item has one field, the element
+    public override int PackedPartCount => 1; // the number of parts per item
 
+    /// <summary>
+    /// Returns at most <paramref name="maxCount"/> commands that turn one list into another: one Truncate to their common prefix, and then a
+    /// PushBack for each remaining element.
+    /// </summary>
     public override IEnumerable<byte[]> EncodeDifference(Tree<StoredItem> source, Tree<StoredItem> target, int maxCount)
     {
         var keepCount = TreeDifference.FindFirstDifference(source, target, StoredItem.AreEqual) ?? target.Count;

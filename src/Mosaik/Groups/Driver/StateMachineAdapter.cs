@@ -33,7 +33,7 @@ internal class StateMachineAdapter<TCommand, TQuery, TResult> : IRaftMachine
     private readonly List<ReadOnlyMemory<byte>> _payloads = [];
     private GroupContext? _context;
     private StateMachineUsage _usage; // detects an instance that is shared, or has state from an earlier group
-    private TCommand[] _batch = [];
+    private TCommand[] _batch = []; // reused for each batch; stays unfilled for an in-place state machine
 
     public StateMachineAdapter(
         IStateMachine<TCommand, TQuery, TResult> machine, Func<IStateMachine<TCommand, TQuery, TResult>>? factory, DatumFormat format)
@@ -42,6 +42,8 @@ internal class StateMachineAdapter<TCommand, TQuery, TResult> : IRaftMachine
         _usage = StateMachineUsage.GetOrCreate(machine);
         _factory = factory;
         Format = MachineFormat.GetEffectiveFormat(machine, format);
+
+        // Postcard is the binary format. A versioned state machine must reject unknown trailing fields, which Canonical decoding does.
         CommandCodec = machine.CommandCodec ?? (machine is IFeatureLevels<TCommand> && Format.IsPostcard
             ? new PostcardDatumCodec<TCommand> { DecodeMode = PostcardForm.Canonical }
             : MachineFormat.CreateCommandCodec<TCommand>(Format));
@@ -74,6 +76,7 @@ internal class StateMachineAdapter<TCommand, TQuery, TResult> : IRaftMachine
 
     public LeadershipPreference Preference => Machine.Preference;
 
+    /// <summary>Whether the report of a log rollback must list all removed commands.</summary>
     public bool NeedsAllRolledBackCommands { get; set; }
 
     /// <summary>The state machine's filter for re-executing rolled-back commands, or null if it has none.</summary>
@@ -99,8 +102,10 @@ internal class StateMachineAdapter<TCommand, TQuery, TResult> : IRaftMachine
         return Time?.Wrap(machine) ?? machine;
     }
 
+    /// <summary>The state machine's optional hooks for reducing its memory use.</summary>
     public ILargeState? LargeState => Machine as ILargeState;
 
+    /// <summary>The state machine's optional counters, which a restore advances so that no value is issued twice.</summary>
     public ISkippableCounters? SkippableCounters => Machine as ISkippableCounters;
 
     public bool CanReset => _factory is not null || Machine is IResettable;
@@ -112,7 +117,7 @@ internal class StateMachineAdapter<TCommand, TQuery, TResult> : IRaftMachine
 
     private protected virtual bool AppliesInPlace => false;
 
-    /// <summary>The user's state machine. A rebuild may replace it with a new instance.</summary>
+    /// <summary>The user's state machine. <see cref="TryReset"/> may replace it with a new instance.</summary>
     private protected IStateMachine<TCommand, TQuery, TResult> Machine { get; private set; }
 
     private GroupLoop? Loop => _context?.Loop;
@@ -300,7 +305,10 @@ internal class StateMachineAdapter<TCommand, TQuery, TResult> : IRaftMachine
         }
     }
 
-    /// <summary>Applies a run of consecutive commands that starts at <paramref name="offset"/> in the current batch.</summary>
+    /// <summary>
+    /// Applies a run that starts at <paramref name="offset"/> in the current batch. <paramref name="entries"/> holds the same commands as
+    /// bytes, for an in-place state machine.
+    /// </summary>
     private protected virtual void Apply(
         ReadOnlySpan<TCommand> commands, ReadOnlySpan<ReadOnlyMemory<byte>> entries, int offset, in ApplyContext context) =>
         Machine.ApplyBatch(commands, context);
@@ -309,12 +317,12 @@ internal class StateMachineAdapter<TCommand, TQuery, TResult> : IRaftMachine
 
     private protected virtual void OnBatchApplied(int count, ulong firstIndex, LogRange? awaitedRange)
     {
-        // Overridden for state machines that return replies.
+        // Overridden for state machines that return replies. Local callers await only the commands in awaitedRange.
     }
 
     private static MosaikConfigurationException CreateUnusableMachineError(string reason) => new("machine", reason);
 
-    /// <summary>Removes the timestamp and the deduplication id that precede a command.</summary>
+    /// <summary>Removes the timestamp (<see cref="AgreedClock"/>) and the deduplication id (<see cref="CallEnvelope"/>) from a command.</summary>
     private bool TryStripHeaders(ref ReadOnlySpan<byte> entry, out UniqueId? id)
     {
         id = null;

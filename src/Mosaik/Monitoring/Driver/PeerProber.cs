@@ -8,8 +8,9 @@ using Mosaik.Waiting;
 namespace Mosaik.Monitoring.Driver;
 
 /// <summary>
-/// Probes whether this node can reach the peers with which it shares groups, streams or connections. Probing runs only while a monitoring
-/// client (watcher) requests it. Without probing, detecting an outage takes up to 30 s. Thread-safe.
+/// Probes whether this node can reach the peers with which it shares groups, streams or connections. A probe is a minimal status request,
+/// which asks only for the peer's name. Probing runs only while a monitoring client (watcher) requests it. Without probing, detecting an
+/// outage takes up to 30 s. Thread-safe.
 /// </summary>
 internal sealed class PeerProber(NetworkDiscovery discovery, NetworkStreams streams, PeerNameCache peerNames)
 {
@@ -22,8 +23,8 @@ internal sealed class PeerProber(NetworkDiscovery discovery, NetworkStreams stre
 
     private readonly Lock _lock = new();
     private readonly LocalNode _node = discovery.Driver.Node;
-    private readonly SortedDictionary<PeerId, (StatusPoller Poller, DateTimeOffset StartedAt)> _pollers = [];
-    private TimeSpan? _probeUntil; // null while no watcher requests probing
+    private readonly SortedDictionary<PeerId, (StatusPoller Poller, DateTimeOffset PeerStartedAt)> _pollers = [];
+    private TimeSpan? _probeUntil; // null while KeepProbing may start a new RunAsync loop
 
     /// <summary>Keeps probing for at least <paramref name="duration"/>, and returns the current results.</summary>
     public IReadOnlyList<PeerProbeResult> KeepProbing(TimeSpan duration)
@@ -59,7 +60,7 @@ internal sealed class PeerProber(NetworkDiscovery discovery, NetworkStreams stre
 
     private async Task RunAsync()
     {
-        var delayTimer = new Signal(_node.Links.Scheduler, _node.Links.TimeProvider);
+        var delayTimer = new Signal(_node.Links.Scheduler, _node.Links.TimeProvider); // never set; only its timeout is used
         try
         {
             do
@@ -85,14 +86,14 @@ internal sealed class PeerProber(NetworkDiscovery discovery, NetworkStreams stre
             foreach (var (poller, _) in _pollers.Values)
                 poller.Dispose();
             _pollers.Clear();
-            _probeUntil = isStopping ? TimeSpan.MaxValue : null; // MaxValue prevents a restart
+            _probeUntil = isStopping ? TimeSpan.MaxValue : null; // stay non-null on a stopping node, so that no new loop starts
             return false;
         }
     }
 
     /// <summary>
-    /// Selects the peers to probe. Group members have priority, followed by connected peers, and then by producers that a local consumer is
-    /// waiting for. A peer that becomes unresponsive remains selected even after its connection closes.
+    /// Selects the peers to probe, in this order of priority: group members, peers that have stopped answering probes, connected peers, and
+    /// stream producers that a local consumer is waiting for. A peer must be in the catalog (the membership list).
     /// </summary>
     private void SelectPeers()
     {

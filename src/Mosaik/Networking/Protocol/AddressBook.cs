@@ -7,8 +7,13 @@ namespace Mosaik.Networking.Protocol;
 
 /// <summary>
 /// Stores the addresses at which this node can try to connect to each peer. The addresses are never published. Each has an expiry and a
-/// source: the configuration (Explicit), the entry that the peer has signed and published (Signed), a "path" that a connection has used,
-/// or a "hint" from gossip, the DHT or mDNS.
+/// source:
+/// <list type="bullet">
+/// <item>Explicit: the configuration.</item>
+/// <item>Signed: the peer entry, a description of itself that the peer has signed and published.</item>
+/// <item>Inbound and <see cref="OutboundPathSource"/>: a <i>path</i>, which is an address that a connection has used.</item>
+/// <item>Gossip, Dht and Mdns: a <i>hint</i> from one of these discovery protocols.</item>
+/// </list>
 /// </summary>
 /// <remarks>
 /// <para>The class performs no I/O: the caller passes the current monotonic time and must hold a lock.</para>
@@ -26,12 +31,13 @@ internal sealed class AddressBook
 
     internal const int MaxResolvedAddresses = 32;
 
-    /// <summary>The limit on peers known only from hints and past connections.</summary>
+    /// <summary>The limit on peers that have neither an open connection nor an explicit address.</summary>
     internal const int MaxHintPeers = 10_000;
 
     internal const int MaxChangesBetweenSweeps = 4096;
 
-    // An extra source for addresses that this node has connected to. It sorts before every AddressSource value.
+    // Sources are stored as int, to allow this value besides those of AddressSource. It marks addresses that this node has connected to,
+    // and sorts first.
     private const int OutboundPathSource = -1;
 
     private static readonly TimeSpan SweepInterval = TimeSpan.FromSeconds(30);
@@ -56,8 +62,7 @@ internal sealed class AddressBook
 
     /// <summary>
     /// Merges addresses from any source except Signed and Inbound. An mDNS announcement, which supplies
-    /// <paramref name="announcedLifetime"/>, replaces the peer's previous one. Custom addresses are ignored, because they cannot be
-    /// connected to.
+    /// <paramref name="announcedLifetime"/>, replaces the peer's previous one. Only UDP and relay addresses are kept.
     /// </summary>
     public void Add(
         PeerId peer,
@@ -74,8 +79,8 @@ internal sealed class AddressBook
             AddressSource.Dht => now + DhtLifetime,
             _ => throw new ArgumentOutOfRangeException(nameof(source)),
         };
-        if (source == AddressSource.Mdns && _peers.TryGetValue(peer, out var existingEntry))
-            existingEntry.Items.RemoveAll(static i => i.Source == (int)AddressSource.Mdns);
+        if (source == AddressSource.Mdns && _peers.TryGetValue(peer, out var existingAddresses))
+            existingAddresses.Items.RemoveAll(static i => i.Source == (int)AddressSource.Mdns);
         Merge(peer, (int)source, addresses, expiresAt, now);
     }
 
@@ -89,23 +94,23 @@ internal sealed class AddressBook
     /// <summary>Records an open connection to the peer at this address.</summary>
     public void OnConnected(PeerId peer, TransportAddress address, bool isOutbound, TimeSpan now)
     {
-        var entry = GetOrAdd(peer);
-        var item = AddOrRefresh(entry, GetPathSource(isOutbound), address, now + GetPathLifetime(address, isOutbound), now);
+        var peerAddresses = GetOrAdd(peer);
+        var item = AddOrRefresh(peerAddresses, GetPathSource(isOutbound), address, now + GetPathLifetime(address, isOutbound), now);
         item.OpenConnectionCount++;
-        OnChanged(peer, entry, now);
+        OnChanged(peer, peerAddresses, now);
     }
 
     /// <summary>Records that the connection closed, and restarts the address's lifetime.</summary>
     public void OnDisconnected(PeerId peer, TransportAddress address, bool isOutbound, TimeSpan now)
     {
-        if (!_peers.TryGetValue(peer, out var entry))
+        if (!_peers.TryGetValue(peer, out var peerAddresses))
             return;
-        var item = entry.Items.Find(i => i.Source == GetPathSource(isOutbound) && i.Address == address);
+        var item = peerAddresses.Items.Find(i => i.Source == GetPathSource(isOutbound) && i.Address == address);
         if (item is null || item.OpenConnectionCount == 0)
             return;
         item.OpenConnectionCount--;
         item.ExpiresAt = now + GetPathLifetime(address, isOutbound);
-        OnChanged(peer, entry, now);
+        OnChanged(peer, peerAddresses, now);
     }
 
     /// <summary>Returns the most recent unexpired path to the peer, preferring open connections.</summary>
@@ -121,7 +126,7 @@ internal sealed class AddressBook
         // and catalog addresses count as the newest.
         var catalogAddresses = CatalogLookup(peer).Where(IsUsable)
             .Select(static address => (Rank: (int)AddressSource.Signed, Updated: TimeSpan.MaxValue, Address: address));
-        var storedAddresses = !_peers.TryGetValue(peer, out var entry) ? [] : entry.Items
+        var storedAddresses = !_peers.TryGetValue(peer, out var peerAddresses) ? [] : peerAddresses.Items
             .Where(i => i.IsUnexpired(now))
             .Select(static i => (Rank: i.OpenConnectionCount > 0 ? OutboundPathSource : i.Source, i.Updated, i.Address));
         return [.. catalogAddresses.Concat(storedAddresses)
@@ -134,7 +139,7 @@ internal sealed class AddressBook
 
     /// <summary>
     /// Returns how long a connection's path is remembered. An inbound relayed path expires sooner, because a peer stays connected only to
-    /// its home relay, and disconnects from other relays after a minute.
+    /// the relay that it advertises, and disconnects from other relays after a minute.
     /// </summary>
     private static TimeSpan GetPathLifetime(TransportAddress address, bool isOutbound) =>
         address is TransportAddress.Relay && !isOutbound ? RelayedPathLifetime : PathLifetime;
@@ -151,14 +156,14 @@ internal sealed class AddressBook
         _ => false,
     };
 
-    private static StoredAddress AddOrRefresh(PeerAddressList entry, int source, TransportAddress address, TimeSpan expiresAt, TimeSpan now)
+    private static StoredAddress AddOrRefresh(PeerAddressList peerAddresses, int source, TransportAddress address, TimeSpan expiresAt, TimeSpan now)
     {
-        var item = entry.Items.Find(i => i.Source == source && i.Address == address);
+        var item = peerAddresses.Items.Find(i => i.Source == source && i.Address == address);
         if (item is null)
         {
             item = new StoredAddress(source, address);
-            entry.Items.Add(item);
-            EvictExcessAddresses(entry, source, address is TransportAddress.Relay);
+            peerAddresses.Items.Add(item);
+            EvictExcessAddresses(peerAddresses, source, address is TransportAddress.Relay);
         }
 
         item.ExpiresAt = expiresAt;
@@ -167,7 +172,7 @@ internal sealed class AddressBook
     }
 
     /// <summary>Evicts the oldest addresses of a source that exceeds its limit. A hint source keeps only its newest relay.</summary>
-    private static void EvictExcessAddresses(PeerAddressList entry, int source, bool isRelay)
+    private static void EvictExcessAddresses(PeerAddressList peerAddresses, int source, bool isRelay)
     {
         var hintLimit = isRelay ? 1 : MaxHintAddresses;
         var limit = IsHint(source) ? hintLimit : MaxAddresses;
@@ -175,9 +180,9 @@ internal sealed class AddressBook
         {
             StoredAddress? oldest = null;
             var count = 0;
-            for (var i = 0; i < entry.Items.Count - 1; i++) // skip the last item, which was just added
+            for (var i = 0; i < peerAddresses.Items.Count - 1; i++) // skip the last item, which was just added
             {
-                var item = entry.Items[i];
+                var item = peerAddresses.Items[i];
                 if (item.Source != source || (item.Address is TransportAddress.Relay) != isRelay) // relays and UDP addresses count separately
                     continue;
                 count++;
@@ -187,41 +192,41 @@ internal sealed class AddressBook
 
             if (count < limit || oldest is null)
                 return;
-            entry.Items.Remove(oldest);
+            peerAddresses.Items.Remove(oldest);
         }
     }
 
     private void Merge(PeerId peer, int source, IEnumerable<TransportAddress> addresses, TimeSpan expiresAt, TimeSpan now)
     {
-        PeerAddressList? entry = null;
+        PeerAddressList? peerAddresses = null;
         foreach (var address in addresses)
         {
             if (!IsUsable(address))
                 continue;
-            entry ??= GetOrAdd(peer);
-            AddOrRefresh(entry, source, address, expiresAt, now);
+            peerAddresses ??= GetOrAdd(peer);
+            AddOrRefresh(peerAddresses, source, address, expiresAt, now);
         }
 
-        if (entry is not null)
-            OnChanged(peer, entry, now);
+        if (peerAddresses is not null)
+            OnChanged(peer, peerAddresses, now);
     }
 
     private PeerAddressList GetOrAdd(PeerId peer)
     {
-        if (_peers.TryGetValue(peer, out var entry))
-            return entry;
+        if (_peers.TryGetValue(peer, out var peerAddresses))
+            return peerAddresses;
         return _peers[peer] = new PeerAddressList();
     }
 
     /// <summary>Updates the eviction order, evicts peers above the limit, and sweeps expired addresses if a sweep is due.</summary>
-    private void OnChanged(PeerId peer, PeerAddressList entry, TimeSpan now)
+    private void OnChanged(PeerId peer, PeerAddressList peerAddresses, TimeSpan now)
     {
-        if (!Prune(peer, entry, now))
+        if (!Prune(peer, peerAddresses, now))
             return;
-        if (entry.EvictionNode is not null)
+        if (peerAddresses.EvictionNode is not null)
         {
-            _evictionOrder.Remove(entry.EvictionNode);
-            _evictionOrder.AddLast(entry.EvictionNode);
+            _evictionOrder.Remove(peerAddresses.EvictionNode);
+            _evictionOrder.AddLast(peerAddresses.EvictionNode);
         }
 
         while (_evictionOrder.Count > MaxHintPeers)
@@ -230,27 +235,27 @@ internal sealed class AddressBook
             return;
         _changesSinceSweep = 0;
         _sweptAt = now;
-        foreach (var (other, otherEntry) in _peers.ToArray())
-            Prune(other, otherEntry, now);
+        foreach (var (other, otherAddresses) in _peers.ToArray())
+            Prune(other, otherAddresses, now);
     }
 
     /// <summary>Removes the peer's expired addresses and updates whether it is evictable. Returns false if the peer was removed.</summary>
-    private bool Prune(PeerId peer, PeerAddressList entry, TimeSpan now)
+    private bool Prune(PeerId peer, PeerAddressList peerAddresses, TimeSpan now)
     {
-        entry.Items.RemoveAll(i => !i.IsUnexpired(now));
-        if (entry.Items.Count == 0)
+        peerAddresses.Items.RemoveAll(i => !i.IsUnexpired(now));
+        if (peerAddresses.Items.Count == 0)
         {
             Remove(peer);
             return false;
         }
 
-        var isEvictable = entry.Items.TrueForAll(static i => i.OpenConnectionCount == 0 && i.ExpiresAt != Never);
-        if (isEvictable && entry.EvictionNode is null)
-            entry.EvictionNode = _evictionOrder.AddLast(peer);
-        else if (!isEvictable && entry.EvictionNode is not null)
+        var isEvictable = peerAddresses.Items.TrueForAll(static i => i.OpenConnectionCount == 0 && i.ExpiresAt != Never);
+        if (isEvictable && peerAddresses.EvictionNode is null)
+            peerAddresses.EvictionNode = _evictionOrder.AddLast(peer);
+        else if (!isEvictable && peerAddresses.EvictionNode is not null)
         {
-            _evictionOrder.Remove(entry.EvictionNode);
-            entry.EvictionNode = null;
+            _evictionOrder.Remove(peerAddresses.EvictionNode);
+            peerAddresses.EvictionNode = null;
         }
 
         return true;
@@ -258,8 +263,8 @@ internal sealed class AddressBook
 
     private void Remove(PeerId peer)
     {
-        if (_peers.Remove(peer, out var entry) && entry.EvictionNode is not null)
-            _evictionOrder.Remove(entry.EvictionNode);
+        if (_peers.Remove(peer, out var peerAddresses) && peerAddresses.EvictionNode is not null)
+            _evictionOrder.Remove(peerAddresses.EvictionNode);
     }
 
     private sealed class PeerAddressList

@@ -51,10 +51,12 @@ internal static class JsonContracts
         if (type.IsDeserialized(property))
             return false;
         var isCollection = property.PropertyType != typeof(string) && property.PropertyType.IsAssignableTo(typeof(System.Collections.IEnumerable));
+
+        // The property is written but never read back. Decide whether that is intentional.
         return property.AttributeProvider switch
         {
             PropertyInfo { SetMethod.IsPublic: true } => true, // the setter was removed from the contract on purpose
-            MemberInfo member when MemberStorage.IsPendingEventList(member) => true, // restored domain events would be dispatched twice
+            MemberInfo member when MemberStorage.IsPendingEventList(member) => true, // an entity's DomainEvents must not be dispatched again
             _ when isCollection => false, // the IgnoreReadOnly options do not apply to collections
             FieldInfo => type.Options.IgnoreReadOnlyFields,
             _ => type.Options.IgnoreReadOnlyProperties,
@@ -62,17 +64,19 @@ internal static class JsonContracts
     }
 
     /// <summary>
-    /// Whether a deserialized property of a nullable or reference type can be set to null. A non-nullable annotation alone does not forbid
-    /// null, because applications store null in such properties and must be able to import their exported data.
+    /// Whether the JSON may contain null for a property of a nullable or reference type. A non-nullable annotation alone does not forbid
+    /// null: applications store null in such properties anyway, and must be able to import the data that they have exported.
     /// </summary>
     public static bool AcceptsNull(this JsonPropertyInfo property)
     {
-        if (property is { Set: null, AssociatedParameter: null } or { IsSetNullable: false, Options.RespectNullableAnnotations: true })
+        var hasNoSetterOrParameter = property is { Set: null, AssociatedParameter: null };
+        if (hasNoSetterOrParameter || property is { IsSetNullable: false, Options.RespectNullableAnnotations: true })
             return false;
         if (property.IsGetNullable || property.GetValueContract()?.Kind is not (JsonTypeInfoKind.Enumerable or JsonTypeInfoKind.Dictionary))
             return true;
 
-        // Null is unsafe for a collection that a getter wraps or that callers cannot assign, because the type assumes that it exists.
+        // The property is a non-nullable collection. Its class relies on that if the getter wraps a field, as in
+        // "Items => _items.AsReadOnly()", or if neither a setter nor the constructor lets callers assign the collection.
         var isWrapped = property.AttributeProvider is PropertyInfo { GetMethod: { } getter, CanWrite: false }
             && !getter.IsDefined(typeof(CompilerGeneratedAttribute));
         var isReadOnly = property.AttributeProvider is PropertyInfo { CanWrite: false } or FieldInfo { IsInitOnly: true };
@@ -137,6 +141,7 @@ internal static class JsonContracts
                 derived.TypeDiscriminator is not null && IsDeserializable(type.Options.FindContract(derived.DerivedType), visitedTypes));
         if (type.HasProperties())
         {
+            // Without a parameterless constructor (CreateObject), each constructor parameter must be bound to a property.
             var boundParameterCount = type.Properties.Count(static property => property.AssociatedParameter is { IsMemberInitializer: false });
             bool HasUsableConstructor() => !type.Type.IsAbstract
                 && type.ConstructorAttributeProvider is ConstructorInfo constructor && constructor.GetParameters().Length == boundParameterCount;
@@ -146,6 +151,7 @@ internal static class JsonContracts
                 .All(property => IsDeserializable(property.GetValueContract(), visitedTypes));
         }
 
+        // The type is a collection or an F# option. Only a trial deserialization shows whether it can be instantiated.
         try
         {
             var emptyJson = type.Kind switch { JsonTypeInfoKind.Enumerable => "[]", JsonTypeInfoKind.Dictionary => "{}", _ => "null" };
@@ -154,7 +160,7 @@ internal static class JsonContracts
         }
         catch (NotSupportedException)
         {
-            return false; // a trial deserialization is the only way to find out whether a collection type can be instantiated
+            return false;
         }
     }
 }

@@ -14,6 +14,10 @@ namespace Mosaik.Primitives;
 /// member. Each Compare method returns the first <see cref="Loss"/> that it finds, or null. For example, a property without a setter yields
 /// "Order.Total would be read back with another value". A "contract" is a type's System.Text.Json metadata, or null for other serializers.
 /// </summary>
+/// <remarks>
+/// An object has three kinds of members. In <c>class Cart { int _cents; public string Owner { get; set; } public int Euros => _cents / 100; }</c>,
+/// Owner is a <i>stored member</i>, _cents is a <i>private field</i>, and Euros is a <i>computed property</i>.
+/// </remarks>
 internal sealed class RoundTripVerifier
 {
     // Limits the recursion into members that have no contract. Members with a contract need no limit, because the serializer has already
@@ -87,7 +91,7 @@ internal sealed class RoundTripVerifier
         if (contract is null && depth > MaxDepthWithoutContract)
             return null;
 
-        // Do not check types with a custom converter, which may trim or normalize values on purpose.
+        // Kind None means that a converter writes the whole value. Skip custom converters, which may trim or normalize values on purpose.
         if (contract is { Kind: JsonTypeInfoKind.None } && contract.HasCustomConverter())
             return null;
         if (value is null || copy is null)
@@ -141,6 +145,7 @@ internal sealed class RoundTripVerifier
     /// <summary>Proxies and framework subclasses add no data. The application can also configure a fallback to the base type.</summary>
     private static bool MayBeReadAsBaseType(object value, Type copyType, JsonTypeInfo? contract)
     {
+        // Both enum values after FailSerialization fall back to a base type.
         var hasFallback = contract?.PolymorphismOptions is { UnknownDerivedTypeHandling: > JsonUnknownDerivedTypeHandling.FailSerialization };
         return copyType.IsInstanceOfType(value)
             && (value.GetType().Assembly.IsDynamic || MemberStorage.IsFrameworkType(value.GetType()) || hasFallback);
@@ -160,6 +165,7 @@ internal sealed class RoundTripVerifier
     private static ComparedMembers GetComparedMembers(Type type, JsonTypeInfo? contract) =>
         MemberCache.GetOrAdd(contract ?? (object)type, static (key, type) => new ComparedMembers(type, key as JsonTypeInfo), type);
 
+    /// <summary>Compares two objects that are not collections, and decides which kinds of members matter.</summary>
     private Loss? CompareObjects(object value, object copy, JsonTypeInfo? contract, int depth)
     {
         var members = GetComparedMembers(copy.GetType(), contract);
@@ -178,8 +184,8 @@ internal sealed class RoundTripVerifier
         if (CompareMembers(value, copy, members.StoredMembers, depth) is { } loss)
             return loss;
 
-        // Stored members (public or serialized state) are equal. Private fields remain, but they may be mere caches. Their difference counts
-        // only if a computed property reveals it, as "int Euros => _cents / 100" does, or if the type has no other state.
+        // The stored members are equal. Private fields may be mere caches, so their difference counts only if a computed property reveals
+        // it, or if the type has no stored members.
         if (CompareMembers(value, copy, members.ComputedProperties, depth) is { } computedLoss)
         {
             if (members.PrivateFields.Length == 0 || CompareMembers(value, copy, members.PrivateFields, depth) is not null)

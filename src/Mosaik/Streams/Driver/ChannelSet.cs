@@ -6,11 +6,15 @@ using Mosaik.Streams.Protocol;
 
 namespace Mosaik.Streams.Driver;
 
-/// <summary>The channels (subscriptions) of one producer or consumer, and awaitable conditions such as "two are connected".</summary>
+/// <summary>
+/// The channels (subscriptions) of one stream producer or consumer, the <i>owner</i>. Also updates awaitable conditions on these channels,
+/// such as "two are connected".
+/// </summary>
 /// <remarks>
-/// Every addition, removal, state change and peer entry update is reported to the registered conditions, in order. Each condition keeps a
-/// running count of matching channels, so the cost does not depend on the number of channels. A condition is weakly referenced unless it is
-/// being awaited. Condition predicates are the only user code that runs under the lock. Waits complete on the network's scheduler.
+/// <para>Each condition has a <see cref="ChannelCounter"/>, which counts the connected channels that match the condition's predicate. Every
+/// change is applied to the counters, in order, so the cost does not depend on the number of channels.</para>
+/// <para>A condition is weakly referenced unless it is being awaited. Predicates are the only user code that runs under the lock. Waits
+/// complete on the node's scheduler.</para>
 /// </remarks>
 internal sealed class ChannelSet(TaskScheduler scheduler)
 {
@@ -49,8 +53,9 @@ internal sealed class ChannelSet(TaskScheduler scheduler)
     }
 
     /// <summary>
-    /// Registers the owner's counter and observer. The observer runs under the lock, immediately and after every change. It runs before
-    /// conditions are notified, so that a woken waiter sees the updated online flag.
+    /// Registers the counter that decides whether the owner is online (has enough channels), and an observer that updates the owner's
+    /// online flag. The observer runs under the lock, immediately and after every change. It runs before conditions are notified, so that a
+    /// woken waiter sees the updated flag.
     /// </summary>
     public void Observe(ChannelCounter counter, Action observer)
     {
@@ -71,7 +76,7 @@ internal sealed class ChannelSet(TaskScheduler scheduler)
             if (ClosedExceptionFactory is not null || channel.State == ChannelState.Terminated || !_channels.TryAdd(channel.Generation, channel))
                 return;
             _snapshot = null;
-            Notify(channel, ChannelState.Connecting);
+            Notify(channel, previousState: ChannelState.Connecting); // the channel has not been counted as connected yet
         }
     }
 
@@ -96,7 +101,7 @@ internal sealed class ChannelSet(TaskScheduler scheduler)
         }
     }
 
-    /// <summary>Updates the peer entry that conditions evaluate for a channel, unless a newer entry is already known.</summary>
+    /// <summary>Updates the remote node's published description (peer entry), which predicates read, unless a newer one is known.</summary>
     public void UpdatePeer(ChannelInfo channel, PeerEntry peer)
     {
         lock (_lock)

@@ -6,12 +6,13 @@ using Mosaik.Waiting;
 
 namespace Mosaik.Streams.Driver;
 
-/// <summary>Authorizes the consumers of a producer, both when they subscribe and whenever the result may have changed.</summary>
+/// <summary>Authorizes the consumers of a stream's producer, both when they subscribe and whenever the result may have changed.</summary>
 /// <remarks>
-/// <para>A subscribed peer is re-evaluated when its peer entry changes or a ticket expires. If a rule reads the round-trip time, a change
-/// of that time also triggers a re-evaluation. A peer that leaves the catalog is evaluated against its last known entry. Rules are user
-/// code, so they run without a lock, in this class's loop or the new subscription's task, and never on the data path.</para> <para>For each
-/// subscription, call <see cref="TryEnter"/>. If it succeeds, register the subscription, check <see cref="IsRevoked"/>, and call
+/// <para>The rules consist of a predicate and required tickets (credentials). They examine the peer entry: the description that the consumer's
+/// node publishes in the catalog (the membership list). Rules are user code, so they run without a lock, and never on the data path.</para>
+/// <para>A subscribed peer is re-evaluated when its entry changes or a ticket expires. If a rule reads the round-trip time, a change of that
+/// time also triggers a re-evaluation. If the peer is then rejected, the <c>revoke</c> callback closes its subscriptions.</para>
+/// <para>For each subscription, call <see cref="TryEnter"/>. If it succeeds, register the subscription, check <see cref="IsRevoked"/>, and call
 /// <see cref="Leave"/> when the subscription closes.</para>
 /// </remarks>
 internal sealed class ConsumerGate
@@ -103,7 +104,8 @@ internal sealed class ConsumerGate
                 ApplyUpdates();
                 while (TakeDuePeer() is { } duePeer)
                 {
-                    if (!Evaluate(duePeer.Id, duePeer.Entry, _context.Discovery.PreviewSmoothedRtt(duePeer.Id, sample: null)))
+                    var currentRtt = _context.Discovery.PreviewSmoothedRtt(duePeer.Id, sample: null);
+                    if (!Evaluate(duePeer.Id, duePeer.Entry, currentRtt))
                         _revoke(duePeer.Id);
                 }
 

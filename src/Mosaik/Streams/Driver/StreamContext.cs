@@ -23,13 +23,18 @@ internal sealed class StreamContext(NetworkDiscovery discovery, ILogger logger) 
     /// <inheritdoc cref="NetworkOptions.Format"/>
     public DatumFormat DefaultFormat { get; init; } = DatumFormat.Postcard;
 
-    /// <summary>Whether <see cref="DefaultFormat"/> is JSON only because that is the default of <c>AddMosaikCluster</c>.</summary>
+    /// <summary>
+    /// Whether the application has not chosen a format, and <see cref="DefaultFormat"/> is JSON only because <c>AddMosaikCluster</c> defaults
+    /// to it. A format mismatch with a peer then affects the node's readiness.
+    /// </summary>
     public bool IsFormatImplicit { get; init; }
 
+    /// <summary>Whether an insecurely configured validator of tickets (credentials) causes an exception instead of a warning.</summary>
     public bool RejectsUnsafeTicketValidators { get; init; }
 
     public FramePool Frames { get; } = new();
 
+    /// <summary>Detects unresponsive peers for the node's broadcasts.</summary>
     public FailureDetector FailureDetector => LazyInitializer.EnsureInitialized(ref field, () => new FailureDetector(this));
 
     /// <summary>Returns the error that stopped the node, or null.</summary>
@@ -55,6 +60,7 @@ internal sealed class StreamContext(NetworkDiscovery discovery, ILogger logger) 
         }
         catch (NotSupportedException error) when (error.Message.Contains(nameof(PostcardConverter), StringComparison.Ordinal))
         {
+            // The message suggests a custom converter, so add how to pass one to a stream.
             throw new NotSupportedException(
                 $"{error.Message} For a stream, set Codec = DatumCodec.Postcard<T>(converter) in its options.", error);
         }
@@ -82,7 +88,7 @@ internal sealed class StreamContext(NetworkDiscovery discovery, ILogger logger) 
     public PeerInfo? FindPeer(PeerId id) =>
         id == LocalId ? new PeerInfo(Discovery.Driver.Local.Entry, TimeSpan.Zero) : Discovery.Catalog.GetKnown(id);
 
-    /// <summary>Creates the channel set and the online condition source of a producer or consumer.</summary>
+    /// <summary>Creates a producer's or consumer's set of channels (subscriptions), and its awaitable "is online" flag.</summary>
     public (ChannelSet Channels, ConditionSource Online) CreateConditions(string stream) => (
         new ChannelSet(Scheduler) { Time = TimeProvider, Subject = $"stream {stream}" },
         new ConditionSource(isMet: false, Scheduler) { Time = TimeProvider, Subject = $"stream {stream}" });
@@ -92,8 +98,8 @@ internal sealed class StreamContext(NetworkDiscovery discovery, ILogger logger) 
         new(Interlocked.Increment(ref _lastChannelGeneration), stream, producer, consumer, peer, TimeProvider, Scheduler, criteria);
 
     /// <summary>
-    /// Returns whether an online condition is met. A predicate that threw is logged and treated as not met, so user code cannot crash the
-    /// loop that changed the channels.
+    /// Returns whether enough channels match for a stream to be online. A predicate that threw is logged and treated as not met, so user
+    /// code cannot crash the loop that changed the channels.
     /// </summary>
     public bool IsMet(ChannelCounter condition, string stream)
     {

@@ -11,7 +11,7 @@ namespace Mosaik.Streams.Protocol;
 /// <param name="TerminatesChannel">
 /// Whether the channel (the subscription as the application sees it) is terminated. If so, a later connection creates a new channel.
 /// </param>
-/// <param name="NeedsCatalogSync">Whether to sync catalogs first, because the producer does not know this node.</param>
+/// <param name="NeedsCatalogSync">Whether to exchange catalogs (membership lists) first, because the producer does not know this node.</param>
 internal readonly record struct NextAttempt(TimeSpan Delay, bool TerminatesChannel, bool NeedsCatalogSync);
 
 /// <summary>Why an attempt or a connection of a subscription ended.</summary>
@@ -37,8 +37,8 @@ internal enum SubscriptionEndReason
 /// <para>The cause of the last failure selects the schedule. Transient failures use the <i>normal</i> backoff, which the application can
 /// configure. A producer that has no capacity for another consumer uses the <i>capacity</i> schedule, which at first retries at least every two
 /// seconds. Persistent failures, such as a rejection or a shutdown, use the <i>slow</i> schedule indefinitely.</para>
-/// <para>A healthy connection resets the normal and slow schedules. After a trigger, such as a change in the producer's peer entry, the next
-/// slow attempt starts within 250 ms.</para>
+/// <para>A healthy connection resets the normal and slow schedules. A <i>trigger</i> is a change that may resolve a persistent failure, such as
+/// an update of the producer's peer entry (its published description). After a trigger, the next slow attempt starts within 250 ms.</para>
 /// <para>The class does not sleep. Call <see cref="OnAttemptEnded"/> after every attempt, optionally followed by <see cref="OnSyncFailed"/> or
 /// <see cref="OnBackoffFailed"/>, and <see cref="OnTriggered"/> while waiting.</para>
 /// </remarks>
@@ -84,6 +84,8 @@ internal sealed class ReconnectCore(IBackoff backoff, RandomSource random)
             // trigger an attempt.
             if (reason == CloseCode.GracefulShutdown && wasHealthy)
                 return new NextAttempt(WithJitter(DelayAfterShutdown, 0.25), TerminatesChannel: true, NeedsCatalogSync: false);
+
+            // Retry immediately only once. A second UnknownPeer in a row uses the normal backoff.
             if (reason == CloseCode.UnknownPeer && !wasUnknownPeer)
                 return new NextAttempt(TimeSpan.Zero, TerminatesChannel: false, NeedsCatalogSync: true);
             if (reason == CloseCode.NoCapacity)

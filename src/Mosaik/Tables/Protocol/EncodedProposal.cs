@@ -7,9 +7,11 @@ using Mosaik.Primitives;
 namespace Mosaik.Tables.Protocol;
 
 /// <summary>
-/// A <see cref="Proposal"/> (a transaction) that is read directly from a batch's bytes. Replicas validate and apply batches in this form,
-/// so that they allocate only the rows that they store. As in <see cref="PostcardFields"/>, an error marks the reader as invalid.
+/// A <see cref="Proposal"/>, an optimistic transaction on a replicated key-value table, that is read without copying. The bytes belong to a
+/// <i>batch</i>: one Raft command that holds several proposals. Replicas validate and apply batches in this form, so that they allocate only
+/// the rows that they store.
 /// </summary>
+/// <remarks>Malformed input does not throw. It marks the reader as invalid, as does a failed <c>reader.Require</c>.</remarks>
 [StructLayout(LayoutKind.Auto)]
 internal readonly ref struct EncodedProposal
 {
@@ -29,6 +31,8 @@ internal readonly ref struct EncodedProposal
         for (var i = 0; i < writeCount && reader.IsValid(); i++)
         {
             var write = new EncodedWrite(ref reader);
+
+            // An Enqueue write adds a job to the table's outbox. Only a batch whose first byte announces jobs may contain one.
             reader.Require(write.IsValid() && (write.Kind != WriteKind.Enqueue || batch[0] == TableCommand.BatchWithJobsTag));
         }
 
@@ -41,6 +45,7 @@ internal readonly ref struct EncodedProposal
 
     public ReadOnlySpan<byte> Writes { get; }
 
+    /// <summary>The number of earlier attempts that conflicted. Under contention, the transaction with more conflicts gets priority.</summary>
     public uint PriorConflictCount { get; }
 
     /// <summary>Reads the header of a batch, and returns a reader that is positioned at the first proposal.</summary>
@@ -48,7 +53,7 @@ internal readonly ref struct EncodedProposal
     {
         var reader = new PostcardReader(batch, PostcardForm.Canonical);
         _ = reader.ReadByte(); // the command's tag
-        number = new CommandNumber(reader.ReadUInt64(), reader.ReadUInt64(), reader.ReadUInt64());
+        number = new CommandNumber(reader.ReadUInt64(), reader.ReadUInt64(), reader.ReadUInt64()); // identifies the batch across retries
         proposalCount = reader.ReadCount(TableLimits.MaxBatchProposals);
         return reader;
     }
@@ -80,12 +85,14 @@ internal readonly ref struct EncodedCondition
         Revision = reader.ReadUInt64();
     }
 
+    /// <summary>The key that was read, or the start of the range.</summary>
     public ReadOnlySpan<byte> From { get; }
 
     public bool IsRange { get; }
 
     public uint ExpectedRowCount { get; }
 
+    /// <summary>For one key, the row's expected revision, or 0 if it must not exist. For a range, the highest allowed revision.</summary>
     public ulong Revision { get; }
 
     public ReadCondition Decode() => new(From.ToArray(), IsRange ? _to.ToArray() : null, ExpectedRowCount, Revision);
@@ -113,8 +120,10 @@ internal readonly ref struct EncodedWrite
 
     public WriteKind Kind { get; }
 
+    /// <summary>The row's key in an order-preserving encoding.</summary>
     public ReadOnlySpan<byte> SortKey { get; }
 
+    /// <summary>For Set, the serialized key and value, each with a length prefix. For Enqueue, the job. Otherwise empty.</summary>
     public ReadOnlySpan<byte> Content { get; }
 
     public LifetimeKind Lifetime { get; }

@@ -14,13 +14,14 @@ namespace Mosaik.Collections.Driver.Migrating;
 /// rolling update. A third collection, the <i>progress register</i>, holds a single value: the record of how far the copy has got. A loop
 /// polls all three, and executes the step that <see cref="MigrationRule"/> chooses. The usual order is:
 /// <list type="number">
-/// <item>Wait until there are no <i>unaware writers</i>: peers that can write but whose release does not declare the migration.</item>
+/// <item>Wait until there are no <i>unaware writers</i>: peers that can write but whose application does not configure the migration.</item>
 /// <item><i>Seal</i> the source (make it read-only), if the source supports that.</item>
 /// <item>Copy the items, or wait while the target's leader copies them.</item>
 /// <item>Open the <see cref="MigrationGate"/>, which has blocked the application's calls to the target so far.</item>
 /// <item>Keep watching for <i>late writes</i>: writes to the source after the copy, which the target lacks.</item>
 /// </list>
 /// </summary>
+/// <remarks>A reason is a fragment of a log or exception message. "It" in a reason is the target.</remarks>
 internal sealed class Migrator : IAsyncDisposable
 {
     private const string LateWritesReason = "the old collection was written after it had been copied, and the new one lacks those writes; migrate to a "
@@ -37,7 +38,7 @@ internal sealed class Migrator : IAsyncDisposable
     private static readonly TimeSpan ConnectTimeout = TimeSpan.FromSeconds(10);
 
     /// <summary>
-    /// After a peer has joined the target's group, how long it may take to announce that it has also opened the progress register.
+    /// How long a starting application may take to open its next collection, such as the progress register after the target.
     /// </summary>
     private static readonly TimeSpan AnnouncementTimeout = TimeSpan.FromSeconds(3);
 
@@ -50,7 +51,7 @@ internal sealed class Migrator : IAsyncDisposable
     private readonly ILogger _logger;
     private readonly TaskSet _tasks;
     private readonly CancellationTokenSource _stopSource = new();
-    private readonly MigrationHandles _initialHandles;
+    private readonly MigrationHandles _initialHandles; // kept for disposal, because TryUpgradeToWriter may replace _handles
     private readonly TimeSpan _startedAt;
     private volatile MigrationHandles _handles; // the open source and progress register
 
@@ -70,9 +71,11 @@ internal sealed class Migrator : IAsyncDisposable
         _initialHandles = _handles = handles;
         _tasks = new TaskSet(context.Scheduler);
         _startedAt = context.Now;
-        _source = new MigrationSource(handles.Source, context) { RequiresSeal = true };
+        _source = new MigrationSource(handles.Source, context) { RequiresSeal = true }; // once sealed, the source must stay sealed
         _readiness = new MigrationReadiness(target, handles, Gate);
         context.Discovery.Driver.Readiness.Add(_readiness);
+
+        // Tell backups whether the migration is still pending.
         target.Group.MarkAsMigrationTargetForBackup(() => !Gate.IsOpen && !Gate.IsCopyComplete);
         _findingsRegistration = context.Discovery.Driver.Node.Findings.Register(_readiness.ReadFindings);
         _tasks.Start(RunAsync);
@@ -87,7 +90,8 @@ internal sealed class Migrator : IAsyncDisposable
     private bool AllowsSourceWrites => _target.Options.IgnoreLateWrites && (Gate.IsOpen || Gate.IsCopyComplete);
 
     /// <summary>
-    /// Switches to writer handles if the migrator has only reader handles. Requires the lock of <see cref="NetworkCollections"/>.
+    /// Replaces read-only handles with writable ones, which copying needs. Called when the application opens the target again, under the
+    /// lock of <see cref="NetworkCollections"/>.
     /// </summary>
     public bool TryUpgradeToWriter(MigrationHandles handles)
     {
@@ -113,7 +117,7 @@ internal sealed class Migrator : IAsyncDisposable
 
     private async Task RunAsync()
     {
-        var pollDelay = new Signal(_context.Scheduler, _context.TimeProvider);
+        var pollDelay = new Signal(_context.Scheduler, _context.TimeProvider); // never set; only its timeout is used
         try
         {
             while (_target.Group.State != Groups.GroupState.Terminated)
@@ -128,7 +132,7 @@ internal sealed class Migrator : IAsyncDisposable
         }
         catch (OperationCanceledException) when (_stopSource.IsCancellationRequested)
         {
-            // The last handle was closed.
+            // The application has closed the target.
         }
 
         Gate.SetClosedReason("it was closed before its migration was complete", failsFast: true);
@@ -235,6 +239,7 @@ internal sealed class Migrator : IAsyncDisposable
     /// <summary>Blocks calls and returns true if the source was never written, but an unopened collection with the same types exists.</summary>
     private async Task<bool> BlockIfSourceMisspelledAsync()
     {
+        // Quota.IsLoading means that the target is still loading its state, so it may only appear to be empty.
         if (_target.Options.AllowEmptyStart || _target.Group.Quota.IsLoading || !_copier.CanTargetReceiveCopy)
             return false;
         if (await _source.FindIntendedSourceAsync().ConfigureAwait(false) is not { } similarCollection)
@@ -350,6 +355,7 @@ internal sealed class Migrator : IAsyncDisposable
             _lastLateWriteCheck = null;
         }
 
+        // Comparing the items is expensive, so reuse the last result unless there is a newer state to examine.
         var state = source.SharedInstance.State;
         if (_lastLateWriteCheck is { } lastCheck)
         {
@@ -363,6 +369,7 @@ internal sealed class Migrator : IAsyncDisposable
         return hasChanged;
     }
 
+    /// <summary>Records why the gate is closed. Calls wait for the gate, but fail immediately during a rollout or after a failure.</summary>
     private void BlockCalls(MigrationStep step, string reason)
     {
         Gate.SetClosedReason(reason, failsFast: step is MigrationStep.AwaitRollout or MigrationStep.RejectCalls);

@@ -10,14 +10,16 @@ namespace Mosaik.Collections.Protocol.Merging;
 /// </summary>
 /// <remarks>
 /// <para>When a network partition heals, one side's log wins, and a member of the other side merges its rolled-back entries into that log.
-/// A state therefore reflects its own log plus merged entries of other logs. The merging member writes <i>markers</i> (special log entries):
-/// Claim or Takeover when it starts, Versions before each batch, and Done at the end.</para>
+/// A state therefore reflects its own log plus merged entries of other logs.</para>
+/// <para>The merging member reports its progress in special log entries, the <i>markers</i>. Claim starts a merge, Takeover continues another
+/// member's merge, and Done completes it. A Versions marker only describes the keys that follow, and reports no progress.</para>
 /// <para>A <see cref="VersionVector"/> describes a set of entries by the last index of each term. Logs that were bootstrapped separately all
 /// start with term 1, so each bootstrap has an id, the <i>lineage</i>, that tells their entries apart.</para>
 /// </remarks>
 internal sealed class CausalHistory(TermHistory terms)
 {
-    private const int MaxEncodedLength = TermHistory.MaxLength + (2 * VersionVector.MaxEncodedLength) + 10;
+    private const int MaxEncodedLength = TermHistory.MaxLength + (2 * VersionVector.MaxEncodedLength) + MaxVarintLength;
+    private const int MaxVarintLength = 10; // for LastMarkerIndex
 
     /// <summary>The last entry of each term of the log.</summary>
     public TermHistory Terms => terms;
@@ -28,7 +30,7 @@ internal sealed class CausalHistory(TermHistory terms)
     /// <summary>The entries of other logs that a member has started to merge, as announced by a Claim or Takeover marker.</summary>
     public VersionVector ClaimedEntries { get; private set; } = new();
 
-    /// <summary>The index of the last <see cref="MergeMarker"/> (an entry that coordinates a merge), or 0 if there is none.</summary>
+    /// <summary>The log index of the last marker, or 0 if there is none.</summary>
     public ulong LastMarkerIndex { get; private set; }
 
     /// <summary>Creates a history that starts at <paramref name="first"/> and has no information about earlier entries.</summary>
@@ -58,8 +60,8 @@ internal sealed class CausalHistory(TermHistory terms)
     public CausalHistory ExtendTo(LogCursor last) => WithTerms(terms.WithLast(last));
 
     /// <summary>
-    /// Infers another log's history from one entry of that log. If all local merges happened before the two logs diverged, the result
-    /// includes those merges.
+    /// Infers another log's history from one entry of that log. If this log also has the entry's term, both logs share all earlier terms.
+    /// If all local merges lie in that shared part, the result includes those merges.
     /// </summary>
     public CausalHistory InferFrom(LogCursor entry)
     {
@@ -89,6 +91,7 @@ internal sealed class CausalHistory(TermHistory terms)
     private CausalHistory WithTerms(TermHistory otherTerms) =>
         new(otherTerms) { MergedEntries = MergedEntries, ClaimedEntries = ClaimedEntries, LastMarkerIndex = LastMarkerIndex };
 
+    // Without a lineage, the entries of term 1 cannot be identified. EntryId gives them term 0, and they are omitted.
     private IEnumerable<EntryId> GetTermEnds(UniqueId? lineage) =>
         terms.TermEnds.Select(end => EntryId.Create(end.Term, end.Index.Value, lineage)).Where(static end => end.Term != 0);
 }

@@ -5,8 +5,9 @@ using Mosaik.Quic;
 namespace Mosaik.Discovery.Protocol.Bootstrap;
 
 /// <summary>
-/// The Mainline DHT record in which the nodes of a network find bootstrap peers (docs/protocol/discovery.md#in-the-mainline-dht). It is a
-/// DNS message with up to 12 entries. Each entry is a TXT record, named <c>PEER-ID.ZONE</c>, with one node's addresses and peer count.
+/// The record in BitTorrent's Mainline DHT in which the nodes of a network find bootstrap peers
+/// (docs/protocol/discovery.md#in-the-mainline-dht). The record is a whole DNS message with up to 12 entries. Each entry is a DNS TXT
+/// record with one node's addresses and its number of peers. The entry's name is <c>PEER-ID.ZONE</c>, where ZONE is the public signing key.
 /// </summary>
 /// <remarks>
 /// Anyone who knows the network name can sign the record. A writer replaces its own entry and copies the others with a reduced TTL. If the
@@ -19,9 +20,9 @@ internal sealed class SharedRecord
     /// <summary>The maximum record size, in bytes, that every DHT node accepts.</summary>
     public const int MaxLength = 996;
 
-    private const int MaxParsedEntries = 32;
-    private const int MaxLocalTxtLength = 200;
-    private const int MaxCopiedTxtLength = 255;
+    private const int MaxParsedEntries = 32; // bounds the work for an untrusted record
+    private const int MaxLocalTxtLength = 200; // this node omits addresses to stay within this length
+    private const int MaxCopiedTxtLength = 255; // longer entries of other nodes are discarded
     private const uint MaxTimeToLive = 3600;
     private const uint MaxAgingSeconds = 600; // the maximum TTL reduction per write, which limits the effect of clock skew
     private const int ARecordLength = 16;

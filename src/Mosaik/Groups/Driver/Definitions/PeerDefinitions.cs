@@ -9,10 +9,13 @@ using Mosaik.Primitives;
 namespace Mosaik.Groups.Driver.Definitions;
 
 /// <summary>
-/// Caches the group definitions (name and configuration) that peers announce in the catalog, so that each announcement is decoded once for
-/// all local groups. Some peers list only group ids, so their definitions must be <i>inferred</i>. An id is a hash of the definition, so
-/// this class hashes a local definition with each plausible voter count, and looks for those candidate ids in the peer's list. Thread-safe.
+/// Caches the definitions (name and configuration) of the Raft groups that peers announce, so that each announcement is decoded once for
+/// all local groups. An announcement is part of the peer's entry in the catalog (the membership list). Thread-safe.
 /// </summary>
+/// <remarks>
+/// Earlier releases and the Rust implementation announce only group ids, so their definitions must be <i>inferred</i>. An id is a hash of the
+/// definition. This class hashes a local definition with each plausible voter count, and looks for those candidate ids in the peer's entry.
+/// </remarks>
 internal sealed class PeerDefinitions
 {
     private const int MaxInferredVoters = 15;
@@ -91,7 +94,10 @@ internal sealed class PeerDefinitions
                 .Where(group => group.Description == description)];
     }
 
-    /// <summary>Returns one list of cluster ids for each peer that announces any cluster ids.</summary>
+    /// <summary>
+    /// Returns the cluster ids of each peer that announces any. A cluster can have several ids, because the leaders of several groups may
+    /// each create one at the same time.
+    /// </summary>
     public List<List<Guid>> GetClusterIds()
     {
         lock (_lock)
@@ -103,6 +109,8 @@ internal sealed class PeerDefinitions
     private static List<DiscoveredGroup> ComputeCandidates(GroupDefinition definition)
     {
         const GroupStateFlags Flags = GroupStateFlags.Inferred | GroupStateFlags.Bootstrapped | GroupStateFlags.Voter;
+
+        // The safety mode is the setting that holds the voter count. "members: 0" selects the default member limit.
         var safetyModes = Enumerable.Range(0, MaxInferredVoters + 1).Select(static voters => Safety.FromCounts(voters, members: 0))
             .Append(definition.Safety).Distinct();
         return [.. safetyModes.Select(safety => new DiscoveredGroup(GroupIdentity.WithSafety(definition.IdWithoutSafety, safety), safety, Flags))];
@@ -124,6 +132,7 @@ internal sealed class PeerDefinitions
             IdsWithoutDefinition.ExceptWith(records.Select(static r => r.Group.Id));
         }
 
+        /// <summary>The announced groups, by family key (a hash of their name).</summary>
         public ILookup<ulong, DiscoveredGroup> Groups { get; }
 
         public HashSet<GroupId> IdsWithoutDefinition { get; }

@@ -5,19 +5,22 @@ using Mosaik.Waiting;
 namespace Mosaik.Groups.Driver.Reporting;
 
 /// <summary>Publishes a group's status, rollbacks and metrics, and cancels the leadership token when this node steps down.</summary>
-/// <remarks>The group's event loop calls this class. A bond is the connection to another member.</remarks>
+/// <remarks>
+/// The Raft group's event loop calls this class. A bond is the connection to another member. Unlike in standard Raft, a group may run
+/// without a quorum. Both sides of a partition then commit entries, and one side later rolls its entries back.
+/// </remarks>
 internal sealed class StatusPublisher(GroupContext context, LogGauge? logGauge)
 {
     private readonly TaskSet _tasks = new(context.Scheduler);
     private CancellationTokenSource? _leadership; // has no timer, so it needs no disposal
-    private (int Voters, int Others) _memberCounts;
+    private (int Voters, int NonVoters) _memberCounts;
     private bool _hasQuorumWithoutDisks;
 
     public ObservedValue<GroupStatus> Status { get; } = new(
         new GroupStatus(new RaftStatus
         {
-            IsVoter = !context.RequiresQuorum,
-            IsAuthorized = context.Options.Tickets.Count == 0,
+            IsVoter = !context.RequiresQuorum, // with a quorum, the node must first be in the voter set
+            IsAuthorized = context.Options.Tickets.Count == 0, // required credentials (tickets) have not been checked yet
             Voters = [],
         }),
         context.Scheduler)
@@ -64,13 +67,13 @@ internal sealed class StatusPublisher(GroupContext context, LogGauge? logGauge)
         if (ReferenceEquals(after, before))
             return;
         if (after.IsOnline && !before.IsOnline)
-            RaftWarmupLauncher.StartOnce(context, _tasks);
+            RaftWarmupLauncher.StartOnce(context, _tasks); // JIT-compiles the leader's code in the background
         if (after.IsLeader != before.IsLeader)
             ChangeLeadership(after.IsLeader);
         if (after.Committed != before.Committed)
             context.Metrics.RecordCommitIndex(after.Committed.Index);
         if (after.LogPosition != before.LogPosition)
-            logGauge?.OnLogChanged();
+            logGauge?.OnLogChanged(); // reports the size of an in-memory log
         if (!ReferenceEquals(current.VoterRecords, before.Core.VoterRecords) || current.TargetVoterCount != before.Core.TargetVoterCount)
             WarnIfQuorumIsDiskless(current);
         context.Statistics.OnStatusChanged(before, after);
@@ -82,7 +85,7 @@ internal sealed class StatusPublisher(GroupContext context, LogGauge? logGauge)
         var last = Status.Current;
         if (last.IsLeader)
             ChangeLeadership(isLeader: false);
-        if (error.InnerException is { } cause)
+        if (error.InnerException is { } cause) // null after a graceful shutdown
             context.Statistics.OnFailed(cause);
         Status.Publish(last.WithCoreStatus(last.Core with
         {

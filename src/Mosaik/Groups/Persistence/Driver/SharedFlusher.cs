@@ -37,13 +37,13 @@ internal sealed class SharedFlusher(
     // The groups that have records in the redo log, each with the lock that serializes the fsyncs of its journal.
     private readonly Dictionary<GroupId, Lock> _flushLocksOfLoggedGroups = [];
     private RedoLog? _log;
-    private ITimer? _idleTimer;
+    private ITimer? _idleTimer; // deletes the redo log once it is idle, and retries a failed deletion
     private Mode _mode;
     private bool _isWritingQueuedBatches;
 
     private enum Mode
     {
-        Direct, // each group fsyncs its own journal, until the policy sees enough overlapping batches
+        Direct, // each group fsyncs its own journal, until enough batches overlap within one SharingPolicy.Window
         Preparing, // the redo log is being created or emptied; batches do not wait for that, and are written as in Direct mode
         Shared, // batches are queued and written in rounds
     }
@@ -60,6 +60,10 @@ internal sealed class SharedFlusher(
 
     private TimeSpan Now => time.GetElapsedTime(_createdAt);
 
+    /// <summary>
+    /// Starts writing a batch, either in a round or by running <c>request.Job</c>, which performs its own fsync. Calls <c>request.Done</c>
+    /// when the batch is durable or has failed.
+    /// </summary>
     public void Start(BatchRequest request)
     {
         var canShare = !_isDisabled && request.Batch is JournalJob.Append
@@ -98,8 +102,8 @@ internal sealed class SharedFlusher(
     }
 
     /// <summary>
-    /// Makes a group's files independent of the redo log. This must precede reopening the journal, which might otherwise miss a batch after
-    /// a failed fsync and reuse its position. The call blocks.
+    /// Makes a group's journal independent of the redo log. Call this before reopening the journal. After a failed fsync, a batch may exist
+    /// only in the redo log, and the reopened journal would write another batch at its position. The call blocks.
     /// </summary>
     public void Detach(GroupId group)
     {
@@ -212,6 +216,8 @@ internal sealed class SharedFlusher(
             try
             {
                 ApplyAndClearLog(log);
+
+                // A new random salt invalidates the records that remain in the file from its previous use.
                 log.Begin(random.NextUInt64());
             }
             catch (Exception error) when (error is IOException or UnauthorizedAccessException)
@@ -314,7 +320,7 @@ internal sealed class SharedFlusher(
     private void WriteRound(RedoLog log)
     {
         foreach (var request in _round)
-            request.Job.Run(() => request.Writer.WriteUnflushed(request.Batch, log));
+            request.Job.Run(() => request.Writer.WriteUnflushed(request.Batch, log)); // the job records any error for request.Done
         try
         {
             log.Flush();

@@ -3,13 +3,16 @@ using Mosaik.Groups.Persistence.Protocol.Redo;
 
 namespace Mosaik.Groups.Persistence.Protocol;
 
-/// <summary>Executes <see cref="JournalJob"/>s with blocking disk I/O. It owns the <see cref="JournalFiles"/> and the snapshot writer.</summary>
-/// <remarks>The class needs no lock, because jobs that can run concurrently use different files.</remarks>
+/// <summary>Performs the blocking disk I/O for a Raft group's journal (write-ahead log) and snapshots. It owns the open files.</summary>
+/// <remarks>
+/// A <i>batch</i> is a job that appends changes to the journal's current segment file. A <i>checkpoint</i> is a batch that also replaces the
+/// older segments with a snapshot. The class needs no lock, because jobs that can run concurrently use different files.
+/// </remarks>
 internal sealed class JournalWriter(OpenedJournal journal) : IDisposable
 {
     private readonly JournalFiles _files = journal.Files;
     private SnapshotWriter? _snapshotWriter;
-    private List<string> _obsoleteFiles = [];
+    private List<string> _obsoleteFiles = []; // the files that the last checkpoint has replaced
 
     /// <inheritdoc cref="JournalFiles.Incarnation"/>
     public Incarnation Incarnation => _files.Incarnation;
@@ -42,7 +45,7 @@ internal sealed class JournalWriter(OpenedJournal journal) : IDisposable
                 if (write.IsLast)
                     _snapshotWriter.Complete();
                 break;
-            case JournalJob.Discard:
+            case JournalJob.Discard: // abandons an unfinished snapshot
                 CloseSnapshot();
                 _files.Disk.Delete(SnapshotWriter.TempFileName);
                 break;
@@ -73,7 +76,10 @@ internal sealed class JournalWriter(OpenedJournal journal) : IDisposable
 
     private void Write(JournalJob.Batch batch) => _files.Write(batch.Changes, batch.HardState.Term, batch.HardState.Vote, batch.HardState.CommitIndex);
 
-    /// <summary>Writes pending changes, publishes the saved snapshot, and starts a new segment with the later entries (the suffix).</summary>
+    /// <summary>
+    /// Writes pending changes, and makes the snapshot that the WriteChunks jobs have saved the current one. The snapshot covers the log up to
+    /// <c>job.Point</c>. A new segment starts with the later entries, <c>job.Suffix</c>.
+    /// </summary>
     private void WriteCheckpoint(JournalJob.Checkpoint job)
     {
         using var snapshot = _snapshotWriter ?? throw new UnreachableException("A checkpoint follows a finished snapshot.");

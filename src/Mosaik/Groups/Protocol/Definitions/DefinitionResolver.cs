@@ -3,13 +3,17 @@ using Mosaik.Primitives;
 namespace Mosaik.Groups.Protocol.Definitions;
 
 /// <summary>
-/// Decides which group a node joins (docs/protocol/definitions.md#resolution). A group's id is derived from its definition (its name and
-/// settings), so a changed setting would silently start a new, empty group. This class therefore looks for groups of the same name on disk
-/// and on peers. The node joins one that differs only in its voter count. Any other difference is a conflict, which prevents an empty start.
+/// Decides which Raft group a node joins (docs/protocol/definitions.md#resolution). A group's id is derived from its definition (its name
+/// and settings), so a changed setting would silently start a new, empty group. This class therefore looks for groups of the same name on
+/// disk and on peers. The node joins one that differs only in its voter count. Any other difference is a conflict, which keeps the group
+/// offline unless the application has opted out (<c>AllowsEmptyStart</c>).
 /// </summary>
 /// <remarks>
 /// <para>A group runs in one of two safety modes: Majority needs a quorum, and Available (voter count 0) does not. <c>IdWithoutSafety</c> is
-/// the id that the group has in Available mode. After a switch to Majority, the old log on disk is the "seed" of the new group's state.</para>
+/// the id that the group has in Available mode.</para>
+/// <para>An application can switch from Available to Majority. The Available group's log on disk is then <i>seed data</i>: it is converted
+/// into the initial state of the Majority group, whose directory gets the flag Converted. The flag Stored means that a group has log entries
+/// on disk, and Bootstrapped means that it has had a leader.</para>
 /// <para>If one process opens two groups of the same name, it does so on purpose, and they do not conflict. <c>localGroups</c> detects that
 /// for this process, and <see cref="PeerHasBoth"/> for a peer.</para>
 /// </remarks>
@@ -32,7 +36,7 @@ internal sealed class DefinitionResolver(GroupDefinition definition, ILocalGroup
         var existsLocally = (id == Current.Id && progress != LocalProgress.None)
             || diskGroups.Any(group => group.Id == id && group.HasFlags(GroupStateFlags.Bootstrapped));
 
-        // Any other group on disk is either the seed or a possible conflict.
+        // Any other group on disk is either seed data or a possible conflict.
         var storedGroups = diskGroups
             .Where(group => group.Id != id && group.HasFlags(GroupStateFlags.Stored) && !localGroups.IsOpen(group.Id)).ToList();
         var seed = safety is Safety.MajorityProfile ? storedGroups.Find(group => group.Id == definition.IdWithoutSafety) : null;
@@ -73,7 +77,7 @@ internal sealed class DefinitionResolver(GroupDefinition definition, ILocalGroup
             && storedGroups.Find(group => group.HasFlags(GroupStateFlags.Converted) && definition.MatchesIgnoringSafety(group)) is { } successor)
             return successor;
 
-        // Other stored data conflicts only if this group would start empty.
+        // Other stored data conflicts only if this group would start empty, and this process has never opened that data.
         return existsLocally || seed is not null ? null : storedGroups.Find(candidate => !localGroups.WasOpen(candidate.Id));
     }
 
@@ -81,7 +85,7 @@ internal sealed class DefinitionResolver(GroupDefinition definition, ILocalGroup
     {
         bool CanConflict(DiscoveredGroup group) => group.Id != id && !localGroups.WasOpen(group.Id) && !PeerHasBoth(peerGroups, group, id);
 
-        // Collect the rivals: other groups of this name that have had a leader.
+        // Collect the rivals: the other bootstrapped groups of this name. At most one of them is reported as the conflict.
         var others = peerGroups.Where(CanConflict).ToList();
         var rivals = others.Where(static group => group.HasFlags(GroupStateFlags.Bootstrapped)).GroupBy(static group => group.Id)
             .Select(static peers => new ConflictingGroup(peers.First(), peers.Count()))
@@ -92,9 +96,10 @@ internal sealed class DefinitionResolver(GroupDefinition definition, ILocalGroup
         // Any rival blocks a group that does not exist yet. An existing group stops only in the cases that ShouldYield describes.
         var peerCount = peerGroups.Count(candidate => candidate.Id == id && candidate.HasFlags(GroupStateFlags.Bootstrapped));
         var exists = existsLocally || peerCount > 0;
-        var conflict = rivals.Where(rival => !exists || ShouldYield(rival, safety, peerCount + 1)).MaxBy(static rival => rival.MemberCount);
+        var memberCount = peerCount + 1; // includes this node
+        var conflict = rivals.Where(rival => !exists || ShouldYield(rival, safety, memberCount)).MaxBy(static rival => rival.MemberCount);
 
-        // With a seed, do not remember a conflict with the Available group: once its members stop, the seed can be converted.
+        // With seed data, do not remember a conflict with the Available group: once its members stop, the data can be converted.
         _lastConflict = hasSeed && conflict?.Group.Id == definition.IdWithoutSafety ? null : conflict;
         if (conflict is not null)
             return conflict.Group;
@@ -107,17 +112,17 @@ internal sealed class DefinitionResolver(GroupDefinition definition, ILocalGroup
     }
 
     /// <summary>
-    /// Whether the local group must stop because a conflicting group also exists. Only the group with fewer members stops, and only if a
-    /// single node can bootstrap it, because such a group was probably created by accident.
+    /// Whether the local group must stop because a rival also exists. Only the group with fewer members stops, and only if a single node
+    /// can bootstrap it, because such a group was probably created by accident.
     /// </summary>
-    private bool ShouldYield(ConflictingGroup conflict, Safety safety, int memberCount)
+    private bool ShouldYield(ConflictingGroup rival, Safety safety, int memberCount)
     {
         // The conflict is uncertain if the rival was started on purpose (AllowsEmptyStart), or its peer announces no settings (Inferred).
-        if (safety.VoterCount > 1 || conflict.Group.HasFlags(GroupStateFlags.AllowsEmptyStart) || conflict.Group.HasFlags(GroupStateFlags.Inferred))
+        if (safety.VoterCount > 1 || rival.Group.HasFlags(GroupStateFlags.AllowsEmptyStart) || rival.Group.HasFlags(GroupStateFlags.Inferred))
             return false;
-        if (conflict.MemberCount != memberCount)
-            return conflict.MemberCount > memberCount;
-        return safety.VoterCount == 0 && definition.MatchesIgnoringSafety(conflict.Group); // in a tie, only an Available group stops
+        if (rival.MemberCount != memberCount)
+            return rival.MemberCount > memberCount;
+        return safety.VoterCount == 0 && definition.MatchesIgnoringSafety(rival.Group); // in a tie, only an Available group stops
     }
 
     private static bool PeerHasBoth(IReadOnlyList<DiscoveredGroup> peerGroups, DiscoveredGroup group, GroupId other) =>

@@ -23,7 +23,7 @@ internal interface IRaftMachine
     /// <summary>This node's leadership preference. The core reads it whenever it arms the election timer or answers a vote request.</summary>
     LeadershipPreference Preference { get; }
 
-    /// <summary>Whether the report of a rollback (<see cref="RaftDivergence"/>) must list all lost commands, however many there are.</summary>
+    /// <summary>Whether the report of a log rollback (<see cref="RaftDivergence"/>) must list all removed commands, however many there are.</summary>
     bool NeedsAllRolledBackCommands => false;
 
     /// <summary>
@@ -34,7 +34,9 @@ internal interface IRaftMachine
     /// <param name="context">The commands' position in the log.</param>
     void ApplyBatch(ReadOnlySpan<ReadOnlyMemory<byte>> commands, in RaftApplyContext context);
 
-    /// <summary>Passes the replies to the local call with the token <paramref name="call"/>, right after its last command is applied.</summary>
+    /// <summary>Passes the state machine's replies to a local caller, right after the caller's last command is applied.</summary>
+    /// <param name="call">The object that was submitted with the commands to identify the caller.</param>
+    /// <param name="assignedRange">The log indexes of the caller's commands.</param>
     void DeliverReplies(object call, LogRange assignedRange)
     {
         // Most state machines produce no replies.

@@ -4,13 +4,13 @@ using Mosaik.Groups.Protocol.Raft;
 namespace Mosaik.Groups.Protocol.Sync;
 
 /// <summary>
-/// Queues requests for snapshot chunks, and serves one request per step (event loop iteration). A receiver that sends many requests at a
-/// time therefore cannot stall the group.
+/// Queues requests for snapshot chunks, and serves one request per step (event loop iteration). A member that sends many requests at a
+/// time therefore cannot stall the Raft group. A requester is identified by its connection (<see cref="BondView"/>).
 /// </summary>
 internal sealed class ChunkRequestQueue<T>(ISyncHost host)
 {
     /// <summary>
-    /// The maximum number of queued requests per member. Further requests are ignored, but a correct receiver never has this many in
+    /// The maximum number of queued requests per member. Further requests are ignored, but a correct member never has this many in
     /// flight.
     /// </summary>
     private const int MaxRequestsPerMember = 64;
@@ -18,6 +18,7 @@ internal sealed class ChunkRequestQueue<T>(ISyncHost host)
     private readonly List<(BondView Requester, T Request)> _requests = [];
     private bool _hasServedInStep;
 
+    /// <summary>When the next step must run: immediately if a request is queued.</summary>
     public TimeSpan NextDeadline => _requests.Count > 0 ? host.Now : TimeSpan.MaxValue;
 
     /// <summary>Returns true if a request can be served immediately, and queues it otherwise.</summary>

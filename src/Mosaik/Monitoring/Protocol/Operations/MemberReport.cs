@@ -5,15 +5,20 @@ using Mosaik.Primitives;
 namespace Mosaik.Monitoring.Protocol.Operations;
 
 /// <summary>
-/// A running node's report on its copy of a quorum-based Raft group (docs/protocol/cluster.md#reports). Each bootstrap or recovery of the
-/// group starts a new "history" of its log, with a new id. A recovery's history supersedes the old one. Independent histories conflict.
+/// A running node's report on its copy of a quorum-based Raft group (docs/protocol/cluster.md#reports).
 /// </summary>
+/// <remarks>
+/// Each bootstrap of the group starts a new <i>history</i>: a log with its own id. So does a recovery after a lost quorum. The recovered
+/// history <i>supersedes</i> the old one, whose members must discard their logs. Histories that started independently conflict.
+/// </remarks>
 internal sealed record MemberReport(PeerId Node, GroupId Group, MemberReportFlags Flags)
 {
     /// <summary>The name of the group; empty if it is unknown or secret.</summary>
     public string Name { get; init; } = "";
 
-    /// <summary>The hashed name of a collection or work queue, from which the group key is derived. Zero for other groups.</summary>
+    /// <summary>
+    /// The hashed name of a collection or work queue; zero for other groups. The group key, which a node needs to join, is derived from it.
+    /// </summary>
     public StoreId Store { get; init; }
 
     /// <summary>A fingerprint of the group key, which lets a client select the matching key. Null if the group key is not secret.</summary>
@@ -46,7 +51,7 @@ internal sealed record MemberReport(PeerId Node, GroupId Group, MemberReportFlag
 
     /// <summary>
     /// Returns the members that have data, with the most up-to-date log first. A member is excluded if its history has been superseded by
-    /// another member's history.
+    /// another member's history, unless each of the two supersedes the other.
     /// </summary>
     public static List<MemberReport> GetMembersWithData(IReadOnlyList<MemberReport> members) =>
     [

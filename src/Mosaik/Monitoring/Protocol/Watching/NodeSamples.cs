@@ -3,7 +3,7 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Monitoring.Protocol.Watching;
 
-/// <summary>The most recent status reports of one node.</summary>
+/// <summary>The most recent status reports (<see cref="NodeFigures"/>) of one node. A sample is a report with its time of arrival.</summary>
 internal sealed class NodeSamples
 {
     /// <summary>The number of reports over which rates are computed.</summary>
@@ -54,6 +54,7 @@ internal sealed class NodeSamples
 }
 
 /// <summary>A status report and the time at which it was received.</summary>
+/// <remarks>The lists of details and configurations have the same order as the report's groups and streams, so they share one index.</remarks>
 internal sealed class StatusSample(NodeFigures report, TimeSpan receivedAt)
 {
     private Dictionary<GroupId, int>? _groupIndexes;

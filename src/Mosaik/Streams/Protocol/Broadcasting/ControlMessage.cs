@@ -3,14 +3,18 @@ using System.Buffers.Binary;
 namespace Mosaik.Streams.Protocol.Broadcasting;
 
 /// <summary>The kind of a <see cref="ControlMessage"/>.</summary>
+/// <remarks>
+/// A subscriber sends each publisher a bitmap of its topics, so that the publisher can omit messages for other topics. The publisher may do
+/// so only while it holds a lease. A new subscription therefore waits for an unresponsive publisher only until that lease expires.
+/// </remarks>
 internal enum ControlKind : byte
 {
     /// <summary>A liveness probe. Its only purpose is to make the peer's transport send an acknowledgement.</summary>
     Probe = 0,
 
     /// <summary>
-    /// Sent by a subscriber: the changed 64-bit words of the bitmap that tells publishers which topics it subscribes to. The value is the
-    /// bitmap's version, or 0 if more words follow in another message.
+    /// Sent by a subscriber: the changed 64-bit words of its bitmap. The value is the bitmap's version, or 0 if more words follow in another
+    /// message.
     /// </summary>
     Update = 1,
 
@@ -40,7 +44,7 @@ internal enum ControlKind : byte
 internal sealed record ControlMessage(ControlKind Kind, ulong Epoch, ulong Value, params (ushort Index, ulong Bits)[] Words)
 {
     /// <summary>
-    /// The maximum number of bitmap words per message. It keeps a message within the 4,096 bytes that a producer accepts from a consumer.
+    /// The maximum number of bitmap words per message. It keeps a control message within the 4,096 bytes that the peer accepts.
     /// </summary>
     public const int MaxWords = 400;
 

@@ -11,6 +11,11 @@ namespace Mosaik.Groups.Protocol.Raft.Leaving;
 /// makes it Final. <see cref="Evaluate"/> lets this node stop without a release if there is no leader, if the leader does not respond within
 /// a grace period, or if it is a legacy leader, which runs an earlier version that sends no releases.</para>
 /// </remarks>
+/// <param name="settings">The group's settings. <c>Member</c> is this node.</param>
+/// <param name="step">Supplies the time of the current event loop iteration, and sends messages.</param>
+/// <param name="bonds">The connections to other members, each with that member's departure phase.</param>
+/// <param name="configs">The voter sets in the Raft log.</param>
+/// <param name="knownMembers">Facts about members, such as whether they have a disk.</param>
 internal sealed class DepartureTracker(RaftSettings settings, StepContext step, BondTable bonds, ConfigLog configs, KnownMembers knownMembers)
 {
     private TimeSpan? _graceDeadline;
@@ -48,7 +53,7 @@ internal sealed class DepartureTracker(RaftSettings settings, StepContext step, 
 
     /// <summary>
     /// Whether leaving voters should stay longer to preserve the quorum (<see cref="RaftSettings.PreservesQuorumOnShutdown"/>). This
-    /// applies only while the voter set is large enough to accept writes, and at least one voter or standby is not leaving.
+    /// applies only while the voter set can accept writes (not <c>IsBelowMajority</c>), and at least one voter or standby is not leaving.
     /// </summary>
     public bool ShouldPreserveQuorum => settings.PreservesQuorumOnShutdown && !configs.IsBelowMajority
         && (Phase == DeparturePhase.None || bonds.Any(static bond => bond.IsStayingVoterOrStandby));
@@ -56,7 +61,7 @@ internal sealed class DepartureTracker(RaftSettings settings, StepContext step, 
     // Long enough for the leader to respond, and for announcements from members that are leaving at the same time to arrive.
     private TimeSpan GracePeriod => settings.HeartbeatInterval / 2;
 
-    /// <summary>Returns the departure phase of this node or of a connected voter, or null if the member is not connected as a voter.</summary>
+    /// <summary>Returns the departure phase of this node or of a connected voter or standby. Returns null for any other member.</summary>
     public DeparturePhase? GetPhase(GroupMember member)
     {
         if (member == settings.Member)
@@ -86,7 +91,7 @@ internal sealed class DepartureTracker(RaftSettings settings, StepContext step, 
     {
         if (bonds.Find(member) is not { } bond)
         {
-            MarkFinal();
+            MarkFinal(); // the only waiting member without a bond is this node
             return;
         }
 
@@ -148,9 +153,11 @@ internal sealed class DepartureTracker(RaftSettings settings, StepContext step, 
         if (awaitsSuccessor)
             _graceDeadline = null; // stay for the election
         else if (!isLocalVoteNeeded && !canLeaderRelease)
-            MarkFinal();
-        else if (!isLocalVoteNeeded || (isLegacyLeader && IsNextToLeave(voterSet!))) // a needed vote implies a voter set
-            MarkFinalAfterGracePeriod();
+            MarkFinal(); // no release will arrive
+        else if (!isLocalVoteNeeded)
+            MarkFinalAfterGracePeriod(); // give the leader time to send a release
+        else if (isLegacyLeader && IsNextToLeave(voterSet!)) // a needed vote implies a voter set
+            MarkFinalAfterGracePeriod(); // give other leaving voters time to announce themselves
         else
             _graceDeadline = null; // stay while the vote is needed
     }
@@ -188,14 +195,15 @@ internal sealed class DepartureTracker(RaftSettings settings, StepContext step, 
         return Selection.ExpectsReplacement(settings.Member) || Selection.FindVoterToDrop(voterSet) is not null;
     }
 
-    // Whether a staying voter could permanently lose its quorum if this node stopped without a release.
+    // Whether a staying member could permanently lose its quorum if this node stopped without a release. That risk exists if voters have
+    // no disk, because they restart without their state. SupportsReducedVoterSets means that the member's version can shrink the voter set.
     private bool DependsOnRelease(BondView bond) =>
         Selection.NeedsPermissionToStop(settings.Member) && bond is { IsStayingVoterOrStandby: true, SupportsReducedVoterSets: true };
 
     private bool IsStandby(BondView bond) => bond.IsStayingVoterOrStandby && !HasVote(bond.Member) && Selection.MayReplace(bond, settings.Member);
 
     // A legacy leader replaces a voter only after the voter has stopped. Leaving voters therefore stop one at a time, in id order. Each
-    // waits until the remaining voters plus one standby can commit the entry that adds the standby.
+    // waits until the remaining voters plus one standby can commit the entry that adds the standby. The new set has Count + 1 voters.
     private bool IsNextToLeave(VoterSet voterSet) => !IsMembershipChanging(voterSet)
         && CountPresentNonFinalVoters(voterSet) > (voterSet.Count + 1) / 2
         && !voterSet.Members.Any(member => member < settings.Member && GetPhase(member) == DeparturePhase.Announced);
