@@ -13,8 +13,8 @@ internal sealed class MosaikDistributedCache(NetworkCollections collections, str
     private readonly Cache<string, byte[]> _cache = collections.Cache<string, byte[]>(name, settings);
 
     /// <summary>
-    /// A second copy of the records in which the FusionCache library notes that a tag was invalidated, kept apart so that ordinary values
-    /// cannot evict them. The records must not be lost, because FusionCache treats a missing record as "never invalidated".
+    /// A second copy of FusionCache's tag records, kept apart so that ordinary values cannot evict them. That library writes such a record
+    /// when it invalidates a tag. It treats a missing record as "never invalidated", so the records must not be lost.
     /// </summary>
     /// <remarks>
     /// If FusionCache is registered, this cache is opened at startup. If it were opened on first use, idle replicas would not replicate the
@@ -67,7 +67,7 @@ internal sealed class MosaikDistributedCache(NetworkCollections collections, str
     public ValueTask SetAsync(string key, ReadOnlySequence<byte> value, DistributedCacheEntryOptions options, CancellationToken token = default) =>
         new(SetAsync(key, value.ToArray(), options, token));
 
-    public void Refresh(string key) => Get(key);
+    public void Refresh(string key) => Get(key); // a read restarts the sliding expiration
 
     public Task RefreshAsync(string key, CancellationToken token = default) => GetAsync(key, token);
 

@@ -7,10 +7,10 @@ using Mosaik.Waiting;
 namespace Mosaik.DistributedLock.Driver;
 
 /// <summary>
-/// A distributed lock, a semaphore, or the read or write side of a reader-writer lock. The lock is not reentrant: if the holder requests it
-/// again, that request waits like any other.
+/// A lock that all nodes share: an exclusive lock, a semaphore, or the read or write side of a reader-writer lock. The lock is not reentrant:
+/// if the holder requests it again, that request waits like any other.
 /// </summary>
-/// <param name="driver">Sends requests to the replicated lock table, and tracks each request as a claim until it is closed.</param>
+/// <param name="driver">Sends requests to the replicated lock table.</param>
 /// <param name="name">The lock name that the application passed.</param>
 /// <param name="access">The semaphore or reader-writer access to request, or null for an exclusive lock.</param>
 internal class SharedLock(LockDriver driver, string name, AccessRequest? access = null) : IDistributedLock
@@ -58,8 +58,8 @@ internal class SharedLock(LockDriver driver, string name, AccessRequest? access 
         if (timeout == Timeout.InfiniteTimeSpan)
             return (await RequestAsync(joinsQueue: true, timeout, cancellationToken).ConfigureAwait(false)).Handle;
 
-        // A free lock must be acquired even with a very short timeout, so wait at least one lease duration for the response. The exception
-        // is a lock group that too few replicas have joined: no response can arrive, so the caller's timeout applies unchanged.
+        // A free lock must be acquired even with a very short timeout, so wait at least one lease duration for the response. But if too few
+        // replicas have opened the lock table, no response can arrive, so the caller's timeout applies unchanged.
         var startedAt = driver.Time.GetTimestamp();
         var responseTimeout = timeout > driver.LeaseDuration || driver.Group.IsAwaitingReplicas ? timeout : driver.LeaseDuration;
         var elapsedBeforeAttempt = TimeSpan.Zero;
@@ -85,6 +85,8 @@ internal class SharedLock(LockDriver driver, string name, AccessRequest? access 
     private async Task<(MosaikLockHandle? Handle, bool HasResponse)> RequestAsync(bool joinsQueue, TimeSpan timeout, CancellationToken cancellationToken)
     {
         cancellationToken.ThrowIfCancellationRequested();
+
+        // The claim tracks the request, and then the held lock, until it is closed. The driver reports the outcome through caller.Result.
         var (claim, caller) = driver.OpenClaim(name, _key, access, joinsQueue);
         MosaikLockHandle? handle = null;
         try

@@ -16,7 +16,7 @@ internal sealed class MembershipTable(MembershipGroup group) : IMembershipTable
     public async Task InitializeMembershipTableAsync(bool tryInitTableVersion, CancellationToken cancellationToken = default)
     {
         await group.When.Online().WaitAsync(cancellationToken).ConfigureAwait(false);
-        if (!_hasInsertedOwnRow)
+        if (!_hasInsertedOwnRow) // afterwards, the running silo would be mistaken for a predecessor
             await DeclarePredecessorsDeadAsync(cancellationToken).ConfigureAwait(false);
     }
 
@@ -41,6 +41,7 @@ internal sealed class MembershipTable(MembershipGroup group) : IMembershipTable
 
     public async Task<bool> UpdateRowAsync(MembershipEntry entry, string etag, TableVersion tableVersion, CancellationToken cancellationToken = default)
     {
+        // Orleans's entry has no owner, so read the stored row to preserve it.
         var row = ToRow(entry);
         var table = await group.ReadAsync(row.Silo, Consistency.Strong, cancellationToken).ConfigureAwait(false);
         var owner = table.Rows is [var existingRow] ? RowOwner.GetNodeId(existingRow) : null;
@@ -122,6 +123,7 @@ internal sealed class MembershipTable(MembershipGroup group) : IMembershipTable
             new TableVersion(table.Version, FormatETag(table.Revision)));
     }
 
+    /// <summary>Writes a row if its revision (ETag) and the table's revision are unchanged. A null revision requires a new row.</summary>
     private async Task<bool> WriteAsync(Row row, long? revision, TableVersion version, CancellationToken cancellationToken)
     {
         var write = new MembershipCommand.Write(row, revision, version.Version, ParseETag(version.VersionEtag));

@@ -25,14 +25,14 @@ namespace Mosaik.Quic.Connection;
 internal sealed partial class QuicConnectionCore : ISentFrameHandler, IDisposable
 {
     private readonly ConnectionSettings _settings;
-    private readonly IConnectionOwner _owner;
+    private readonly IConnectionOwner _owner; // the endpoint
     private readonly ConnectionTrace? _trace;
     private readonly ConnectionHandshake _handshake;
     private readonly EncryptionLevels _levels;
     private readonly StreamSet _streams;
     private readonly ConnectionEventQueue _events;
     private readonly IdleTimer _idleTimer;
-    private readonly DatagramExchange? _datagrams;
+    private readonly DatagramExchange? _datagrams; // the application's unreliable DATAGRAM frames (RFC 9221); null if disabled
 
     // The active path and its components, cached because every packet needs them. Only SetActivePath assigns them.
     private ConnectionPath _activePath;
@@ -134,7 +134,7 @@ internal sealed partial class QuicConnectionCore : ISentFrameHandler, IDisposabl
             settings.Random.Fill(destination);
         else
             destination = destination[..settings.TestOptions.OriginalDestination.Length];
-        settings.TestOptions.OriginalDestination.Span.CopyTo(destination);
+        settings.TestOptions.OriginalDestination.Span.CopyTo(destination); // copies nothing outside tests
         var handshake = new ConnectionHandshake(settings, isClient: true, alpn, new ConnectionId(destination), token: addressToken)
         {
             IsAddressDiscovery = peerKey.IsEmpty,
@@ -162,6 +162,7 @@ internal sealed partial class QuicConnectionCore : ISentFrameHandler, IDisposabl
     {
         var handshake = new ConnectionHandshake(settings, isClient: false, alpn, originalDestination, retrySource)
         {
+            // Nodes authenticate with raw public keys. Only a server that tells clients their public address uses a certificate.
             IsAddressDiscovery = settings.CertificateProvider is not null,
             OffersMultipath = ShouldOfferMultipath(settings, path),
         };

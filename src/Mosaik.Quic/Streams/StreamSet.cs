@@ -16,7 +16,8 @@ namespace Mosaik.Quic.Streams;
 /// <para>A stream is removed, and stops counting toward the stream limit, when its sending and receiving halves are both closed. The
 /// receiving half must also be <em>consumed</em>: the application has read the end of the stream or the reset, or has called
 /// <see cref="StopSending"/>. To abandon a stream, call StopSending and either Finish or Reset. Frames for removed streams are ignored.</para>
-/// <para>A receive window doubles when it limits throughput. The connection window grows along with the stream windows.</para>
+/// <para>A receive window doubles when it limits throughput. The connection window grows along with the stream windows. Code that changes
+/// a connection-wide limit or counter sets <c>_connectionFramesMayBeDue</c>, so that the sender checks for frames such as MAX_DATA.</para>
 /// </remarks>
 internal sealed partial class StreamSet : IDisposable
 {
@@ -33,9 +34,9 @@ internal sealed partial class StreamSet : IDisposable
     private readonly LocalStreamCounter[] _localStreamCounters = [new(), new()]; // streams that we open, indexed by GetTypeIndex
     private readonly RemoteStreamCounter[] _remoteStreamCounters; // streams that the peer opens, indexed likewise
     private TransportParameters? _peerParameters;
-    private SendCredit _sendCredit;
-    private ReceiveCredit _receiveCredit;
-    private ulong _streamWindowGrowthBudget;      // the total by which stream windows may still grow
+    private SendCredit _sendCredit; // connection-level flow control: how much the peer lets us send
+    private ReceiveCredit _receiveCredit; // connection-level flow control: how much we let the peer send
+    private ulong _streamWindowGrowthBudget; // the total by which stream windows may still grow
     private StreamState? _lastFoundStream;
     private int _unacknowledgedBytes;
 
@@ -177,11 +178,11 @@ internal sealed partial class StreamSet : IDisposable
     /// Finds the stream that a frame refers to. A new incoming stream is opened implicitly, along with all lower-numbered streams of the
     /// same type (RFC 9000 §3.2). If the stream was already removed, returns no error and sets <paramref name="stream"/> to null.
     /// </summary>
-    private QuicError? FindOrOpenStream(ulong value, bool isForReceivingHalf, out StreamState? stream)
+    private QuicError? FindOrOpenStream(ulong rawId, bool isForReceivingHalf, out StreamState? stream)
     {
-        if (TryFind(value, out stream))
+        if (TryFind(rawId, out stream))
             return HalfExists(stream.Id, isForReceivingHalf) ? null : QuicError.StreamStateError;
-        var id = new StreamId(value);
+        var id = new StreamId(rawId);
         if (!HalfExists(id, isForReceivingHalf))
             return QuicError.StreamStateError;
         if (IsLocal(id)) // we have either never opened this stream, which is an error, or already removed it
@@ -220,7 +221,7 @@ internal sealed partial class StreamSet : IDisposable
         return stream;
     }
 
-    /// <summary>Removes a stream if both halves are closed and consumed.</summary>
+    /// <summary>Removes a stream and raises its Finished event, if the stream is terminal: closed in both directions, and consumed.</summary>
     private void RemoveIfTerminal(StreamState stream)
     {
         if (!stream.IsTerminal || !_streams.Remove(stream.Id))
@@ -243,6 +244,7 @@ internal sealed partial class StreamSet : IDisposable
 
     private void RaiseLocalStreamLimit(bool bidirectional, ulong limit)
     {
+        // The event's stream id is a placeholder that only tells whether bidirectional or unidirectional streams became available.
         if (_localStreamCounters[GetTypeIndex(bidirectional)].RaiseLimit(limit))
             _events.Enqueue(new StreamEvent(StreamEventKind.StreamsAvailable, StreamId.Create(0, serverInitiated: false, bidirectional)));
     }

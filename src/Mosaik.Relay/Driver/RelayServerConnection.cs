@@ -57,6 +57,8 @@ internal sealed class RelayServerConnection(RelayServerDriver server, Socket soc
 
     public ValueTask DisposeAsync() => _stream.DisposeAsync();
 
+    /// <summary>Performs the TLS handshake, the WebSocket upgrade and authentication. Returns null if the connection is to be closed.</summary>
+    /// <remarks><c>SupportsStatus</c> tells whether the client's protocol version has Status frames, such as "rate limited".</remarks>
     private async ValueTask<(WebSocket Socket, RelayId Id, bool SupportsStatus)?> OpenAsync(CancellationToken shutdown)
     {
         if (server.Certificate is { } certificate)
@@ -162,11 +164,11 @@ internal sealed class RelayServerConnection(RelayServerDriver server, Socket soc
     {
         var client = server.Add(id, supportsStatus, this);
         RelayServerLog.Connected(server.Logger, id, address);
-        var writeTask = RelayServerDriver.Scheduler.Start(() => WriteAsync(webSocket, client));
+        var writeTask = RelayServerDriver.Scheduler.Start(() => RunWriteLoopAsync(webSocket, client));
         var reason = "it closed the connection";
         try
         {
-            await ReadAsync(webSocket, client).ConfigureAwait(false);
+            await RunReadLoopAsync(webSocket, client).ConfigureAwait(false);
         }
         catch (Exception error) when (error is WebSocketException or IOException or ObjectDisposedException or OperationCanceledException)
         {
@@ -182,18 +184,18 @@ internal sealed class RelayServerConnection(RelayServerDriver server, Socket soc
         RelayServerLog.Disconnected(server.Logger, id, _abortReason ?? reason, client.SendQueue.DroppedCount);
     }
 
-    private async ValueTask ReadAsync(WebSocket webSocket, RelayServerClient client)
+    private async ValueTask RunReadLoopAsync(WebSocket webSocket, RelayServerClient client)
     {
         while (await webSocket.ReceiveFrameAsync(CancellationToken.None).ConfigureAwait(false) is { } message)
         {
-            var pause = server.Receive(client, message);
-            if (pause > TimeSpan.Zero)
-                await Task.Delay(pause, server.TimeProvider).ConfigureAwait(false);
+            var rateLimitDelay = server.Receive(client, message);
+            if (rateLimitDelay > TimeSpan.Zero)
+                await Task.Delay(rateLimitDelay, server.TimeProvider).ConfigureAwait(false);
         }
     }
 
     /// <summary>Writes queued frames until the client is closing, then closes the WebSocket.</summary>
-    private async Task WriteAsync(WebSocket webSocket, RelayServerClient client)
+    private async Task RunWriteLoopAsync(WebSocket webSocket, RelayServerClient client)
     {
         try
         {

@@ -11,8 +11,8 @@ namespace Mosaik.Collections;
 /// </summary>
 /// <remarks>
 /// All members must agree on the options that are marked with <see cref="AffectsGroupIdAttribute"/>; only the voter counts passed to
-/// <see cref="Safety.Majority(int)"/> may differ. The collection is suspended on a node whose options do not match, unless that node sets
-/// <see cref="ReplicationOptions.AllowEmptyStart"/>.
+/// <see cref="Safety.Majority(int)"/> may differ. A node whose options do not match suspends the collection, so that calls to it fail. With
+/// <see cref="ReplicationOptions.AllowEmptyStart"/>, that node starts a separate, empty collection instead.
 /// </remarks>
 public sealed record CollectionOptions : ReplicationOptions
 {
@@ -52,9 +52,9 @@ public sealed record CollectionOptions : ReplicationOptions
     public TimeSpan ReunionTimeout { get => RejoinTimeout; init => RejoinTimeout = value; }
 
     /// <summary>
-    /// The serialization format of values. If null (the default), <see cref="NetworkOptions.Format"/> applies, except that
-    /// a table uses JSON in place of postcard. Keys, priorities and the elements of a set always use postcard. The format's
-    /// name is part of the collection's identity, so existing data cannot be opened with another format.
+    /// The serialization format of values. If null (the default), <see cref="NetworkOptions.Format"/> applies, except that a table uses JSON
+    /// in place of postcard, the built-in binary format. Keys, priorities and the elements of a set always use postcard. The format's name is
+    /// part of the collection's identity, so existing data cannot be opened with another format.
     /// </summary>
     [AffectsGroupId]
     public DatumFormat? Format { get; init; }

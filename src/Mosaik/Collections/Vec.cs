@@ -20,6 +20,7 @@ public sealed class Vec<T> : VecReader<T>
     {
     }
 
+    // List writes are not idempotent: an append that is applied on both sides of a partition appears twice after the merge.
     private protected override bool HasCumulativeWrites => true;
 
     /// <summary>Appends an element to the end of the list.</summary>

@@ -12,7 +12,7 @@ internal sealed class NodeEventLog
     public const int Capacity = 200;
 
     private const int MaxTransientDepartures = 32;
-    private const int TransientFlag = 1; // stored in the Number of a Left event
+    private const int TransientFlag = 1; // stored in the general-purpose Number field of a Left event
 
     /// <summary>A peer that leaves within this time after joining is considered transient. CLI commands are a typical example.</summary>
     private static readonly TimeSpan MaxTransientLifetime = TimeSpan.FromSeconds(15);
@@ -85,6 +85,7 @@ internal sealed class NodeEventLog
         _ => true,
     };
 
+    /// <summary>Returns the last event of a matching kind about the same peer and subject, such as a group.</summary>
     private NodeEvent? FindLastRelated(NodeEvent item, Func<NodeEventKind, bool> isKind) =>
         _events.FindLast(candidate => isKind(candidate.Kind) && candidate.Peer == item.Peer && candidate.Subject == item.Subject);
 }

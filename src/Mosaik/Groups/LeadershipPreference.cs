@@ -15,10 +15,12 @@ public readonly record struct LeadershipPreference
     public static LeadershipPreference Normal => default;
 
     /// <summary>
-    /// Gets the preference of a node that replicates the log and serves data to other members, but neither votes nor becomes leader. Under
-    /// <see cref="Safety.Majority(int)"/>, a voter with this preference still votes, and becomes leader if no other voter has all committed
-    /// entries.
+    /// Gets the preference of a node that replicates the log and serves data to other members, but normally neither votes nor becomes leader.
     /// </summary>
+    /// <remarks>
+    /// The exception is a node that is already a voter under <see cref="Safety.Majority(int)"/>. It still votes, and becomes leader if no other
+    /// voter has all committed entries.
+    /// </remarks>
     public static LeadershipPreference Observer => new(0, isObserver: true);
 
     /// <summary>Gets whether this preference is <see cref="Observer"/>.</summary>

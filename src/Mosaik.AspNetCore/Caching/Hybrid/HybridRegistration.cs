@@ -9,10 +9,13 @@ using Mosaik.Hosting.Driver;
 namespace Mosaik.AspNetCore.Caching.Hybrid;
 
 /// <summary>
-/// Replaces a registered <see cref="HybridCache"/> with Mosaik's implementation. An <c>IHybridCacheBuilder</c> does not identify its cache,
-/// so the most recent registration is replaced. If that registration is keyed, the builder could still belong to an unkeyed cache that was
-/// registered earlier. The unkeyed cache is then replaced too, as a precaution against serving stale values.
+/// Replaces a registered <see cref="HybridCache"/> with Mosaik's implementation.
 /// </summary>
+/// <remarks>
+/// <c>AddMosaik</c> is called on an <c>IHybridCacheBuilder</c>, which does not identify its cache, so the most recent registration is replaced.
+/// If that is a keyed service, the builder could still belong to an unkeyed cache that was registered earlier. The unkeyed cache is then
+/// replaced too, as a precaution: without Mosaik, it would miss the invalidations from other servers.
+/// </remarks>
 internal static class HybridRegistration
 {
     private const string MethodName = "AddHybridCache().AddMosaik";
@@ -21,9 +24,12 @@ internal static class HybridRegistration
     {
         var earlierReplacement = services
             .Select(static s => s.IsKeyedService ? null : s.ImplementationInstance).OfType<UnkeyedReplacement>().LastOrDefault();
-        // Skip caches that are already replaced. The unkeyed cache stays a candidate if it was only replaced as a precaution.
-        var isUnkeyedCandidate = earlierReplacement is null || !earlierReplacement.IsUnambiguous;
-        var candidates = services.Where(s => s.ServiceType == typeof(HybridCache) && (s.IsKeyedService ? HasMicrosoftFactory(s) : isUnkeyedCandidate)).ToList();
+
+        // Skip caches that are already replaced. A keyed cache then no longer has Microsoft's factory. The unkeyed cache stays a candidate
+        // if it was only replaced as a precaution, because its own AddMosaik call may still follow.
+        var isUnkeyedCandidate = earlierReplacement is null || earlierReplacement.IsPrecaution;
+        var candidates = services
+            .Where(s => s.ServiceType == typeof(HybridCache) && (s.IsKeyedService ? HasMicrosoftFactory(s) : isUnkeyedCandidate)).ToList();
         if (candidates is not [.., var lastRegistration])
             throw new InvalidOperationException($"{MethodName} was called twice. Call it once, directly after AddHybridCache or AddKeyedHybridCache.");
         if (lastRegistration is { IsKeyedService: true, KeyedImplementationFactory: { } originalFactory })
@@ -51,7 +57,7 @@ internal static class HybridRegistration
 
     private static void ReplaceUnkeyed(IServiceCollection services, string name, ServiceDescriptor lastRegistration)
     {
-        services.AddSingleton(new UnkeyedReplacement(IsUnambiguous: !lastRegistration.IsKeyedService));
+        services.AddSingleton(new UnkeyedReplacement(IsPrecaution: lastRegistration.IsKeyedService));
         services.RemoveAll<HybridCache>().AddSingleton<HybridCache>(provider =>
         {
             if (lastRegistration.IsKeyedService)
@@ -65,8 +71,8 @@ internal static class HybridRegistration
     private static bool HasMicrosoftFactory(ServiceDescriptor descriptor) =>
         descriptor.KeyedImplementationFactory?.Target?.GetType().Assembly == typeof(HybridCacheOptions).Assembly;
 
-    /// <summary>Records that the unkeyed cache was replaced, and whether the call unambiguously referred to that cache.</summary>
-    private sealed record UnkeyedReplacement(bool IsUnambiguous);
+    /// <summary>A marker service that tells later calls that the unkeyed cache was replaced.</summary>
+    private sealed record UnkeyedReplacement(bool IsPrecaution);
 
     /// <summary>
     /// Finds the named options of a keyed cache. Only the cache's service factory knows the options name, so the probe runs that factory

@@ -7,15 +7,19 @@ namespace Mosaik.Caching.Protocol;
 /// <summary>
 /// Stores one node's cache entries within a memory limit, using generalized CLOCK eviction. The oldest entry in the queue is evicted if its
 /// use count is zero. Otherwise, the count is decremented and the entry moves to the back. A read only increments the count, so it does not
-/// modify the queue. Tombstones have a separate queue, and are evicted before values once they exceed a small share of the limit.
+/// modify the queue.
 /// </summary>
 /// <remarks>
-/// If this node has missed another node's writes, it does not know their keys, so all older values <i>may be stale</i>. Such values are not
-/// sent to other nodes, and expire early. Only <see cref="Find"/> and <see cref="GetEntries"/> are thread-safe.
+/// <para>A tombstone is an entry without a value, which keeps the version of a removed or expired key. Tombstones have a separate queue, and
+/// are evicted before values once they exceed a small share of the limit.</para>
+/// <para>If this node has missed another node's writes, it does not know their keys, so all older values <i>may be stale</i>. Such values are
+/// not sent to other nodes, and expire early.</para>
+/// <para>Only <see cref="Find"/> and <see cref="GetEntries"/> are thread-safe.</para>
 /// </remarks>
 internal sealed class CacheTable
 {
-    private const int TimerTicksPerFullSweep = 40, MinSweptPerTick = 1024, TombstoneShareDivisor = 64;
+    private const int TimerTicksPerFullSweep = 40, MinSweptPerTick = 1024;
+    private const int TombstoneShareDivisor = 64; // the tombstones' share is 1/64 of the memory limit
 
     private readonly ConcurrentDictionary<byte[], CacheEntry> _entries = new(concurrencyLevel: 1, capacity: 31, EncodedKeyComparer.Instance);
     private readonly ConcurrentDictionary<byte[], CacheEntry>.AlternateLookup<ReadOnlySpan<byte>> _spanLookup;
@@ -26,7 +30,9 @@ internal sealed class CacheTable
     private long _tombstoneBytes, _currentMaxBytes;
     private long _staleUpToTimestamp = -1; // -1 if no scan for stale values is pending
 
-    /// <summary>Creates an empty table. <paramref name="onDropped"/> is called for each entry removed without a tombstone.</summary>
+    /// <summary>Creates an empty table.</summary>
+    /// <param name="maxBytes">The configured memory limit, which <see cref="SetMemoryLimit"/> can lower.</param>
+    /// <param name="onDropped">Receives the version of each entry that the table forgets entirely, without leaving a tombstone.</param>
     public CacheTable(long maxBytes, Action<CacheVersion> onDropped)
     {
         _spanLookup = _entries.GetAlternateLookup<ReadOnlySpan<byte>>();
@@ -42,7 +48,7 @@ internal sealed class CacheTable
     /// <summary>The number of values that are not marked as possibly stale after a missed write. Other nodes can copy only these.</summary>
     public int ValidValueCount { get; private set; }
 
-    /// <summary>The total number of live values evicted.</summary>
+    /// <summary>The total number of values that were evicted before they expired.</summary>
     public long EvictionCount { get; private set; }
 
     /// <summary>A lower bound on the timestamps of the values that are not marked as possibly stale.</summary>
@@ -78,7 +84,7 @@ internal sealed class CacheTable
 
     /// <summary>
     /// Records that this node has missed writes up to a timestamp. This can happen for every received message, so the expensive scan for
-    /// affected values is deferred to <see cref="ScheduleStaleExpiration"/>, which resets the timestamp to -1 (none).
+    /// affected values is deferred to <see cref="ScheduleStaleExpiration"/>.
     /// </summary>
     public void MarkStaleUpTo(long timestamp)
     {
@@ -87,8 +93,7 @@ internal sealed class CacheTable
     }
 
     /// <summary>
-    /// Marks values as possibly stale if a missed write may have changed them. Multiples of the golden ratio spread their expiration times
-    /// evenly over <paramref name="spread"/>, whatever their number.
+    /// Marks values as possibly stale if a missed write may have changed them, and lets them expire within <paramref name="spread"/>.
     /// </summary>
     /// <returns>The number of values marked.</returns>
     public int ScheduleStaleExpiration(TimeSpan now, TimeSpan spread)
@@ -102,6 +107,8 @@ internal sealed class CacheTable
             if (entry.MayBeStale || entry.Version.Timestamp > _staleUpToTimestamp)
                 continue;
             count++;
+
+            // The fractional parts of the golden ratio's multiples spread the expirations evenly, however many values there are.
             var expiresAt = now + (spread * (count * GoldenRatio % 1));
             entry.MayBeStale = true;
             entry.ExpiresAt = expiresAt < entry.ExpiresAt ? expiresAt : entry.ExpiresAt;
@@ -114,7 +121,8 @@ internal sealed class CacheTable
     }
 
     /// <summary>
-    /// Scans the next batch of values and frees the expired ones. Also drops the tombstones older than <paramref name="tombstoneCutoff"/>.
+    /// Scans the next batch of values and turns the expired ones into tombstones. Tombstones and expired values that were written before
+    /// <paramref name="tombstoneCutoff"/> are removed entirely.
     /// </summary>
     public void Sweep(TimeSpan now, long tombstoneCutoff)
     {

@@ -1,10 +1,14 @@
 namespace Mosaik.Caching.Protocol;
 
 /// <summary>
-/// Fills the local cache by copying all values, page by page, from the member that has the most values. A refill runs when a node starts
-/// and after the node has invalidated possibly stale values. Without refills, a rolling restart would lose every entry that is not read
+/// Fills the local cache by copying all values, page by page, from the node that has the most values (the source). A copy runs at startup, and
+/// after this node has invalidated its values because it missed writes. Without it, a rolling restart would lose every entry that is not read
 /// during the restart.
 /// </summary>
+/// <remarks>
+/// A <see cref="RemoteWriter"/> stands for the cache on another node, and is a member while messages flow both ways. Only valid values, which
+/// no missed write can have changed, are counted and copied. A tick is one period of the cache's timer.
+/// </remarks>
 internal sealed class Refill(CacheSettings settings, RemoteWriterSet writers, CacheTable table)
 {
     /// <summary>
@@ -14,7 +18,7 @@ internal sealed class Refill(CacheSettings settings, RemoteWriterSet writers, Ca
     private const int MaxExtraCopies = 2;
 
     private bool _isScheduled;
-    private RemoteWriter? _source; // a writer is the instance of this cache on another node
+    private RemoteWriter? _source; // null if no copy is running
     private int _initialSourceValueCount, _extraCopyCount;
     private bool _hasSourceShrunk;
     private long _pageNumber;
@@ -45,7 +49,7 @@ internal sealed class Refill(CacheSettings settings, RemoteWriterSet writers, Ca
             return;
 
         // Nodes that miss the same writes invalidate their values at the same time. They may then choose each other as the source, based on
-        // outdated value counts. So if the source has shrunk, copy again from a member that has more values than this node.
+        // outdated value counts. So if the source lost values during the copy, copy again from a member that has more values than this node.
         var valueCountToExceed = _isScheduled ? 0 : table.ValidValueCount;
         _isScheduled = false;
         _hasSourceShrunk = false;

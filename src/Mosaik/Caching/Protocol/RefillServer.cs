@@ -1,9 +1,10 @@
 namespace Mosaik.Caching.Protocol;
 
 /// <summary>
-/// Serves pages of values to other nodes that are copying this cache (<see cref="Refill"/>). Each copy covers the keys that existed when
-/// its first page was sent. A recipient (a <see cref="RemoteWriter"/>, the cache on another node) requests the pages in order, from 0.
+/// The sending side of a <see cref="Refill"/>, in which another node copies all values of this cache. The recipient requests the values in
+/// pages, numbered from 0. Each copy covers the keys that existed when its first page was sent.
 /// </summary>
+/// <remarks>A <see cref="RemoteWriter"/> stands for the cache on another node. A tick is one period of the cache's timer.</remarks>
 internal sealed class RefillServer(CacheSettings settings, CacheTable table, ChunkSender chunkSender)
 {
     /// <summary>The maximum number of concurrent copies. Further requests are ignored, and their senders retry.</summary>
@@ -34,6 +35,7 @@ internal sealed class RefillServer(CacheSettings settings, CacheTable table, Chu
         copy.LastActivityTick = tick;
     }
 
+    /// <summary>Abandons the copies whose recipients have stopped requesting pages. A running transfer of chunks counts as activity.</summary>
     public void OnTick(long tick)
     {
         foreach (var copy in _copies)

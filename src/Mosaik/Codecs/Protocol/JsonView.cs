@@ -6,11 +6,13 @@ using Mosaik.Primitives;
 namespace Mosaik.Codecs.Protocol;
 
 /// <summary>
-/// A node of a stored JSON value, as the running version of the application sees it. Updates and comparisons use it to tell the known
-/// properties from the <i>unknown</i> ones, which only another version declares. The view compares the stored JSON with its
-/// <i>round trip</i>: the result of deserializing and serializing it. If <c>{A:1, B:2}</c> comes back as <c>{A:1, C:0}</c>, then B is
-/// unknown, and C is known but not stored, so the <see cref="Json"/> of C is undefined. A <i>contract</i> is a <see cref="JsonTypeInfo"/>.
+/// One element of a stored JSON document, as the running version of the application sees it. Updates and comparisons use the view to tell
+/// the known properties from the <i>unknown</i> ones, which only another version declares.
 /// </summary>
+/// <remarks>
+/// The view compares the stored JSON with its <i>round trip</i>: the result of deserializing and serializing it. Suppose that
+/// <c>{A:1, B:2}</c> comes back as <c>{A:1, C:0}</c>. Then B is unknown, and C is known but not stored.
+/// </remarks>
 internal sealed class JsonView
 {
     private readonly JsonElement _roundTripJson;
@@ -25,9 +27,10 @@ internal sealed class JsonView
         TypeInfo = hasChildren && runtimeType.Kind != JsonTypeInfoKind.None ? runtimeType : null;
     }
 
+    /// <summary>The stored JSON. It is undefined for a property that is known but not stored.</summary>
     public JsonElement Json { get; }
 
-    /// <summary>The contract of the runtime type. It is null for a scalar and for JSON that a custom converter has written.</summary>
+    /// <summary>The serializer's metadata (contract) for the runtime type. Null for a scalar and for the output of a custom converter.</summary>
     public JsonTypeInfo? TypeInfo { get; }
 
     /// <summary>The properties that this application version deserializes.</summary>
@@ -54,7 +57,7 @@ internal sealed class JsonView
         _ => _roundTripJson.GetRawText(),
     };
 
-    /// <summary>The fingerprint of the property <c>Id</c>; null if the JSON has none.</summary>
+    /// <summary>The fingerprint of the property <c>Id</c>, by which an update recognizes an object that has moved. Null if there is none.</summary>
     public string? Id
     {
         get
@@ -93,7 +96,8 @@ internal sealed class JsonView
         if (_roundTripJson.ValueKind == JsonValueKind.Array)
             return Elements.Length == expected.Elements.Length && Elements.Index().All(pair => ElementMatches(pair.Index, pair.Item));
 
-        // The scalars differ. Ignore the difference if this scalar is not stored and has a nondeterministic default.
+        // The scalars differ. Ignore the difference if this scalar is not stored and has a nondeterministic default. With a custom converter,
+        // two different round trips do not prove that, because the converter itself may be nondeterministic.
         return Json.ValueKind == JsonValueKind.Undefined && Fingerprint != secondDecoding.Fingerprint && !UsesCustomConverter;
 
         bool PropertyMatches(string name, JsonView value)
@@ -167,7 +171,7 @@ internal sealed class JsonView
         var type = TypeInfo?.GetElementContract();
 
         // Sets and constructors can reorder elements, so the stored and round-tripped arrays may not line up by index. Round-trip each
-        // object separately where possible.
+        // object separately, unless a reference handler is set: the object could then contain a $ref that points outside it.
         if (type is { Options.ReferenceHandler: null, Kind: not JsonTypeInfoKind.Dictionary }
             && Array.Exists(storedElements, static element => element.ValueKind == JsonValueKind.Object)
             && !JsonMarshal.GetRawUtf8Value(Json).SequenceEqual(JsonMarshal.GetRawUtf8Value(_roundTripJson)))
@@ -176,6 +180,7 @@ internal sealed class JsonView
                 element.ValueKind == JsonValueKind.Object ? JsonSerializer.SerializeToElement(element.Deserialize(type), type) : element);
         }
 
+        // If the lengths differ, the elements cannot be paired. Each round trip then also stands in for the stored JSON.
         var areAligned = storedElements.Length == roundTripElements.Length;
         return [.. roundTripElements.Select((element, i) => new JsonView(areAligned ? storedElements[i] : element, element, type))];
     }

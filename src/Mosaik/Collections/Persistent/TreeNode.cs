@@ -4,9 +4,10 @@ namespace Mosaik.Collections.Persistent;
 
 /// <summary>A leaf of a B+tree, whose slots hold items. In the subclass <see cref="InnerNode"/>, they hold child nodes.</summary>
 /// <remarks>
-/// Each slot has a rank, which is the 64-bit sort key of the slot's item or of the first item in the slot's subtree. Nodes are
-/// copy-on-write: only the editor that owns a node may modify it, and other editors must copy it first. A leaf can be packed, which means
-/// that its items stay serialized until they are first accessed.
+/// <para>Each slot has a rank, which is the 64-bit sort key of the slot's item or of the first item in the slot's subtree.</para>
+/// <para>Versions of a tree share nodes (copy-on-write). A <see cref="TreeEditor{T}"/> builds the next version. It owns the nodes that it
+/// creates and modifies them in place, but must copy any other node first.</para>
+/// <para>A leaf can be packed, which means that its items stay serialized until they are first accessed.</para>
 /// </remarks>
 internal class TreeNode(object? owner)
 {
@@ -25,8 +26,8 @@ internal class TreeNode(object? owner)
     private volatile bool _isPacked;
 
     /// <summary>
-    /// The token of the editor that may modify the node. While a leaf is packed, this property holds its <see cref="IPackedItems"/>
-    /// instead.
+    /// The token of the editor that may modify the node. No editor may modify a packed leaf, so such a leaf reuses this property for its
+    /// <see cref="IPackedItems"/>.
     /// </summary>
     public object? Owner => _owner;
 
@@ -46,8 +47,8 @@ internal class TreeNode(object? owner)
     public object this[int slotIndex] => _slots[slotIndex] ?? EnsureUnpacked()._slots[slotIndex]!; // unpacking fills every used slot
 
     /// <summary>
-    /// Sums the weights of the items in this subtree. A leaf's packed items are passed to <paramref name="getWeight"/> as a single object, so
-    /// they are not unpacked.
+    /// Sums a weight, such as the size in bytes, over the items in this subtree. A leaf's packed items are passed to
+    /// <paramref name="getWeight"/> as a single object, so they are not unpacked.
     /// </summary>
     public long ComputeWeight<T>(Func<T, int> getWeight)
     {

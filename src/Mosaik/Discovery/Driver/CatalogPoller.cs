@@ -5,9 +5,13 @@ using Mosaik.Waiting;
 namespace Mosaik.Discovery.Driver;
 
 /// <summary>
-/// Keeps the peer catalog up to date on an observer: a read-only node that does not participate in gossip
-/// (docs/protocol/discovery.md#observers). The poller downloads the catalogs of the known peers in round-robin order. Thread-safe.
+/// Keeps the catalog (the list of known peers) up to date on an observer: a read-only node, such as <c>mosaik status</c>, that does not
+/// participate in gossip (docs/protocol/discovery.md#observers). Thread-safe.
 /// </summary>
+/// <remarks>
+/// The poller syncs with the known peers in round-robin order, which downloads their catalogs. An observer receives no leave notifications,
+/// so it infers a graceful departure when a node disappears from those catalogs and does not answer a ping.
+/// </remarks>
 internal sealed class CatalogPoller(DiscoveryDriver driver)
 {
     /// <summary>
@@ -137,8 +141,8 @@ internal sealed class CatalogPoller(DiscoveryDriver driver)
     }
 
     /// <summary>
-    /// Whether any other catalog downloaded during the ping still lists <paramref name="peer"/>. A node that crashed stays listed, unlike a
-    /// node that left gracefully.
+    /// Whether any other catalog downloaded during the ping still lists <paramref name="peer"/>. If so, the peer may have crashed, and must
+    /// not be reported as having left gracefully.
     /// </summary>
     private bool IsListedInAnotherCatalog(PeerId peer)
     {

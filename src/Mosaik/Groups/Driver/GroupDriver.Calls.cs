@@ -7,8 +7,8 @@ using Mosaik.Waiting;
 
 namespace Mosaik.Groups.Driver;
 
-// The methods that a GroupCall (a queued request from the application) uses when the group's event loop starts it. _core is the Raft core,
-// and _effects collects its output. A feature level is a version of the state machine. A seal makes the group read-only for a migration.
+// The methods that a GroupCall (a queued request from the application) uses when the group's event loop starts it. _core runs the Raft
+// algorithm, and _effects collects its output.
 internal sealed partial class GroupDriver
 {
     public LogCursor Committed
@@ -35,11 +35,12 @@ internal sealed partial class GroupDriver
 
     public void Submit(CommandCall call) => _calls.Submit(call, _effects.Current);
 
-    /// <inheritdoc cref="Protocol.Raft.RaftCore.RequestFeatureLevel"/>
+    /// <summary>Asks the leader to activate a version of the state machine (a feature level). Returns what prevents that, if known.</summary>
+    /// <remarks>Null does not mean success. The caller repeats the request, so it can be skipped while this node takes no part in Raft.</remarks>
     public FeatureLevelBlocker? RequestFeatureLevel(int level) =>
         IsWaitingForDisk || _context.IsSuspended ? null : _core.RequestFeatureLevel(level, _context.Now, _effects.Current);
 
-    /// <inheritdoc cref="Protocol.Raft.RaftCore.RequestSeal"/>
+    /// <summary>Like <see cref="RequestFeatureLevel"/>, but asks to make the group read-only for a migration (sealed), or writable again.</summary>
     public FeatureLevelBlocker? RequestSeal(bool isSealed) =>
         IsWaitingForDisk || _context.IsSuspended ? null : _core.RequestSeal(isSealed, _context.Now, _effects.Current);
 
@@ -67,12 +68,14 @@ internal sealed partial class GroupDriver
     public bool IsOnline => _core.IsOnline;
 
     /// <summary>
-    /// For a command that is submitted again (re-executed), returns whether its original entry is still in the log. <paramref name="id"/>
-    /// is the deduplication id that was derived from that entry's log position.
+    /// Whether the log contains the original entry of a command that is submitted again after a rollback. If so, the command is a duplicate.
     /// </summary>
+    /// <param name="id">The command's deduplication id, which encodes the log position of the original entry.</param>
     public bool ContainsOriginalEntry(UniqueId id)
     {
         Invariant.Holds(_loop.IsCurrent);
+
+        // The lineage identifies the bootstrap that started this log. Logs from different bootstraps can use the same positions.
         return ReexecutionId.IsInLog(id, GroupId, ((ISyncHost)_core).Log, _core.BootstrapLineage);
     }
 }

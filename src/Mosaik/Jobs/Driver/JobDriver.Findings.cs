@@ -13,8 +13,8 @@ internal sealed partial class JobDriver
     private readonly IDisposable _findingsRegistration;
 
     /// <summary>
-    /// Appends the application's name to this process's name, as "node (id) [application]", so that two services notice when they share the
-    /// default consumer group. In version 1 of the queue's state machine, no other field carries text between workers.
+    /// Sets the name that this process shows to other workers to "node (id) [application]". Two applications can then notice that they share
+    /// the default consumer group, and so take each other's jobs. The name is used because version 1 of the queue has no other text field.
     /// </summary>
     public void AnnounceApplication(string application)
     {
@@ -43,7 +43,7 @@ internal sealed partial class JobDriver
     private IEnumerable<Finding> GetFindings()
     {
         var queue = $"the work queue {(Options.Secret is null ? Name : $"{Group.Id:S}")}";
-        var (overdueCount, overriddenCount) = Schedules.ProblemCounts;
+        var (overdueCount, conflictingCount) = Schedules.ProblemCounts;
         var hungCount = Read(_ => _session.Workers.Cast<JobWorker>().Sum(static worker => worker.AbandonedAttempts.Count));
         if (hungCount > 0)
         {
@@ -70,11 +70,11 @@ internal sealed partial class JobDriver
                 "The scheduled jobs are not enqueued.", "See 'mosaik jobs schedules list' and log event 5505. Remove the schedules of retired services.");
         }
 
-        if (overriddenCount > 0)
+        if (conflictingCount > 0)
         {
             yield return new(
                 "schedule-conflict", FindingLevel.Notice, $"Replicas define a schedule of {queue} differently.",
-                $"Schedules that this node omits or declares differently: {overriddenCount}.",
+                $"Schedules that this node omits or declares differently: {conflictingCount}.",
                 "Only the stored definition runs.", "Finish the rollout, or give all replicas the same schedules, expressions, time zones and policies.");
         }
     }

@@ -56,7 +56,7 @@ internal sealed class AddressFinder(
                 var networkChanged = Interlocked.Exchange(ref _networkChanged, 0) != 0;
                 if (networkChanged)
                     delay = InitialDelay;
-                var queriedPeers = SelectPeers(peers());
+                var queriedPeers = SelectPeers(peers()); // from the peers that are directly connected now
                 var relayResults = queryRelays(cancellationToken);
                 var peerResults = await Task.WhenAll(queriedPeers.Select(p => QueryAsync(p.Peer, p.At, cancellationToken))).ConfigureAwait(false);
                 var relayAddresses = await relayResults.ConfigureAwait(false);

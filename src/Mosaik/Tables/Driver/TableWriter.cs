@@ -12,14 +12,15 @@ using Mosaik.Waiting;
 namespace Mosaik.Tables.Driver;
 
 /// <summary>
-/// Submits this node's table transactions to the Raft group, in order and in batches. Each transaction is a <see cref="Proposal"/>: its read
-/// conditions and its writes. A call submits one transaction, or a chain: dependent transactions that commit together. Every batch, even
-/// an empty one, also renews the lease that keeps this process's ephemeral rows alive.
+/// Submits this node's table transactions to the Raft group, in order and in batches. A transaction is sent as a <see cref="Proposal"/>: its
+/// writes, and the conditions that the rows it has read are unchanged.
 /// </summary>
 /// <remarks>
-/// <see cref="SubmitAsync"/> queues a call. The base class's loop runs <see cref="Advance"/> whenever it wakes, and <see cref="SendAsync"/> at
-/// <see cref="NextBatchAt"/>. One batch is in flight at a time, and is retried until it is applied. The state machine deduplicates retries by
-/// command number, and stores a reply with one outcome per proposal, which the writer then reads from the local replica.
+/// <para><see cref="SubmitAsync"/> queues a call. The base class's loop runs <see cref="Advance"/> whenever it wakes, and
+/// <see cref="SendAsync"/> at <see cref="NextBatchAt"/>.</para>
+/// <para>One batch is in flight at a time, and is retried until it is applied. The state machine deduplicates retries by command number. It
+/// stores a reply with one outcome per proposal, which the writer then reads from the local replica.</para>
+/// <para>Every batch, even an empty one, also renews this process's lease. Its ephemeral rows are removed if the lease expires.</para>
 /// </remarks>
 internal sealed class TableWriter(TableDriver driver, CollectionInstance instance, GroupsContext context) : SessionDriver<byte[], Unit>(context)
 {
@@ -51,14 +52,18 @@ internal sealed class TableWriter(TableDriver driver, CollectionInstance instanc
 
     private bool IsBatchStalled => IsSending && (_isRetrying || Group.When.Status.Current.Core.Term != _sentInTerm);
 
-    /// <summary>Calls time out only while stalled, not behind batches that commit normally. A sealed group is read-only for a migration.</summary>
+    /// <summary>
+    /// Whether writes cannot make progress. Calls time out only then, not while they wait behind batches that commit normally.
+    /// A sealed group is one that a migration has made read-only.
+    /// </summary>
     private bool IsStalled => !Group.IsOnline || Group.IsSealed || IsBatchStalled;
 
     /// <summary>Submits a transaction. Returns null if it was rejected, 0 if it changed nothing, and otherwise its revision.</summary>
     /// <remarks>
-    /// <paramref name="historyDiscarded"/> cancels the call if the table's log is replaced, which invalidates the revisions that were read.
-    /// Obtain it from <see cref="TableDriver.HistoryDiscarded"/> before reading any row. With a <paramref name="chain"/>, the chain's
-    /// proposals are sent, and <paramref name="proposal"/> must list all their conditions and writes.
+    /// <para><paramref name="historyDiscarded"/> cancels the call if the table's log is replaced, which invalidates the revisions that were
+    /// read. Obtain it from <see cref="TableDriver.HistoryDiscarded"/> before reading any row.</para>
+    /// <para>A <paramref name="chain"/> holds dependent transactions that commit together. Its proposals are sent instead of
+    /// <paramref name="proposal"/>, which must then combine all their conditions and writes, so that the call's size can be measured.</para>
     /// </remarks>
     public ValueTask<ulong?> SubmitAsync(
         Proposal proposal, TransactionChain? chain, TimeSpan timeout, CancellationToken historyDiscarded, CancellationToken cancellationToken)
@@ -81,7 +86,7 @@ internal sealed class TableWriter(TableDriver driver, CollectionInstance instanc
         return call.Outcome.WaitAsync(cancellationToken);
     }
 
-    /// <summary>Enables the command set version (feature level) that lets transactions enqueue jobs. Fails as a write would.</summary>
+    /// <summary>Upgrades the state machine to the version with an outbox, in which transactions can enqueue jobs. Fails as a write would.</summary>
     public async ValueTask ActivateOutboxAsync(CancellationToken cancellationToken)
     {
         try
@@ -102,7 +107,7 @@ internal sealed class TableWriter(TableDriver driver, CollectionInstance instanc
         var next = driver.RunExpiration(out _needsLease);
         lock (SyncRoot)
         {
-            Calls.PostponeTimeouts(Group.Loop.TimeoutsStartAt);
+            Calls.PostponeTimeouts(Group.Loop.TimeoutsStartAt); // timeouts do not run while the bootstrap waits for an unresponsive peer
             return IsStalled ? TimeMath.Min(next, Calls.ExpireRequests(Context.Now)) : next;
         }
     }
@@ -126,17 +131,17 @@ internal sealed class TableWriter(TableDriver driver, CollectionInstance instanc
             var options = RetryUntilAppliedOptions;
             if (clearCall is not null)
                 options = options with { Retry = RetryPolicy.IfNotExecuted, Timeout = clearCall.Timeout };
-            var command = BuildCommand(isRetry: false).EncodeWithTimestampPlaceholder();
+            var command = BuildCommand(isRetry: false).EncodeWithTimestampPlaceholder(); // the leader fills in the time
             await Group.ExecuteEncodedWhileOpenAsync(command, encoded: command, options).ConfigureAwait(false);
 
             var expectsReply = clearCall is null;
             var reply = expectsReply ? driver.ReadLocked(core => core.Sessions.FindReply(commandNumber)) : null;
-            if (expectsReply && reply is null)
+            if (expectsReply && reply is null) // the local replica no longer has the reply, so the outcomes are unknown
                 throw CreateOfflineException(OfflineOutcome.Unknown, OfflineReason.Overwritten);
             LastCommitLatency = Context.Now - startedAt;
             lock (SyncRoot)
             {
-                Calls.PostponeTimeouts(startedAt + LastCommitLatency);
+                Calls.PostponeTimeouts(startedAt + LastCommitLatency); // a commit is progress, so the waiting calls' timeouts restart
                 Calls.CompleteBatch((call, _) => call.Outcome.TrySetResult(reply is null ? 0 : call.ReadOutcome(reply)));
             }
         }

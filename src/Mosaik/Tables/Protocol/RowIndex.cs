@@ -46,7 +46,7 @@ internal sealed class RowIndex(Func<TableItem, ulong?> getRank, Func<StoredItem,
     }
 }
 
-/// <summary>A search key for a <see cref="RowIndex"/>.</summary>
+/// <summary>A search key for a <see cref="RowIndex"/>. The sort key is a row's key in an order-preserving encoding.</summary>
 [StructLayout(LayoutKind.Auto)]
 internal readonly ref struct RowProbe(ulong rank, ReadOnlySpan<byte> sortKey) : ITreeProbe<StoredItem>
 {
@@ -59,6 +59,7 @@ internal readonly ref struct RowProbe(ulong rank, ReadOnlySpan<byte> sortKey) : 
     {
         if (!BinaryPrimitives.TryReadUInt64BigEndian(sortKey, out var rank))
         {
+            // The key is shorter than eight bytes, so read it as if it were padded with zeros.
             for (var i = 0; i < sortKey.Length; i++)
                 rank |= (ulong)sortKey[i] << (56 - (8 * i));
         }
@@ -113,6 +114,7 @@ internal static class RowTreeExtensions
     }
 
     /// <summary>The rows that a condition covers and whose time to live has passed at <paramref name="time"/> (Unix milliseconds).</summary>
+    /// <remarks>Examines no more rows than one transaction may read.</remarks>
     public static IEnumerable<TableItem> GetOverdueRows(this Tree<StoredItem> rows, ReadCondition condition, long time)
     {
         var (start, count) = rows.LocateRange(condition);

@@ -7,8 +7,9 @@ namespace Mosaik.Tables.Protocol;
 
 /// <summary>A table row, or the tombstone of a removed row. <see cref="SavedRow"/> describes the fields.</summary>
 /// <remarks>
-/// A single array holds the sort key's length, the sort key, the key (<c>GetPart(0)</c>) and the value (<c>GetPart(1)</c>). To save memory,
-/// the expiration time, owner and change kind are stored in a subclass, which most rows do not need.
+/// <para>One array holds the sort key's length (two bytes), the sort key, and the <see cref="Content"/>. The row's key is thus stored twice:
+/// in the sort key for comparisons, and in the content for deserialization.</para>
+/// <para>To save memory, the expiration time, owner and change kind are stored in a subclass, which most rows do not need.</para>
 /// </remarks>
 internal class TableItem(byte[] data, ulong revision) : StoredItem
 {
@@ -26,6 +27,7 @@ internal class TableItem(byte[] data, ulong revision) : StoredItem
 
     public int Size => _data.Length - sizeof(ushort);
 
+    /// <summary>The serialized key and value, each prefixed with its length. <see cref="Bytes"/> is the same data as a span.</summary>
     public ReadOnlyMemory<byte> Content => _data.AsMemory(sizeof(ushort) + SortKeyLength);
 
     public sealed override ReadOnlySpan<byte> Bytes => _data.AsSpan(sizeof(ushort) + SortKeyLength);
@@ -48,6 +50,7 @@ internal class TableItem(byte[] data, ulong revision) : StoredItem
         return writer.Written.ToArray();
     }
 
+    /// <summary>Whether the row's time to live has passed at a Unix time in milliseconds.</summary>
     public bool IsOverdue(long time) => ExpiresAt != 0 && ExpiresAt <= time;
 
     /// <summary>Returns a row with new metadata that shares this row's key and value bytes.</summary>

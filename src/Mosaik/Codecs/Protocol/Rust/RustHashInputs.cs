@@ -8,7 +8,7 @@ using PolyType.Abstractions;
 
 namespace Mosaik.Codecs.Protocol.Rust;
 
-/// <summary>Converts an encoded value to the bytes that Rust's <c>Hash</c> trait feeds to a hasher.</summary>
+/// <summary>Converts a value from postcard (the binary wire format) to the bytes that Rust's <c>Hash</c> trait feeds to a hasher.</summary>
 internal delegate void HashInputWriter(ref PostcardReader value, ref PostcardWriter hashInput);
 
 /// <summary>
@@ -43,7 +43,7 @@ internal static class RustHashInputs
             output.WriteRaw(input.TryReadUtf8(out var text) ? text : default);
             output.WriteByte(StringTerminator);
         },
-        [typeof(byte[])] = static (ref input, ref output) => Write(ref output, input.TryReadBytes(out var bytes) ? bytes : default),
+        [typeof(byte[])] = static (ref input, ref output) => WriteWithLength(ref output, input.TryReadBytes(out var bytes) ? bytes : default),
         [typeof(TimeSpan)] = static (ref input, ref output) =>
         {
             Write(ref output, input.TryReadUInt64(out var seconds) ? seconds : 0, sizeof(ulong));
@@ -127,7 +127,7 @@ internal static class RustHashInputs
 
     private static HashInputWriter? CreateSequenceWriter(HashInputWriter? writeElement) => writeElement is null ? null : (ref input, ref output) =>
     {
-        if (!input.TryReadCount(0, out var count))
+        if (!input.TryReadCount(minimumElementSize: 0, out var count))
             return;
         Write(ref output, (ulong)count, sizeof(ulong));
         for (; count > 0 && input.Error == PostcardError.None; count--)
@@ -147,7 +147,7 @@ internal static class RustHashInputs
         Write(ref hashInput, value.TryReadUInt32(out var variant) ? variant : 0, sizeof(long));
 
     private static void WriteId(ref PostcardReader value, ref PostcardWriter hashInput) =>
-        Write(ref hashInput, value.TryReadRaw(PeerId.Length, out var id) ? id : default);
+        WriteWithLength(ref hashInput, value.TryReadRaw(PeerId.Length, out var id) ? id : default);
 
     private static HashInputWriter CreateRawWriter(int length) =>
         (ref input, ref output) => output.WriteRaw(input.TryReadRaw(length, out var bytes) ? bytes : default);
@@ -158,7 +158,7 @@ internal static class RustHashInputs
     private static HashInputWriter CreateSignedWriter(int width) =>
         (ref input, ref output) => Write(ref output, input.TryReadInt64(out var number) ? (ulong)number : 0, width);
 
-    private static void Write(ref PostcardWriter hashInput, ReadOnlySpan<byte> bytes)
+    private static void WriteWithLength(ref PostcardWriter hashInput, ReadOnlySpan<byte> bytes)
     {
         Write(ref hashInput, (ulong)bytes.Length, sizeof(ulong));
         hashInput.WriteRaw(bytes);

@@ -13,8 +13,8 @@ namespace Mosaik.Discovery.Driver.Readiness;
 /// <remarks>
 /// A seed is <i>unmatched</i> if it belongs to neither this node nor a peer in the catalog (the list of known peers). The port of an
 /// unmatched seed is probed. If the host reports the port as closed, no node is assumed to run there. Otherwise the seed is
-/// <i>unresponsive</i>: it may still have a running node, because firewalls drop packets silently. A firewall can also report a port as
-/// closed, and the <c>ClusterId</c> option protects against that case.
+/// <i>unresponsive</i>: it may still have a running node, because firewalls drop packets silently. A firewall can also make a running node
+/// look absent. The <c>ClusterId</c> option protects against that: with it, a node that cannot reach its cluster never starts empty.
 /// </remarks>
 internal sealed class SeedTracker(DiscoveryDriver discovery)
 {
@@ -86,19 +86,19 @@ internal sealed class SeedTracker(DiscoveryDriver discovery)
     }
 
     /// <summary>Returns a display list of the configured peers that may be running but have not responded, or null if there are none.</summary>
-    /// <param name="isUnconfirmed">Returns true if a peer must be treated as unresponsive even though it is in the catalog.</param>
+    /// <param name="isUnconfirmed">Returns true if the caller suspects that a peer is dead although it is in the catalog.</param>
     public string? DescribeUnresponsivePeers(Func<PeerId, bool> isUnconfirmed)
     {
         var confirmedPeers = discovery.State.SignedEntries.Values.Select(static p => p.Entry).Where(entry => !isUnconfirmed(entry.Id)).ToList();
         lock (_lock)
         {
             var unresolvedNames = _dnsNames.Where(static n => n.Seeds is null);
-            var unresponsiveSeeds = unresolvedNames.Select(static n => $"dns:{n.EndPoint.Host}:{n.EndPoint.Port}").ToList();
+            var descriptions = unresolvedNames.Select(static n => $"dns:{n.EndPoint.Host}:{n.EndPoint.Port}").ToList();
 
             // Exclude addresses that lead back to this node, which can happen behind NAT or a load balancer.
             var remoteSeeds = _dnsNames.SelectMany(static n => n.Seeds ?? []).Where(seed => seed.Peer != discovery.Node.Id);
             var unmatchedSeeds = ProbeUnmatchedSeeds(remoteSeeds, confirmedPeers);
-            unresponsiveSeeds.AddRange(unmatchedSeeds.Where(IsUnresponsive).Select(static seed => $"{seed.EndPoint}"));
+            descriptions.AddRange(unmatchedSeeds.Where(IsUnresponsive).Select(static seed => $"{seed.EndPoint}"));
 
             // A peer that was configured by id is unresponsive if all its addresses are, or if it has no known address.
             foreach (var peer in _seedsByUnsyncedPeer.Keys.Except(confirmedPeers.Select(static entry => entry.Id)).ToList())
@@ -107,10 +107,10 @@ internal sealed class SeedTracker(DiscoveryDriver discovery)
                 var seeds = UpdateSeeds(_seedsByUnsyncedPeer[peer], addresses.Select(static ip => new IPEndPoint(ip.Address, ip.Port)));
                 _seedsByUnsyncedPeer[peer] = seeds;
                 if (ProbeUnmatchedSeeds(seeds, confirmedPeers).Count(IsUnresponsive) == seeds.Count)
-                    unresponsiveSeeds.Add($"{peer:S}@{FormatList(seeds)}".TrimEnd('@'));
+                    descriptions.Add($"{peer:S}@{FormatList(seeds)}".TrimEnd('@'));
             }
 
-            return unresponsiveSeeds.Count == 0 ? null : FormatList(unresponsiveSeeds);
+            return descriptions.Count == 0 ? null : FormatList(descriptions);
         }
     }
 
@@ -124,7 +124,7 @@ internal sealed class SeedTracker(DiscoveryDriver discovery)
             + $"set Mosaik:Listen to [::]:{discovery.Node.Endpoint.LocalEndPoints[0].Port}";
     }
 
-    /// <summary>Returns the node-wide readiness state, and starts probing the seeds at which no node is known.</summary>
+    /// <summary>Tells the readiness check whether this node has found all its peers. Also starts probing the unmatched seeds.</summary>
     public ReadinessContext GetReadinessContext()
     {
         var catalog = discovery.Catalog;
@@ -147,12 +147,15 @@ internal sealed class SeedTracker(DiscoveryDriver discovery)
     /// </summary>
     private (PeerCoverage, string?) EvaluateCoverage(Catalog catalog, bool hasSynced)
     {
+        // The initial catalog sync has no deadline (null) as long as none of the configured peers has sent its catalog.
         var isAwaitingFirstAnswer = discovery.InitialSync.GetRemainingTime() is null;
         lock (_lock)
         {
             var unmatchedSeeds = _dnsNames.Count == 0
                 ? []
                 : ProbeUnmatchedSeeds(_dnsNames.SelectMany(static n => n.Seeds ?? []), [.. catalog.SignedPeers.Select(static p => p.Entry)]);
+
+            // A name that lists all replicas must also resolve to this node. Otherwise the name may be wrong or incomplete.
             var includesLocalNode = _dnsNames.Exists(static n => n.IncludesLocalNode);
             if (_dnsNames.Find(static n => n.Seeds is null) is { } unresolvedName)
                 return (PeerCoverage.Incomplete, $"The peer name {unresolvedName.EndPoint.Host} has not resolved yet.");
@@ -183,7 +186,7 @@ internal sealed class SeedTracker(DiscoveryDriver discovery)
     private static List<Seed> UpdateSeeds(List<Seed>? previousSeeds, IEnumerable<IPEndPoint> addresses) =>
         [.. addresses.Select(endPoint => previousSeeds?.Find(seed => seed.EndPoint.Equals(endPoint)) ?? new Seed(endPoint))];
 
-    /// <summary>A seed at which no node is known counts as unresponsive, unless a recent probe found its port closed.</summary>
+    /// <summary>An unmatched seed is unresponsive, unless a recent probe found its port closed.</summary>
     private bool IsUnresponsive(Seed seed) => seed.PortClosedUntil <= Now;
 
     private bool CanSendTo(IPEndPoint endPoint)

@@ -32,7 +32,7 @@ internal sealed class RecentPayloads
 
     public bool Contains(MessageId id) => FindSlot(id) >= 0;
 
-    /// <summary>Returns a cached payload and the hop count to forward it with.</summary>
+    /// <summary>Returns a cached payload and its <paramref name="round"/>: the hop count to forward it with.</summary>
     public bool TryGet(MessageId id, out ReadOnlyMemory<byte> content, out ushort round)
     {
         var slot = FindSlot(id);

@@ -15,8 +15,9 @@ namespace Mosaik.Discovery.Protocol.Catalog;
 /// <remarks>
 /// <para>The class reads no clock and never blocks. Every operation appends to <see cref="Changes"/>, and <see cref="Publish"/> creates an
 /// immutable snapshot in constant time. Signatures have already been verified.</para>
-/// <para>An entry is "fresh" until it expires. An expired entry is purged before any other operation on its peer, so each peer's changes
+/// <para>An entry is fresh until it expires. An expired entry is purged before any other operation on its peer, so each peer's changes
 /// follow the order added, updated, removed. A tombstone keeps delayed copies of a removed entry from being added again.</para>
+/// <para>Times are Unix milliseconds. This includes <c>Version.Update</c>, the timestamp that a peer puts on its own entry.</para>
 /// </remarks>
 internal sealed class CatalogStore
 {
@@ -76,7 +77,7 @@ internal sealed class CatalogStore
     /// <summary>Returns a peer's signed entry even if it has expired, or null if there is none.</summary>
     public SignedPeerEntry? GetSigned(PeerId id) => Find(id)?.Signed;
 
-    /// <summary>Returns the signed entries whose keep-alives have become overdue since the last call.</summary>
+    /// <summary>Returns the signed entries that have missed a keep-alive since the last call. They stay in the catalog until they expire.</summary>
     public List<SignedPeerEntry> TakeOverdue(long nowMs)
     {
         var overdueEntries = new List<SignedPeerEntry>();
@@ -186,7 +187,7 @@ internal sealed class CatalogStore
         var existing = slot?.Signed;
         var decision = UpsertRules.EvaluateDeparture(lastVersion, timestampMs, existing?.Version, State.GetTimeLimits(nowMs));
         if (decision is DepartureDecision.Dropped or DepartureDecision.Ignored)
-            return decision;
+            return decision; // the departure's timestamp is implausible (Dropped), or its version is outdated (Ignored)
         _isDirty |= _tombstones.Add(id, Tombstone.FromDeparture(lastVersion, nowMs, Saturating.Add(nowMs, _options.PurgeAfterMs)), nowMs);
         if (_rtts.Remove(id))
             UpdateSlowPeers(id);
@@ -292,7 +293,7 @@ internal sealed class CatalogStore
         newVersion: entry.Version,
         storedVersion: slot?.Signed?.Version,
         _tombstones.Find(entry.Id, nowMs),
-        State.GetTimeLimits(nowMs, entry.Entry.IsRustPeer));
+        State.GetTimeLimits(nowMs, entry.Entry.IsRustPeer)); // the Rust implementation refreshes less often, so its entries may be older
 
     private long GetExpiryMs(CatalogSlot slot) =>
         slot.Signed is { } signed ? _expiryPolicy.GetExpiryMs(slot, signed) : State.GetExpiryMs(slot.Unsigned!); // not null if Signed is null
@@ -314,7 +315,7 @@ internal sealed class CatalogStore
         // An entry dated in the future expires while its timestamp still looks valid, so only a tombstone keeps it from returning.
         if (slot.Signed is { } signed && _expiryPolicy.IsFutureDated(slot, signed))
             _tombstones.Add(slot.Id, Tombstone.FromExpiry(signed.Version, Saturating.Add(signed.Version.Update, _options.PurgeAfterMs)), nowMs);
-        RemoveEntry(slot, isExpired: slot.Signed is not null);
+        RemoveEntry(slot, isExpired: slot.Signed is not null); // an unsigned entry is reported as an ordinary removal
         return true;
     }
 

@@ -9,10 +9,10 @@ namespace Mosaik.Groups.Backups.Driver;
 /// <remarks>
 /// <para>A backup holds snapshots (chunks plus a manifest) and log objects (batches of Raft entries). A restore first plans a restore point:
 /// the last snapshot up to the requested time, and the gapless chain of log objects after it. It then reads the chunks and the entries.</para>
-/// <para>Each bootstrap, restore or recovery starts an independent Raft log, called a history. Each history writes its own numbered section
-/// of the backup, called an epoch, which an epoch record describes. A <see cref="BackupIndex"/> (<c>index</c>, not to be confused with a log
-/// index) lists the epochs and their snapshots. A read returns a null body if the object is missing or corrupted. The resulting exception
-/// suggests a "usable time": an earlier time that can be restored without that object.</para>
+/// <para>A group starts a new Raft log, called a history, whenever it is bootstrapped, restored or recovered. Each history is stored in its
+/// own numbered section of the backup, called an epoch. A <see cref="BackupIndex"/> lists the epochs and their snapshots.</para>
+/// <para>The client returns a null body for a missing or damaged object. The reader then throws an exception that suggests a usable time:
+/// an earlier time that can be restored without that object. Entries that were never uploaded are only a gap, not damage.</para>
 /// </remarks>
 internal sealed partial class BackupReader(BackupClient client)
 {
@@ -31,8 +31,8 @@ internal sealed partial class BackupReader(BackupClient client)
     /// <summary>Returns the cluster that the backup belongs to, or null if the store has no backup.</summary>
     public async Task<BackupOwner?> ReadOwnerAsync(CancellationToken cancellationToken)
     {
-        // Cluster ids that were added later are stored as empty marker objects. List the markers first: they are written after the owner
-        // object, so any marker proves that the owner object must exist.
+        // A cluster can have several ids, because the leaders of several groups may create one concurrently. Ids that were added later are
+        // stored as empty marker objects. List the markers first: they are written after the owner object, so they prove that it must exist.
         var markers = await client.ListAsync(BackupNames.ClustersPrefix, cancellationToken).ConfigureAwait(false);
         var (exists, body) = await client.ReadAsync(BackupNames.OwnerObject, cancellationToken).ConfigureAwait(false);
         if (!exists && markers.Count == 0)
@@ -131,8 +131,8 @@ internal sealed partial class BackupReader(BackupClient client)
     /// <summary>Throws if the cluster from which an epoch was restored has kept writing, so that the backup has two current histories.</summary>
     public async Task CheckForSecondWriterAsync(BackupIndex index, BackupEpoch epoch, CancellationToken cancellationToken)
     {
-        // The restored cluster may have started more epochs since, so any epoch before the last restore can belong to the original cluster.
-        // Restores that an operator has confirmed are not considered.
+        // The restored cluster may have started more epochs since, so find the epoch that the restore itself started. Any earlier epoch can
+        // belong to the original cluster. Restores that an operator has confirmed are skipped.
         var lastRestore = index.Epochs.FindLastIndex(other => other.Name.Number <= epoch.Name.Number && other.Record.History.IsUnconfirmedRestore);
         var replacedAt = Math.Max(epoch.Record.CreatedAt, epoch.Record.History.StartedAt);
         foreach (var replacedEpoch in index.Epochs.Take(lastRestore)) // empty if no restore was found

@@ -4,6 +4,7 @@ using Mosaik.Primitives;
 namespace Mosaik.Groups.Driver.Definitions;
 
 /// <summary>Log messages about finding a group by its name, and about rejoining it; event ids 4200 to 4229 and 4350 to 4369.</summary>
+/// <remarks>A node suspends a group, for example, if its definition (its settings) conflicts with an existing group of that name.</remarks>
 internal static partial class DefinitionsLog
 {
     [LoggerMessage(4200, LogLevel.Information,
@@ -23,6 +24,7 @@ internal static partial class DefinitionsLog
     [LoggerMessage(EventId = 4204, Message = "Group {Group:N} has no leader: {Reason}.")]
     public static partial void BootstrapWaits(ILogger logger, LogLevel level, GroupId group, string reason);
 
+    // The group ran without a quorum (Safety.Available) and now requires one, so its old log was converted into the new group's first state.
     [LoggerMessage(4205, LogLevel.Information,
         "Group {Group:N}: this node has the latest data from the time without a quorum (up to {Last}) and bootstraps the group with it. " +
         "The old directory '{Folder}' is kept, and you can delete it on all replicas once they are ready.", EventName = "Converted")]

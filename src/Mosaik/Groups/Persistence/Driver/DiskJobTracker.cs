@@ -8,16 +8,21 @@ using Mosaik.Waiting;
 namespace Mosaik.Groups.Persistence.Driver;
 
 /// <summary>
-/// Tracks the disk jobs that a group's event loop has started. A hung disk keeps the group offline, but never blocks shutdown: waits time
-/// out once the application leaves the group (<c>isLeaving</c>) or the caller closes its files (<c>isClosing</c>).
+/// Lets a Raft group's event loop run jobs on the disk threads, and wait for them. A hung disk keeps the group offline, but never blocks
+/// shutdown.
 /// </summary>
+/// <remarks>
+/// Waits are limited to <see cref="ShutdownTimeout"/> in two cases. <c>isLeaving</c> returns true once the application leaves the group.
+/// A caller passes <c>isClosing</c> for a single wait, when it is closing the group's files.
+/// </remarks>
 internal sealed class DiskJobTracker(GroupContext context, DiskWorkers workers, Func<bool> isLeaving)
 {
     /// <summary>How long shutdown waits for the next job to complete before it treats the disk as hung.</summary>
     public static readonly TimeSpan ShutdownTimeout = TimeSpan.FromSeconds(10);
 
     private readonly ConcurrentQueue<DiskJob> _completedJobs = new();
-    private readonly Signal _completionSignal = new(context.Scheduler, context.TimeProvider);
+    private readonly Signal _completionSignal = new(context.Scheduler, context.TimeProvider); // for DrainAsync, which has no event loop to wake
+
     // Passed with each batch to the disk threads, which use it to serialize this group's fsyncs.
     private readonly Lock _flushLock = new();
     private TimeSpan? _waitingSince;
@@ -56,6 +61,8 @@ internal sealed class DiskJobTracker(GroupContext context, DiskWorkers workers, 
     }
 
     /// <summary>Runs a job and waits for it between two iterations of the event loop. Rethrows the job's exception.</summary>
+    /// <param name="body">The work to do on a disk thread.</param>
+    /// <param name="opensGroup">Whether the job opens or creates the group's directory. Only a few such jobs run concurrently.</param>
     /// <exception cref="DiskTimeoutException">The group is shutting down, and the disk does not respond.</exception>
     public async Task RunAsync(Action body, bool opensGroup = false)
     {

@@ -17,9 +17,10 @@ namespace Mosaik.Groups.Persistence.Protocol;
 /// <para>A batch is the changes that one fsync makes durable. It is appended to a preallocated file, the segment. One batch is in flight at a
 /// time, and the next batch contains all changes that arrived meanwhile (group commit). A failed batch leaves the file's content unknown,
 /// so the owner must reopen the journal and call <see cref="Resume"/>. Other failed jobs are retried.</para>
-/// <para>A checkpoint is a batch that also publishes a saved snapshot and starts a new segment with the suffix (the entries after the
-/// snapshot). A <i>required snapshot</i> is a peer's snapshot that has replaced the log: no entry can be written until it is saved.
-/// Another part of this class plans the snapshots.</para>
+/// <para>A checkpoint is a batch that compacts the log: it switches to a saved snapshot, and starts a new segment with only the suffix (the
+/// entries after the snapshot).</para>
+/// <para>Most snapshots are optional. One is <i>required</i> after a peer's snapshot has replaced Raft's log, because no entry can be
+/// written until it is saved. Another part of this class plans the snapshots.</para>
 /// </remarks>
 internal sealed partial class JournalCore
 {
@@ -27,7 +28,7 @@ internal sealed partial class JournalCore
     private readonly ISnapshotStore? _snapshotStore;
     private readonly JournalLimits _limits;
     private readonly bool _isSynchronous;
-    private readonly PendingLog _pendingLog;
+    private readonly PendingLog _pendingLog; // the log changes that are not durable yet
 
     // Raft's hard state (term, vote and metadata) as of the last write request, the last started batch and the last fsynced batch.
     private HardState _latestHardState, _startedHardState, _durableHardState;
@@ -36,15 +37,15 @@ internal sealed partial class JournalCore
     private ulong _segmentAtLastPreallocation;
     private bool _isWriting, _isPreallocating, _isDeleting, _isClosing;
 
-    // Whether the last batch is empty. An empty batch is written to prove that the preceding batch was complete. Replay then recognizes
-    // corruption in the preceding batch instead of mistaking it for a torn write.
+    // When the journal becomes idle, it appends an empty batch (no log change, term or vote) to prove that the preceding batch was complete.
+    // Replay then recognizes corruption in the preceding batch instead of mistaking it for a torn write.
     private bool _isLastBatchEmpty;
 
     /// <param name="journal">The journal that was replayed from disk.</param>
     /// <param name="log">Raft's in-memory log. This class only reads it.</param>
     /// <param name="snapshotStore">Takes snapshots, or null if the state machine cannot.</param>
     /// <param name="isSynchronous">
-    /// True in Majority mode, where Raft waits for the fsync before it acknowledges entries, and each entry starts with its kind.
+    /// Whether Raft waits for the fsync before it acknowledges entries. True for a group that requires a quorum (Majority mode).
     /// </param>
     /// <param name="limits">The sizes and intervals.</param>
     public JournalCore(OpenedJournal journal, ILogStore log, ISnapshotStore? snapshotStore, bool isSynchronous, JournalLimits limits)
@@ -53,6 +54,7 @@ internal sealed partial class JournalCore
         _snapshotStore = snapshotStore;
         _isSynchronous = isSynchronous;
         _limits = limits;
+        // Majority mode also has its own entry format, in which the first byte gives the kind of the entry.
         _pendingLog = new PendingLog(journal.Log.Last.Index, hasEntryKinds: isSynchronous);
         _latestHardState = journal.HardState;
         Load(journal);
@@ -67,8 +69,8 @@ internal sealed partial class JournalCore
     public bool IsWriting => _isWriting;
 
     /// <summary>
-    /// Whether the owner must stop passing input to Raft (backpressure), because too many entries are waiting for the next batch or for a
-    /// snapshot to finish. The limit for the latter is up to eight times as high.
+    /// Whether the owner must stop passing input to Raft (backpressure), because too many entries are buffered. They are buffered for the next
+    /// batch, and also while a snapshot is being saved. A snapshot takes longer than a batch, so its limit is up to eight times as high.
     /// </summary>
     public bool IsBacklogged => _pendingLog.Batch.EntryBytes > _limits.MaxBacklogBytes
         || (_snapshotSaver is { } saver && saver.Suffix.EntryBytes > Math.Min(8 * _limits.MaxBacklogBytes, _limits.MaxLogBytesDuringSnapshot));
@@ -230,6 +232,7 @@ internal sealed partial class JournalCore
         _isPreallocating = true;
 
         // A checkpoint wastes the unused part of the current segment, so segments shrink as the log nears the next compaction.
+        // They grow again beyond the threshold (hence the absolute value), in case the snapshot takes long to save.
         var distanceToCompactionThreshold = Math.Abs(CompactionThreshold - _usage.LogBytes - _usage.FreeBytes);
         Jobs.Enqueue(new JournalJob.Preallocate(_limits.Segments.LimitNearCheckpoint(bytes, distanceToCompactionThreshold)));
     }

@@ -4,7 +4,7 @@ namespace Mosaik.Groups.Protocol.Definitions;
 
 /// <summary>Evidence that a group exists on a peer or in the local data directory. The node that has the group is called its holder.</summary>
 /// <param name="Id">The group.</param>
-/// <param name="Safety">The group's safety mode. Null for <see cref="Safety.Strict"/>, because peers do not announce its voter list.</param>
+/// <param name="Safety">The group's quorum rule. Null for <see cref="Safety.Strict"/>, whose fixed list of voters peers do not announce.</param>
 /// <param name="Flags">The state of the group on the holder.</param>
 internal sealed record DiscoveredGroup(GroupId Id, Safety? Safety, GroupStateFlags Flags)
 {
@@ -14,10 +14,11 @@ internal sealed record DiscoveredGroup(GroupId Id, Safety? Safety, GroupStateFla
     /// <summary>The kind of group or collection and its data types. Empty if the holder has not announced them.</summary>
     public string Description { get; init; } = "";
 
-    /// <summary>
-    /// The position of the last entry of the holder's seed, or null if it has no seed. A seed is a log from Available mode that can become
-    /// this group's initial state.
-    /// </summary>
+    /// <summary>The position of the last entry in the holder's old log, which can seed this group with data. Null if there is no old log.</summary>
+    /// <remarks>
+    /// An old log exists if the group first ran without a quorum (<see cref="Safety.Available"/>) and was then configured to require one.
+    /// That change creates a new group, which the node with the most recent old log bootstraps.
+    /// </remarks>
     public LogCursor? SeedPosition { get; init; }
 
     public bool HasFlags(GroupStateFlags flags) => (Flags & flags) == flags;
@@ -43,12 +44,14 @@ internal enum GroupStateFlags
     Opening = 8,
 
     /// <summary>
-    /// The holder has set the AllowEmptyStart option, so it may have deliberately started this group empty although a group of the same
-    /// name with other settings exists.
+    /// The holder has set the AllowEmptyStart option. The option lets it start an empty group even if the name is in use with other settings.
     /// </summary>
     AllowsEmptyStart = 16,
 
-    /// <summary>The holder has the group's data but is not participating, so its peer entry does not list the group.</summary>
+    /// <summary>
+    /// The holder has the group's data but takes no part in the group, for example because its settings conflict with that data. The group is
+    /// then missing from the holder's peer entry (the record that a node gossips about itself).
+    /// </summary>
     Suspended = 32,
 
     /// <summary>The holder's application does not have the group open. This flag is always combined with <see cref="Suspended"/>.</summary>
@@ -60,6 +63,6 @@ internal enum GroupStateFlags
     /// </summary>
     Inferred = 512,
 
-    /// <summary>The directory was converted from the same group in Available mode.</summary>
+    /// <summary>The local data was copied from the log that the group had before it was configured to require a quorum.</summary>
     Converted = 1024,
 }

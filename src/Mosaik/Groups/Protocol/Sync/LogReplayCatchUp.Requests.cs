@@ -5,7 +5,9 @@ namespace Mosaik.Groups.Protocol.Sync;
 // Sends the requests with which a lagging follower fetches log entries. There are two phases:
 // 1. While _probeIndex is above 0, only that entry is requested, to find the prefix that the local log shares with the leader's log.
 // 2. The missing ranges [start, end) are then requested in parallel, preferably from followers that have offered them.
+//    _ranges tracks the ranges that are requested or fetched, and finds the gaps between them.
 // A request normally starts one entry early: to get entries 10 to 19, it asks for 9 to 19. Entry 9, the overlap, must match the local log.
+// This detects a source whose log differs from the leader's.
 internal sealed partial class LogReplayCatchUp
 {
     private void SendRequests()
@@ -34,6 +36,7 @@ internal sealed partial class LogReplayCatchUp
     /// <summary>Returns the first index to request for a range: the overlap, if one is needed and possible.</summary>
     private ulong GetRequestStart(ulong start)
     {
+        // A probe needs no overlap. Neither does a range whose preceding entry is already known to match.
         var needsOverlap = _probeIndex == 0 && start != _startWithVerifiedOverlap;
         var hasRoomForOverlap = start > 1 && Host.Settings.ReplayBatchSize > 1;
         return needsOverlap && hasRoomForOverlap ? start - 1 : start;
@@ -42,10 +45,13 @@ internal sealed partial class LogReplayCatchUp
     private bool CanRequestFromLeader => Host.Now >= _leaderBackoffUntil && _ranges.CountInFlight(Leader.Peer) < MaxLeaderRequests;
 
     /// <summary>
-    /// Chooses the member to fetch a range from, preferring an idle follower. The leader is used if the range will be compared with
-    /// existing local entries, if the request has no overlap to check, or if no follower has the range.
-    /// Lowers <paramref name="end"/> to what the follower has. Returns null if the request must wait for a busy source.
+    /// Chooses the member to fetch a range from, and lowers <paramref name="end"/> to what that member has. Returns null if the request must
+    /// wait for a busy source.
     /// </summary>
+    /// <remarks>
+    /// An idle, connected follower is preferred. But only the leader's log is authoritative, so the leader must supply entries that could
+    /// replace local entries, and ranges that have no overlap to check.
+    /// </remarks>
     private PeerId? ChooseSource(ulong start, ref ulong end)
     {
         var isAnyBusy = false;
@@ -53,7 +59,7 @@ internal sealed partial class LogReplayCatchUp
         {
             foreach (var (peer, offer) in _availableRangesByPeer)
             {
-                // The offer, whose start is exclusive, must contain both the overlap and the first missing entry.
+                // The follower has the entries offer.Start + 1 to offer.End. They must include both start - 1 (the overlap) and start.
                 var canServe = !_conflictingPeers.Contains(peer) && offer.Start.Value + 1 < start && offer.End.Value >= start;
                 if (!canServe || Host.Now < _ranges.GetOrAddSource(peer).BackoffUntil || !Host.Bonds.Contains(peer))
                     continue;

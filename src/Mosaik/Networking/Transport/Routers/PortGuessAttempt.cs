@@ -45,7 +45,7 @@ internal sealed class PortGuessAttempt(QuicEndpoint endpoint, IPAddress localAdd
     public int SentCount { get; private set; }
 
     /// <summary>Handles a non-QUIC datagram on the node's main port. Thread-safe and non-blocking.</summary>
-    public void OnReceived(IPEndPoint sender, ReadOnlySpan<byte> datagram) => OnReceived(sender, datagram, port: null);
+    public void OnReceived(IPEndPoint sender, ReadOnlySpan<byte> datagram) => OnReceived(sender, datagram, openedEndPoint: null);
 
     /// <summary>Opens ports and waits for a guess to hit one. The endpoint then uses that port to reach the peer.</summary>
     public async Task OpenPortsAndWaitAsync(
@@ -62,7 +62,7 @@ internal sealed class PortGuessAttempt(QuicEndpoint endpoint, IPAddress localAdd
         }
         finally
         {
-            sockets.ForEach(static port => port.Dispose());
+            sockets.ForEach(static socket => socket.Dispose());
         }
 
         if (Volatile.Read(ref _hit) is not { OpenedEndPoint: { } hitEndPoint, Sender: var sender })
@@ -71,7 +71,7 @@ internal sealed class PortGuessAttempt(QuicEndpoint endpoint, IPAddress localAdd
         onPathFound(sender);
         for (var i = 0; i < MaxConfirmations && connection.CloseInfo is null; i++)
         {
-            endpoint.SendForeignDatagram(sender, confirmation);
+            endpoint.SendForeignDatagram(sender, confirmation); // foreign means non-QUIC
             await _wake.WaitAsync(ConfirmationInterval, cancellationToken).ConfigureAwait(false);
         }
     }
@@ -122,30 +122,30 @@ internal sealed class PortGuessAttempt(QuicEndpoint endpoint, IPAddress localAdd
             for (; SentCount < PortGuessOffer.OpenedPortCount; SentCount++)
             {
                 var bindAddress = new IPEndPoint(localAddress, 0);
-                var port = options.SocketFactory?.Invoke(bindAddress) ?? new ProbeSocket(bindAddress);
-                sockets.Add(port);
-                port.Start(new Listener(this, port.LocalEndPoint));
-                port.Send(new OutgoingDatagrams(probe, probe.Length, peer, Ecn.NotEct));
+                var socket = options.SocketFactory?.Invoke(bindAddress) ?? new ProbeSocket(bindAddress);
+                sockets.Add(socket);
+                socket.Start(new Listener(this, socket.LocalEndPoint));
+                socket.Send(new OutgoingDatagrams(probe, probe.Length, peer, Ecn.NotEct));
             }
         }
         catch (SocketException)
         {
             // The process is out of sockets. Release half of them immediately, and continue with a lower chance of success.
-            sockets[(sockets.Count / 2)..].ForEach(static port => port.Dispose());
+            sockets[(sockets.Count / 2)..].ForEach(static socket => socket.Dispose());
             sockets = sockets[..(sockets.Count / 2)];
         }
 
         return sockets;
     }
 
-    private void OnReceived(IPEndPoint sender, ReadOnlySpan<byte> datagram, IPEndPoint? port)
+    private void OnReceived(IPEndPoint sender, ReadOnlySpan<byte> datagram, IPEndPoint? openedEndPoint)
     {
-        var isOnMainPort = port is null;
+        var isOnMainPort = openedEndPoint is null;
         if (Volatile.Read(ref _expectedProbe) is not { } expected || expected.IsOnMainPort != isOnMainPort)
             return;
         if (!sender.Address.Equals(expected.Sender) || !CryptographicOperations.FixedTimeEquals(datagram, expected.Payload))
             return;
-        if (Interlocked.CompareExchange(ref _hit, new Hit(sender, port), null) is null) // only the first hit counts
+        if (Interlocked.CompareExchange(ref _hit, new Hit(sender, openedEndPoint), null) is null) // only the first hit counts
             _wake.Set();
     }
 
@@ -153,11 +153,11 @@ internal sealed class PortGuessAttempt(QuicEndpoint endpoint, IPAddress localAdd
 
     private sealed record Hit(IPEndPoint Sender, IPEndPoint? OpenedEndPoint);
 
-    private sealed class Listener(PortGuessAttempt attempt, IPEndPoint port) : IDatagramReceiver
+    private sealed class Listener(PortGuessAttempt attempt, IPEndPoint openedEndPoint) : IDatagramReceiver
     {
         public void OnReceived(ReceivedDatagrams datagrams)
         {
-            attempt.OnReceived(datagrams.Remote, datagrams.Buffer.AsSpan(0, datagrams.Length), port);
+            attempt.OnReceived(datagrams.Remote, datagrams.Buffer.AsSpan(0, datagrams.Length), openedEndPoint);
             datagrams.Release();
         }
 

@@ -5,9 +5,12 @@ using Mosaik.Networking.Driver.Sharing;
 namespace Mosaik.Groups.Driver.Bonds.Heartbeats;
 
 /// <summary>
-/// Failure detection for a bond (a group's connection to another member) that uses the heartbeat shared by all groups on the same
-/// underlying connection (<see cref="Heartbeats.SharedHeartbeat"/>). This class has no timer and sends no pings.
+/// Detects that the peer of a bond has failed. A bond is one group's channel to another member.
 /// </summary>
+/// <remarks>
+/// The bonds of many groups can share one connection, and one <see cref="Heartbeats.SharedHeartbeat"/> then sends the pings for all of them.
+/// It calls <see cref="Tick"/> on each bond's monitor, so this class has no timer.
+/// </remarks>
 internal sealed class SharedHeartbeatMonitor(GroupContext context, BondConnection bond, SharedConnection connection) : IBondHeartbeat
 {
     private readonly HeartbeatCore _core = new(context.Options.Consensus, context.Random, context.Now);
@@ -21,7 +24,7 @@ internal sealed class SharedHeartbeatMonitor(GroupContext context, BondConnectio
 
     public bool HasMissedHeartbeat => Volatile.Read(ref _hasMissedHeartbeat);
 
-    /// <summary>The number of consecutive intervals in which the bond has queued no message.</summary>
+    /// <summary>The number of consecutive intervals in which the bond has queued no message. The longest-idle bond carries the pings.</summary>
     public long IdleIntervalCount { get; private set; }
 
     public void Start() => _heartbeat.Add(this);
@@ -44,11 +47,14 @@ internal sealed class SharedHeartbeatMonitor(GroupContext context, BondConnectio
         // so that the bond times out before it stalls the other bonds.
         var hasTimedOut = _core.CheckTimeout(now, Bond.IsReadPaused ? context.NodeContext.ToElapsedTime(Bond.LastReadTimestamp) : lastReceivedAt);
         Volatile.Write(ref _hasMissedHeartbeat, _core.MissedCount > 0);
+
+        // An idle group pauses its Raft timers and relies on this heartbeat. Wake the group if the peer has acknowledged no heartbeat for an
+        // election timeout. That timeout is extended while many groups are starting.
         var timing = context.Options.Consensus;
         if (hasTimedOut)
             Bond.Close(CloseCode.Timeout);
         else if (_heartbeat.AcknowledgedAt + timing.ElectionTimeout + context.Loop.TimeoutExtension <= now)
-            WakeGroup(); // an idle (quiescent) group may have to resume its Raft timers before the next tick
+            WakeGroup();
     }
 
     public void WakeGroup() => context.Loop.Wake();

@@ -23,13 +23,14 @@ internal static class RaftWire
     /// </summary>
     public const ulong TermAndIndexLimit = 1UL << 62;
 
-    // The upper limit keeps very large buffers out of the shared array pool.
+    // The limits of CopiesEntries. A message whose entries are copied can use a pooled buffer, and the pool should hold no very large buffers.
     private const int MinCopiedEntryBytes = 512, MaxCopiedMessageBytes = 512 * 1024;
 
-    /// <summary>Whether the core keeps slices of a message after <see cref="RaftCore.Receive"/> returns. If not, the buffer may be reused.</summary>
+    /// <summary>Whether Raft keeps slices of a message after <see cref="RaftCore.Receive"/> returns. If not, the buffer may be reused.</summary>
     /// <param name="message">A Raft message, without the bond tag.</param>
     /// <param name="retainsSyncMessages">
-    /// Whether the group's catch-up protocol keeps its messages. False for the replicated collections, which copy the data that they need.
+    /// False for a replicated collection, which copies what it needs from StateSync messages and, if <see cref="CopiesEntries"/> is true,
+    /// from AppendEntries messages. True for a group that keeps slices of both.
     /// </param>
     public static bool IsRetained(ReadOnlySpan<byte> message, bool retainsSyncMessages)
     {
@@ -42,7 +43,7 @@ internal static class RaftWire
             return entryCount > 0 && (retainsSyncMessages || !CopiesEntries(message.Length, entryCount));
         }
 
-        if (kind == RaftMessageKind.Forward)
+        if (kind == RaftMessageKind.Forward) // the second byte is the subtype; only an acknowledgement has no payload to keep
             return message.Length > 1 && message[1] != (byte)ForwardMessage.Kind.CommandAck;
         return kind == RaftMessageKind.StateSync && retainsSyncMessages;
     }
@@ -71,7 +72,7 @@ internal static class RaftWire
         return variant <= (uint)Vote.Abstained || reader.Fail(PostcardError.InvalidVariant);
     }
 
-    // Returns 0 for a malformed message, because the core rejects such a message without retaining it.
+    // Returns 0 for a malformed message, because Raft rejects such a message without retaining it.
     private static int ReadEntryCount(ReadOnlySpan<byte> message)
     {
         var reader = new PostcardReader(message);
@@ -117,7 +118,9 @@ internal enum RaftMessageKind : byte
     /// </summary>
     DurableWatermark = 64,
 
-    /// <summary>Asks an idle leader to resume its Raft heartbeats. Sent only on connections with a shared heartbeat.</summary>
+    /// <summary>
+    /// Asks an idle leader to resume its Raft heartbeats. A leader pauses them only on a connection that has one heartbeat for all its groups.
+    /// </summary>
     Wake = 65,
 
     /// <summary>Reports the progress of a graceful departure. Sent only to members that support it.</summary>

@@ -2,10 +2,16 @@ using Mosaik.Groups.Protocol.Raft.Messages;
 
 namespace Mosaik.Groups.Protocol.Raft.Voting;
 
-/// <summary>
-/// Counts the votes in one election. Only members that were connected when the election started are asked for a vote. In Available mode, a
-/// former leader that was detected as failed is left out, even if its connection is still open.
-/// </summary>
+/// <summary>Counts the votes in one Raft election. Only members that were connected when the election started are asked for a vote.</summary>
+/// <remarks>
+/// With <see cref="Safety.Available"/>, a group has no fixed quorum, and a majority of those members is enough. A member can abstain, which
+/// asks to be left out of that count.
+/// </remarks>
+/// <param name="self">The candidate.</param>
+/// <param name="bonds">The connections to the other members.</param>
+/// <param name="includesFailedLeader">
+/// Whether to ask a leader that was detected as failed but is still connected. False without a fixed quorum, where it would raise the majority.
+/// </param>
 internal sealed class Election(GroupMember self, BondTable bonds, bool includesFailedLeader)
 {
     private readonly SortedSet<GroupMember> _participants =
@@ -19,7 +25,7 @@ internal sealed class Election(GroupMember self, BondTable bonds, bool includesF
     /// <summary>The members that granted their vote, including the candidate, in ascending order.</summary>
     public IReadOnlyCollection<GroupMember> Supporters => _supporters;
 
-    /// <summary>In Available mode, whether more than half of the members that did not abstain have granted their vote.</summary>
+    /// <summary>Whether more than half of the participants that did not abstain have granted their vote. Used without a fixed quorum.</summary>
     public bool HasMajorityOfPresent => _supporters.Count >= ((_participants.Count - _abstainers.Count) / 2) + 1;
 
     public bool HasGranted(GroupMember member) => _supporters.Contains(member);
