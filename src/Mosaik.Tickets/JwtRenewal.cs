@@ -128,7 +128,7 @@ public sealed class JwtRenewal : IAsyncDisposable
             {
                 // Retry more often as the expiration approaches.
                 if (expiration - _context.TimeProvider.GetUtcNow() is { Ticks: > 0 } remaining)
-                    retryDelay = Clamp(remaining / 2, retryDelay);
+                    retryDelay = Clamp(remaining / 2, max: retryDelay);
                 TicketsLog.NotRenewed(_context.Logger, e, expiration, retryDelay);
             }
 

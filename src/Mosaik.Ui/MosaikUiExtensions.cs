@@ -39,6 +39,8 @@ public static class MosaikUiExtensions
         var dashboard = new DashboardEndpoints(key);
         group.MapGet("/", dashboard.WithAccessCheck(DashboardEndpoints.WritePageAsync));
         group.MapGet("/state.json", dashboard.WithAccessCheck(DashboardEndpoints.WriteStateAsync));
+
+        // The dashboard finds the route for each kind of data by its DashboardSource metadata.
         group.MapGet("/events", dashboard.WithAccessCheck(dashboard.StreamEventsAsync)).WithMetadata(new DashboardSource("status", key));
         group.MapGet("/backups.json", dashboard.WithAccessCheck(new BackupsEndpoint().HandleAsync)).WithMetadata(new DashboardSource("backups", key));
         if (endpoints.ServiceProvider.GetService<IHostEnvironment>()?.IsDevelopment() == true)
@@ -49,7 +51,7 @@ public static class MosaikUiExtensions
                 .WithMetadata(new DashboardSource("jobs", key, IsDevelopmentOnly: true));
         }
 
-        // A route group does not reveal its prefix, so the address of a dashboard inside a group is unknown.
+        // Record the dashboard's path, so that the host can log it at startup. Inside a route group, the path's prefix is unknown.
         if (endpoints is not RouteGroupBuilder && endpoints.ServiceProvider.GetService<IHostApplicationLifetime>() is { } lifetime)
             new DashboardRoute(key, "/" + pattern.Trim('/')).Register(lifetime);
         return group;

@@ -25,8 +25,8 @@ namespace Mosaik.AspNetCore.Keys;
 /// key. The winner also stores its key under the hash. If two separately bootstrapped maps are merged later, the first key of each map
 /// therefore survives.
 /// <para>
-/// Keys of the application's previous repository reach the map in two ways. With <c>ImportExistingKeys</c>, a wrapper around both
-/// repositories calls <see cref="Import"/>. Without it, this class adopts the previous keys: it copies them only while the map is empty.
+/// The application may have keys in a previous repository. With <c>ImportExistingKeys</c>, <see cref="MigratingKeyRepository"/> uses both
+/// repositories and calls <see cref="Import"/>. Without it, this class imports the previous keys itself, but only while the map is empty.
 /// </para>
 /// </remarks>
 internal sealed partial class KeyRepository(IServiceProvider provider, string name, Func<CollectionOptions, CollectionOptions>? configure)
@@ -53,7 +53,7 @@ internal sealed partial class KeyRepository(IServiceProvider provider, string na
     /// <summary>Changes with the keys. Includes the map's revision, because the token is replaced later, on the thread pool.</summary>
     public (CancellationToken, Revision) Version => (ChangeToken, _map?.Revision ?? default);
 
-    /// <summary>The application's previously configured repository that this repository overrides, if any.</summary>
+    /// <summary>The repository that the application had configured before it called <c>PersistKeysToMosaik</c>, if any.</summary>
     public IXmlRepository? ReplacedRepository { get; set; }
 
     /// <summary>Opened lazily, because opening reads the Data Protection options, which refer to this repository.</summary>
@@ -218,7 +218,9 @@ internal sealed partial class KeyRepository(IServiceProvider provider, string na
                 + $"cookies. Set a network key, set Mosaik:Collections:{name}:Secret, or call ProtectKeysWithCertificate");
         }
 
-        var map = network.Collections.Map<string, string>(name, options with { Format = options.Format ?? DatumFormat.Postcard, AllowsEarlyReads = true });
+        // AllowsEarlyReads makes the keys on the local disk readable before the map is online.
+        var map = network.Collections.Map<string, string>(
+            name, options with { Format = options.Format ?? DatumFormat.Postcard, AllowsEarlyReads = true });
         map.SharedInstance.Group.ExcludeFromPointInTimeRestore(); // a point-in-time restore must keep the newest key, which may protect external data
         _timeout = options.WriteTimeout;
         _watchTask = TaskScheduler.Default.StartApplicationCode(() => WatchAsync(map));
@@ -227,8 +229,9 @@ internal sealed partial class KeyRepository(IServiceProvider provider, string na
 
     /// <summary>
     /// Initializes an empty map with the keys of <see cref="ReplacedRepository"/>, so that users stay signed in even if the application did
-    /// not call ImportExistingKeys. The replaced repository is never written, and is no longer read once the map has keys.
+    /// not call ImportExistingKeys. The previous repository is never written, and is no longer read once the map has keys.
     /// </summary>
+    /// <returns>The previous repository's elements. Null if it has no readable key, or if this is not the active repository.</returns>
     private IReadOnlyCollection<XElement>? AdoptReplacedKeys()
     {
         if (ReplacedRepository is not { } previousRepository || ManagementOptions.XmlRepository != this)
@@ -255,7 +258,8 @@ internal sealed partial class KeyRepository(IServiceProvider provider, string na
         var (map, startedAt) = (Map, TimeProvider.System.GetTimestamp());
         while (!HasKeys && !map.When.Online().IsMet)
         {
-            // Fail fast during a rollout. Waiting for more replicas would block the host's startup, and afterwards one thread per request.
+            // While the first release that uses the map rolls out, too few replicas have opened it to elect a leader. Fail fast, because
+            // waiting would block the host's startup, and afterwards one thread per request.
             if (map.IsAwaitingReplicas)
                 throw new KeysUnavailableException($"The map \"{name}\" has no Data Protection keys, because too few replicas have opened it: {map.MissingVoters}.");
             if (TimeProvider.System.GetElapsedTime(startedAt) >= _timeout)
@@ -273,8 +277,8 @@ internal sealed partial class KeyRepository(IServiceProvider provider, string na
     }
 
     /// <summary>
-    /// Waits for the map's keys and returns whether there are any. Returns false immediately if a rollout has not reached a quorum, because
-    /// users are already being signed out at that point.
+    /// Waits for the map's keys and returns whether there are any. Returns false immediately if too few replicas have opened the map,
+    /// so that the warning about missing keys is not delayed.
     /// </summary>
     private async Task<bool> TryWaitForKeysAsync()
     {

@@ -4,9 +4,9 @@ using Mosaik.Waiting;
 namespace Mosaik.AspNetCore.SignalR;
 
 /// <summary>
-/// Tracks requests for operations on a client connection that another server (the owner) hosts. A request goes to all possible owners, and
-/// is pending until one accepts it or all are ruled out. A server that becomes unreachable before it responds is unconfirmed. After
-/// accepting a method invocation, the owner also sends the client's result. Thread-safe.
+/// Tracks requests for operations on a SignalR connection that another server (the owner) hosts. A request goes to all possible owners.
+/// The owner accepts it, which confirms that the operation was performed. The other servers respond that they do not host the connection.
+/// For a method invocation, the owner later also sends the client's result. Thread-safe.
 /// </summary>
 /// <param name="lastId">
 /// The initial request id. It must exceed all ids used before this node restarted, because responses to those requests may still arrive.
@@ -24,7 +24,8 @@ internal sealed class RemoteRequests(ulong lastId)
 
     public ulong AllocateId() => Interlocked.Increment(ref _lastId);
 
-    /// <summary>Registers a request to the given servers. The caller must <see cref="Remove"/> it.</summary>
+    /// <summary>Registers a request. The caller must <see cref="Remove"/> it.</summary>
+    /// <param name="servers">The possible owners, each with its value for <see cref="RemoteRequest.IsLikelyOwner"/>.</param>
     public RemoteRequest Add(List<(PeerId Peer, bool IsLikely)> servers)
     {
         var request = new RemoteRequest(AllocateId(), servers);
@@ -76,19 +77,20 @@ internal sealed class RemoteRequests(ulong lastId)
     public void StopWaiting(RemoteRequest request, PeerId server, bool hasLeft)
     {
         lock (_lock)
-            RemovePendingServer(server, request, isUnconfirmed: !hasLeft);
+            RemovePendingServer(server, request, isUnreachable: !hasLeft);
     }
 
     public void OnResponse(PeerId sender, HubDatum response)
     {
         lock (_lock)
         {
-            if (!_pendingRequests.TryGetValue(response.Call, out var request))
+            var requestId = response.Call;
+            if (!_pendingRequests.TryGetValue(requestId, out var request))
                 return;
             // Unknown means that the sender does not host the connection.
             if (response.Kind == HubDatumKind.Unknown)
             {
-                RemovePendingServer(sender, request, isUnconfirmed: false);
+                RemovePendingServer(sender, request, isUnreachable: false);
                 return;
             }
 
@@ -105,7 +107,7 @@ internal sealed class RemoteRequests(ulong lastId)
         lock (_lock)
         {
             foreach (var request in _pendingRequests.Values)
-                RemovePendingServer(sender, request, isUnconfirmed: true);
+                RemovePendingServer(sender, request, isUnreachable: true);
         }
     }
 
@@ -118,15 +120,15 @@ internal sealed class RemoteRequests(ulong lastId)
             foreach (var request in _pendingRequests.Values)
             {
                 foreach (var server in request.PendingServers.ToArray())
-                    RemovePendingServer(server, request, isUnconfirmed: true);
+                    RemovePendingServer(server, request, isUnreachable: true);
                 request.Result.TrySetResult(null);
             }
         }
     }
 
-    private static void RemovePendingServer(PeerId server, RemoteRequest request, bool isUnconfirmed)
+    private static void RemovePendingServer(PeerId server, RemoteRequest request, bool isUnreachable)
     {
-        if (isUnconfirmed && request.PendingServers.Contains(server) && !request.Acceptance.IsCompleted)
+        if (isUnreachable && request.PendingServers.Contains(server) && !request.Acceptance.IsCompleted)
             request.UnconfirmedServers.Add(server);
         if (request.PendingServers.Remove(server) && request.PendingServers.Count == 0)
             request.Acceptance.TrySetResult(false);
@@ -149,7 +151,9 @@ internal sealed class RemoteRequest(ulong id, List<(PeerId Peer, bool IsLikely)>
 
     public IReadOnlyList<PeerId> Recipients { get; } = [.. servers.Select(static server => server.Peer).Distinct()];
 
-    /// <summary>The servers that became unreachable before they responded. Final once <see cref="Acceptance"/> completes.</summary>
+    /// <summary>
+    /// The servers that became unreachable before they responded, so any of them may be the owner. Final once <see cref="Acceptance"/> completes.
+    /// </summary>
     public List<PeerId> UnconfirmedServers { get; } = [];
 
     /// <summary>The servers that have not been ruled out as the owner. Guarded by the lock of <see cref="RemoteRequests"/>.</summary>

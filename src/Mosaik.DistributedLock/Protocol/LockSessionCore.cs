@@ -8,12 +8,13 @@ namespace Mosaik.DistributedLock.Protocol;
 /// the replicated lock table, renews its own lease, and expires the leases of unresponsive processes.
 /// </summary>
 /// <remarks>
-/// <para>A claim normally moves from Requested to Granted (by the table), Held (the caller was notified), Releasing and Removed. The table
-/// reports its changes through the <c>On...</c> methods. It knows only exclusive locks, so a request for a semaphore or reader-writer lock
-/// (an access request) gets a unique name and is granted immediately. Its claim then awaits admission: it waits until the earlier requests
-/// for the same resource no longer block it.</para>
-/// <para>Every command renews the session's lease. The driver must set <see cref="Now"/> before each call. It executes one batch from
-/// <see cref="TakeCommands"/> at a time, and retries the batch until it is applied.</para>
+/// <para>A claim normally moves from Requested to Granted, Held (the caller was notified), Releasing and Removed. The table reports its
+/// changes through the <c>On...</c> methods.</para>
+/// <para>The table knows only exclusive locks. A request for a semaphore or reader-writer lock (an <see cref="AccessRequest"/>) locks a
+/// unique name, which the table grants immediately. That grant only fixes the request's position in <c>_accessQueues</c>. The claim stays
+/// in AwaitingAdmission until no earlier request blocks it, and only then becomes Granted.</para>
+/// <para>Every command renews the session's lease. This class does no I/O. Its owner must set <see cref="Now"/> before each call, execute
+/// one batch from <see cref="TakeCommands"/> at a time, and retry the batch until it is applied.</para>
 /// </remarks>
 internal sealed partial class LockSessionCore(ulong localSessionId, TimeSpan lease) : ILockObserver
 {
@@ -38,7 +39,8 @@ internal sealed partial class LockSessionCore(ulong localSessionId, TimeSpan lea
     public TimeSpan LossDeadline => _heldCount > 0 ? _leases.ValidUntil : TimeSpan.MaxValue;
 
     /// <summary>When <see cref="TakeCommands"/> next has commands to return.</summary>
-    public TimeSpan NextCommandAt => _unsentRequests.Count > 0 ? TimeSpan.Zero : TimeSpan.FromTicks(Math.Min(RenewalAt.Ticks, _leases.NextExpiration.Ticks));
+    public TimeSpan NextCommandAt =>
+        _unsentRequests.Count > 0 ? TimeSpan.Zero : TimeSpan.FromTicks(Math.Min(RenewalAt.Ticks, _leases.NextExpiration.Ticks));
 
     private TimeSpan RenewalAt => _claims.Count > 0 ? _leases.RenewAt : TimeSpan.MaxValue;
 
@@ -52,12 +54,12 @@ internal sealed partial class LockSessionCore(ulong localSessionId, TimeSpan lea
         return claim;
     }
 
-    /// <inheritdoc cref="LeaseTracker.SoleHolder"/>
+    /// <summary>Sets whether no other process can be a member of the group. If none can, this session's lease never expires.</summary>
     public void SetSoleMember(bool isSoleMember) => _leases.SoleHolder = isSoleMember ? localSessionId : null;
 
     /// <summary>
-    /// Releases the claim's lock, or withdraws its request. A claim whose caller gives up waiting is abandoned. A later grant to it is
-    /// wasted, and is recorded as a sign of congestion.
+    /// Releases the claim's lock, or withdraws its request. If the caller was still waiting, the claim is marked as abandoned. A later grant
+    /// to such a claim indicates overload, and makes the session throttle new requests for that lock.
     /// </summary>
     public void Close(Claim claim)
     {
@@ -115,6 +117,7 @@ internal sealed partial class LockSessionCore(ulong localSessionId, TimeSpan lea
         _leases.OnRenewed(session, renewedAt, lease, Now);
     }
 
+    /// <summary>Stops tracking the lease of a session that has no requests left in the table.</summary>
     public void OnSessionIdle(ulong session) => _leases.Remove(session);
 
     public void OnLockGranted(ulong session, ulong request, string name, long fencingToken)
@@ -148,6 +151,7 @@ internal sealed partial class LockSessionCore(ulong localSessionId, TimeSpan lea
             }
             else
             {
+                // The try-acquire has failed. The caller gets Unavailable once the table has dropped the request.
                 claim.IsRejected = true;
                 Close(claim);
             }

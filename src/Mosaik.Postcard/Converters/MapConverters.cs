@@ -16,7 +16,7 @@ internal sealed class DictionaryConverter<TKey, TValue>(PostcardConverter<TKey> 
     {
         if (value is null)
             NullValue.Throw<Dictionary<TKey, TValue>>();
-        writer.Enter();
+        writer.Enter(); // Enter and Leave limit the nesting depth
         writer.WriteCount(value.Count);
         var entriesStart = writer.Position;
         var sorter = new EncodedEntrySorter(value.Count);
@@ -112,6 +112,8 @@ internal sealed class MapConverter<TMap, TKey, TValue> : ContainerConverter<TMap
         writer.WriteCount(map.Count);
         var entriesStart = writer.Position;
         var sorter = new EncodedEntrySorter(map.Count);
+
+        // A sorted map with string keys must be sorted again, because the wire format orders strings by their UTF-8 bytes.
         var entries = _order == MapOrder.ByKey && WireOrder<TKey>.RequiresSorting
             ? map.OrderBy(static e => e.Key, WireOrder<TKey>.Comparer)
             : map.AsEnumerable();
@@ -186,6 +188,8 @@ internal sealed class MapReader<TKey, TValue>(PostcardConverter<TKey> keyConvert
         var start = reader.Position;
         if (!TryReadCount(ref reader, out var count))
             return false;
+
+        // The count is untrusted, so the array starts with a limited size and grows as entries are read.
         var size = Unsafe.SizeOf<KeyValuePair<TKey, TValue>>();
         var items = new KeyValuePair<TKey, TValue>[PostcardReader.InitialCapacity(count, size)];
         var state = CreateState();

@@ -50,7 +50,7 @@ internal sealed class EncryptionLevels
         OneRtt = new OneRttKeys(settings.TestOptions.KeyUpdateAfterPackets);
     }
 
-    /// <summary>The 1-RTT level of the active path.</summary>
+    /// <summary>The 1-RTT level of the active path, which carries the application data.</summary>
     public EncryptionLevelState ApplicationLevel { get; private set; }
 
     /// <summary>Whether 1-RTT packets arrive on several paths, each with its own packet number space.</summary>
@@ -129,7 +129,7 @@ internal sealed class EncryptionLevels
         var header = bytes[..(numberOffset + numberLength)];
         var payload = bytes[(numberOffset + numberLength)..];
         var phase = PacketHeader.GetKeyPhase(bytes[0]);
-        OpenResult result;
+        OpenResult result; // to "open" is the AEAD term for authenticating and decrypting
         if (!isApplication)
         {
             result = state.ReadKeys!.TryOpen(packet.Number, header, payload) ? OpenResult.Opened : OpenResult.Failed;   // null-checked above

@@ -172,6 +172,7 @@ internal sealed partial class QuicConnectionCore
             CloseWithError(packet.Now, QuicError.ProtocolViolation, frameType: 0, "nothing is acknowledged");
             return;
         }
+        // Connection migration: only the newest non-probing packet may change the client's address (RFC 9000 §9.3).
         if (packet.Level == EncryptionLevel.OneRtt && isNewest && !packet.IsProbing)
             packet.ArrivalPath.Addresses.FollowClientAddress(packet);
         if (_handshake.ConsumeNewTlsInputFlag())
@@ -205,13 +206,13 @@ internal sealed partial class QuicConnectionCore
     /// <summary>Retries the buffered packets after keys were installed.</summary>
     private void RetryPacketsAwaitingKeys(TimeSpan now)
     {
-        var earlyPackets = _earlyPackets;
+        var bufferedPackets = _earlyPackets;
         _earlyPackets = null;   // a packet that still has no keys is buffered again
-        foreach (var earlyPacket in earlyPackets ?? [])
+        foreach (var buffered in bufferedPackets ?? [])
         {
             // The amplification allowance must come from the packet's own datagram, not from the datagram that delivered the keys.
-            var packet = new IncomingPacket(now, _activePath, earlyPacket.Path, earlyPacket.Ecn, earlyPacket.Bytes, earlyPacket.DatagramLength);
-            if (IsAlive && PacketHeader.TryParse(earlyPacket.Bytes, 0, out packet.Header))
+            var packet = new IncomingPacket(now, _activePath, buffered.Path, buffered.Ecn, buffered.Bytes, buffered.DatagramLength);
+            if (IsAlive && PacketHeader.TryParse(buffered.Bytes, 0, out packet.Header))
                 HandlePacket(ref packet);
         }
     }

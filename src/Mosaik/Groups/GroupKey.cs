@@ -29,8 +29,8 @@ public sealed class GroupKey : IEquatable<GroupKey>
     internal UniqueId Secret => _secret;
 
     /// <summary>
-    /// Whether the key is confidential. False if the key is derived only from names that any node may know. In that case, an operator does
-    /// not have to prove knowledge of the key.
+    /// Whether the key is confidential. False if the key is derived only from names that any node may know. An operator can then administer
+    /// the group without supplying the key.
     /// </summary>
     internal bool IsSecret { get; private init; } = true;
 

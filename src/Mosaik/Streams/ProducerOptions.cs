@@ -8,8 +8,8 @@ using Mosaik.Streams.Protocol;
 namespace Mosaik.Streams;
 
 /// <summary>
-/// Options for a stream producer. The options of a stream's first producer on a node apply to all later handles. If a
-/// later call passes different options, they are ignored and a warning is logged.
+/// Options for a stream producer. A node has one producer per stream, and each call that opens it returns a handle. The first call's
+/// options apply. If a later call passes different options, they are ignored and a warning is logged.
 /// </summary>
 /// <typeparam name="T">The message type.</typeparam>
 public sealed record ProducerOptions<T>

@@ -4,10 +4,11 @@ using Mosaik.Quic.Wire;
 
 namespace Mosaik.Quic.Connection.Multipath;
 
-/// <summary>The currently usable path ids, and the frames that synchronize them with the peer.</summary>
+/// <summary>The usable path ids of a multipath connection, and the frames that synchronize them with the peer.</summary>
 /// <remarks>
 /// The table always holds <see cref="MaxPaths"/> path ids, and ids are never reused. When both sides have abandoned a path and its packets
 /// are no longer in flight, its id is replaced by the next higher id, which is announced with MAX_PATH_ID.
+/// Each path id has a slot, which holds its connection ids (<c>Ids</c>) and, once the id is in use, the path.
 /// </remarks>
 internal sealed class PathTable
 {

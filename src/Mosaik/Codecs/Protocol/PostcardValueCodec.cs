@@ -5,7 +5,8 @@ using Mosaik.Primitives;
 namespace Mosaik.Codecs.Protocol;
 
 /// <summary>
-/// The value codec for the postcard format. It treats trailing bytes as fields that a newer version of the application has added.
+/// The value codec for the binary postcard format. It decodes with <see cref="PostcardForm.Delimited"/>, which treats trailing bytes as
+/// fields that a newer version of the application has added.
 /// Equal values of a complex type can have several encodings, so they are converted to one canonical encoding for comparisons.
 /// </summary>
 /// <param name="store">The collection, for error messages.</param>
@@ -44,6 +45,7 @@ internal sealed class PostcardValueCodec<T>(StoreId store) : ValueCodec<T>(Datum
         return replacement;
     }
 
+    /// <summary>Unlike <see cref="Encode"/>, does not verify the result.</summary>
     protected override byte[] Serialize(T value) => _converter.Encode(in value);
 
     protected override bool IsEquivalent(T value, ReadOnlySpan<byte> stored, ReadOnlySpan<byte> encoded) => encoded.SequenceEqual(Serialize(value));

@@ -3,8 +3,8 @@ using System.Runtime.InteropServices;
 namespace Mosaik.Collections.Persistent;
 
 // Removes a range from a copy-on-write B+tree in O(log n): it splits the tree at both ends of the range, and joins the two outer parts.
-// If the items' total size (Weight) is tracked, updating it also visits each removed item. A node's slots hold items in a leaf, and
-// children otherwise. InsertFrom(targetSlot, source, sourceStart, length) copies slots. _owner marks new nodes as editable by this editor.
+// A node has Length slots in use, which hold items in a leaf and children in an inner node.
+// target.InsertFrom(targetSlot, source, sourceStart, length) copies slots between nodes.
 internal sealed partial class TreeEditor<T>
 {
     public void RemoveRange(int start, int length)
@@ -16,6 +16,8 @@ internal sealed partial class TreeEditor<T>
             return;
         var (left, rest) = Split(Current, start);
         var (removedRange, right) = Split(rest, length);
+
+        // If the items' total weight is tracked, each removed item must be visited. Reset clears the weight, so it is set afterwards.
         var weight = _weight is null ? null : _weight - ComputeWeight(removedRange);
         Reset(Join(left, right));
         _weight = weight;
@@ -59,7 +61,7 @@ internal sealed partial class TreeEditor<T>
 
     private InnerNode CreateParent(params ReadOnlySpan<TreeNode> children)
     {
-        var node = new InnerNode(_owner);
+        var node = new InnerNode(_owner); // the owner token lets this editor modify the node in place
         foreach (var child in children)
             node.Add(child);
         return node;

@@ -7,9 +7,10 @@ namespace Mosaik.Collections.Persistent;
 /// therefore almost as cheap as in a mutable tree, and <see cref="Freeze"/> copies nothing.
 /// </summary>
 /// <remarks>
-/// <para>Every node is at least half full, except on the left and right edges. This exception lets appends and prepends fill their leaves
-/// completely. A node is an array of slots, which hold items in a leaf and children in an inner node. An inner node caches each child's item
-/// count and first rank. A rank is an item's 64-bit sort key, and a probe is a search key that can compare itself with items.</para>
+/// <para>A node has <c>Length</c> slots in use, which hold items in a leaf and children in an inner node. Its <c>Count</c> is the number of
+/// items in its subtree. Every node is at least half full, except on the tree's edges, so that appends and prepends can fill their leaves.</para>
+/// <para>A rank is an item's 64-bit sort key. An inner node caches each child's count and first rank, and <c>RefreshChild</c> updates both.
+/// A probe is a search key that can compare itself with items.</para>
 /// <para>A <see cref="TreePath"/> holds one slot index per level, starting at the root. Only frozen versions are thread-safe.</para>
 /// </remarks>
 /// <param name="getWeight">Returns the weight of an item, such as its size in bytes. It may be null if <see cref="Weight"/> is not needed.</param>
@@ -241,6 +242,8 @@ internal sealed partial class TreeEditor<T>(Func<T, int>? getWeight = null)
         isRightmost &= slotIndex == inner.Length - 1;
         var right = Insert(inner.GetMutableChild(slotIndex), path, level + 1, rank, item, isLeftmost && slotIndex == 0, isRightmost);
         inner.RefreshChild(slotIndex);
+
+        // A new sibling goes after the child that was split, so it is never leftmost.
         return right is null ? null : InsertOrSplit(inner, slotIndex + 1, right.Ranks[0], right, isLeftmost: false, isRightmost);
     }
 

@@ -40,6 +40,8 @@ internal sealed class MetricsEndpoint : IAsyncDisposable
                     listener.EnableMeasurementEvents(instrument, _families.GetOrAdd(instrument.Name, static (_, i) => new MetricFamily(i), instrument));
             },
         };
+
+        // The callbacks receive the family that was passed to EnableMeasurementEvents.
         _listener.SetMeasurementEventCallback<long>(static (_, value, labels, family) => ((MetricFamily)family!).Record(value, labels)); // never null
         _listener.SetMeasurementEventCallback<double>(static (_, value, labels, family) => ((MetricFamily)family!).Record(value, labels)); // never null
         _isOnLoopback = IPAddress.IsLoopback(address.Address);
@@ -52,7 +54,7 @@ internal sealed class MetricsEndpoint : IAsyncDisposable
     /// <exception cref="MetricsEndpointException">The address cannot be opened.</exception>
     public static Registration Open(IPEndPoint address, NetworkId network, bool waitsForPort = false)
     {
-        var label = network.ToString("S", null);
+        var label = network.ToString("S", null); // the short form of the id
         lock (SharedLock)
         {
             if (!SharedEndpoints.TryGetValue(address, out var endpoint))

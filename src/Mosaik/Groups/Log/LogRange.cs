@@ -16,7 +16,7 @@ public readonly record struct LogRange(LogIndex Start, LogIndex End)
     public bool IsEmpty => End < Start;
 
     /// <summary>Gets the number of indices in the range, capped at <see cref="ulong.MaxValue"/>.</summary>
-    public ulong Count => IsEmpty ? 0 : Math.Max(End.Value - Start.Value, End.Value - Start.Value + 1);
+    public ulong Count => IsEmpty ? 0 : Math.Max(End.Value - Start.Value, End.Value - Start.Value + 1); // + 1 wraps to 0 for the full range
 
     /// <summary>Returns whether the range contains an index.</summary>
     /// <param name="index">The index.</param>

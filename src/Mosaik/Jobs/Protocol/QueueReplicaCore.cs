@@ -7,19 +7,20 @@ namespace Mosaik.Jobs.Protocol;
 
 /// <summary>
 /// The replicated state machine of a work queue (docs/protocol/jobs.md). Each <i>consumer group</i> has its own backlog of jobs. A worker
-/// process holds a lease, and its heartbeat <i>offers</i> capacity to consumer groups. One command batches all that a process has to send:
-/// its heartbeat, job results (<i>settlements</i>), new jobs and administrative requests.
-/// <para>The command format has two versions, called <i>feature levels</i>. Level 2 adds the command's <c>Extension</c>. Administrative
-/// requests are called operations at level 1, and controls at level 2.</para>
+/// process is identified by its session id. Its heartbeat renews its lease and <i>offers</i> capacity to consumer groups.
+/// <para>One command batches all that a process has to send: its heartbeat, job results (<i>settlements</i>), new jobs, expired leases and
+/// administrative requests. Its <c>AdmissionSettings</c> are the sender's queue size limit, deduplication window and consumer groups.</para>
+/// <para>The command format has two versions, called <i>feature levels</i>. Level 1 has the basic administrative requests
+/// (<c>Operations</c>). Level 2 adds an <c>Extension</c> with further requests (<c>Controls</c>), such as cancel and pause.</para>
 /// </summary>
 /// <param name="maxDueJobsPerCommand">The maximum number of delayed jobs per consumer group that become ready when one command is applied.</param>
 internal sealed partial class QueueReplicaCore(int maxDueJobsPerCommand = JobLimits.MaxBatchItems)
 {
     private readonly List<ConsumerGroupState> _groups = [];
     private readonly SortedList<ulong, WorkerProcess> _processes = [];
-    // The progress of recurring jobs, in the format of feature level 1.
+    // The progress of recurring jobs at feature level 1. Level 2 keeps its schedules, including their progress, in _storedSchedules.
     private readonly SortedList<string, ScheduleOccurrence> _levelOneSchedules = new(StringComparer.Ordinal);
-    private readonly JobIds _ids = new();
+    private readonly JobIds _ids = new(); // the application's job ids, for deduplication and status queries; the queue assigns job numbers
     private long _lastJobNumber, _lastFencingToken;
 
     public SessionTable Sessions { get; } = new(); // detects retried commands, and stores the replies
@@ -42,7 +43,8 @@ internal sealed partial class QueueReplicaCore(int maxDueJobsPerCommand = JobLim
     public IList<WorkerProcess> Processes => _processes.Values;
 
     /// <summary>When the next delayed job is due or the next dead letter expires, or <see cref="long.MaxValue"/>.</summary>
-    public long NextDueAt => _groups.Count == 0 ? long.MaxValue : _groups.Min(static group => Math.Min(group.NextDueAt, group.NextDeadLetterExpiresAt));
+    public long NextDueAt =>
+        _groups.Count == 0 ? long.MaxValue : _groups.Min(static group => Math.Min(group.NextDueAt, group.NextDeadLetterExpiresAt));
 
     public WorkerProcess? FindProcess(ulong session) => _processes.GetValueOrDefault(session);
 
@@ -59,8 +61,8 @@ internal sealed partial class QueueReplicaCore(int maxDueJobsPerCommand = JobLim
     }
 
     /// <summary>
-    /// Returns the progress of a recurring job: the time up to which occurrences have been enqueued, and the schedule that was used most
-    /// recently. Returns null if the job is unknown.
+    /// Returns the progress of a level 1 recurring job, or null if the job is unknown. The result reuses the record of a single occurrence:
+    /// all occurrences up to its <c>Time</c> have been enqueued, most recently with the schedule in its <c>Definition</c>.
     /// </summary>
     public ScheduleOccurrence? FindScheduleProgress(string name) => _levelOneSchedules.GetValueOrDefault(name);
 
@@ -90,11 +92,13 @@ internal sealed partial class QueueReplicaCore(int maxDueJobsPerCommand = JobLim
 
         var results = ApplyRequests(command, sender, allGroupsExist);
 
-        // Remove idle and expired processes, and assign ready jobs to the remaining workers.
+        // Remove idle and expired processes.
         if (sender is { Heartbeat.Offers: [], RunningJobs.Count: 0 })
             _processes.Remove(sender.Session); // the process has no workers and no running jobs
         foreach (var expiration in command.Expirations)
             ExpireLease(expiration, command.AdmissionSettings);
+
+        // Assign jobs to workers. A job that an expired lease has interrupted goes only to the sender, which is known to be alive.
         foreach (var group in _groups)
             Dispatch(group, FindProcess(sender.Session));
         Sessions.Record(command.Number, PostcardSerializer.Default.Encode(new JobReply([.. results])));
@@ -134,6 +138,7 @@ internal sealed partial class QueueReplicaCore(int maxDueJobsPerCommand = JobLim
         var hasPlaceholderToRename = _groups is [{ Name: "" }];
         if (!hasPlaceholderToRename)
         {
+            // A new group receives all job types. TypeRetentionDeadline and FormerTypes matter only when it unsubscribes from a type.
             var policy = new GroupPolicy(Subscription.Unrestricted, TypeRetentionDeadline: null, IsPaused, FormerTypes: []);
             _groups.Add(new ConsumerGroupState(new ConsumerGroupCounters()) { Policy = policy });
         }
@@ -177,7 +182,8 @@ internal sealed partial class QueueReplicaCore(int maxDueJobsPerCommand = JobLim
     {
         if (Processes.Any(process => process.FindOffer(group.Name) is not null || process.CountRunning(group.Name) > 0))
             return JobReply.GroupInUse;
-        foreach (var job in group.CopyLists().SelectMany(static part => part.Jobs))
+        var allJobs = group.CopyLists().SelectMany(static list => list.Jobs); // one list per job state, such as ready or delayed
+        foreach (var job in allJobs)
             ReleaseBytesAndId(group, job, group.DeadLetters.ContainsKey(job.Number) ? JobState.Discarded : JobState.Canceled);
         _groups.Remove(group);
         return JobReply.Accepted;

@@ -53,7 +53,10 @@ internal sealed class MigrationGate(StoreId store, GroupsContext context)
         }
     }
 
-    /// <summary>Calls <paramref name="start"/>, which must not block, when the gate opens. The arguments are only for exceptions.</summary>
+    /// <summary>
+    /// Calls <paramref name="start"/>, which must not block, when the gate opens. If the call is rejected or times out, the exception
+    /// returns <paramref name="arguments"/> to the caller.
+    /// </summary>
     public async ValueTask<T> RunWhenOpenAsync<TArguments, T>(
         TArguments arguments, Func<ValueTask<T>> start, TimeSpan timeout, CancellationToken cancellationToken)
     {
@@ -81,6 +84,7 @@ internal sealed class MigrationGate(StoreId store, GroupsContext context)
 
         return await (call ?? throw CreatePendingException(arguments)).ConfigureAwait(false);
 
+        // The async wrapper puts a synchronous exception into the task, so that it does not reach the thread that opens the gate.
         async Task<T> StartAsync() => await start().ConfigureAwait(false);
 
         void OnReleased(bool isAdmitted)

@@ -11,13 +11,22 @@ namespace Mosaik.Collections.Protocol.Merging;
 /// </summary>
 /// <remarks>
 /// <para>Every member of the losing side creates a merge, but only one member, the <i>proposer</i>, proposes the changes. The members
-/// coordinate through <i>markers</i>, log entries that change no data. Each member appends a Claim marker, and the sender of the first one
-/// becomes the proposer. It proposes the changes in batches, and then a Done marker. The other members drop their changes as they see them
-/// committed, and replace a stalled proposer with a Takeover marker. A batch may start with a Versions marker, which lists key versions.</para>
-/// <para>This class implements that coordination; subclasses compute the changes. "Local" refers to the rolled-back log, and "remote" to the
-/// winning log. <c>scope.MissingEntries</c> is the set (a <see cref="VersionVector"/>) of local entries that the winning log lacks.
-/// <c>replay</c> rebuilds past states of both logs. <c>core</c> is a private instance of the collection's state machine.</para>
+/// coordinate through <i>markers</i>, log entries that change no data:</para>
+/// <list type="number">
+/// <item>Each member appends a Claim marker. The sender of the first one becomes the proposer.</item>
+/// <item>The proposer proposes the changes in batches. A Versions marker before a batch lists the writes that it has seen for each key.</item>
+/// <item>The other members drop their changes as they see them committed. They replace a stalled proposer with a Takeover marker.</item>
+/// <item>The proposer appends a Done marker.</item>
+/// </list>
+/// <para>Subclasses compute the changes. "Local" refers to the rolled-back log, and "remote" to the winning log.</para>
 /// </remarks>
+/// <param name="core">A private instance of the collection's state machine.</param>
+/// <param name="localPeer">This member.</param>
+/// <param name="scope">
+/// The log entries to merge. <c>MissingEntries</c> are the local entries that the winning log lacks. <c>EntriesToClaim</c> also includes
+/// entries that were only partly merged into the local log. Both are empty unless term and index identify an entry (<c>HasEntryIds</c>).
+/// </param>
+/// <param name="replay">Rebuilds past states of both logs.</param>
 internal abstract class Merge(CollectionCore core, PeerId localPeer, MergeScope scope, MergeReplay replay)
 {
     /// <summary>
@@ -33,7 +42,7 @@ internal abstract class Merge(CollectionCore core, PeerId localPeer, MergeScope 
     /// </summary>
     private static readonly TimeSpan TakeoverTimeout = TimeSpan.FromSeconds(3);
 
-    private bool _isClaimed = scope.IsClaimed; // whether there is a proposer
+    private bool _isClaimed = scope.IsClaimed; // whether there is a proposer, which may have started before this merge was created
     private PeerId? _proposer; // null if there is none, or if this member has not seen the proposer's marker
     private TimeSpan? _takeoverAt;
     private bool _isLastProposalInDoubt;
@@ -66,7 +75,7 @@ internal abstract class Merge(CollectionCore core, PeerId localPeer, MergeScope 
     /// </summary>
     public static Merge Create(CollectionCore core, PeerId localPeer, MergeScope scope, MergeReplay replay) => core switch
     {
-        VecCore => new SequenceMerge(core, localPeer, scope, replay),
+        VecCore => new SequenceMerge(core, localPeer, scope, replay), // a list
         _ when scope.HasEntryIds => new VersionedMerge(core, localPeer, scope, replay),
         _ => new ValueMerge(core, localPeer, scope, replay),
     };
@@ -88,8 +97,8 @@ internal abstract class Merge(CollectionCore core, PeerId localPeer, MergeScope 
     }
 
     /// <summary>
-    /// Handles a committed command of the winning log. Merge commands normally carry a tag byte, but a Rust leader strips it, so under a
-    /// Rust leader any command may come from a merge.
+    /// Handles a committed command of the winning log. A tag byte normally identifies the commands of a merge. A leader that runs the Rust
+    /// implementation strips that byte, so any of its commands may come from a merge.
     /// </summary>
     public void OnCommand(byte[] command, LogCursor cursor, Tree<StoredItem> items, bool isLedByRust)
     {

@@ -5,21 +5,15 @@ using static Mosaik.Primitives.TimeMath;
 namespace Mosaik.Discovery.Protocol.Announcing;
 
 /// <summary>
-/// A state machine without I/O that decides when to announce (broadcast) this node's peer entry, and which peers to join. Joining a peer
-/// means asking it to become a gossip neighbor. A node without neighbors is isolated.
-/// A peer entry is a node's signed description of itself. A catalog sync exchanges all known entries directly with one peer.
+/// A state machine without I/O that decides when to announce (gossip) this node's peer entry, its signed description of itself.
+/// It also decides which peers to join, that is, to ask to become gossip neighbors. A node without neighbors is isolated.
 /// </summary>
 /// <remarks>
-/// <para>Each new version of the entry is announced immediately. The entry is also announced again for each new neighbor, at most once per
-/// 100 ms. If the entry is older than 5 s (or half the tolerated clock skew), it is first signed with a new version, so that receivers do
-/// not reject it as stale. An isolated node queues no announcements, because its first neighbor triggers one. When network partitions
-/// merge, the nodes on the smaller side announce again (<see cref="ReannounceIfPartitionsMerged"/>).</para>
-/// <para>An isolated node runs join rounds, with a backoff of 2 s to 60 s that is reset when conditions change. Each round joins all
-/// bootstrap peers and up to 16 random known peers. Between rounds, newly discovered peers are joined, at least 500 ms after the previous
-/// attempt. After losing its last neighbor, a node first gives gossip 500 ms to find a replacement.</para>
-/// <para>Once the node has neighbors, joins that stay unanswered for 500 ms are canceled. Otherwise, a bootstrap peer that starts late
-/// would receive joins from all nodes simultaneously, and each join would evict one of its neighbors. Instead, only the first nodes that
-/// sync catalogs with that peer join it (<see cref="OnPeerSynced"/>). The other nodes learn about it through gossip.</para>
+/// <para>Each node keeps the entries that it knows in its catalog. Besides gossiping, two nodes can sync their catalogs directly.</para>
+/// <para>The entry is announced when it has a new version, when this node gains a neighbor, and when network partitions merge.
+/// An isolated node queues no announcements, because its first neighbor triggers one.</para>
+/// <para>An isolated node runs join rounds with exponential backoff. Each round joins all bootstrap peers and some random peers from the
+/// catalog. Between rounds, the node also joins a few newly discovered peers.</para>
 /// <para>If the entry is too large for gossip (<see cref="IsOversized"/>), this class requests catalog syncs with the neighbors instead.
 /// All other peers get the entry through periodic syncs.</para>
 /// <para>The neighbor set is maintained from gossip events, and is rebuilt if events were dropped. Keep-alives are scheduled by
@@ -48,7 +42,7 @@ internal sealed class AnnounceCore(DiscoveryOptions options, RandomSource random
     /// <summary>The time that an announcement may need to reach all connected nodes.</summary>
     public static readonly TimeSpan PropagationTime = TimeSpan.FromSeconds(2);
 
-    /// <summary>The entry is announced again if the fraction of peers that missed it exceeds 1 / ReannounceDivisor.</summary>
+    /// <summary>The entry is announced again if more than one in this many peers have missed it.</summary>
     private const int ReannounceDivisor = 4;
 
     private const double FirstBackoffSeconds = 2;
@@ -123,25 +117,27 @@ internal sealed class AnnounceCore(DiscoveryOptions options, RandomSource random
     /// <summary>Handles a new gossip neighbor. <paramref name="isKnown"/> means that this node has its unexpired signed entry.</summary>
     public void OnNeighborUp(PeerId id, bool isKnown, DiscoveryTime now)
     {
-        // A node that was isolated needs a catalog sync, because gossip does not replay missed announcements.
+        // Gossip does not replay missed announcements, so a node that was isolated syncs even with a peer that it has synced with before.
         var wasIsolated = IsIsolated && _hasHadNeighbor;
         if (!_neighbors.Add(id))
             return;
         _hasHadNeighbor = true;
         _pendingJoins.Remove(id);
         _queuedJoins.Clear();
-        _reannounceAt ??= _announcedAt is { } announcedAt && now.Monotonic - announcedAt < ReannounceWindow ? announcedAt + ReannounceWindow : now.Monotonic;
+        _reannounceAt ??= _announcedAt is { } announcedAt && now.Monotonic - announcedAt < ReannounceWindow
+            ? announcedAt + ReannounceWindow
+            : now.Monotonic;
         if (IsOversized || wasIsolated)
             Effects.PeersToResync.Add(id);
         else if (!isKnown)
-            Effects.UnknownNeighbors.Add(id);
+            Effects.UnknownNeighbors.Add(id); // requests a sync only if there has been none with this peer
         ReannounceIfDue(now);
     }
 
     public void OnNeighborDown(PeerId id, DiscoveryTime now)
     {
         if (_neighbors.Remove(id) && IsIsolated)
-            RestartBackoff(now.Monotonic + JoinAttemptTimeout);
+            RestartBackoff(now.Monotonic + JoinAttemptTimeout); // gossip may find a replacement in the meantime
     }
 
     /// <summary>Replaces the neighbor set after gossip events were dropped.</summary>
@@ -296,7 +292,9 @@ internal sealed class AnnounceCore(DiscoveryOptions options, RandomSource random
 
     private bool CanAddNeighbor(PeerId id) => CanJoin && !IsIsolated && !_neighbors.Contains(id);
 
-    /// <summary>Announces the entry for new neighbors once the coalescing window has ended.</summary>
+    /// <summary>
+    /// Repeats the announcement for new neighbors. Receivers would reject an old entry as stale, so such an entry gets a new version first.
+    /// </summary>
     private void ReannounceIfDue(DiscoveryTime now)
     {
         if (_hasLeft || _reannounceAt is not { } at || now.Monotonic < at)
@@ -322,7 +320,11 @@ internal sealed class AnnounceCore(DiscoveryOptions options, RandomSource random
         _isNewVersionRequested = true;
     }
 
-    /// <summary>Cancels the joins that have timed out. Catalog sync retries will reach those peers later.</summary>
+    /// <summary>
+    /// Cancels unanswered joins once this node has neighbors. Otherwise, a bootstrap peer that starts late would receive joins from all
+    /// nodes simultaneously, and each join would evict one of its neighbors. Instead, only the first nodes that sync with that peer join it
+    /// (<see cref="OnPeerSynced"/>). The other nodes learn about it through gossip.
+    /// </summary>
     private void CancelTimedOutJoins(TimeSpan now)
     {
         if (_pendingJoins.Count == 0 || now < _joinAttemptDeadline)

@@ -15,8 +15,8 @@ internal sealed record DuplicateNode(string Address, bool StartedFirst);
 internal readonly record struct IdentityDecision(PeerVersion? VersionToSupersede, bool ShouldReport, bool IsResolved);
 
 /// <summary>
-/// Handles peer entries that have this node's id but were not signed by this process. Such an entry is either left over from before a
-/// restart, or comes from a duplicate: another running process with the same key.
+/// Handles <i>foreign</i> peer entries: gossiped node descriptions that have this node's id but were not signed by this process. Such an
+/// entry is either left over from before a restart, or comes from a duplicate: another running process with the same identity key.
 /// </summary>
 /// <remarks>
 /// <para>To distinguish the two cases, the discovery driver probes the entry's addresses. If nothing responds, the entry is assumed to be a
@@ -28,7 +28,7 @@ internal readonly record struct IdentityDecision(PeerVersion? VersionToSupersede
 /// </remarks>
 internal sealed class IdentityGuard(DiscoveryOptions options)
 {
-    /// <summary>How many times the local entry may supersede a version of unknown origin.</summary>
+    /// <summary>How many times this node supersedes a foreign entry whose process does not respond.</summary>
     public const int MaxSupersedes = 3;
 
     /// <summary>The minimum time between probes.</summary>
@@ -50,7 +50,7 @@ internal sealed class IdentityGuard(DiscoveryOptions options)
     /// <summary>The time of the next probe, or null if none is scheduled.</summary>
     public TimeSpan? NextProbeAt => _isProbing || (DuplicateNode is null && !_isProbeDue) ? null : _probedAt + ProbeInterval;
 
-    /// <summary>Called when an entry from another process is found or the next probe is due.</summary>
+    /// <summary>Called when a foreign entry is found, or with a null version when the next probe is due.</summary>
     /// <returns>True if the driver must probe now and then call <see cref="OnProbeFinished"/>.</returns>
     public bool TryBeginProbe(PeerVersion? foreignVersion, TimeSpan now)
     {

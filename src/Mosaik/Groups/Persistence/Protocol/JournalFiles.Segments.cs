@@ -3,8 +3,9 @@ using Mosaik.FileSystem;
 namespace Mosaik.Groups.Persistence.Protocol;
 
 // Creates segments, the files to which the write-ahead log appends its batches (docs/protocol/storage.md#writing). A segment is allocated
-// under a temporary name, gets its header, and is then renamed into place. While batches are small, the file is filled with zeros in
-// advance, which makes each fsync cheaper. While batches are large, its space is only reserved, to avoid writing every byte twice.
+// under a temporary name, gets its header, and is then renamed into place. It is allocated in one of two ways:
+// - Preallocated, while batches are small: the file is filled with zeros, which makes each fsync cheaper.
+// - Reserved, while batches are large: the file gets its disk space but no zeros, to avoid writing every byte twice.
 internal sealed partial class JournalFiles
 {
     /// <summary>The name of the next segment while it is being preallocated.</summary>
@@ -55,13 +56,14 @@ internal sealed partial class JournalFiles
 
     private void BeginSegment(long batchBytes)
     {
-        var minLength = JournalBlock.Size + batchBytes;
+        var minLength = JournalBlock.Size + batchBytes; // the header occupies one block
         if (!_disk.ListFiles().Contains(PreallocatedName, StringComparer.Ordinal) || GetFileLength(PreallocatedName) < minLength)
             AllocateSegmentOnDemand(Math.Max(_sizes.MinBytes, minLength));
         _file?.Dispose();
         _file = null;
         var segment = new SegmentHeader(
-            _group, Incarnation, _segment.Number + 1, _nextBatchNumber, _random.NextUInt64(), checked((int)GetFileLength(PreallocatedName)));
+            _group, Incarnation, _segment.Number + 1, _nextBatchNumber,
+            Salt: _random.NextUInt64(), Length: checked((int)GetFileLength(PreallocatedName)));
         var block = new byte[JournalBlock.Size];
         segment.Write(block);
         using (var file = _disk.OpenFile(PreallocatedName))
@@ -82,12 +84,13 @@ internal sealed partial class JournalFiles
         _segment = segment;
         _position = position;
         _segmentLength = length;
-        NextSegmentBytes = null;
+        NextSegmentBytes = null; // no preallocation is requested until this segment is half full
     }
 
     /// <summary>Creates the next segment when no preallocated segment is large enough for the batch being written.</summary>
     private void AllocateSegmentOnDemand(long minLength)
     {
+        // GetReservedLength returns null if the segment should be preallocated instead.
         if (_sizes.GetReservedLength(minLength, HasLargeBatches) is { } reservedLength && _disk.TryReserveFile(PreallocatedName, reservedLength))
             return;
         var preferredLength = Math.Max(NextSegmentBytes ?? 0, minLength);

@@ -50,7 +50,8 @@ internal static class TextFile
 
         if (!uint.TryParse(values.GetValueOrDefault(FormatKey), provider: null, out var format))
             throw CreateInvalidLineError(name, FormatKey);
-        // A directory with a redo log has a newer format number only to keep older releases out, so that number is accepted.
+        // One newer format number is accepted. RedoFence writes it to lock out older releases, which cannot replay the shared write-ahead
+        // log. The file's layout is the same.
         if (format != JournalBlock.FormatVersion && !text.StartsWith(RedoFence.Prefix, StringComparison.Ordinal))
             throw new JournalFormatException(format);
         foreach (var key in requiredKeys)

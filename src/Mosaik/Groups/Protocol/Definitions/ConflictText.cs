@@ -4,27 +4,29 @@ namespace Mosaik.Groups.Protocol.Definitions;
 
 /// <summary>
 /// Builds the message for a group that already exists with different settings: what differs, and how to fix it. The message contains no
-/// file paths, because health checks expose it. A group's <c>Safety</c> is its quorum rule: none (Available), a majority of n replicas, or a
-/// fixed list of voters (Strict). Its <c>Description</c> names its types and serialization format, and is empty if unknown.
+/// file paths, because health checks expose it.
+/// <para>A group's id is derived from its settings (its definition). <c>Safety</c> is its quorum rule: none (Available), a majority of n
+/// replicas, or a fixed list of voters (Strict). <c>Description</c> names its types and serialization format, and is empty if unknown.</para>
 /// </summary>
 internal static class ConflictText
 {
     private const string ReplicasSetting = "Mosaik:Replicas (NetworkOptions.Replicas)";
 
     /// <summary>
-    /// Creates the suspension status that explains why the local definition conflicts with an existing group. If <paramref name="fix"/> is
-    /// set, it replaces the default advice for changed settings.
+    /// Creates the status that explains why this node keeps the group suspended instead of joining it. If <paramref name="fix"/> is set,
+    /// it replaces the default advice for changed settings.
     /// </summary>
     public static GroupSuspension CreateSuspension(GroupDefinition local, DiscoveredGroup existing, string? fix = null)
     {
         var location = existing.Peer is { } peer ? $"on {peer:N}" : "in the data directory";
-        if (local.MatchesIgnoringSafety(existing) && local.Safety.VoterCount == 0)
+        if (local.MatchesIgnoringSafety(existing) && local.Safety.VoterCount == 0) // only Available has no voters
         {
             return CreateConflict(
                 $"with a quorum ({existing.Safety?.SettingValue}), but Replicas is not set on this node",
                 $"set {ReplicasSetting} as on the other replicas");
         }
 
+        // IdWithoutSafety is the id that the local definition would have with Available.
         if (existing.Id == local.IdWithoutSafety && local.Safety is Safety.MajorityProfile)
         {
             return CreateConflict(
@@ -52,6 +54,8 @@ internal static class ConflictText
     {
         if (HasOtherTypes(local, existing))
             return $"as \"{WireNames.FormatForDisplay(existing.Description)}\", but this node opens it as \"{WireNames.FormatForDisplay(local.Description)}\"";
+
+        // The existing group's Safety is null for Strict, because peers do not announce the list of voters.
         if (local.MatchesIgnoringSafety(existing) || existing.Safety is null || local.Safety is Safety.StrictProfile)
             return $"with another safety mode or other voters ({existing.Safety?.SettingValue ?? "Strict"})";
         return existing.Description.Length > 0

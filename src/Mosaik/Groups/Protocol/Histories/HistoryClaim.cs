@@ -6,14 +6,15 @@ using Mosaik.Primitives;
 namespace Mosaik.Groups.Protocol.Histories;
 
 /// <summary>
-/// A summary of a member's log, which the member sends in the handshake and after every change. Peers compare these claims to check that
-/// they share a history, meaning that their logs began with the same bootstrap, restore or recovery (docs/protocol/histories.md#claims).
+/// A summary of a member's log, which the member sends in the handshake and after every change (docs/protocol/histories.md#claims).
+/// Two members share a <i>history</i> if their logs began with the same bootstrap, restore or recovery. Members compare their claims to
+/// detect different histories (a split brain), and to decide which history wins.
 /// </summary>
 /// <param name="History">The identity of the member's history, or null if it has no id yet.</param>
 /// <param name="ProvisionalId">
 /// The id that the history will get if the member's uncommitted bootstrap entry commits. Null if there is no such entry.
 /// </param>
-/// <param name="HasWrites">Whether the history contains, or may contain, application data.</param>
+/// <param name="HasWrites">Whether the history may contain application data. A history with writes wins over one without.</param>
 /// <param name="IsEmptyWithQuorum">
 /// Whether the history has no writes and the member can reach a quorum. It is the tie-break between two histories without writes.
 /// </param>
@@ -28,10 +29,11 @@ internal sealed record HistoryClaim(
 
     /// <summary>
     /// The time since which the history has continuously had a quorum, in Unix milliseconds; 0 if the member knows of no quorum.
+    /// It keeps a test restore of a backup from replacing the original cluster while that cluster is still serving.
     /// </summary>
     public long ServingSince { get; init; }
 
-    /// <summary>Whether the member belongs to a history, which may still lack an id.</summary>
+    /// <summary>Whether the member has joined a history. A group from an older release has voters, but may have no history id yet.</summary>
     public bool BelongsToHistory => History is not null || Voters.Count > 0;
 
     public UniqueId Id => History?.Id ?? GroupHistory.NoId;
@@ -53,6 +55,8 @@ internal sealed record HistoryClaim(
         {
             ServingSince = (long)reader.ReadUInt64(long.MaxValue),
         };
+
+        // Require also returns false if any read above has failed.
         return reader.Require(history.IsEmpty || claim.History is not null) ? claim : null;
     }
 

@@ -3,13 +3,13 @@ using Mosaik.Groups.Protocol.Raft;
 namespace Mosaik.Groups.Protocol.Histories;
 
 /// <summary>
-/// Detects whether a log contains any application write. Entries above the local commit index count too, because another member may already
-/// have acknowledged them.
+/// Detects whether a log contains any application write. After a split brain, a log without writes can be discarded without losing data.
+/// Entries above the local commit index count too, because another member may already have acknowledged them.
 /// </summary>
 internal sealed class WriteDetector(ILogStore log, IRaftMachine machine)
 {
-    private LogCursor _lastSeenPosition;
-    private LogIndex _lastCheckedIndex;
+    private LogCursor _lastSeenPosition; // the end of the log at the last scan
+    private LogIndex _lastCheckedIndex; // the entries up to this index are committed, so they need no further scan
 
     /// <summary>Records that the log continues at a later index, so that the gap is not mistaken for compacted writes.</summary>
     public void SkipTo(LogCursor target) => (_lastSeenPosition, _lastCheckedIndex) = (target, target.Index);
@@ -25,10 +25,12 @@ internal sealed class WriteDetector(ILogStore log, IRaftMachine machine)
     {
         if (log.Last == _lastSeenPosition)
             return false;
-        var start = log.Available.Start;
-        if (start > _lastCheckedIndex && !leaderReportsWrites)
+        var lastCompactedIndex = log.Available.Start;
+        var hasCompactedUncheckedEntries = lastCompactedIndex > _lastCheckedIndex;
+        if (hasCompactedUncheckedEntries && !leaderReportsWrites)
             return true;
-        for (var index = (start > _lastCheckedIndex ? start : _lastCheckedIndex).Next; log.TryGet(index, out var entry); index = index.Next)
+        var scanAfter = hasCompactedUncheckedEntries ? lastCompactedIndex : _lastCheckedIndex;
+        for (var index = scanAfter.Next; log.TryGet(index, out var entry); index = index.Next)
         {
             if (entry.Bytes.Span is [(byte)EntryKind.Command, .. var command] && machine.IsWrite(command))
                 return true;

@@ -4,20 +4,22 @@ using Mosaik.Postcard;
 namespace Mosaik.Groups.Protocol.Raft;
 
 /// <summary>
-/// A log entry that defines the voter set in Majority mode. The static members also encode and validate the other entry kinds
-/// (docs/protocol/groups.md#entries-with-a-kind).
+/// A Raft log entry that defines the voter set of a group that uses <c>Safety.Majority</c>. The static members also encode and validate
+/// command and no-op entries (docs/protocol/groups.md#entries-with-a-kind).
 /// </summary>
 /// <remarks>
-/// An entry starts with an <see cref="EntryKind"/> byte. The target size is the desired number of voters, and the level is the version of
-/// the state machine's behavior. The subject (the affected member) is omitted only for Bootstrap. There are three formats (‖ concatenates):
+/// There are three formats (‖ concatenates). A group starts with the basic format, in which the desired number of voters comes from its
+/// settings. After a resize, each entry stores that number as its target size. The third format adds a <see cref="Level"/> above 1.
 /// <code>
-/// basic:            kind [‖ add or remove] [‖ subject] ‖ voters
-/// with target size: ConfigChange ‖ TargetSizeOperation ‖ change ‖ subject ‖ target size ‖ voters
-/// with level:       ConfigChange ‖ FeatureLevelOperation or SealedOperation ‖ level ‖ an entry with target size
+/// basic:            EntryKind [‖ AddOperation or RemoveOperation] [‖ Subject] ‖ voters
+/// with target size: EntryKind.ConfigChange ‖ TargetSizeOperation ‖ Change ‖ Subject ‖ target size ‖ voters
+/// with level:       EntryKind.ConfigChange ‖ FeatureLevelOperation or SealedOperation ‖ Level ‖ an entry with target size
 /// </code>
 /// </remarks>
 /// <param name="Change">The kind of membership change.</param>
-/// <param name="Subject">The member that is added or removed; the default value in the bootstrap entry.</param>
+/// <param name="Subject">
+/// The member that is added or removed, or the leader if the voters stay the same. The bootstrap entry has no subject (the default value).
+/// </param>
 /// <param name="VoterSet">The complete voter set from this entry onward.</param>
 internal sealed record ConfigEntry(ConfigChangeKind Change, GroupMember Subject, VoterSet VoterSet)
 {
@@ -27,8 +29,8 @@ internal sealed record ConfigEntry(ConfigChangeKind Change, GroupMember Subject,
     private const int CommandBlockBytes = 32 * 1024;
     private const int LevelPrefixBytes = 3, TargetSizePrefixBytes = 3, MaxVarintBytes = 5;
 
-    // The second byte of a ConfigChange entry. The newer formats are operations instead of entry kinds, so that earlier releases reject
-    // them. Those releases skip unknown kinds when replaying their log, and would then use an outdated voter set.
+    // The second byte of a ConfigChange entry. It also marks the newer formats, because earlier releases reject an unknown value here.
+    // They would skip an unknown EntryKind when replaying their log, and then use an outdated voter set.
     private const byte AddOperation = 0, RemoveOperation = 1, TargetSizeOperation = 2, FeatureLevelOperation = 3, SealedOperation = 4;
 
     public static ReadOnlyMemory<byte> NoOp { get; } = new byte[] { (byte)EntryKind.NoOp };
@@ -148,7 +150,7 @@ internal sealed record ConfigEntry(ConfigChangeKind Change, GroupMember Subject,
         return buffer.AsMemory(0, writer.Position);
     }
 
-    /// <summary>Decodes a configuration entry. <paramref name="voterCount"/> applies only to an entry without its own target size.</summary>
+    /// <summary>Decodes a configuration entry. A target size in the entry overrides <paramref name="voterCount"/>, the group's setting.</summary>
     public static bool TryRead(ReadOnlySpan<byte> entry, int voterCount, out ConfigEntry? value)
     {
         value = null;
@@ -162,11 +164,12 @@ internal sealed record ConfigEntry(ConfigChangeKind Change, GroupMember Subject,
         var hasValidHeader = HasTargetSize(entry)
             ? TryReadHeaderWithTargetSize(ref reader, out var change, out var subject, out targetSize)
             : TryReadHeader(ref reader, out change, out subject);
-        var requiresLevel = change is ConfigChangeKind.Activate or ConfigChangeKind.Seal;
+        var requiresLevel = change is ConfigChangeKind.Activate or ConfigChangeKind.Seal; // neither can result in feature level 1
         if (!hasValidHeader || (requiresLevel && level == 1))
             return false;
 
-        var expectedCount = change == ConfigChangeKind.Add ? voterCount + 1 : voterCount; // a replacement adds before it removes
+        // To replace a voter, the group adds the new voter before it removes the old one. An Add entry therefore has one extra voter.
+        var expectedCount = change == ConfigChangeKind.Add ? voterCount + 1 : voterCount;
         if (!reader.TryReadCount(GroupMember.Length, out var count)
             || (targetSize is not null ? count == 0 // a resized group may have any number of voters except zero
                 : change == ConfigChangeKind.Rebuild ? count > expectedCount : count != expectedCount)) // only Rebuild may have fewer
@@ -196,7 +199,7 @@ internal sealed record ConfigEntry(ConfigChangeKind Change, GroupMember Subject,
     public bool IsValidTransitionFrom(VoterSet? previous) => Change switch
     {
         ConfigChangeKind.Bootstrap => previous is null,
-        ConfigChangeKind.Rebuild when VoterSet.Count == 1 => true, // also the first voter set of a group that had none before
+        ConfigChangeKind.Rebuild when VoterSet.Count == 1 => true, // a recovery may follow any voter set, or none
         _ when previous is null => false,
         ConfigChangeKind.Resize or ConfigChangeKind.Activate or ConfigChangeKind.Seal => previous.HasSameMembers(VoterSet),
         _ when previous.TargetSize != VoterSet.TargetSize => false,
@@ -244,7 +247,10 @@ internal enum ConfigChangeKind
 
     Remove = 2,
 
-    /// <summary>Replaces any voter set with a single member (a recovery), or adds one voter to a set that is below its target size.</summary>
+    /// <summary>
+    /// One step in growing the voter set from a single member, as after a recovery. The first step replaces all voters with that member.
+    /// Each later step adds one voter, up to the target size.
+    /// </summary>
     Rebuild = 3,
 
     /// <summary>Changes only the target voter count. The entry's subject is the leader that made the change.</summary>

@@ -3,11 +3,14 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Groups.Protocol.Raft;
 
-// Quiescence: an idle group sends no Raft messages, and relies on the heartbeat that all groups share on their connections (bonds)
-// (docs/protocol/groups.md#idle-groups). The leader proposes quiescence with a flag in AppendEntries. A follower that is busy, or becomes
-// busy later, sends Wake to the leader, which then wakes all followers. A follower also wakes when the shared heartbeats stop.
-// The leader's state is in Leadership.Quiescence. A follower's state is AcceptedLeader.QuiescentAsVoter: null while awake, and otherwise
-// whether the follower counted toward the quorum when it became quiescent. The follower wakes if that changes.
+// Quiescence: an idle group sends no Raft messages (docs/protocol/groups.md#idle-groups). It relies on the shared heartbeat instead, which
+// two nodes exchange on behalf of all their groups. A bond is the group's connection to another member.
+//
+// The leader proposes quiescence with a flag in AppendEntries. A follower that is busy, or becomes busy later, sends Wake to the leader,
+// which then wakes all followers. A follower also wakes when the shared heartbeats stop, or when it gains or loses its vote.
+//
+// _leadership is set only on the leader, and _acceptedLeader only on a follower. The follower is quiescent while QuiescentAsVoter is not
+// null. The value records whether it counted toward the quorum when it became quiescent.
 internal sealed partial class RaftCore
 {
     /// <summary>
@@ -45,6 +48,7 @@ internal sealed partial class RaftCore
         EndInput();
     }
 
+    /// <summary>Wakes this node, whether it is the leader or a follower.</summary>
     private void EndQuiescence()
     {
         _leadership?.Quiescence.End();
@@ -78,6 +82,8 @@ internal sealed partial class RaftCore
         var isFromCurrentLeader = message.Term == _term && _acceptedLeader?.Member == bond.Member;
         var leader = isFromCurrentLeader ? _acceptedLeader : null;
         var isProposed = message.Tail.BeginsQuiescence && bond.HasSharedHeartbeat;
+
+        // IsLogVerified means that the local log is known to match the leader's log.
         bool IsIdleFollower() => leader is { IsLogVerified: true } && _pendingCalls.Count == 0 && State == RaftState.Running;
         var shouldQuiesce = isProposed && IsIdleFollower();
         leader?.QuiescentAsVoter = shouldQuiesce ? _quorum.CountsTowardQuorum : null;

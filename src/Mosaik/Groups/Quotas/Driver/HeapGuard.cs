@@ -3,8 +3,8 @@ using Mosaik.Groups.Quotas.Protocol;
 namespace Mosaik.Groups.Quotas.Driver;
 
 /// <summary>
-/// Polls the heap's size and starts the garbage collections that <see cref="HeapGuardCore"/> asks for. It has its own thread while it is
-/// enabled, because the thread pool is busy exactly when the heap grows fastest.
+/// Collects garbage early, so that a nearly full heap does not reach its hard limit. <see cref="HeapGuardCore"/> decides when to collect.
+/// A dedicated thread polls the heap's size, because the thread pool is busy exactly when the heap grows fastest.
 /// </summary>
 internal sealed class HeapGuard(long heapLimit)
 {
@@ -14,7 +14,7 @@ internal sealed class HeapGuard(long heapLimit)
     public void SetEnabled(bool isEnabled)
     {
         if (!isEnabled)
-            _thread = null;
+            _thread = null; // Run sees this and exits
         if (!isEnabled || _thread is not null)
             return;
         var core = new HeapGuardCore(heapLimit);
@@ -39,7 +39,8 @@ internal sealed class HeapGuard(long heapLimit)
     {
         while (_thread == Thread.CurrentThread)
         {
-            if (core.OnPolled(GetHeapSize()))
+            var shouldCollect = core.OnPolled(GetHeapSize());
+            if (shouldCollect)
                 Collect(core);
             Thread.Sleep(core.GetPollInterval(GetHeapSize()));
         }
@@ -47,8 +48,9 @@ internal sealed class HeapGuard(long heapLimit)
 
     private static void Collect(HeapGuardCore core)
     {
-        GC.Collect(1);
-        if (!core.OnYoungCollected(GetHeapSize(), GetCommittedBytes()))
+        GC.Collect(generation: 1);
+        var needsFullCollection = core.OnYoungCollected(GetHeapSize(), GetCommittedBytes());
+        if (!needsFullCollection)
             return;
         GC.Collect(GC.MaxGeneration, GCCollectionMode.Aggressive, blocking: true, compacting: true);
         core.OnFullyCollected(GetHeapSize());

@@ -20,6 +20,8 @@ internal sealed class HeapEstimator
         if (heap.CollectionIndex != _lastCollectionIndex && !isLoading)
             _untrackedBytes = heap.LiveBytes - Math.Max(trackedBytes, _lastTrackedBytes);
         (_lastCollectionIndex, _lastTrackedBytes) = (heap.CollectionIndex, trackedBytes);
+
+        // The heap may have shrunk since that collection, so its current size caps the estimate.
         return Math.Max(0, Math.Min(_untrackedBytes, heap.AllocatedBytes - trackedBytes));
     }
 }

@@ -20,7 +20,10 @@ internal readonly record struct Usage(long UsedBytes, long Limit)
 
     public long Percent => 100 * UsedBytes / Math.Max(1, Limit);
 
-    /// <summary>How much the remaining capacity must change, in bytes, before the change is announced to peers.</summary>
+    /// <summary>
+    /// How much <see cref="FreeBytes"/> must change before peers are told: by a quarter, so that a node far below its quota rarely sends
+    /// updates. The minimum of 1/256 of the limit keeps a nearly full node from announcing every small change.
+    /// </summary>
     public long AnnounceThreshold => Math.Max(FreeBytes / 4, Limit / 256);
 
     public static string FormatBytes(long bytes) => bytes switch
@@ -30,11 +33,9 @@ internal readonly record struct Usage(long UsedBytes, long Limit)
         _ => string.Create(CultureInfo.InvariantCulture, $"{bytes / (double)(1 << 30):0.##} GiB"),
     };
 
-    /// <summary>
-    /// Returns whether the usage has changed enough to be announced to peers again. The threshold shrinks with the remaining capacity, so a
-    /// node far below its quota rarely sends updates.
-    /// </summary>
-    public bool DiffersSignificantlyFrom(Usage lastAnnouncedUsage) => Math.Abs(FreeBytes - lastAnnouncedUsage.FreeBytes) > Math.Min(AnnounceThreshold, lastAnnouncedUsage.AnnounceThreshold);
+    /// <summary>Returns whether the usage has changed enough to be announced to peers again.</summary>
+    public bool DiffersSignificantlyFrom(Usage lastAnnouncedUsage) =>
+        Math.Abs(FreeBytes - lastAnnouncedUsage.FreeBytes) > Math.Min(AnnounceThreshold, lastAnnouncedUsage.AnnounceThreshold);
 
     public override string ToString() => $"{FormatBytes(UsedBytes)} of {FormatBytes(Limit)}";
 }

@@ -7,6 +7,8 @@ namespace Mosaik.Jobs.Protocol.Outbox;
 /// </summary>
 internal sealed class OutboxReceipts
 {
+    private const long IdBytes = 16;
+
     private readonly SortedDictionary<UInt128, OutboxReceipt> _receipts = [];
 
     /// <summary>The size of the receipts, which counts against the queue's limit.</summary>
@@ -24,7 +26,8 @@ internal sealed class OutboxReceipts
         UInt128[] acceptedIds = [.. batch.Jobs.TakeWhile(tryEnqueue).Select(static job => job.Id)];
 
         // A queue that was restored from a backup can receive the same batch again and accept more of its jobs. Mixing in the count gives
-        // the two receipts different tokens. The shift keeps the token odd, so it is never 0, which stands for "no receipt yet".
+        // the two receipts different tokens. The batch's token is random and odd. The shift preserves its lowest bit, so the result is
+        // never 0, which stands for "no receipt yet".
         var token = batch.Token ^ ((ulong)acceptedIds.Length << 1);
         if (acceptedIds.Length > 0)
             Add(new OutboxReceipt(batch.OutboxId, batch.ExpectedToken, token, acceptedIds));
@@ -39,12 +42,12 @@ internal sealed class OutboxReceipts
 
     public OutboxReceipt[] ToArray() => [.. _receipts.Values];
 
-    private static long CountBytes(OutboxReceipt? receipt) => receipt is null ? 0 : JobLimits.OverheadBytes + (16L * receipt.Ids.Length);
+    private static long CountBytes(OutboxReceipt? receipt) => receipt is null ? 0 : JobLimits.OverheadBytes + (IdBytes * receipt.Ids.Length);
 }
 
-/// <summary>Jobs that a forwarder has read from an outbox.</summary>
+/// <summary>Jobs that are sent from an outbox to a queue together.</summary>
 /// <param name="OutboxId">The random id of the outbox.</param>
-/// <param name="ExpectedToken">The token of the last batch that the outbox has deleted, or 0 before the first batch.</param>
+/// <param name="ExpectedToken">The token of the last receipt whose jobs the outbox has deleted, or 0 before the first receipt.</param>
 /// <param name="Token">A random odd number, from which the token of the receipt is derived.</param>
 /// <param name="Jobs">The jobs, oldest first.</param>
 internal sealed record OutboxBatch(UInt128 OutboxId, ulong ExpectedToken, ulong Token, OutboxJob[] Jobs)
@@ -62,6 +65,6 @@ internal sealed record OutboxBatch(UInt128 OutboxId, ulong ExpectedToken, ulong 
 internal readonly record struct OutboxJob(UInt128 Id, byte[] Job, long WaitedMs);
 
 /// <summary>
-/// Records the ids of the rows that a queue has enqueued from one batch, with the tokens of that batch and of the previous batch.
+/// Records the ids of the rows that a queue has enqueued from one batch. <c>PreviousToken</c> is the token of the preceding receipt.
 /// </summary>
 internal sealed record OutboxReceipt(UInt128 OutboxId, ulong PreviousToken, ulong Token, UInt128[] Ids);

@@ -20,7 +20,7 @@ internal sealed partial class HealthAnalyzer
         var (fullestNode, (usage, fix)) = fullNodes.MaxBy(static node => node.Quota.Usage.Percent);
         var groups = _overview.Groups.Where(group => IsMember(group, fullestNode)).ToList();
 
-        // Older releases report their working set but no quotas. A current release omits the quotas only together with the working set.
+        // Only an older release reports its working set without quotas. A current release reports both or neither.
         var olderReleaseNodes = _overview.Nodes
             .Where(static node => node is { Quotas: null, WorkingSetBytes: not null })
             .Select(static node => node.Id)

@@ -21,6 +21,8 @@ internal static class ConfigurationCodec
     {
         WriteText(ref writer, configuration.Zone);
         writer.WriteUInt32((uint)configuration.SeedCount);
+
+        // BeginList writes the count, and returns the items that fit within the limit.
         foreach (var fault in BeginList(ref writer, configuration.Faults, MaxListLength))
         {
             writer.WriteUInt32((uint)fault.Kind);
@@ -31,6 +33,7 @@ internal static class ConfigurationCodec
             WriteDuration(ref writer, fault.LastSeenAt);
         }
 
+        // These items need no ids, because they have the same order as the status report's group list.
         foreach (var group in BeginList(ref writer, configuration.Groups, StatusCodec.MaxListLength))
         {
             writer.WriteUInt32((uint)group.ConfiguredVoterCount);

@@ -18,15 +18,16 @@ internal sealed record ConflictPlan(IReadOnlyList<ConflictSide> Sides)
         if (!membersWithData.Exists(static member => member.ConflictingHistoryId is not null))
             return null;
 
-        // Create one side per history, oldest first. Older releases record no history, so their sides differ only in whether they are fenced.
+        // Create one side per history. Sorting by the number of older histories puts the oldest first.
+        // Members of older releases record no history and all report the same id. They form up to two sides: fenced and not fenced.
         var sides = membersWithData
             .GroupBy(static member => (member.HistoryId, IsFenced: member.History is null && member.HasFlag(MemberReportFlags.IsFenced)))
             .OrderBy(side => (side.Key.IsFenced, CountOlderHistories(side.First().History), side.Key.HistoryId))
             .Select(static side => new ConflictSide(side.Key.HistoryId, [.. side])).ToList();
         foreach (var member in membersWithData)
         {
-            // A member still reports a conflict after all members of the other history have left. Add that history as a side without
-            // members, unless another side already represents it, or it was already discarded (superseded).
+            // The other history of a reported conflict may have no responding member. Add it as an empty side, unless it was already
+            // discarded (superseded). The member's own side is skipped, because two sides from older releases have the same id.
             if (member.ConflictingHistoryId is { } conflictingId
                 && !sides.Exists(side => side.Id == conflictingId && !side.Members.Contains(member))
                 && !membersWithData.Exists(other => other.Supersedes(conflictingId)))
@@ -52,6 +53,8 @@ internal sealed record ConflictPlan(IReadOnlyList<ConflictSide> Sides)
     {
         var otherSideIds = Sides.Where(side => side != keptSide).Select(static side => side.Id);
         var reportedConflictIds = keptSide.Members.Select(static member => member.ConflictingHistoryId).OfType<UniqueId>();
+
+        // The kept history records these ids, and has room for only MaxSuperseded of them.
         return [.. otherSideIds.Union(reportedConflictIds).Order().Take(GroupHistory.MaxSuperseded)];
     }
 }

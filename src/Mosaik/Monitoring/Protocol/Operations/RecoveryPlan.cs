@@ -5,7 +5,7 @@ namespace Mosaik.Monitoring.Protocol.Operations;
 
 /// <summary>
 /// Decides whether a group that may have lost its quorum can be recovered, and which surviving member should become the only voter
-/// (docs/protocol/cluster.md#choosing-a-survivor). A log's "history" identifies the bootstrap or recovery from which the log descends.
+/// (docs/protocol/cluster.md#choosing-a-survivor). Each bootstrap or recovery starts a new <i>history</i>: a log with its own id.
 /// </summary>
 /// <param name="Verdict">The decision.</param>
 /// <param name="Survivor">The member to promote; null unless the group can be recovered.</param>
@@ -19,10 +19,12 @@ internal sealed record RecoveryPlan(RecoveryVerdict Verdict, MemberReport? Survi
     /// <param name="runningNodes">The nodes that are known to be running, whether or not they have opened the group.</param>
     public static RecoveryPlan FromReports(IReadOnlyList<MemberReport> members, params IReadOnlyCollection<PeerId> runningNodes)
     {
-        var membersWithData = MemberReport.GetMembersWithData(members); // most up-to-date log first
+        // The list has the most up-to-date log first. It excludes members whose history has been replaced by another member's history.
+        var membersWithData = MemberReport.GetMembersWithData(members);
         var voters = membersWithData.FindAll(static member => member.HasFlag(MemberReportFlags.CanVote));
-        // Voters with different history ids have unrelated logs. Ignore retroactive ids, which a group from a release without ids received
-        // after its upgrade, because they can differ between members of the same history.
+
+        // Different history ids mean a split brain. The exception is a group that predates ids and got one retroactively, in an upgrade.
+        // Its members can have different ids for the same log.
         var histories = voters.Where(static member => member.History is { HasRetroactiveId: false }).DistinctBy(static member => member.HistoryId);
         if (voters.Exists(static member => member.ConflictingHistoryId is not null) || histories.Skip(1).Any())
             return new(RecoveryVerdict.Conflict);
@@ -31,6 +33,8 @@ internal sealed record RecoveryPlan(RecoveryVerdict Verdict, MemberReport? Survi
         var currentMembers = members.Where(member => membersWithData.Contains(member) || !member.HasFlag(MemberReportFlags.HasData));
         if (currentMembers.Any(static member => member.HasFlag(MemberReportFlags.HasLeader)))
             return new(RecoveryVerdict.HasQuorum);
+
+        // Choose the most up-to-date voter that still participates. A voter is suspended if, for example, its disk is full.
         if (voters.Find(static member => !member.HasFlag(MemberReportFlags.IsSuspended)) is not { } survivor)
             return new(RecoveryVerdict.NoSurvivor);
 
@@ -40,6 +44,7 @@ internal sealed record RecoveryPlan(RecoveryVerdict Verdict, MemberReport? Survi
             return new(RecoveryVerdict.HasQuorum);
 
         // If enough of the missing voters have responded, they are alive, and only their connections to the survivor are down.
+        // The incarnation must match, because a node that has lost its state is no longer the same voter.
         if (members.Count(member => survivor.DisconnectedVoters.Contains(new GroupMember(member.Node, member.Incarnation)))
             >= survivor.QuorumShortfall)
             return new(RecoveryVerdict.Disconnected);

@@ -12,7 +12,8 @@ namespace Mosaik.Monitoring.Protocol.Watching;
 /// <list type="bullet">
 /// <item><c>Entry</c>: the addresses, tags, groups and streams that the node publishes through discovery.</item>
 /// <item><c>Reachability</c>: when the node last answered the watcher's polls, and since when a poll has been pending.</item>
-/// <item><c>Samples</c>: the node's status reports, which include the results of its probes to other nodes.</item>
+/// <item><c>Samples</c>: the node's status reports, which include the results of its probes to other nodes. <c>CurrentSample</c> is the
+/// newest report, or null unless the node is up.</item>
 /// </list>
 /// A timestamp of type TimeSpan is the watcher's uptime.
 /// </remarks>
@@ -31,7 +32,7 @@ internal sealed class NodeViewBuilder(DateTimeOffset epoch, TimeSpan now, IReadO
         numbers.Aggregate(0L, static (sum, number) => sum + Math.Min(number, long.MaxValue - sum));
 
     /// <summary>
-    /// Returns a function that makes a name unique: it appends an id prefix to a duplicate name, and replaces an empty name with the id.
+    /// Returns a function from a name and an id to a unique name. A duplicate name gets the id's prefix, and an empty name becomes the id.
     /// </summary>
     public static Func<string, string, string> CreateDisambiguator(IEnumerable<string> names)
     {
@@ -70,7 +71,7 @@ internal sealed class NodeViewBuilder(DateTimeOffset epoch, TimeSpan now, IReadO
     }
 
     /// <summary>Completes the views of the nodes. Omits nodes that have left, and crashed nodes that a new process has replaced.</summary>
-    /// <remarks>The incoming views contain only the node's id, its number and the state from <see cref="GetState"/>.</remarks>
+    /// <remarks>The incoming views only identify the node and hold the state from <see cref="GetState"/>.</remarks>
     public List<ObservedNode> BuildNodes(List<ObservedNode> discoveredNodes, IReadOnlyDictionary<PeerId, string> names, EventAggregator events)
     {
         var nodes = MarkNodesThatAnswerOthers(discoveredNodes);
@@ -202,7 +203,7 @@ internal sealed class NodeViewBuilder(DateTimeOffset epoch, TimeSpan now, IReadO
         }
 
         // If the node was already down when monitoring started, estimate the start of the outage. Prefer the time at which another node
-        // reported the outage, and fall back to the last update of the node's peer entry.
+        // reported the outage (a Silent event), and fall back to the last update of the node's peer entry.
         var outageStartedAt = ToWallClock(reachability.PendingSince ?? now);
         if (reachability.RespondedAt is null && entry.UpdatedAt < outageStartedAt)
         {
