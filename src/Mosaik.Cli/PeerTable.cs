@@ -11,7 +11,10 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Cli;
 
-/// <summary>Formats peers as a table or as JSON. Paths come from the local node; names and reachability come from the overview.</summary>
+/// <summary>
+/// Formats peers as a table or as JSON. A peer's path (direct or relayed) comes from the local node. Names and reachability come from the
+/// overview, which holds the status reports of all nodes.
+/// </summary>
 internal sealed class PeerTable(LocalNode localNode, NetworkOverview overview)
 {
     private readonly Dictionary<PeerId, NodeView> _nodes = overview.Nodes.ToDictionary(static node => node.Id);
@@ -21,6 +24,7 @@ internal sealed class PeerTable(LocalNode localNode, NetworkOverview overview)
 
     public string FormatTable(IEnumerable<PeerInfo> peers)
     {
+        // 0 means that a column is never hidden.
         var table = new TextTable(("ID", 0), ("NAME", 0), ("TAGS", 0), ("STREAMS", 0), ("GROUPS", 0), ("RTT", 0), ("AGE", 0), ("ADDRESS", 0), ("PATH", 0));
         var streamNames = overview.Streams.ToDictionary(static s => s.Id, static s => s.Name);
         var groupNames = overview.Groups.ToDictionary(static g => g.Id, static g => g.Name);
@@ -39,7 +43,7 @@ internal sealed class PeerTable(LocalNode localNode, NetworkOverview overview)
                 node?.Outage is not null ? OverviewRenderer.FormatNodeState(node, _now) : OverviewJson.GetJsonValue(FindPath(peer.Id)) ?? "-");
         }
 
-        return string.Join('\n', table.RenderLines(int.MaxValue, table.RowCount));
+        return string.Join('\n', table.RenderLines(width: int.MaxValue, table.RowCount));
     }
 
     /// <summary>Formats one peer as a JSON object, with full ids.</summary>

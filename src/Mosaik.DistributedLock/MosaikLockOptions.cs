@@ -22,10 +22,18 @@ public sealed class MosaikLockOptions
     /// The quorum that grants locks: <see cref="Safety.Majority(int)"/> or <see cref="Safety.Strict"/>. It must be the
     /// same on all servers. Null (the default) uses a majority of <c>Mosaik:Replicas</c>.
     /// </summary>
-    public Safety? Safety { get => BaseReplicationOptions.ExplicitSafety; set => BaseReplicationOptions = BaseReplicationOptions with { ExplicitSafety = value }; }
+    public Safety? Safety
+    {
+        get => BaseReplicationOptions.ExplicitSafety;
+        set => BaseReplicationOptions = BaseReplicationOptions with { ExplicitSafety = value };
+    }
 
     /// <summary>Whether the lock group affects the readiness and liveness of the node. The default is true.</summary>
-    public bool AffectsReadiness { get => BaseReplicationOptions.AffectsReadiness; set => BaseReplicationOptions = BaseReplicationOptions with { AffectsReadiness = value }; }
+    public bool AffectsReadiness
+    {
+        get => BaseReplicationOptions.AffectsReadiness;
+        set => BaseReplicationOptions = BaseReplicationOptions with { AffectsReadiness = value };
+    }
 
     /// <summary>
     /// The service key of the node that <c>AddMosaikLocks</c> uses, as registered with <c>AddKeyedMosaik</c>. Null (the

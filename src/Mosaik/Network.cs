@@ -36,8 +36,8 @@ public sealed partial class Network : IAsyncDisposable, IDisposable
     private readonly NetworkOptions _options;
     private readonly GuardedLoggerFactory? _loggers;
     private readonly ILogger _logger;
-    private readonly CancellationTokenSource _termination = new();
-    private readonly CancellationTokenSource _abort = new();
+    private readonly CancellationTokenSource _termination = new(); // stops the background work, in any kind of shutdown
+    private readonly CancellationTokenSource _abort = new(); // skips the graceful steps of a shutdown
     private readonly Completion _completion;
     private readonly TaskSet _tasks;
     private readonly List<ISubsystem> _subsystems = [];
@@ -46,6 +46,8 @@ public sealed partial class Network : IAsyncDisposable, IDisposable
     private readonly NodeDataDirectory? _dataDirectory;
     private readonly long _boundAt;
     private readonly MetricsEndpoint.Registration? _metricsEndpoint;
+
+    // Set by CreateSubsystems during startup. Internal callers can start a node with fewer subsystems.
     private NetworkDiscovery? _discovery;
     private NetworkStreams? _streams;
     private NetworkProtocols? _protocols;
@@ -67,12 +69,12 @@ public sealed partial class Network : IAsyncDisposable, IDisposable
 
         var metrics = new NetworkMetrics(MosaikDiagnostics.GetMeter(options.MeterFactory), networkId);
         var secretKey = dataDirectory?.Key ?? options.SecretKey ?? SecretKey.Random(options.Random);
-        using (CallerContext.Leave()) // the transport's threads and address monitor outlive this call
+        using (CallerContext.Leave()) // the transport's threads outlive this call, so they must not capture its ExecutionContext
             _transport = BindTransport(options, secretKey, _loggers);
         _boundAt = options.TimeProvider.GetTimestamp();
         var links = new LinkContext(options.TimeProvider, options.Scheduler, metrics, _logger, _termination.Token);
-        var key = options.Key is null ? null : new NetworkKey(options.Key, options.PreviousKey);
-        Local = new LocalNode(networkId, secretKey, _transport, links, _termination, Fail, key)
+        var networkKey = options.Key is null ? null : new NetworkKey(options.Key, options.PreviousKey);
+        Local = new LocalNode(networkId, secretKey, _transport, links, _termination, Fail, networkKey)
         {
             Name = options.Name ?? options.DefaultName ?? Environment.MachineName,
         };
@@ -223,7 +225,7 @@ public sealed partial class Network : IAsyncDisposable, IDisposable
         }
     }
 
-    /// <summary>Waits until the node is online. Completes immediately if it already is.</summary>
+    /// <summary>Waits until the node is online, which requires an address and, if relays are configured, a relay connection.</summary>
     /// <param name="cancellationToken">A token that cancels the wait.</param>
     /// <returns>A task that completes when the node is online.</returns>
     /// <exception cref="NetworkClosedException">The node stopped before it came online.</exception>

@@ -13,6 +13,7 @@ namespace Mosaik.Cli.Cluster;
 /// <summary>
 /// Finds the running nodes of a network and queries their Raft groups, for the <c>mosaik cluster</c> commands that inspect and repair them.
 /// </summary>
+/// <remarks>Changing a protected group needs a credential: the secret for a collection, or the group key for any other group.</remarks>
 internal sealed class ClusterSession(CommandContext context, TimeSpan defaultTimeout, UniqueId? collectionSecret, GroupKey? groupKey) : IAsyncDisposable
 {
     private readonly Watcher _watcher = context.Network.Monitor.CreateWatcher(new WatchSettings { Interval = TimeSpan.FromMilliseconds(200) });
@@ -51,6 +52,7 @@ internal sealed class ClusterSession(CommandContext context, TimeSpan defaultTim
             throw new ToolException($"no running node has a group '{group}' with the safety mode Majority or Strict");
         return groups;
 
+        // Store is the id that is derived from a collection's name.
         bool IsSelected(IGrouping<GroupId, MemberReport> members) => group is null || GroupIdPrefix.Matches(members.Key, group)
             || members.Any(member => member.Name == group || member.Store == StoreId.From(group));
 

@@ -109,7 +109,9 @@ internal sealed record NodeDirectory(string Path, PeerId Peer, NetworkId Network
     private List<RedoRecord> ReadRedoLog()
     {
         using var root = FrozenDirectory.CaptureTextFile(Path, RedoFence.NodeFileName);
-        // The fence is a flag that says that the redo log is in effect. A running node writes every batch to the group's files as well.
+
+        // The redo log is in effect only if the node's metadata file says so (RedoFence). A running node's log can be ignored too,
+        // because that node also writes everything to the groups' files.
         if (!RedoFence.IsSet(root) || IsInUse)
             return [];
         var path = System.IO.Path.Combine(Path, RedoLog.FileName);

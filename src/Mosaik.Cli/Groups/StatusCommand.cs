@@ -77,6 +77,7 @@ internal static class StatusCommand
         return ExitCode.Success;
     }
 
+    // Store is the id that is derived from a collection's name.
     private static bool MatchesFilter(GroupView group, string filter) =>
         GroupIdPrefix.Matches(group.Id, filter) || group.Name == filter || group.Type == filter || group.Store == StoreId.From(filter);
 
@@ -101,7 +102,7 @@ internal static class StatusCommand
     private static IEnumerable<string> FormatText(GroupView group, List<Member> members, NetworkOverview overview, bool isFirst)
     {
         string[] columns = ["MEMBER", "ROLE", "VOTER", "COMMITTED", "LAST", "DISK", "FLUSHES", "FLUSH", "NAME"];
-        var table = new TextTable([.. columns.Select(static column => (Title: column, Rank: 0))]);
+        var table = new TextTable([.. columns.Select(static column => (Title: column, Rank: 0))]); // rank 0: never hide the column
         foreach (var member in members)
         {
             var disk = member.Persistence?.Disk;

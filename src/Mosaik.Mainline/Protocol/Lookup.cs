@@ -51,6 +51,7 @@ internal sealed class Lookup(NodeId target, ReadOnlyMemory<byte>? publicKey = nu
             _bootstrapNodes.Enqueue(endPoint);
     }
 
+    /// <summary>Adds a node, unless it was seen before or too many candidates share its IP address.</summary>
     public void AddCandidate(DhtContact node)
     {
         if (_seenEndPoints.Count >= MaxSeenEndPoints || !RoutingTable.IsWithinAddressLimit(_candidates.Select(static c => c.Node), node))

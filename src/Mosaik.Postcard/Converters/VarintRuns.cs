@@ -47,6 +47,8 @@ internal static partial class VarintRuns
         ref var bytes = ref MemoryMarshal.GetReference(destination);
         var count = 0;
         byteCount = 0;
+
+        // "Wide" is the AVX-512 path.
         while (IsAvx512Supported && numbers.Length - count >= WideBlockSize)
         {
             var length = TryWriteWide(ref Unsafe.Add(ref source, count), ref Unsafe.Add(ref bytes, byteCount));
@@ -196,6 +198,7 @@ internal static partial class VarintRuns
         }
     }
 
+    // In two's complement, -TwoByteLimit is a mask of all bits above the lowest 14.
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
     private static bool FitInTwoBytes<T>(Vector256<T> numbers)
         where T : unmanaged, INumber<T> =>

@@ -21,10 +21,11 @@ internal enum BbrPhase
 /// <para>BBR models the path with two values: the maximum delivery rate over ten round trips and the minimum RTT over ten seconds. Their
 /// product is the bandwidth-delay product (BDP). The pacing rate is the maximum delivery rate multiplied by a gain that depends on the
 /// <see cref="BbrPhase"/>. The congestion window is only a safeguard. It is twice the BDP, plus an allowance for ACKs that arrive in
-/// bursts.</para> <para>Isolated losses are ignored. Two rules come from later versions of BBR. First, a round trip with more than 10% loss
+/// bursts.</para>
+/// <para>Isolated losses are ignored. Two rules come from later versions of BBR. First, a round trip with more than 10% loss
 /// ends startup and lowers an upper limit on the window, to avoid overflowing shallow buffers. Each bandwidth probe raises the limit again.
-/// Second, the RTT is probed with half the BDP in flight instead of four datagrams.</para> <para>BBR does not react to ECN, so its packets
-/// are not marked.</para>
+/// Second, the RTT is probed with half the BDP in flight instead of four datagrams.</para>
+/// <para>BBR does not react to ECN, so its packets are not marked.</para>
 /// </remarks>
 internal sealed class Bbr : CongestionController
 {
@@ -107,13 +108,14 @@ internal sealed class Bbr : CongestionController
     public override bool OnLost(TimeSpan now, TimeSpan newestTimeSent, long bytes)
     {
         _round.Lost += bytes;
-        return false;
+        return false; // the window is not reduced now; EndRound evaluates the losses
     }
 
     public override void OnPersistentCongestion() => Window = MinPipeWindow;
 
     private void OnDelivery(in RateSample delivery)
     {
+        // A round trip ends when a packet that was sent during it is acknowledged.
         var endsRound = delivery.DeliveredBefore >= _round.Delivered;
         if (endsRound)
             EndRound();
@@ -195,7 +197,7 @@ internal sealed class Bbr : CongestionController
     /// <summary>Waits until only half the BDP is in flight, and then for <see cref="ProbeRttDuration"/> and the end of a round trip.</summary>
     private void ProbeRtt(TimeSpan now)
     {
-        _rateEstimator.OnAppLimited(BytesInFlight);
+        _rateEstimator.OnAppLimited(BytesInFlight); // the deliberately low rate must not lower the bandwidth estimate
         if (_rttProbe.End is null && BytesInFlight <= Math.Max(BandwidthDelayProduct / 2, MinPipeWindow))
             (_rttProbe.End, _rttProbe.Round) = (now + ProbeRttDuration, _round.Number);
         if (_rttProbe.End is not { } end || now < end || _round.Number == _rttProbe.Round)

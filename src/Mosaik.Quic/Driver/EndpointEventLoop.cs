@@ -16,17 +16,17 @@ namespace Mosaik.Quic.Driver;
 /// repeats these steps until no work is left or its time budget is spent, and then arms the timer.</para>
 /// <para>Callers acquire the lock with an <c>Enter</c> method and release it with a <c>Leave</c> method. On leaving,
 /// <see cref="SendSchedulingPolicy"/> decides whether to run a turn inline, or to schedule it so that further writes can share a packet.</para>
-/// <para>A <em>reader</em> is application code that awaits received data. Readers never run under the lock. The thread can run them
-/// afterwards from its <see cref="ContinuationChain"/>, a list of continuations that bypasses the thread pool. A turn can join that list too.
-/// <em>Node work</em> (<see cref="NodeWorkSlot"/>) is the library's own work, such as a turn, as opposed to application code.</para>
+/// <para>A <em>reader</em> is application code that awaits received data. Readers never run under the lock. To avoid a thread switch, a
+/// thread can run them afterwards from its <see cref="ContinuationChain"/>, a per-thread list of continuations. The loop implements
+/// <see cref="IChainableContinuation"/>, so that a turn can be added to that list too.</para>
 /// </remarks>
 internal sealed class EndpointEventLoop : IChainableContinuation, IDisposable
 {
-    private readonly IEventLoopSteps _steps;
+    private readonly IEventLoopSteps _steps; // the endpoint's protocol code
     private readonly DriverLock _lock;
     private readonly EventLoopTimer _timer;
     private readonly SendSchedulingPolicy _policy = new();
-    private readonly NodeWorkSlot _turnWorkItem = new();
+    private readonly NodeWorkSlot _turnWorkItem = new(); // queues a turn to the thread pool
     private IDriverWorkItem? _remainingWork; // posted work that was dequeued but did not fit into the time budget
     private int _isScheduled;
     private int _pendingReaderCount;
@@ -55,13 +55,13 @@ internal sealed class EndpointEventLoop : IChainableContinuation, IDisposable
     public bool IsTurnPending => _steps.HasWork;
 
     /// <summary>
-    /// The number of continuations that are likely to write soon: the pending readers or, if there are more, the library's own work items
-    /// that are queued on the thread pool. Counting the latter lets the messages of several busy Raft groups share a packet.
+    /// Estimates how many writes are imminent, and could share a packet if the turn waits for them. Pending readers are likely to reply.
+    /// The library's work items on the thread pool, such as Raft groups, are likely to send too.
     /// </summary>
     private int ExpectedWriterCount =>
         Math.Max(Volatile.Read(ref _pendingReaderCount), ReferenceEquals(Scheduler, TaskScheduler.Default) ? NodeWorkSlot.WaitingCount : 0);
 
-    bool IChainableContinuation.IsNodeWork => true;
+    bool IChainableContinuation.IsNodeWork => true; // a turn is library code, not application code
 
     public bool TryEnter()
     {
@@ -182,7 +182,7 @@ internal sealed class EndpointEventLoop : IChainableContinuation, IDisposable
     /// <summary>Queues work from an application thread, and runs it if the lock is free.</summary>
     public void Post(IDriverWorkItem work) => _lock.Post(work, EventLoopBudget.ApplicationThread);
 
-    /// <summary>Queues work from a receive thread, and runs it if the lock is free.</summary>
+    /// <summary>Like <see cref="Post"/>, but for a receive thread, which has the time budget of the library's own threads.</summary>
     public void PostReceived(IDriverWorkItem work) => _lock.Post(work, EventLoopBudget.DriverThread);
 
     /// <summary>
@@ -191,16 +191,17 @@ internal sealed class EndpointEventLoop : IChainableContinuation, IDisposable
     /// </summary>
     public void RequestTurn() => _lock.RequestTurn();
 
-    /// <summary>Runs the scheduled turn.</summary>
+    /// <summary>Called by the scheduler after <see cref="ScheduleTurn"/>.</summary>
     public void Execute()
     {
         Volatile.Write(ref _isScheduled, 0);
         _lock.RequestTurn();
     }
 
+    // The ContinuationChain calls Run to run the turn on this thread, or Queue to move it to another thread.
     void IChainableContinuation.Run()
     {
-        ContinuationChain.HasRunBuiltInStep = true; // a receive thread allows library code more time than application code
+        ContinuationChain.HasRunBuiltInStep = true; // tells the chain that this is library code, which may take more time
         RequestTurn();
     }
 
@@ -232,6 +233,7 @@ internal sealed class EndpointEventLoop : IChainableContinuation, IDisposable
             return;
         if (ReferenceEquals(Scheduler, TaskScheduler.Default))
         {
+            // The thread's local queue runs the turn next. The global queue lets the expected writers run first.
             _turnWorkItem.Post(this, preferLocal: !SendSchedulingPolicy.ShouldQueueAfterReaders(ExpectedWriterCount));
             return;
         }

@@ -9,8 +9,8 @@ namespace Mosaik.Groups;
 
 /// <summary>
 /// The safety mode of a group: whether the group gives up consistency or availability when members are unreachable. A group's id is derived
-/// from the mode that the group was bootstrapped with. The voter and member counts of <see cref="Majority(int)"/> can still be changed
-/// later.
+/// from the mode that the group was bootstrapped with. The voter and member counts of <see cref="Majority(int)"/> can be changed later,
+/// and the group then keeps its id.
 /// </summary>
 [TypeConverter(typeof(SafetyConverter))]
 public abstract record Safety

@@ -27,8 +27,8 @@ public sealed record WorkerOptions
     public IReadOnlyList<string> Types { get; init; } = [];
 
     /// <summary>
-    /// The quota of the consumer group. A job that would exceed the quota fails immediately with <see cref="WorkQueueFullException"/>. If
-    /// null (the default), a group that has <see cref="Types"/> and shares the queue may hold as many bytes as the queue has free.
+    /// The quota of the consumer group. A job that would exceed the quota fails immediately with <see cref="WorkQueueFullException"/>. The
+    /// default is null. A group that has <see cref="Types"/> and shares the queue is then limited to the size of the queue's free space.
     /// </summary>
     public long? MaxBytes { get; init; }
 

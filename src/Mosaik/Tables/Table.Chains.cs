@@ -37,8 +37,8 @@ public sealed partial class Table<TKey, TValue>
     }
 
     /// <summary>
-    /// Commits the first transaction in a queue, together with as many of the following transactions as possible. Returns its revision, or
-    /// null after a conflict. Each chained caller awaits its <c>Waiter.Turn</c>, which is completed with that caller's own revision.
+    /// Commits the head of a queue, together with as many of the following transactions as possible. Returns the head's revision, or null
+    /// after a conflict. The other callers get their revisions through <c>Waiter.Turn</c>, the task that they await while queued.
     /// <paramref name="historyDiscarded"/> is canceled if the table's log is replaced, which invalidates the reads.
     /// </summary>
     private ValueTask<ulong?> CommitQueuedAsync(
@@ -54,8 +54,8 @@ public sealed partial class Table<TKey, TValue>
         ContentionManager.Waiter[] callers = [headWaiter, .. chainedWaiters];
         chain.IsAnyTransactionCanceled = () => Array.Exists(callers, static caller => caller.IsCanceled);
 
-        // The queue must not advance before the outcome is known, even if the first caller cancels. A chained transaction could otherwise
-        // commit twice.
+        // Keep the head in the queue until the outcome is known, even if its caller cancels. The next waiter would otherwise run its
+        // transaction again, which could then commit twice.
         _driver.Contention.Retain(headWaiter);
         var outcome = new Completion<ulong?>(_context.Scheduler);
         _ = CommitChainAsync(); // reports every exception to the callers
@@ -99,7 +99,7 @@ public sealed partial class Table<TKey, TValue>
                 var revision = await CommitAsync(combinedProposal, chain, timeout, historyDiscarded, CancellationToken.None).ConfigureAwait(false);
                 if (revision is not null)
                 {
-                    _driver.Outbox.OnCommitted(combinedProposal);
+                    _driver.Outbox.OnCommitted(combinedProposal); // forwards any jobs that the transactions have enqueued
                     return revision;
                 }
 

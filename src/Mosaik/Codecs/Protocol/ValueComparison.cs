@@ -29,7 +29,8 @@ internal static class ValueComparison
         stored = normalizer.Normalize(stored);
         expected = normalizer.Normalize(expected);
 
-        // Older nodes drop unknown trailing fields before they compare, so a matching prefix is enough for their commands.
+        // A newer application version may append fields to the value's type. Older nodes drop the fields that they do not know and send no
+        // marker, so a matching prefix is enough for their commands.
         return isComplete ? stored.SequenceEqual(expected) : stored.StartsWith(expected) || expected.StartsWith(stored);
     }
 }

@@ -5,6 +5,7 @@ using static Mosaik.Collections.Protocol.QueueCore.Command;
 namespace Mosaik.Collections.Protocol;
 
 /// <summary>Encodes priority queue operations as commands for <see cref="QueueCore"/>.</summary>
+/// <remarks>Callers pass these methods as delegates, so an operation's arguments are one value: a tuple, or the empty <c>Unit</c>.</remarks>
 internal static class QueueCommands<TPriority, TKey, TValue>
 {
     public static byte[] EncodeClear(Groups.Unit noArguments) => CommandWriter.Encode((uint)Clear);
@@ -36,7 +37,7 @@ internal static class QueueCommands<TPriority, TKey, TValue>
             w.WriteValue(args.key);
             w.WriteBytes(args.expected);
             w.WriteOptionalBytes(args.replacement);
-            w.WriteCompleteValueMarker(args.codec);
+            w.WriteCompleteValueMarker(args.codec); // asks replicas to compare the whole value, not only a prefix
         });
 
     public static byte[] EncodeRemove(TKey key) => EncodeRemoveMany([key]);

@@ -7,7 +7,7 @@ namespace Mosaik.Collections.Protocol;
 /// An element or key-value entry of a collection, in the encoding that commands and snapshots use. It consists of length-prefixed parts,
 /// such as a key in canonical form followed by a value exactly as it was written.
 /// </summary>
-/// <remarks>The bytes are immutable. The decoded key and value are cached if decoding them allocates.</remarks>
+/// <remarks>The bytes are immutable. The base class caches the decoded key and value if decoding them allocates.</remarks>
 internal abstract class StoredItem : DecodedSlots
 {
     private const int VarintContinuationBit = 0x80;

@@ -33,6 +33,7 @@ internal sealed class LocalEntry
     /// </summary>
     public const int MaxBytes = ParsedPeerEntry.MaxLength - 1024;
 
+    // Supersede and ResetVersionAfterClockJump change the version's start time. IsOwnVersion recognizes this many past start times.
     private const int MaxStartTimes = 64;
 
     private readonly SecretKey _secretKey;
@@ -45,7 +46,7 @@ internal sealed class LocalEntry
         _secretKey = secretKey;
         var firstVersion = PeerVersion.CreateInitial(nowMs);
         var entry = (emulatesRust ? PeerEntry.Create(networkId, address, firstVersion) : PeerEntry.CreateLocal(networkId, address, firstVersion))
-            .AddTags(DateTimeOffset.UnixEpoch, tags.AsSpan())
+            .AddTags(DateTimeOffset.UnixEpoch, tags.AsSpan()) // the time is irrelevant, because the next call replaces the version
             .WithVersion(firstVersion);
         if (entry.Bytes.Length > MaxBytes)
             throw new EntryLimitException(entry);
@@ -111,7 +112,14 @@ internal sealed class LocalEntry
                 continue;
             }
             var signedEntry = state.Entry.Sign(_secretKey);
-            var nextState = state with { Entry = signedEntry.Entry, LastSigned = signedEntry, NeedsSigning = false, SignEvenIfUnchanged = false, IsVersionAssigned = false };
+            var nextState = state with
+            {
+                Entry = signedEntry.Entry,
+                LastSigned = signedEntry,
+                NeedsSigning = false,
+                SignEvenIfUnchanged = false,
+                IsVersionAssigned = false,
+            };
             if (TryReplace(state, nextState))
                 return signedEntry;
         }
@@ -124,14 +132,17 @@ internal sealed class LocalEntry
         return Sign(nowMs);
     }
 
-    /// <summary>Signs the current content with a new version for a ping response. The result is neither stored nor announced.</summary>
+    /// <summary>Returns the answer to a ping: the current entry, signed with a new version. It is neither stored nor announced.</summary>
     public SignedPeerEntry SignForPingResponse(long nowMs)
     {
         var state = ReserveVersion(nowMs);
         return state.Entry.WithVersion(state.HighWaterMark).Sign(_secretKey);
     }
 
-    /// <summary>Signs an entry with this process's real start time. Send it only to another process that has the same node id.</summary>
+    /// <summary>
+    /// Signs an entry with this process's real start time. Send it only to another process that has the same node id, which uses it to
+    /// determine which of the two started first.
+    /// </summary>
     public SignedPeerEntry SignForDuplicate(long nowMs) =>
         Entry.WithVersion(new PeerVersion(ProcessStartMs, nowMs)).Sign(_secretKey);
 
@@ -194,8 +205,8 @@ internal sealed class LocalEntry
     };
 
     /// <summary>
-    /// Returns the encoded size of the tags, streams, groups and tickets. The size limit rejects a change only if it increases this size,
-    /// so address changes and removals always succeed.
+    /// Returns the size of the encoded entry from the tags onward: the tags, streams, groups and tickets. The size limit rejects a change
+    /// only if it increases this size, so address changes and removals always succeed.
     /// </summary>
     private static int GetApplicationDataSize(PeerEntry entry) => entry.Layout.Length - entry.Layout.Tags.CountStart;
 

@@ -63,8 +63,8 @@ internal sealed class QuorumClock(long initialOffset)
         var quorumLowerBound = clocks.Select(static clock => clock.MinOffset).OrderDescending().ElementAt(_quorumSize - 1);
         var quorumUpperBound = clocks.Select(static clock => clock.MaxOffset).Order().ElementAt(_quorumSize - 1);
 
-        // An established offset moves only as far as needed to lie within the bounds. The first time, there is only the local clock to
-        // start from, so the upper limit is stricter (10 instead of 900 in the example). A fast local clock then cannot expire data early.
+        // Move the offset only as far as needed to lie within the bounds. The first time, the starting point is the local clock, which may
+        // be fast and would expire data early. It is therefore capped at a time that a quorum may have reached: 10 for the clocks 10 and 900.
         _offset = _hasSampledQuorum
             ? Math.Clamp(_offset, quorumLowerBound, quorumUpperBound)
             : Math.Clamp(localOffset, quorumLowerBound, GetHighestOffsetReachedByQuorum(clocks));

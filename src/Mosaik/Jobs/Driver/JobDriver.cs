@@ -13,10 +13,14 @@ namespace Mosaik.Jobs.Driver;
 
 /// <summary>Runs one work queue on this node. Owns this process's client session and the local replica of the queue's state.</summary>
 /// <remarks>
-/// The queue is a Raft state machine (<see cref="WorkQueue"/>). The <i>session</i> is this process's protocol logic, without I/O: it batches
-/// new jobs, job results (<i>settlements</i>) and lease renewals into commands. The base class runs a loop that calls <see cref="Advance"/>
-/// for timers and <see cref="SendAsync"/> for the next command. Applying a command can assign jobs to local workers, and
-/// <see cref="RunEffects"/> then starts their handlers. If a process stops renewing its lease, its jobs are delivered again.
+/// <para>The queue is a Raft state machine (<see cref="WorkQueue"/>). <c>Group</c> is its Raft group, whereas <c>replica.Groups</c> are its
+/// consumer groups.</para>
+/// <para>The session (<see cref="JobSessionCore"/>) is this process's protocol logic, without I/O. It batches requests into commands. A
+/// command can hold new jobs, job results (<c>Settlements</c>), administrative requests and a renewal of the process's lease.</para>
+/// <para>The base class runs a loop that calls <see cref="Advance"/> for timers and <see cref="SendAsync"/> for the next command. Applying a
+/// command can assign jobs to local workers, and <see cref="RunEffects"/> then starts their handlers.</para>
+/// <para>Commands have an old and a new format, feature levels 1 and 2. Administrative requests are <c>Operations</c> in the old format, and
+/// <c>Extension.Controls</c> in the new one.</para>
 /// </remarks>
 internal sealed partial class JobDriver : SessionDriver<JobCommand, Unit>, IAsyncDisposable
 {
@@ -110,6 +114,8 @@ internal sealed partial class JobDriver : SessionDriver<JobCommand, Unit>, IAsyn
         }
 
         var wakeAt = TimeMath.Min(_nextCheckAt, Schedules.Advance());
+
+        // Workers take jobs only while the node's other components are usable.
         var isReady = CheckWorkerReadiness(); // null if this node has no workers
         lock (SyncRoot)
         {
@@ -131,13 +137,14 @@ internal sealed partial class JobDriver : SessionDriver<JobCommand, Unit>, IAsyn
         JobCommand command;
         lock (SyncRoot)
             command = _session.TakeCommand(Context.Now);
-        foreach (var expiration in command.Expirations)
+        foreach (var expiration in command.Expirations) // processes whose lease has run out; their jobs are delivered again
             LogExpiration(expiration.Session);
         await Group.ExecuteAsync(command, RetryUntilAppliedOptions).ConfigureAwait(false);
         lock (SyncRoot)
             _session.OnExecuted(Context.Now);
     }
 
+    // Called before a retry, to leave out the requests that have timed out or were canceled.
     protected override JobCommand[] RebuildBatch() => [Read(_ => _session.RebuildCommand())];
 
     protected override void OnClosed()
@@ -188,8 +195,8 @@ internal sealed partial class JobDriver : SessionDriver<JobCommand, Unit>, IAsyn
         {
             _session.InstallReplica(replica, Context.Now);
 
-            // Callers that wait for a job's result exist only at feature level 2 (the newer command format). If the new replica is at
-            // level 1, it was reset and is empty. Notifying those callers would then report their missing jobs as finished.
+            // The waiters are callers that await a job's result, which requires level 2. A replica at level 1 must therefore have been
+            // reset. It lacks their jobs, which NotifyWaiters would wrongly report as finished.
             if (replica.FeatureLevel > 1)
                 NotifyWaiters([.. _waiters.Keys]);
         }
@@ -217,7 +224,7 @@ internal sealed partial class JobDriver : SessionDriver<JobCommand, Unit>, IAsyn
 
         public int GetFeatureLevel(ReadOnlySpan<byte> command, IDatumCodec<JobCommand> codec) => JobCommandCodec.GetFeatureLevel(command);
 
-        public bool TryUnload() => driver.Read(static replica => replica.TryUnload());
+        public bool TryUnload() => driver.Read(static replica => replica.TryUnload()); // frees memory for an incoming snapshot
 
         public void Apply(JobCommand command, in ApplyContext context)
         {
@@ -236,8 +243,8 @@ internal sealed partial class JobDriver : SessionDriver<JobCommand, Unit>, IAsyn
             driver.Wake();
         }
 
-        // Housekeeping commands occur even in a queue that nobody has used: workers renew their leases and register their schedules.
-        // Such a command has no jobs, and each of its controls (administrative operations) has one of the three forms below.
+        // Whether a command stores no application data. After a split brain, a log that has only such commands is the one to discard.
+        // They occur even in an unused queue, because workers renew their leases and register their schedules.
         public bool IsHousekeeping(ReadOnlySpan<byte> command) => CommandCodec.TryDecode(command, out var decoded) && decoded.Jobs is []
             && Array.TrueForAll(decoded.Extension?.Controls ?? [], static control => control
                 is { Verb: ControlVerb.Barrier } // a no-op
@@ -249,7 +256,7 @@ internal sealed partial class JobDriver : SessionDriver<JobCommand, Unit>, IAsyn
 
         public Unit Query(Unit query) => query;
 
-        // A keep-alive can occur while the application is idle, and does not by itself trigger a backup upload.
+        // Whether a command is too unimportant to trigger a backup upload. Such commands also occur while the application is idle.
         public bool IsKeepAlive(JobCommand command) =>
             command is { Settlements: [], Jobs: [], Operations: [], Extension: null or { Subscriptions: null } }
             && Array.TrueForAll(command.Extension?.Controls ?? [], static control => control.Verb == ControlVerb.Barrier);
@@ -259,6 +266,7 @@ internal sealed partial class JobDriver : SessionDriver<JobCommand, Unit>, IAsyn
 
         public void Load(IReadOnlyList<ReadOnlyMemory<byte>> pieces) => Consume(new(pieces));
 
+        // Like Load, but frees each piece of the snapshot once it is read.
         public void Consume(Queue<ReadOnlyMemory<byte>> pieces) => driver.InstallReplica(new QueueReplicaCore().Load(pieces));
 
         public void Reset() => driver.InstallReplica(new QueueReplicaCore());

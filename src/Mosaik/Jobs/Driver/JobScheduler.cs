@@ -11,10 +11,12 @@ namespace Mosaik.Jobs.Driver;
 /// this class proposes them to the queue. Each change is a compare-and-swap, so only one node's proposal succeeds. Thread-safe.
 /// </summary>
 /// <remarks>
-/// A <i>stored</i> schedule is the replicated record. It is either created with a fixed payload by <see cref="SetAsync"/>, or <i>declared</i>
-/// in code by <c>AddRecurringJob</c>, with a factory for the payloads. A declared schedule is <i>retired</i> when a new release omits it.
-/// <para>The queue has two command formats, feature levels 1 and 2. The first level 2 command activates that level, after which the library
-/// cannot be downgraded. Planned changes are therefore written at level 1 if possible. Explicit calls, such as a pause, need level 2.</para>
+/// <para>Every schedule is replicated as a <see cref="StoredSchedule"/>. It is either created with a fixed payload by <see cref="SetAsync"/>,
+/// or declared in code by <c>AddRecurringJob</c>, with a factory for the payloads. If a new release omits a declared schedule, the schedule
+/// is retired: it stays stored, but is no longer visible to the application.</para>
+/// <para>The queue has an old and a new command format, levels 1 and 2. An administrative request is an "operation" at level 1, and a
+/// "control" at level 2. After the first level 2 command, the library cannot be downgraded. Planned changes therefore use level 1 if
+/// possible. Explicit calls, such as a pause, need level 2.</para>
 /// </remarks>
 internal sealed class JobScheduler(JobDriver driver)
 {
@@ -22,6 +24,8 @@ internal sealed class JobScheduler(JobDriver driver)
     private const long MinIntervalMs = 20, MaxIntervalMs = 1000;
 
     private readonly Lock _lock = new();
+
+    // ApplicationTime is a test clock, and is normally null. It can jump, so Policy.ClampDelay shortens waits while it is set.
     private readonly ScheduleCore _core =
         new(Hash(driver.Context.LocalId), driver.Context.Policy.ApplicationTime?.GetUtcNow().ToUnixTimeMilliseconds());
     private TimeSpan _nextPlanAt;
@@ -86,6 +90,7 @@ internal sealed class JobScheduler(JobDriver driver)
 
         ScheduleChange Set(StoredSchedule? stored)
         {
+            // A new schedule counts as processed until now, so that past occurrences do not run.
             var value = stored?.Redefine(schedule.Rule, schedule.Cron, driver.QuorumUnixTimeMs)
                 ?? new StoredSchedule(schedule.Name, schedule.Rule).WithProcessedUntil(driver.QuorumUnixTimeMs, schedule.Cron);
             return new(value.Name, value.Version, value with { Job = job, ApplicationHash = 0, DeclarerHash = 0 }); // 0: not declared in code
@@ -176,6 +181,7 @@ internal sealed class JobScheduler(JobDriver driver)
         return false;
     }
 
+    // The random token becomes the schedule's new version, which the next compare-and-swap must expect.
     private ValueTask<int> WriteAtLevelTwoAsync(ScheduleChange change, CancellationToken cancellationToken) => driver.ExecuteControlAsync(
         new JobControl(ControlVerb.ChangeSchedule) { Schedule = change.WithToken(driver.Context.Random.NextUInt64()) }, cancellationToken);
 

@@ -5,15 +5,15 @@ using Mosaik.Waiting;
 namespace Mosaik.Streams.Protocol;
 
 /// <summary>
-/// The outgoing queue of one subscription. It holds the messages that the transport has not yet accepted: a ring buffer of waiting frames,
-/// which grows up to twice the producer's buffer size, and the batch being written. It also tracks which thread may write.
+/// The outgoing queue of one subscription. Each message is one frame (its serialized bytes). A frame first waits in a ring buffer, and then
+/// moves into the batch that is being written. Once the transport has accepted the batch, only the frame's length is kept, until the
+/// consumer acknowledges it.
 /// </summary>
 /// <remarks>
-/// Only one thread writes at a time. Normally this is the subscription's writer loop (<see cref="TakeBatch"/>). While the writer is idle, the
-/// thread that publishes a message (the sender) may write it directly, which avoids a thread switch. This is called an inline write
-/// (<see cref="TryBeginInlineWrite"/>). During an inline write, the writer gets no batch and sleeps until woken. The writing thread sends
-/// <see cref="Batch"/>, releases it, and calls <see cref="OnBatchWritten"/>. The caller must serialize all calls, but the writing thread
-/// owns the batch and may use it without a lock.
+/// <para>Only one thread writes at a time. Normally this is the subscription's writer loop (<see cref="TakeBatch"/>). While the writer is
+/// idle, the thread that publishes a message (the sender) may write it inline, which avoids a thread switch
+/// (<see cref="TryBeginInlineWrite"/>). Either thread sends <see cref="Batch"/>, releases it, and calls <see cref="OnBatchWritten"/>.</para>
+/// <para>The caller must serialize all calls, but the writing thread owns the batch and may use it without a lock.</para>
 /// </remarks>
 internal sealed class Backlog
 {
@@ -70,10 +70,13 @@ internal sealed class Backlog
     /// <summary>The writer that empties this backlog.</summary>
     public IBacklogOwner Owner { get; }
 
-    /// <summary>The index of this subscription's filter in a message's match results.</summary>
+    /// <summary>The producer tests each message against a list of filters. This is the position of this subscription's filter.</summary>
     public int FilterIndex { get; }
 
-    /// <summary>The fraction, from 0 to 1, of recently published messages that matched this subscription.</summary>
+    /// <summary>
+    /// The fraction, from 0 to 1, of recently published messages that matched this subscription. It weights the backpressure decision,
+    /// because a subscription that rarely matches always has free space.
+    /// </summary>
     public float MatchRate { get; private set; }
 
     /// <summary>The current batch, which owns references to its frames.</summary>

@@ -37,9 +37,10 @@ internal sealed class TableMachine(UniqueId signature, TableDriver driver)
 
     public ulong? Revision => driver.ReadLocked(static core => core.Revision);
 
-    public void SkipNumbers(NumberSkip skip) => driver.SkipNumbers(skip); // avoids reusing revisions after a restore
+    // After a restore from backup, skips the revisions that the discarded writes may have used.
+    public void SkipNumbers(NumberSkip skip) => driver.SkipNumbers(skip);
 
-    public bool TryUnload() => driver.TryUnload();
+    public bool TryUnload() => driver.TryUnload(); // frees memory for an incoming snapshot
 
     public TableDriver Driver => driver;
 
@@ -79,11 +80,15 @@ internal sealed class TableMachine(UniqueId signature, TableDriver driver)
         _ => 1,
     };
 
-    public void OnClockRewindRequired() => driver.Writer.Wake(); // only a new command can set the group's clock back
+    // The group's replicated clock is in the future. Only the timestamp of a new command can set it back, so the writer must send one.
+    public void OnClockRewindRequired() => driver.Writer.Wake();
 
     public bool IsWellFormed(ReadOnlySpan<byte> command) => EncodedProposal.IsValidBatch(command) || TableCommand.Decode(command) is not null;
 
-    /// <summary>Whether a command stores no application data, as is the case for lease renewals and expirations.</summary>
+    /// <summary>
+    /// Whether a command stores no application data, but only expires something, or renews, revokes or releases a process's lease. After a
+    /// split brain, a log that has only such commands is the one to discard.
+    /// </summary>
     public bool IsHousekeeping(ReadOnlySpan<byte> command) => TableCommand.Decode(command) switch
     {
         TableCommand.Batch batch => Array.TrueForAll(batch.Proposals, static proposal => proposal.Writes.Length == 0),

@@ -47,8 +47,8 @@ internal sealed class TableOutboxStore(TableDriver driver, CollectionInstance in
         var hadRows = false;
         while (driver.ReadLocked(core => core.Outbox.Read(address, OutboxBatch.MaxJobs)) is { } page)
         {
-            // A page's cursor records the forwarding progress, and its token identifies the last forwarded batch. Keep the token, so
-            // that it still matches if the queue is opened again.
+            // The outbox (in its cursor) and the queue both remember the token of the last forwarded batch. Keep the token, so that the two
+            // still agree if the queue is opened again. FollowsCursor marks the acknowledgement as regular, not as a sign of a restore.
             var ack = new OutboxAck(address, page.Cursor, [.. page.Rows.Select(static row => row.Id)], page.Cursor.Token, FollowsCursor: true);
             await AcknowledgeAsync(ack, cancellationToken).ConfigureAwait(false);
             hadRows = true;
@@ -57,6 +57,7 @@ internal sealed class TableOutboxStore(TableDriver driver, CollectionInstance in
         return hadRows;
     }
 
+    /// <summary>Creates the write with which a transaction adds a job to the outbox.</summary>
     public RowWrite CreateWrite<T>(WorkQueue<T> queue, T value, JobOptions? options)
     {
         if (queue.Driver.Context != services.Groups.Context)
@@ -99,6 +100,7 @@ internal sealed class TableOutboxStore(TableDriver driver, CollectionInstance in
         return driver.ReadLocked(core => core.Outbox.WasRestoreDetected(ack));
     }
 
+    // Unlike the group's id, IdWithoutSafety does not depend on the quorum settings, such as the number of replicas.
     private static string GetAddress(JobDriver queue) => OutboxForwarder.FormatAddress(queue, queue.Group.Definition.IdWithoutSafety);
 
     private async Task RunUntilClosedAsync(OutboxForwarder forwarder)

@@ -10,6 +10,7 @@ namespace Mosaik.Tables.Protocol;
 /// <content>
 /// Saves and loads Raft snapshots (docs/protocol/tables.md#snapshots). A snapshot is a sequence of chunks, in this order: the client sessions,
 /// one header, the outbox (jobs that have yet to reach their work queues), the rows, and the tombstones of removed rows.
+/// <para>A session represents one writing process. It can own ephemeral rows, which are hidden (suspended) if its lease expires.</para>
 /// </content>
 internal sealed partial class TableCore
 {
@@ -49,7 +50,9 @@ internal sealed partial class TableCore
             foreach (var (owner, renewal) in header.Leases)
                 _leases[owner] = renewal;
             Require(_epochs.Length > 0 && header.Items == Count + _tombstones.Count);
-            Require(_leases.Keys.All(owner => _byOwner.FindFirstByRank(owner) is not null)); // every session with a lease owns a row
+
+            // Every session with a lease must own a row. The rank (sort key) of _byOwner is the owner's id.
+            Require(_leases.Keys.All(owner => _byOwner.FindFirstByRank(owner) is not null));
         }
         catch (PostcardDecodeException error)
         {
@@ -111,9 +114,14 @@ internal sealed partial class TableCore
 }
 
 /// <summary>
-/// The snapshot header. <c>Horizon</c> is the last trimmed revision, <c>Items</c> counts the rows and tombstones that follow, and an epoch
-/// is a range of revisions written in one leader's term.
+/// The header of a table's snapshot.
 /// </summary>
+/// <param name="Revision">The table's revision.</param>
+/// <param name="Horizon">The revision up to which tombstones have been discarded.</param>
+/// <param name="Time">The table's replicated clock.</param>
+/// <param name="Items">The number of rows and tombstones that follow.</param>
+/// <param name="Epochs">The range of revisions that each Raft term has assigned.</param>
+/// <param name="Leases">Each session that owns rows, and the number of the batch that last renewed its lease.</param>
 [GenerateShape]
 internal sealed partial record SavedTable(ulong Revision, ulong Horizon, long Time, uint Items, Epoch[] Epochs, (ulong Owner, ulong Renewal)[] Leases);
 

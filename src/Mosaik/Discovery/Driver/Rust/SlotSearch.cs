@@ -13,7 +13,7 @@ namespace Mosaik.Discovery.Driver.Rust;
 /// <summary>
 /// DHT discovery that is compatible with Rust <c>mosaik</c>. The network has 16 DHT records, called slots, that each hold one node's
 /// address (<see cref="SlotRecord"/>). This class contacts the listed nodes, and writes this node's address to a slot that is empty or
-/// lists an unresponsive node.
+/// lists an unresponsive node. Every node can write every slot, because the slots' signing keys are derived from the network id.
 /// </summary>
 internal sealed class SlotSearch(LocalNode node, DiscoveryDriver discovery, DhtOptions options, ILogger logger)
     : DhtSearch(node, discovery, options, logger)
@@ -63,7 +63,8 @@ internal sealed class SlotSearch(LocalNode node, DiscoveryDriver discovery, DhtO
         if (slots.FirstOrDefault(s => s?.ListedAddress?.Id == Node.Id) is { } localSlot)
         {
             var listedBytes = localSlot.Item!.Value; // not null: the address was parsed from this item
-            var isCurrent = localSlot.Slot.Write(Node.Address).AsSpan().SequenceEqual(listedBytes.Span);
+            var currentBytes = localSlot.Slot.Write(Node.Address); // only encodes the address
+            var isCurrent = currentBytes.AsSpan().SequenceEqual(listedBytes.Span);
             if (!isCurrent)
                 _lastPublication = null;
             await ContactAllAsync(slots).ConfigureAwait(false);
@@ -125,7 +126,7 @@ internal sealed class SlotSearch(LocalNode node, DiscoveryDriver discovery, DhtO
             return null; // the slot already has the maximum sequence number
         var item = MutableItem.Sign(target.Slot.Key.ExportSeed(), target.Slot.Write(Node.Address), sequence);
         var result = await dht.PutAsync(item, target.Item?.Sequence, ShutdownToken).ConfigureAwait(false);
-        DiscoveryLog.PublishedInDht(Logger, 1, result);
+        DiscoveryLog.PublishedInDht(Logger, count: 1, result);
         if (result == PutResult.Stored)
             _lastPublication = new Publication(target.Slot, sequence, Node.Now);
         return result switch

@@ -114,7 +114,7 @@ internal sealed partial class GossipDriver : IGossip, IProtocolHandler
     /// <summary>Handles a bounded batch from each lane (a queue of the inbox) and the timers. Returns false if there was no work.</summary>
     private bool RunIteration()
     {
-        var didWork = ProcessLane(Lane.Lifecycle) | ProcessLane(Lane.Commands);
+        var didWork = ProcessLane(Lane.Lifecycle) | ProcessLane(Lane.Commands); // accepted connections, then API calls
         if (Interlocked.Exchange(ref _changedAddress, null) is { } address)
         {
             didWork = true;
@@ -164,6 +164,7 @@ internal sealed partial class GossipDriver : IGossip, IProtocolHandler
         return count > 0;
     }
 
+    // Gossip passes opaque "peer data" along with each node's id. It holds the node's address, so that others can connect.
     private PeerData EncodeAddress(EndpointAddress address) =>
         PeerDataCodec.Encode(address, PeerData.GetMaxLength(_context.Options.MaxMessageSize));
 

@@ -4,7 +4,8 @@ namespace Mosaik.Groups.Backups.Driver;
 
 // Reports, for each group in a backup store, the time ranges that can be restored and any damage. A restore point is a snapshot plus the
 // log entries up to some time, so each snapshot covers the range from its own time to the end of the log that follows it. A group starts a
-// new Raft log at each bootstrap, restore or recovery. The snapshots and entries of one such log form an epoch.
+// new Raft log at each bootstrap, restore or recovery. The snapshots and entries of one such log form an epoch. A BackupIndex is a group's
+// table of contents. To "plan" a restore is to select the objects that it needs, which throws if any are missing.
 internal sealed partial class BackupReader
 {
     /// <summary>Lists the restore points of all groups. The method reads only names and metadata, so it does not detect damaged data.</summary>
@@ -17,6 +18,8 @@ internal sealed partial class BackupReader
     {
         List<BackedUpGroup> groups = [];
         var names = await client.ListAsync(BackupNames.IndexRootPrefix, cancellationToken).ConfigureAwait(false);
+
+        // A store that has backups must also have the owner object, which identifies the cluster that wrote them.
         if (await ReadOwnerAsync(cancellationToken).ConfigureAwait(false) is null && names.Count > 0)
             throw BackupException.Damaged(DescribeDamage(BackupNames.OwnerObject, exists: false), lastUsableTime: null);
 
@@ -34,7 +37,8 @@ internal sealed partial class BackupReader
 
     private async Task<BackedUpGroup> DescribeAsync(string directory, bool verifyData, CancellationToken cancellationToken)
     {
-        const long BeforeAllSnapshots = -1; // no epoch is needed for this time, so a damaged epoch does not fail the read
+        // ReadIndexAsync throws for damage that affects a restore to maxTime. Avoid that here, so that the checks below report the damage.
+        const long BeforeAllSnapshots = -1;
         var backupIndex = await ReadIndexAsync(directory, maxTime: BeforeAllSnapshots, cancellationToken).ConfigureAwait(false);
         var group = backupIndex.Epochs is [.., var latestEpoch]
             ? new BackedUpGroup(directory, latestEpoch.Record.Name, latestEpoch.Record.Label)
@@ -107,6 +111,7 @@ internal sealed partial class BackupReader
             ranges[^1] = (ranges[^1].From, end);
     }
 
+    /// <summary>Reads and discards all data of a restore point. Reading throws if the data is damaged.</summary>
     public async Task ReadAllAsync(RestorePoint point, CancellationToken cancellationToken)
     {
         await ReadStateChunksAsync(point, cancellationToken).CountAsync(cancellationToken).ConfigureAwait(false);

@@ -12,19 +12,22 @@ namespace Mosaik.Groups.Backups.Driver;
 /// into a buffer (<see cref="UploadCore"/>), and never waits for the store.
 /// </summary>
 /// <remarks>
-/// <para>Each bootstrap, restore or recovery starts an independent Raft log (a history), which has its own section of the backup (an epoch).
-/// A background task opens that epoch, resumes where the previous leader stopped, and uploads. After the term it drains the buffer.</para>
+/// <para>Each bootstrap, restore or recovery of a group starts a new Raft log, which <see cref="History"/> identifies. The store keeps each
+/// such log in a separate directory, called an epoch.</para>
+/// <para>A background task opens the epoch, resumes where the previous leader stopped, and uploads. After the term it drains the buffer.</para>
 /// <para>The buffer is "linked" if it continues the stored backup without a gap. If the store ends at index 90 and the buffer starts at 101,
 /// the buffer is not linked, and a snapshot must cover the gap.</para>
 /// </remarks>
 internal sealed partial class Uploader
 {
     private static readonly TimeSpan RetryDelay = TimeSpan.FromSeconds(5), FirstRetryDelay = TimeSpan.FromMilliseconds(100);
+
+    // Failing snapshots are reported as SnapshotError only after this long.
     private static readonly TimeSpan SnapshotGracePeriod = TimeSpan.FromSeconds(30);
 
     private readonly GroupBackup _groupBackup;
     private readonly RaftCore _raft;
-    private readonly HistoryGate _historyGate; // its Claim names the history that this member currently belongs to
+    private readonly HistoryGate _historyGate; // Claim.Id identifies the Raft log that this member has now
     private readonly BackupReader _reader;
     private readonly Signal _wakeSignal;
 
@@ -37,7 +40,9 @@ internal sealed partial class Uploader
     private volatile BackupException? _error;
     private volatile SnapshotFailure? _snapshotFailure;
     private volatile bool _isClosed, _isCanceled;
-    private (long Time, string? Layout) _lastSnapshot; // Layout is the schema of the serialized types; null forces a new snapshot
+
+    // Layout is the schema of the snapshot's serialized types. It is null if the store has no usable snapshot, which forces a new one.
+    private (long Time, string? Layout) _lastSnapshot;
 
     /// <summary>Starts the uploader. Called on the loop of a leader.</summary>
     public Uploader(GroupBackup group, BackupClient client, RaftCore raft, HistoryGate historyGate, GroupHistory history)
@@ -76,7 +81,7 @@ internal sealed partial class Uploader
 
     private NodeBackup NodeBackup => _groupBackup.NodeBackup;
 
-    /// <summary>Whether the member is still running with the Raft log that is being uploaded. Read only on the loop.</summary>
+    /// <summary>Whether the member still runs with the uploaded Raft log, and has its state in memory. Read only on the loop.</summary>
     private bool IsHistoryCurrent =>
         _groupBackup.Raft == _raft && _historyGate.Claim.Id == History.Id && _raft is { State: RaftState.Running, IsUnloaded: false };
 
@@ -161,14 +166,15 @@ internal sealed partial class Uploader
         {
             try
             {
-                var (index, epoch) = await new EpochWriter(_groupBackup, _reader).ClaimAsync(History, stopToken).ConfigureAwait(false);
-                await ResumeAsync(index, epoch.Name, stopToken).ConfigureAwait(false);
+                var (backupIndex, epoch) = await new EpochWriter(_groupBackup, _reader).ClaimAsync(History, stopToken).ConfigureAwait(false);
+                await ResumeAsync(backupIndex, epoch.Name, stopToken).ConfigureAwait(false);
                 _error = null;
                 return epoch.Name;
             }
             catch (BackupException error)
             {
-                // The first three failures are not reported, because the nodes of a new cluster are still exchanging their cluster ids.
+                // The store records the id of the cluster that owns it. The nodes of a new cluster may still be exchanging their cluster
+                // ids, so the first three failures are not reported.
                 var retriesSilently = delay <= 4 * FirstRetryDelay && !_isCanceled;
                 if (!retriesSilently && !ReportAndShouldRetry(error))
                     throw;
@@ -182,20 +188,20 @@ internal sealed partial class Uploader
     /// Continues after the epoch's latest snapshot. Reading the manifest fails with a wrong or missing key, so one misconfigured replica
     /// cannot add objects that the other replicas could not read, or that are not encrypted.
     /// </summary>
-    private async Task ResumeAsync(BackupIndex index, EpochName epoch, CancellationToken stopToken)
+    private async Task ResumeAsync(BackupIndex backupIndex, EpochName epoch, CancellationToken stopToken)
     {
-        // The chain is the stored log after the snapshot. Each early return leaves the buffer unlinked, which forces a new snapshot.
-        if (await _reader.FindEpochEndAsync(index, epoch, stopToken).ConfigureAwait(false) is not var (snapshot, chain))
+        // Each early return leaves the buffer unlinked, which forces a new snapshot.
+        if (await _reader.FindEpochEndAsync(backupIndex, epoch, stopToken).ConfigureAwait(false) is not var (snapshot, storedLog))
             return;
         var (_, body) = await _reader.Client.ReadAsync(snapshot.ManifestName, stopToken).ConfigureAwait(false);
         if (body is null || SnapshotManifest.Decode(body.Bytes.Span) is not { } manifest)
             return;
-        if (!await VerifyLastEntryAsync(_reader.Client, snapshot, chain, stopToken).ConfigureAwait(false))
+        if (!await VerifyLastEntryAsync(_reader.Client, snapshot, storedLog, stopToken).ConfigureAwait(false))
             return;
 
         var mustReplaceSnapshot = !body.UsesCurrentKey || snapshot == _groupBackup.DamagedSnapshot;
         _lastSnapshot = (snapshot.Time, mustReplaceSnapshot ? null : manifest.Layout);
-        await RunOnLoopAsync(() => WithLockedCore(core => core.Resume(snapshot, manifest.TotalBytes, chain, _groupBackup.Components.Log, Now)))
+        await RunOnLoopAsync(() => WithLockedCore(core => core.Resume(snapshot, manifest.TotalBytes, storedLog, _groupBackup.Components.Log, Now)))
             .ConfigureAwait(false);
     }
 
@@ -229,7 +235,8 @@ internal sealed partial class Uploader
             return true;
 
         // Retention can delete only what precedes a snapshot, so a group with few writes also needs a snapshot from time to time.
-        var maxAgeMs = NodeBackup.Settings.Retention.TotalMilliseconds / 4;
+        const int SnapshotsPerRetentionPeriod = 4;
+        var maxAgeMs = NodeBackup.Settings.Retention.TotalMilliseconds / SnapshotsPerRetentionPeriod;
         return core.HasLogAfterSnapshot
             && (_lastSnapshot.Layout != _groupBackup.Layout || NodeBackup.UnixTimeMs - _lastSnapshot.Time > maxAgeMs);
     }
@@ -238,6 +245,8 @@ internal sealed partial class Uploader
     {
         var commitPosition = _raft.Committed;
         var config = _raft.CommittedConfigEntry?.Entry;
+
+        // The manifest records where the backup ended before this snapshot, so that a reader can detect lost log entries.
         var (previousRestorableIndex, time) =
             WithLockedCore(core => (core.RestorableIndex, core.BeginSnapshot(commitPosition.Index.Value, Now, NodeBackup.UnixTimeMs)));
         var manifest = new SnapshotManifest(

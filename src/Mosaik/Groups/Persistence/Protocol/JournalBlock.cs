@@ -17,13 +17,15 @@ internal static class JournalBlock
 
     public const int ChecksumOffset = Size - sizeof(ulong);
 
+    private const int VersionOffset = 8; // after the magic number
+
     public static long RoundUp(long bytes) => (bytes + Size - 1) / Size * Size;
 
     /// <summary>Adds the magic number, the format version and the checksum to a file's header block, whose other fields are already written.</summary>
     public static void CompleteHeader(Span<byte> block, ReadOnlySpan<byte> magic)
     {
         magic.CopyTo(block);
-        BinaryPrimitives.WriteUInt32LittleEndian(block[8..], FormatVersion);
+        BinaryPrimitives.WriteUInt32LittleEndian(block[VersionOffset..], FormatVersion);
         BinaryPrimitives.WriteUInt64LittleEndian(block[ChecksumOffset..], XxHash3.HashToUInt64(block[..ChecksumOffset]));
     }
 
@@ -33,7 +35,7 @@ internal static class JournalBlock
         if (block.Length < Size || !block.StartsWith(magic)
             || BinaryPrimitives.ReadUInt64LittleEndian(block[ChecksumOffset..]) != XxHash3.HashToUInt64(block[..ChecksumOffset]))
             return false;
-        var format = BinaryPrimitives.ReadUInt32LittleEndian(block[8..]);
+        var format = BinaryPrimitives.ReadUInt32LittleEndian(block[VersionOffset..]);
         return format == FormatVersion ? true : throw new JournalFormatException(format);
     }
 }

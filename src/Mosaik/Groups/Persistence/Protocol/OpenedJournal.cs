@@ -8,7 +8,7 @@ namespace Mosaik.Groups.Persistence.Protocol;
 /// <summary>The result of replaying a group's directory, ready for appending. <c>Log</c> has the entries after the restored snapshot.</summary>
 internal sealed record OpenedJournal(JournalFiles Files, ILogStore Log, RestoredLog Restored, HardState HardState)
 {
-    /// <summary>In Majority mode, the configuration entry of the snapshot, and its index.</summary>
+    /// <summary>The snapshot's configuration entry and its index, if the group has a voter set.</summary>
     public (LogIndex Index, ConfigEntry Entry)? VoterSet { get; init; }
 
     /// <inheritdoc cref="GroupFile.History"/>
@@ -25,7 +25,7 @@ internal sealed record OpenedJournal(JournalFiles Files, ILogStore Log, Restored
     /// <summary>Whether the directory was empty, so that a new journal was created.</summary>
     public bool IsNew { get; init; }
 
-    /// <summary>Restores the state machine from the snapshot, if there is one.</summary>
+    /// <summary>Restores the state machine from the snapshot, if any. A snapshot that holds log entries is already part of <c>Log</c>.</summary>
     public void RestoreStateMachine(ISnapshotStore? snapshotStore)
     {
         if (Restored.Snapshot is not { Header.ContainsLogEntries: false } snapshot)

@@ -5,6 +5,10 @@ using Mosaik.Primitives;
 namespace Mosaik.Groups.Persistence.Protocol;
 
 /// <summary>Rebuilds the log and Raft's hard state (term, vote and other metadata) from the records of a journal at startup.</summary>
+/// <remarks>
+/// The journal is a group's write-ahead log on disk. It is written in batches, each with a header and a body of records.
+/// <see cref="TryReplay"/> decodes a body, and each record then calls one method of this class, such as <see cref="Append"/>.
+/// </remarks>
 internal sealed class RestoredLog : IJournalReplayTarget
 {
     private readonly ILogStore _log;
@@ -36,7 +40,7 @@ internal sealed class RestoredLog : IJournalReplayTarget
 
     public long EntryBytes { get; private set; }
 
-    /// <summary>An upper bound for the index of the last configuration entry. Meaningful only in Majority mode.</summary>
+    /// <summary>An upper bound for the index of the last configuration entry. Meaningful only if the group has a voter set.</summary>
     public LogIndex MaxConfigIndex { get; private set; }
 
     public bool IsEmpty => Snapshot is null && HardState.Term.IsZero && _log.Last.IsZero;
@@ -51,6 +55,7 @@ internal sealed class RestoredLog : IJournalReplayTarget
         return JournalBatch.TryReplay(body, this);
     }
 
+    // "position" is the offset of lengthPrefixedBytes in the batch's body.
     public void Append(LogIndex index, Term term, ReadOnlySpan<byte> bytes, ReadOnlySpan<byte> lengthPrefixedBytes, int position)
     {
         if (index != _log.Last.Index.Next)
@@ -66,10 +71,11 @@ internal sealed class RestoredLog : IJournalReplayTarget
 
     public void Truncate(LogIndex fromIndex) => _log.Truncate(fromIndex);
 
+    /// <summary>Replays the record that says that a snapshot was saved, with <paramref name="cursor"/> as its last entry.</summary>
     public void StartAfterSnapshot(LogCursor cursor)
     {
-        // If replay fell back to an older snapshot, it normally has reached the newer snapshot's last entry by now. If that entry is
-        // missing, the newer snapshot came from another member and cannot be rebuilt from the local log.
+        // If that snapshot is unreadable, replay started from an older one, and has normally reached the same entry by now. If not, the
+        // unreadable snapshot came from another member, and the local log cannot replace it.
         if (_log.TermAt(cursor.Index) != cursor.Term)
             throw new JournalDamagedException($"the snapshot at entry {cursor.Index} cannot be read");
         _log.Truncate(cursor.Index.Next);
@@ -79,7 +85,9 @@ internal sealed class RestoredLog : IJournalReplayTarget
         HardState = HardState.Empty with { Term = HardState.Term, Vote = HardState.Vote, CommitIndex = HardState.CommitIndex };
     }
 
-    public void SetLineage(UniqueId? lineage, bool hasHadLegacyPeer) => HardState = HardState with { Lineage = lineage, HasHadLegacyPeer = hasHadLegacyPeer };
+    // A legacy peer, such as a Rust node, lacks the .NET protocol extensions.
+    public void SetLineage(UniqueId? lineage, bool hasHadLegacyPeer) =>
+        HardState = HardState with { Lineage = lineage, HasHadLegacyPeer = hasHadLegacyPeer };
 
     public void SetKnownPeers(IReadOnlyList<PeerId> peers) => HardState = HardState with { KnownPeers = peers };
 

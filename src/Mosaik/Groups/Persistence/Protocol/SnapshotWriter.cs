@@ -24,7 +24,7 @@ internal sealed class SnapshotWriter(IDisk disk) : IDisposable
 
     private readonly IDiskFile _file = disk.CreateFile(TempFileName);
     private readonly byte[] _buffer = new byte[BufferLength];
-    private long _position = JournalBlock.Size;
+    private long _position = JournalBlock.Size; // the first block is reserved for the header
     private long _flushedPosition;
     private int _bufferedBytes;
     private ulong _chunkCount;

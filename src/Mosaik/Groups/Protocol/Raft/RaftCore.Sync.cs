@@ -8,10 +8,11 @@ using Mosaik.Quic;
 namespace Mosaik.Groups.Protocol.Raft;
 
 // Connects the core to state sync, which repairs a lagging member by log replay or snapshot transfer. The lagging member runs a CatchUp
-// and buffers the leader's new messages meanwhile; the SyncProvider of another member serves it. Both call back into the core through
-// ICatchUpHost and ISyncHost, which are implemented here. A bond is the connection to a member. A lineage is the id of the bootstrap that
-// started a log. A legacy peer lacks the .NET protocol extensions. _leadership is set only while this node is the leader, and _step
-// collects the messages and events that the current input produces.
+// and buffers the leader's new messages meanwhile. The SyncProvider of another member serves it. Both call back into the core through
+// ICatchUpHost and ISyncHost, which are implemented here and documented on the interfaces.
+//
+// A BondView is the connection to a member. _step collects the messages and events that the current input produces. In Majority mode the
+// group requires a quorum, as in standard Raft. Otherwise each side of a network partition keeps accepting writes.
 internal sealed partial class RaftCore : ICatchUpHost
 {
     /// <summary>Whether the state machine has discarded its data to free memory for an incoming snapshot.</summary>
@@ -23,6 +24,7 @@ internal sealed partial class RaftCore : ICatchUpHost
 
     BondTable ISyncHost.Bonds => _bonds;
 
+    // A legacy peer, such as a Rust node, lacks the .NET protocol extensions.
     LegacyBatchLimit ICatchUpHost.LegacyBatchLimit => _legacyBatchLimit;
 
     bool ISyncHost.IsLeader => _leadership is not null;
@@ -35,11 +37,12 @@ internal sealed partial class RaftCore : ICatchUpHost
 
     RandomSource ICatchUpHost.Random => _random;
 
+    // A lineage is the id of the bootstrap that started a log. It tells unrelated logs apart even if their terms and indexes are equal.
     UniqueId? ISyncHost.LineageToSend => _log.LineageToSend;
 
     /// <summary>
-    /// Limits the committed entries kept in memory to <paramref name="bytes"/>, and returns their current size. Does nothing and returns 0
-    /// if the log is never compacted, or in Available mode, which needs those entries to merge writes after a partition.
+    /// Limits the "fixed tail", the latest committed entries that are kept for lagging members, and returns its size in bytes. Does nothing
+    /// and returns 0 if the log is never compacted, or outside Majority mode, where merging writes after a partition needs those entries.
     /// </summary>
     public long LimitRetainedEntries(long bytes)
     {
@@ -81,6 +84,7 @@ internal sealed partial class RaftCore : ICatchUpHost
         return _leadership is not null;
     }
 
+    // Called while an application's write is being submitted, with commands that must precede that write in the log.
     void ISyncHost.ProposeBeforeCurrentCall(ReadOnlySpan<ReadOnlyMemory<byte>> commands)
     {
         if (_leadership is { } leadership)
@@ -100,6 +104,7 @@ internal sealed partial class RaftCore : ICatchUpHost
 
     void ISyncHost.Resend(BondView to, LogCursor cursor) => _leadership?.Resend(to, cursor);
 
+    // Returns the last entry that installing the snapshot would not roll back, or null if it rolls back nothing.
     LogCursor? ISyncHost.FindLastSurvivingEntry(LogCursor snapshotCursor, UniqueId? lineage, LogCursor? lastCommonEntry) =>
         _log.FindLastSurvivingEntry(snapshotCursor, lineage, lastCommonEntry);
 
@@ -119,8 +124,8 @@ internal sealed partial class RaftCore : ICatchUpHost
         acceptedLeader.CatchUp = null;
         acceptedLeader.LeaderLacksCommittedEntries = false;
 
-        // OnLogVerified marks this node as lagging if it is below the given commit index, and another catch-up follows. Buffered messages
-        // are about to fill that gap, so the commit index is capped if there are any.
+        // If verifiedIndex is below the commit index that it is given, OnLogVerified sets IsFollowerLagging, and another catch-up follows.
+        // That is needless if buffered messages are about to fill the gap, so verifiedIndex is then passed as the commit index.
         OnLogVerified(acceptedLeader, leader, verifiedIndex.Value, bufferedMessages.Any() && verifiedIndex < leaderCommit ? verifiedIndex : leaderCommit);
         if (acceptedLeader.IsFollowerLagging)
             return true;

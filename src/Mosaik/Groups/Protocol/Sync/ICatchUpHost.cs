@@ -6,7 +6,8 @@ using Mosaik.Quic;
 
 namespace Mosaik.Groups.Protocol.Sync;
 
-/// <summary>The operations with which a <see cref="CatchUp"/> repairs the local log.</summary>
+/// <summary>The Raft operations with which a <see cref="CatchUp"/> repairs the log of this member when it lags or has diverged.</summary>
+/// <remarks>A <see cref="BondView"/> is the connection to another member. A <see cref="LogCursor"/> is an entry's term and index.</remarks>
 internal interface ICatchUpHost : ISyncHost
 {
     /// <summary>The batch size limit for requests to Rust peers. It is kept across catch-ups.</summary>
@@ -35,12 +36,15 @@ internal interface ICatchUpHost : ISyncHost
     /// <summary>Appends an entry from the leader's log. Returns false if the entry is invalid at that position.</summary>
     bool TryAppend(LogEntry entry);
 
-    /// <summary>Records that the local entries of term 1 have the leader's lineage (the id of the bootstrap that started a log).</summary>
+    /// <summary>
+    /// Records that the local log has the leader's lineage, the id of the bootstrap that started a log. Every bootstrap starts at term 1, so
+    /// terms alone cannot tell such logs apart.
+    /// </summary>
     void AdoptLineage(BondView leader, UniqueId? lineage);
 
     /// <summary>
     /// Resets the log to start after a snapshot that the state machine has loaded, and reports a rollback if committed entries are lost. In
-    /// Majority mode, later entries are kept if the log contains the snapshot's last entry.
+    /// a group that requires a quorum, later entries are kept if the log contains the snapshot's last entry.
     /// </summary>
     /// <remarks>
     /// <paramref name="lastCommonEntry"/> is an upper bound for the last entry that the local log and the leader's log have in common. It is null if

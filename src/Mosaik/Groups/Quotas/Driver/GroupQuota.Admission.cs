@@ -62,6 +62,8 @@ internal sealed partial class GroupQuota
     private bool TryReserve(long bytes)
     {
         var otherInFlightBytes = Budget.AddInFlight(bytes);
+
+        // Assume that each member has as many bytes in flight as this node.
         var writerCount = Math.Min(_members.Length + 1, MaxShares);
         if (bytes == 0 || bytes + (otherInFlightBytes * writerCount) <= FindTightestQuota().FreeBytes)
             return true;
@@ -101,6 +103,8 @@ internal sealed partial class GroupQuota
         var (freeBytes, member, isDisk) = FindTightestQuota();
         var report = member?.Report ?? Budget.CreateReport([]);
         var (resource, usage, fix) = isDisk ? ("disk", report.Disk, UsageReport.DiskFix) : ("memory", report.Memory, report.MemoryFix);
+
+        // Show the estimate that caused the rejection, which can be higher than the member's last report.
         usage = usage with { UsedBytes = usage.Limit - (freeBytes * (isDisk ? QuotaRules.DiskAmplification : 1)) };
         var node = member is null ? "this node" : $"the voter {member.Name ?? member.Entry.Id.ToString("S", null)}";
         var certainty = bytes <= freeBytes ? "with the writes in flight it could" : "it would";
