@@ -66,6 +66,7 @@ public sealed partial class MosaikBuilder
     public MosaikBuilder AddLeaderOnly<[DynamicallyAccessedMembers(DynamicallyAccessedMemberTypes.PublicConstructors)] TService>(string group)
         where TService : class, IHostedService
     {
+        // Only components that are groups have a ResolveLeadership callback.
         var component = _registration.Components.FirstOrDefault(p => p.ResolveLeadership is not null && p.Name == group)
             ?? throw new ArgumentException(
                 $"No group named \"{group}\" is registered. Call AddGroup first.", nameof(group));
@@ -94,8 +95,9 @@ public sealed partial class MosaikBuilder
     }
 
     /// <summary>
-    /// Registers a component as a keyed service, with its name as the key. The component can also be resolved without a key if it is the
-    /// only component of its type.
+    /// Registers a component (a group, collection or stream) as a keyed service, with its name as the key. The component can also be resolved
+    /// without a key if it is the only one of its type. <paramref name="customize"/> can add to the component's description, and receives a
+    /// function that resolves the component.
     /// </summary>
     private MosaikBuilder Add<T>(
         string kind, string name, Func<NodeStarter, T> open, Func<NodeComponent, Func<IServiceProvider, T>, NodeComponent>? customize = null)

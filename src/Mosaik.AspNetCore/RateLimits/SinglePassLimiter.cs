@@ -7,8 +7,9 @@ namespace Mosaik.AspNetCore.RateLimits;
 /// <summary>Wraps the application's global limiter so that it counts a request once, even if the endpoint has a shared limiter.</summary>
 /// <remarks>
 /// The rate limiting middleware first tries the global and endpoint limiters synchronously. If either rejects the request, it acquires from
-/// both again asynchronously. A shared limiter always rejects the synchronous attempt, and window and token bucket limiters do not refund
-/// permits, so the global limiter would be charged twice. This wrapper therefore skips the synchronous attempt.
+/// both again asynchronously. A shared limiter (one limit for all servers) always rejects the synchronous attempt. Window and token bucket
+/// limiters do not refund permits, so the global limiter would be charged twice. For an endpoint with a limiter, this wrapper therefore rejects
+/// the synchronous attempt without charging the global limiter.
 /// </remarks>
 internal sealed class SinglePassLimiter(PartitionedRateLimiter<HttpContext> inner) : PartitionedRateLimiter<HttpContext>
 {

@@ -25,6 +25,7 @@ internal sealed class Layout : IEquatable<Layout>
     /// <summary>The serialized layout. It cannot be decoded if it is larger than <see cref="LayoutCodec.MaxBytes"/>.</summary>
     public ReadOnlyMemory<byte> Encoded => _encoded ??= LayoutCodec.Encode(this);
 
+    /// <summary>Builds a layout from each role's converter. A role's <c>Use</c> determines which changes to its type are compatible.</summary>
     public static Layout Create(params ReadOnlySpan<(string Role, LayoutUse Use, PostcardConverter Converter)> roles) =>
         new LayoutBuilder().Build(roles);
 
@@ -38,7 +39,7 @@ internal sealed class Layout : IEquatable<Layout>
         var compositeRoles = roles.Where(static role => Create(role).Nodes.Any(IsComposite)).ToArray();
         return compositeRoles.Length > 0 ? Create(compositeRoles) : null;
 
-        static bool IsComposite(LayoutNode node) => node.IsTagged || node.Kind == NodeKind.Record;
+        static bool IsComposite(LayoutNode node) => node.IsTagged || node.Kind == NodeKind.Record; // enums and unions are tagged
     }
 
     /// <summary>Decodes untrusted bytes. Returns null if they are malformed or too large.</summary>

@@ -91,7 +91,7 @@ internal sealed partial class QuicConnectionCore
     {
         var result = _streams.Read(id, destination);
         // Notify the endpoint only if the read created work. Otherwise each small message would cost an extra event loop iteration.
-        // Bookkeeping.BufferedBytes is the endpoint's last count of unread bytes. After a read, a large count must be refreshed.
+        // There is work if the stream has ended, if frames must be sent, or if the endpoint's count of unread bytes may now be far too high.
         if (IsOpen && (result.Status != StreamStatus.Open || _streams.HasPendingFrames || Bookkeeping.BufferedBytes > MaxUnreportedReadBytes))
             SignalWork();
         CheckInvariants();

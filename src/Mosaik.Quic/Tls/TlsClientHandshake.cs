@@ -15,9 +15,9 @@ internal sealed partial class TlsClientHandshake : TlsHandshakeCore
 
     private State _state = State.Created; // names the message that is expected next
     private KeyExchange? _exchange;
-    private byte[]? _cookie;
-    private CipherSuite? _retrySuite;
-    private byte[] _peerParameters = [];
+    private byte[]? _cookie; // from a HelloRetryRequest; the second ClientHello echoes it
+    private CipherSuite? _retrySuite; // from a HelloRetryRequest; the ServerHello must select the same suite
+    private byte[] _peerParameters = []; // the server's QUIC transport parameters
 
     internal TlsClientHandshake(TlsClientSettings settings)
         : base(settings)
@@ -47,7 +47,7 @@ internal sealed partial class TlsClientHandshake : TlsHandshakeCore
         _settings.Random.Fill(ClientRandom);
         _exchange = CreateKeyExchange(_settings.Groups[0]);
         var hello = WriteClientHello(_exchange);
-        Transcript.AppendBeforeSelection(hello);
+        Transcript.AppendBeforeSelection(hello); // the server has yet to select the hash algorithm
         SendCrypto(EncryptionLevel.Initial, hello);
     }
 

@@ -4,9 +4,10 @@ using Microsoft.Extensions.Caching.Memory;
 namespace Mosaik.AspNetCore.Caching.Hybrid;
 
 /// <summary>
-/// Lets a new service provider reuse the entries that a disposed provider left in the same <see cref="IMemoryCache"/>, by copying the old
-/// provider's <see cref="Generations"/> (the version numbers of keys and tags). Reuse is safe only if no invalidation can have been missed.
-/// The providers' lifetimes must therefore not overlap, and each provider must have been the only replica.
+/// Lets a new DI container (a service provider) reuse the entries that a disposed provider left in the same <see cref="IMemoryCache"/>. This
+/// <i>handover</i> copies the old provider's <see cref="Generations"/>: the version numbers that tell whether an entry is still valid.
+/// Reuse is safe only if no invalidation can have been missed. The providers' lifetimes must therefore not overlap, and each provider must
+/// have been standalone, with no other servers.
 /// </summary>
 internal sealed class MemoryHandover
 {

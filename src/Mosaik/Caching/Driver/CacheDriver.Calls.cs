@@ -6,14 +6,15 @@ namespace Mosaik.Caching.Driver;
 
 /// <content>
 /// Implements the cache's reads and writes on top of the protocol state machine (<c>_core</c>). An asynchronous write waits in a queue until
-/// the other nodes acknowledge its sequence number. A local miss starts a <i>lookup</i>, which asks the other nodes for the value.
-/// Concurrent callers for the same key share the lookup.
+/// the other nodes acknowledge its sequence number. If the core stops waiting for a node, the write completes as <i>unconfirmed</i>.
+/// A local miss starts a <i>lookup</i>, which asks the other nodes for the value. Concurrent callers for the same key share the lookup.
+/// <c>ApplicationNow</c> is the monotonic time that measures TTLs, which a test can control.
 /// </content>
 internal sealed partial class CacheDriver
 {
     private readonly Queue<(long Sequence, PendingWrite Completion, bool IsLarge)> _pendingWrites = [], _pendingLargeWrites = [];
     private readonly Dictionary<Lookup, LookupWaiters> _waiters = [];
-    private (int Count, PeerId Peer) _unconfirmedWrites; // writes that completed without a peer's acknowledgement, and the last such peer
+    private (int Count, PeerId Peer) _unconfirmedWrites; // since the last report; Peer is the last node that failed to acknowledge
 
     /// <summary>
     /// Returns the local value of a key and records the read. A closed cache always misses, because it no longer receives removals.
@@ -27,6 +28,7 @@ internal sealed partial class CacheDriver
         return RecordRead(entry, now);
     }
 
+    /// <summary>Sets a key, or removes it if the value is null, without waiting for the other nodes.</summary>
     public void Write(byte[] key, byte[]? value, Expiry expiry)
     {
         lock (_lock)
@@ -207,7 +209,7 @@ internal sealed partial class CacheDriver
         while (_core.CompletedLookups.TryDequeue(out var lookup))
             _waiters.GetValueOrDefault(lookup)?.Result.TrySetResult(lookup.FoundEntry);
         CompleteWrites();
-        if (_core.IsWarm && !WarmupCompletion.IsCompleted)
+        if (_core.IsWarm && !WarmupCompletion.IsCompleted) // warm: the initial copy of the other nodes' entries is over
             WarmupCompletion.TrySetResult();
         if (_isSenderAwake || !_core.HasMessageToSend)
             return;

@@ -46,6 +46,7 @@ internal sealed class AnnounceOutbox(DiscoveryDriver driver)
     /// <summary>Requests a broadcast of other peers' entries.</summary>
     public void Forward(IEnumerable<SignedPeerEntry> entries) => Enqueue(entries, _entriesToForward);
 
+    /// <summary>Asks the gossip layer to connect to these peers as neighbors.</summary>
     public void Join(IEnumerable<PeerId> peers) => Enqueue(peers, _joins);
 
     /// <summary>Cancels pending joins. A later <see cref="Join"/> of the same peer still takes effect.</summary>

@@ -24,7 +24,7 @@ internal sealed class DiscoveryHub(TaskScheduler scheduler, int eventsBacklog)
     private bool _isCompleted;
     private Exception? _failure;
 
-    /// <summary>Publishes a state and notifies subscribers of its changes, atomically.</summary>
+    /// <summary>Calls <paramref name="publish"/> to make a state the current catalog, and notifies subscribers of its changes, atomically.</summary>
     public void Post(IReadOnlyList<PeerChange> changes, CatalogState state, Action<CatalogState> publish)
     {
         lock (_lock)
@@ -63,7 +63,7 @@ internal sealed class DiscoveryHub(TaskScheduler scheduler, int eventsBacklog)
             foreach (var watch in _watches)
                 watch.PostLocalEntryChanged();
             if (!contentChanged)
-                return;
+                return; // a keep-alive, in which only the version and the signature are new
             PostToPeerSubscriptions(new SubscribedPeerUpdate(entry.Id, entry, RttChanged: false));
             foreach (var subscription in _streamSubscriptions.Values.SelectMany(static list => list).Distinct())
                 subscription.PostOwnEntryChanged();

@@ -79,7 +79,7 @@ internal sealed partial class DnsPeerSearch(
         var delay = InitialDelay;
         var lastConnectedAt = _node.Now;
         var hasWarned = false;
-        var dialedPeers = new Dictionary<IPEndPoint, PeerId>();
+        var dialedPeers = new Dictionary<IPEndPoint, PeerId>(); // the id last found at each address, to tell a first dial from a retry
         try
         {
             while (true)
@@ -95,15 +95,15 @@ internal sealed partial class DnsPeerSearch(
                 }
                 else if (fault is not null && !hasWarned && _node.Now - lastConnectedAt >= IsolationWarningDelay)
                 {
-                    // Without groups, always log a warning: the health check reports missing peers only if a group needs them.
+                    // If a group needs the missing peers, the health check warns about them, so a lower level may be enough here.
                     var level = discovery.Local.Entry.Groups.IsEmpty ? LogLevel.Warning : _node.WaitingLogLevel;
                     LogNoPeerFound(discovery.Logger, level, name.Host, name.Port, fault.Detail);
                     hasWarned = true;
                 }
 
                 // Keep polling even if this node has neighbors, because other replicas may have formed a separate cluster while the DNS
-                // record was incomplete. Sleep in short steps, and stop after a step if this node is isolated or an observer (a read-only
-                // node, which has no other way to find isolated nodes).
+                // record was incomplete. The sleep is split into short steps, so that it can end early if this node is isolated. A read-only
+                // observer sleeps for only one step, because DNS is its only way to find isolated nodes.
                 var nextLookupAt = _node.Now + delay;
                 do
                     await timer.WaitAsync(TimeMath.Min(delay, MaxDelayWhileIsolated), cancellationToken).ConfigureAwait(false);
@@ -138,6 +138,8 @@ internal sealed partial class DnsPeerSearch(
 
         List<IPEndPoint> endPoints = [.. result.Select(a => new IPEndPoint(a, name.Port)).Distinct()];
         var remoteEndPoints = endPoints.FindAll(endPoint => !IsLocalEndPoint(endPoint));
+
+        // The addresses are seed nodes, whose reachability discovery tracks.
         discovery.Seeds.OnResolved(name, remoteEndPoints, includesLocalNode: endPoints.Exists(IsLocalEndPoint));
         foreach (var staleEndPoint in dialedPeers.Keys.Except(endPoints).ToList())
             dialedPeers.Remove(staleEndPoint);
@@ -165,7 +167,8 @@ internal sealed partial class DnsPeerSearch(
         if (peer == _node.Id)
             return $"{endPoint} is this node, or shares its secret key";
 
-        // Use an address source whose entries expire. Replicas may get a new id on every start, so permanent entries would accumulate.
+        // Store the address as if it came from gossip, so that it expires. Replicas may get a new id on every start, so permanent addresses
+        // would accumulate.
         _node.UpdateAddresses((book, now) => book.Add(peer, AddressSource.Gossip, [new TransportAddress.Ip(endPoint)], now));
         bool isNew;
         lock (dialedPeers)

@@ -4,10 +4,16 @@ namespace Mosaik.Groups.Driver;
 
 /// <summary>
 /// Provides the timestamps that the leader puts on a group's commands, so that all members see the same time. Three clocks are involved:
-/// this node's wall clock; the <see cref="QuorumClock"/>, which combines the voters' wall clocks so that one wrong clock has no effect; and
-/// the replicated <see cref="AgreedClock"/>, which applied commands advance. A test can substitute its own time (<c>ApplicationTime</c>).
-/// An offset is a wall time minus this node's monotonic time, in milliseconds. Only the group's event loop writes; any thread may read.
+/// <list type="number">
+/// <item>This node's wall clock.</item>
+/// <item>The <see cref="QuorumClock"/>, which combines the voters' wall clocks so that one wrong clock has no effect.</item>
+/// <item>The replicated <see cref="AgreedClock"/>, which applied commands advance.</item>
+/// </list>
 /// </summary>
+/// <remarks>
+/// An offset is a wall time minus this node's monotonic time, in milliseconds. A test can substitute its own time (<c>ApplicationTime</c>).
+/// Only the group's event loop writes; any thread may read.
+/// </remarks>
 internal sealed class GroupTime(GroupsContext context, bool followsWallClock)
 {
     private readonly Lock _lock = new();

@@ -4,8 +4,9 @@ using Mosaik.Primitives;
 namespace Mosaik.Groups.Driver;
 
 /// <summary>
-/// Makes this node step down as leader if its clock is wrong. A leader with a wrong clock keeps its existing bonds (connections to members)
-/// but cannot accept new members, so joining nodes would stay offline indefinitely. Thread-safe.
+/// Makes this node step down as leader if its clock is wrong. Discovery rejects peers whose timestamps differ too much from the local time.
+/// A leader with a wrong clock therefore keeps its existing bonds (connections to members) but cannot accept new members, and joining nodes
+/// would stay offline indefinitely. Thread-safe.
 /// </summary>
 internal sealed class LeaderClockMonitor(GroupsContext context, NetworkGroups groups)
 {
@@ -30,7 +31,7 @@ internal sealed class LeaderClockMonitor(GroupsContext context, NetworkGroups gr
         }
 
         if (skewedPeers.Count < 2)
-            return;
+            return; // with one skewed peer, either clock could be the wrong one
         var groupsWithSkewedMajority = ledGroups.Where(group => 2 * group.Bonds.Count(bond => skewedPeers.Contains(bond.PeerId)) > group.Bonds.Count);
         await Task.WhenAll(groupsWithSkewedMajority.Select(group =>
         {

@@ -12,7 +12,10 @@ internal sealed partial class JobDriver
 {
     private Completion? _lastCall;
 
-    /// <summary>The queue whose handler is running in the current async flow. Jobs that a handler enqueues may use reserved capacity.</summary>
+    /// <summary>
+    /// The queue whose job handler is running in the current async flow. Handlers may exceed a queue's size limit slightly, so that a full queue
+    /// still drains if its jobs enqueue further jobs.
+    /// </summary>
     public static AsyncLocal<JobDriver?> CurrentHandlerQueue { get; } = new();
 
     public ValueTask<int> EnqueueAsync(NewJob job, JobDetails details, CancellationToken cancellationToken)
@@ -26,13 +29,14 @@ internal sealed partial class JobDriver
     public ValueTask<int> ExecuteOperationAsync(QueueOperation operation, CancellationToken cancellationToken) =>
         SubmitAsync(new Call(Context.Scheduler, cancellationToken) { Operation = operation }, cancellationToken);
 
+    // Waits for the most recent call, unless the group is offline and cannot complete it.
     private Task WhenIdleAsync() => Group.IsOnline && _lastCall is { } lastCall ? lastCall.WaitAsync().AsTask() : Task.CompletedTask;
 
     private async ValueTask<int> SubmitAsync(Call call, CancellationToken cancellationToken)
     {
         cancellationToken.ThrowIfCancellationRequested();
 
-        // Fail immediately if the group cannot start until more replicas are deployed, unless the application chose a long timeout.
+        // A group that is awaiting replicas gets no leader until more are deployed. Fail immediately, unless the application has raised the timeout.
         var isWaitForLeaderPointless = Options.WriteTimeout <= RetrySettings.DefaultTimeout && Group.IsAwaitingReplicas;
         bool shouldWake;
         lock (SyncRoot)

@@ -35,7 +35,10 @@ internal readonly record struct JobDetails(JobConflict IfExists, string? Type)
         && Type is null or { Length: <= JobLimits.MaxTextLength };
 }
 
-/// <summary>The kind of caller that enqueues a job. Each successive value may use more of the queue's reserved capacity.</summary>
+/// <summary>
+/// The kind of caller that enqueues a job. Job handlers may exceed the queue's size limit, the queue's own handlers by the most, so that a
+/// full queue still drains if its jobs enqueue further jobs.
+/// </summary>
 internal enum JobOrigin : byte
 {
     Publisher,

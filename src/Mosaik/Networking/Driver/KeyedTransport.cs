@@ -9,10 +9,11 @@ using Mosaik.Waiting;
 namespace Mosaik.Networking.Driver;
 
 /// <summary>
-/// A transport decorator that returns only connections whose peer has proved that it has the network key
-/// (docs/protocol/links.md#the-network-key). It sits below all protocols, so no protocol can skip the check. The client sends an offer (a
-/// fixed marker followed by its proofs), and the server responds with its own proof. The network key is a secret that all nodes share. Each
-/// proof covers a channel binding (TLS keying material and both node ids), so it cannot be replayed on another connection.
+/// A transport decorator that returns only connections whose peer has proved that it has the network key, a secret that all nodes share
+/// (docs/protocol/links.md#the-network-key). It sits below all protocols, so no protocol can skip the check.
+/// <para>The client sends an <i>offer</i>: a fixed marker, followed by two proofs, so that the key can be rotated. The server
+/// responds with its own proof. Each proof covers a channel binding (TLS keying material and both node ids), so it cannot be replayed on
+/// another connection.</para>
 /// </summary>
 /// <remarks>The node owns <paramref name="inner"/>. Rejected peers are recorded in <paramref name="faults"/>.</remarks>
 internal sealed partial class KeyedTransport(ITransport inner, NetworkKey key, LinkContext context, TaskSet tasks, ContactFaults faults) : ITransport

@@ -5,7 +5,10 @@ namespace Mosaik.Networking.Protocol;
 /// <summary>
 /// Defines each of a node's protocols in one place: ALPN names, frame limits, deadlines and connection limits (docs/protocol/links.md).
 /// </summary>
-/// <remarks>Outbound connections use only the primary name. Inbound connections may use any accepted name, and get the same handler.</remarks>
+/// <remarks>
+/// Most protocols use a <i>link</i>: a connection with one bidirectional stream of messages. Outbound connections use only the primary ALPN
+/// name. Inbound connections may use any accepted name, and get the same handler.
+/// </remarks>
 internal sealed class WireProtocol
 {
     private WireProtocol(string name, string alpn, params ImmutableArray<string> alternativeAlpn)

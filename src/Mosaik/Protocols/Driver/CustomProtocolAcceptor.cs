@@ -48,7 +48,7 @@ internal sealed class CustomProtocolAcceptor(
         var connection = inbound.Connection;
         if (await AdmitAsync(connection).ConfigureAwait(false) is not { } authorization)
             return;
-        var authorizationMonitor = _authorizer.WatchAsync(connection, authorization);
+        var authorizationMonitor = _authorizer.WatchAsync(connection, authorization); // closes the connection if the peer loses access
         try
         {
             if (await AcceptAsync(inbound, termination).ConfigureAwait(false) is { } link)
@@ -135,7 +135,7 @@ internal sealed class CustomProtocolAcceptor(
         try
         {
             link = await inbound.AcceptLinkAsync(infiniteDeadline, termination).ConfigureAwait(false);
-            // If the peer chose this variant of the protocol name, both sides first compare their message layouts (schemas).
+            // A peer that supports schema checks connects with a second ALPN name. Both sides then first compare their layouts (message schemas).
             if (link.Alpn == layouts?.Alpn)
             {
                 if (await layouts.ExchangeAsync(link, infiniteDeadline).ConfigureAwait(false) is { } conflict)
@@ -144,7 +144,7 @@ internal sealed class CustomProtocolAcceptor(
                     return null;
                 }
 
-                await link.Receiver.WaitForBytesAsync(termination).ConfigureAwait(false);
+                await link.Receiver.WaitForBytesAsync(termination).ConfigureAwait(false); // the application's first message
             }
 
             var applicationLink = new SynchronizedLink(subsystem, link, protocol.MaxInboundPayload, drainTimeout);

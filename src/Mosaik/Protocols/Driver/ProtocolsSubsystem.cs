@@ -58,7 +58,7 @@ internal sealed class ProtocolsSubsystem(LocalNode node, NetworkDiscovery discov
                 $"cannot be added, because a node can listen for at most {MaxListeners} protocols");
             OptionCheck.Require(
                 node.Router.TryAdd(acceptor.Protocol, acceptor),
-                nameof(Name),
+                nameof(Name), // the error blames the protocol's Name, not this class's property
                 $"is {acceptor.Protocol.Alpn}, for which this node already has a listener; dispose that listener first");
             _acceptors.Add(acceptor);
         }
@@ -178,6 +178,7 @@ internal sealed class ProtocolsSubsystem(LocalNode node, NetworkDiscovery discov
         }
     }
 
+    /// <summary>Closes an outbound link if its peer loses access, and stops tracking the link once it is closed.</summary>
     private async Task WatchAsync(LinkedListNode<SynchronizedLink> listNode, LinkAuthorizer authorizer, LinkAuthorizer.LinkAuthorization authorization)
     {
         var connection = listNode.Value.Connection;

@@ -10,6 +10,7 @@ internal abstract class ServiceInstance(ServiceDefinition definition)
 {
     public ServiceDefinition Definition => definition;
 
+    /// <summary>The id that is derived from the instance's name.</summary>
     public StoreId StoreId => definition.Store;
 
     /// <summary>The number of open handles, guarded by the lock of the <see cref="ServiceRegistry"/>.</summary>
@@ -24,7 +25,10 @@ internal abstract class ServiceInstance(ServiceDefinition definition)
     /// </summary>
     public virtual ExportedState? Export() => null;
 
-    /// <summary>If <paramref name="idWithoutSafety"/> identifies this collection, waits until the local replica has all acknowledged writes.</summary>
+    /// <summary>
+    /// Waits until the local replica has all acknowledged writes, but only if <paramref name="idWithoutSafety"/> identifies this collection.
+    /// Unlike the actual group id, that id does not depend on the quorum settings.
+    /// </summary>
     public virtual ValueTask CatchUpAsync(GroupId idWithoutSafety, CancellationToken cancellationToken) => default;
 
     /// <summary>Performs any final writes before the node leaves the Raft group. May be called more than once.</summary>

@@ -8,8 +8,8 @@ namespace Mosaik.Collections.Protocol.Merging;
 /// A three-way merge of a keyed collection after a network partition in which both sides accepted writes. The other side's (remote) log has
 /// won, so the local log was rolled back, and this class writes the lost local changes again. For example, if both sides started with
 /// {a: 1}, the local side added b, and the remote side added c, the merge proposes "add b".
-/// <para>The <i>fork</i> is the last entry that both logs share. Local changes are relative to the <i>base</i>, which is the fork or, after an
-/// earlier merge, the last local entry that is already merged.</para>
+/// <para>The <i>fork</i> is the last entry that both logs share. The <i>base</i> is the entry after which the unmerged local changes start.
+/// The two are the same, unless an earlier merge has already covered part of the local log.</para>
 /// </summary>
 /// <remarks>
 /// <list type="number">
@@ -20,16 +20,17 @@ namespace Mosaik.Collections.Protocol.Merging;
 /// <item><see cref="BuildNextBatch"/> proposes the pending changes as commands, tagged to tell them from the application's commands.</item>
 /// <item><see cref="OnCommitted"/> updates the preview, because the application and other members keep writing meanwhile.</item>
 /// </list>
-/// <para>If the application writes a key that has a pending change, that change is sent ahead of the write, as its <i>prerequisite</i>.</para>
-/// <para>A <c>key</c> parameter is any item that has the key, and a null value means that the key is absent. A single-value collection has
-/// one key. Methods that return <c>IEnumerable&lt;int&gt;</c> are coroutines: they yield each step's cost, so that the caller can pause.</para>
+/// <para>An item holds a key and its value. A <c>key</c> parameter is any item with that key, such as a change's <c>LatestItem</c>. A null item
+/// means that the key is absent. <c>Core.Find(key)</c> searches the preview, and <c>Core.Find(items, key)</c> searches the given items.</para>
+/// <para>Methods that return <c>IEnumerable&lt;int&gt;</c> are coroutines: they yield each step's cost, so that the caller can pause.</para>
 /// </remarks>
 internal abstract class KeyedMerge(CollectionCore core, PeerId localPeer, MergeScope scope, MergeReplay replay) : Merge(core, localPeer, scope, replay)
 {
     private readonly Queue<StoredItem> _pendingKeys = new();
     private readonly List<StoredItem> _inFlightKeys = [];
 
-    // Keys whose pending changes were proposed early, because an application command depends on them.
+    // If the application writes a key that has a pending change, that change is sent ahead of the write, as its "prerequisite". These are the
+    // keys whose prerequisites have been sent.
     private readonly HashSet<ulong> _prerequisiteKeyHashes = [];
 
     // Keys whose pending changes may commit after an application command that depends on them, for example because the batch of
@@ -50,16 +51,17 @@ internal abstract class KeyedMerge(CollectionCore core, PeerId localPeer, MergeS
     /// </summary>
     public HashSet<UInt128> SupersededValues { get; } = [];
 
+    /// <summary>Returns an immutable copy of the preview. The revision only labels the copy for readers, so this class passes 0.</summary>
     public CollectionState GetPreview(ulong revision) => Core.Freeze(revision);
 
     /// <summary>
     /// Returns the merge commands that must be committed before an application command, so that the command has the same effect on the
-    /// committed state as on the preview.
+    /// committed <paramref name="state"/> as on the preview.
     /// </summary>
     public List<byte[]> BuildPrerequisites(byte[] command, CollectionState state)
     {
         if (MergeMarker.HasMergeTag(Core, command))
-            return [];
+            return []; // the merge's own commands need none
 
         // Simulate the command on both states, because it may change only one of them. Removing a key whose insertion is pending changes
         // only the preview. Writing to a write-once cell whose value is pending changes only the committed state.
@@ -99,17 +101,18 @@ internal abstract class KeyedMerge(CollectionCore core, PeerId localPeer, MergeS
         _inFlightKeys.Clear();
     }
 
+    // A collection that holds a single value is not keyed. It is treated as having one key.
     protected ulong HashKey(StoredItem key) => Core.IsKeyed ? XxHash3.HashToUInt64(key.KeyBytes) : 0;
 
-    /// <summary>Hashes a key together with its value. A null item means that the key is absent.</summary>
+    /// <summary>Hashes a key together with its value. An absent key (null item) uses another seed, to tell it from an empty value.</summary>
     protected UInt128 HashKeyAndValue(StoredItem key, StoredItem? item) =>
         item is null ? XxHash128.HashToUInt128(Core.IsKeyed ? key.KeyBytes : default, seed: 1) : XxHash128.HashToUInt128(item.Bytes);
 
     protected bool IsPending(StoredItem key) => !StoredItem.AreEqual(Core.Find(key), Core.Find(CommittedItems, key));
 
     /// <summary>
-    /// Replays the local log to fill <see cref="SupersededValues"/>, adding those of an earlier merge that this merge has interrupted.
-    /// <paramref name="onEntry"/> receives each entry after the point where the logs diverged.
+    /// Replays the local log to fill <see cref="SupersededValues"/>. If this merge has interrupted <paramref name="unfinishedMerge"/>, it also
+    /// inherits that merge's values. <paramref name="onEntry"/> receives each entry after the fork.
     /// </summary>
     protected IEnumerable<int> ReplayLocal(Merge? unfinishedMerge, Func<AppliedEntry, IEnumerable<int>> onEntry)
     {
@@ -149,7 +152,7 @@ internal abstract class KeyedMerge(CollectionCore core, PeerId localPeer, MergeS
         foreach (var key in keys.Concat(additionalKeys))
         {
             var remote = Core.Find(CommittedItems, key);
-            if (resolvedKeys.Add(HashKeyAndValue(key, item: null)))
+            if (resolvedKeys.Add(HashKeyAndValue(key, item: null))) // hashes only the key, to resolve each key once
             {
                 var result = Resolve(key, Core.Find(local, key), remote);
                 if (!StoredItem.AreEqual(result, remote))
@@ -184,11 +187,14 @@ internal abstract class KeyedMerge(CollectionCore core, PeerId localPeer, MergeS
             && (StoredItem.AreEqual(remote, baseValue) || remote is null || SupersededValues.Contains(HashKeyAndValue(key, remote)));
     }
 
-    /// <summary>Adds a local change to the report, either as merged or as discarded in a conflict. Returns true for a conflict.</summary>
+    /// <summary>
+    /// Adds a local change to the report, either as merged or as discarded in a conflict. Returns true for a conflict.
+    /// <paramref name="wasMerged"/> means that the change had already reached the remote side.
+    /// </summary>
     protected bool ReportOutcome(StoredItem key, StoredItem? local, StoredItem? result, bool wasMerged)
     {
         if (StoredItem.AreEqual(local, Core.Find(Replay.BaseItems, key)) && StoredItem.AreEqual(local, Core.Find(Replay.ForkItems, key)))
-            return false;
+            return false; // the key has not changed locally
         if (wasMerged || StoredItem.AreEqual(local, result))
         {
             Report.MergedCount++;
@@ -202,7 +208,8 @@ internal abstract class KeyedMerge(CollectionCore core, PeerId localPeer, MergeS
     }
 
     /// <summary>
-    /// Updates the preview. If the leader runs the Rust implementation, even an entry without the merge tag may be from a merge.
+    /// Updates the preview with a committed entry. <paramref name="mayBeFromMerge"/> can be true even for an entry without the merge tag, if the
+    /// leader runs the Rust implementation.
     /// </summary>
     protected override void OnCommitted(AppliedEntry entry, bool mayBeFromMerge)
     {
@@ -221,7 +228,8 @@ internal abstract class KeyedMerge(CollectionCore core, PeerId localPeer, MergeS
             }
             else if (mayBeFromMerge && IsStale(entry, key, change.After) && Core.CanReplace(change.After))
             {
-                // Commands cannot check versions, so a delayed merge command has overwritten a newer write. Propose the newer write again.
+                // Merge commands are unconditional, so a delayed one has overwritten a newer write. Propose the newer write again. CanReplace
+                // excludes write-once values, for which that is impossible.
                 PostponeTakeover();
                 _pendingKeys.Enqueue(key);
                 _unorderedKeyHashes.Add(HashKey(key));
@@ -229,6 +237,7 @@ internal abstract class KeyedMerge(CollectionCore core, PeerId localPeer, MergeS
             }
             else if (!StoredItem.AreEqual(change.Before, previewValue))
             {
+                // The key had a pending change, and this write replaces it.
                 Report.OnPendingChangeReplaced(previewValue, change.After);
             }
 
@@ -248,7 +257,10 @@ internal abstract class KeyedMerge(CollectionCore core, PeerId localPeer, MergeS
         }
     }
 
-    /// <summary>Whether a merge command has written a value that is older than the value in the preview.</summary>
+    /// <summary>
+    /// Whether a merge command has written a value that is older than the value in the preview. Either the application has overwritten the value
+    /// during this merge, or another member may be merging an earlier part of the local log.
+    /// </summary>
     protected virtual bool IsStale(AppliedEntry entry, StoredItem key, StoredItem? value) =>
         (entry.IsMergeCommand && _valuesOverwrittenDuringMerge.Contains(HashKeyAndValue(key, value)))
         || (MayOverlapOtherProposer && SupersededValues.Contains(HashKeyAndValue(key, value)));
@@ -330,6 +342,7 @@ internal abstract class KeyedMerge(CollectionCore core, PeerId localPeer, MergeS
     {
         public List<byte[]> Commands { get; } = [];
 
+        /// <summary>For each key, the writes that this member has seen. Empty unless the subclass tracks them.</summary>
         public List<KeyVersion> Versions { get; } = [];
 
         public long Bytes { get; set; }

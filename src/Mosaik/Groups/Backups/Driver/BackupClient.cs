@@ -21,6 +21,7 @@ internal sealed record BackupClient(BackupStore Store, ObjectCodec Codec, TimePr
     /// <summary>Decides whether to retry a request after its third or a later failure. If null, the third failure is thrown.</summary>
     public Func<BackupException, bool>? ShouldRetry { get; init; }
 
+    /// <summary>A client for the same store, for metadata objects that are stored without encryption.</summary>
     public BackupClient UnencryptedClient => this with { Codec = ObjectCodec.Plaintext };
 
     /// <summary>Opens a store for a tool that runs no node.</summary>
@@ -83,6 +84,7 @@ internal sealed record BackupClient(BackupStore Store, ObjectCodec Codec, TimePr
 
     public void Dispose() => Store.Dispose();
 
+    // Adapts a request without a result to RunWithRetriesAsync. The value is ignored.
     private static async Task<bool> ReturnTrueAfterAsync(Task request)
     {
         await request.ConfigureAwait(false);
@@ -132,6 +134,7 @@ internal sealed record BackupClient(BackupStore Store, ObjectCodec Codec, TimePr
                 }
             }
 
+            // Exponential backoff, with a jitter between 50% and 100% of the delay.
             await DelayAsync(delay * (0.5 + (Random.NextDouble() / 2)), cancellationToken).ConfigureAwait(false);
             delay = TimeMath.Min(2 * delay, MaxRetryDelay);
         }

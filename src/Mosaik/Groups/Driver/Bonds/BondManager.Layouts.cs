@@ -14,10 +14,12 @@ internal sealed partial class BondManager
 {
     private LayoutClaim? CreateLocalLayoutClaim() => _context.Layouts is { } layouts ? CreateLayoutClaim(layouts) : null;
 
+    // The peer's claim is in the extension, the optional part of its handshake.
     private bool HasCompatibleTypes(SignedPeerEntry peer, BondExtension? extension) =>
         _context.Layouts is not { } layouts || layouts.CheckCompatibility(peer, extension, CreateLayoutClaim(layouts));
 
-    private LayoutClaim CreateLayoutClaim(LayoutGuard layouts) => layouts.CreateClaim(_observer.Progress, All.Length + 1);
+    // Besides the layouts (schemas), a claim says whether this node has log entries, and counts its connected members plus itself.
+    private LayoutClaim CreateLayoutClaim(LayoutGuard layouts) => layouts.CreateClaim(_observer.Progress, memberCount: All.Length + 1);
 
     /// <summary>Sends a handshake response to a rejected peer, and waits until the peer has read it and closed the link.</summary>
     private async ValueTask SendRejectionResponseAsync(Link link, byte[] response)

@@ -15,10 +15,12 @@ namespace Mosaik.Groups.Driver.Definitions;
 /// second, empty group. Groups with the same name are called <i>siblings</i>, and all siblings form a <i>family</i>.</para>
 /// <para>1. Resolve: passes the siblings on disk and on peers to the <see cref="DefinitionResolver"/>. The resolver picks the group to
 /// join, or reports a conflict. A conflict <i>suspends</i> this node, which then takes no part in the group.</para>
-/// <para>2. Advance: decides whether this node may bootstrap (create) that group. A new group with a quorum may take its initial data from
-/// a <i>seed</i>, which is a sibling on disk that needed no quorum (<c>Safety.Available</c>).</para>
+/// <para>2. Advance: decides whether this node may bootstrap (create) that group. If the group needs a quorum now but used to run without one,
+/// its <i>old log</i> may still be on disk. The old log is then copied into the new group. The code calls this "converting the seed".</para>
 /// <para>3. Announce: publishes the group's state in this node's peer entry, which discovery gossips to all nodes.</para>
 /// </remarks>
+/// <param name="context">The group's options and current id.</param>
+/// <param name="registration">The group's record in the node's list of open groups. It holds the definition.</param>
 internal sealed class DefinitionDriver(GroupContext context, OpenGroupRegistration registration)
 {
     private readonly DefinitionResolver _resolver = new(registration.Definition, registration);
@@ -45,7 +47,10 @@ internal sealed class DefinitionDriver(GroupContext context, OpenGroupRegistrati
     public TimeSpan NextDeadline =>
         Pacer.IsWaiting || _bootstrapGuard is null ? Pacer.NextDeadline : TimeMath.Min(_bootstrapGuard.NextDeadline, Pacer.NextDeadline);
 
-    /// <summary>The announcement that a node publishes as soon as it opens a group.</summary>
+    /// <summary>
+    /// The announcement that a node publishes as soon as it opens a group. If the group has a directory (<paramref name="isStored"/>), the
+    /// Opening flag tells peers that the node has yet to read it.
+    /// </summary>
     public static DiscoveredGroup? CreateInitialAnnouncement(GroupDefinition definition, GroupOptions options, bool isStored) => ApplyOptions(
         options,
         new DiscoveredGroup(definition.Id, definition.Safety, GroupStateFlags.None) { Description = definition.Description },
@@ -92,11 +97,12 @@ internal sealed class DefinitionDriver(GroupContext context, OpenGroupRegistrati
             return;
         }
 
+        // The guard decides whether bootstrapping is safe, given the peers' groups, the old log's members and any restore from a backup.
         _bootstrapGuard ??= new BootstrapGuard(context);
         Bootstrap = _bootstrapGuard.Evaluate(Resolution, _peerGroups, Scan?.SeedMembers ?? [], bonds, restore?.GetDecision());
         Bootstrap = Pacer.Apply(Bootstrap, bonds, core.ElectionDeadline);
         if (progress == LocalProgress.HasEntries)
-            Bootstrap = Bootstrap with { ConvertsSeed = false }; // another node has converted the seed, and this node is receiving it
+            Bootstrap = Bootstrap with { ConvertsSeed = false }; // another node has copied its old log, and this node is receiving the entries
     }
 
     /// <summary>
@@ -119,7 +125,8 @@ internal sealed class DefinitionDriver(GroupContext context, OpenGroupRegistrati
             return;
         _lastAnnouncement = announcement;
 
-        // The node picks one group as its anchor, and must reach that group's quorum before it bootstraps another group.
+        // To keep the minority side of a partition from creating groups, the node must first reach the quorum of one existing group, its anchor.
+        // Groups that are sized by the Replicas setting qualify, because they all run on the same nodes.
         var canBeAnchor = context.UsesReplicasSetting && isBootstrapped && Conflict is null;
         context.NodeContext.Definitions.Announce(registration, isListed, CreateAnnouncement(flags), canBeAnchor);
     }
@@ -138,11 +145,14 @@ internal sealed class DefinitionDriver(GroupContext context, OpenGroupRegistrati
     {
         const GroupStateFlags OnDisk = GroupStateFlags.Bootstrapped | GroupStateFlags.Stored;
         var localGroup = new DiscoveredGroup(context.GroupId, context.Safety, flags) { Description = registration.Definition.Description };
+
+        // If the scan has found a conflict, its list also includes this group, provided that this group is on disk.
         var storedGroup = Scan?.ConflictingGroups.FirstOrDefault(s => s.Id == localGroup.Id && s.HasFlags(OnDisk));
         if (storedGroup is not null || context.Layouts is { IsDirectoryIncompatible: true })
             flags |= OnDisk; // the directory has data, even if this node has not opened it or cannot read its types
         if (!context.IsSuspended)
         {
+            // Until the group exists, tell the peers where this node's old log ends.
             var seedPosition = flags.HasFlag(GroupStateFlags.Bootstrapped) ? null : Resolution.SeedGroup?.SeedPosition;
             return ApplyOptions(context.Options, localGroup with { SeedPosition = seedPosition }, flags);
         }
@@ -172,7 +182,8 @@ internal sealed class DefinitionDriver(GroupContext context, OpenGroupRegistrati
             if (context.Options.Safety is Safety.MajorityProfile)
                 _peerGroups = _storedGroups.MergeRememberedGroups(_peerGroups); // adds the groups on the disks of stopped peers
 
-            // Giving a collection a secret changes its family, but other replicas may still store the data without the secret.
+            // Giving a collection a secret changes its family, but other replicas may still store the data without the secret. A node that
+            // refuses risky configurations (IsStrict) treats those groups as siblings too.
             if (context.NodeContext.Policy.IsStrict && registration.Definition.FamilyWithoutSecret is { } family)
                 _peerGroups = [.. _peerGroups, .. peers.Find(registration.Definition with { Family = family }, includeInferred: false)];
         }

@@ -11,7 +11,7 @@ namespace Mosaik.Groups.Persistence.Protocol;
 /// Every header contains Raft's current term and vote. They therefore need no separate file, and the batch that is written after a torn
 /// write records them again.
 /// </remarks>
-/// <param name="Salt">The random value from the segment's header. It prevents payload bytes from being mistaken for a batch header.</param>
+/// <param name="Salt">The random value of the segment (log file). It prevents payload bytes from being mistaken for a batch header.</param>
 /// <param name="Number">The batch number. The numbering continues across segments.</param>
 /// <param name="BatchCount">How many consecutive batch numbers this batch uses. It is greater than 1 only if several batches were merged.</param>
 /// <param name="BodyLength">The length of the body, which follows the header.</param>
@@ -59,6 +59,7 @@ internal readonly record struct BatchHeader(
         BinaryPrimitives.WriteUInt64LittleEndian(headerBytes[TermOffset..], Term.Value);
         if (Vote is { } vote)
         {
+            // A member is identified by its node id and its incarnation, which changes if the node loses its state. All zeros means no vote.
             vote.PeerId.CopyTo(headerBytes[VoteOffset..]);
             vote.Incarnation.CopyTo(headerBytes[(VoteOffset + Primitives.PeerId.Length)..]);
         }

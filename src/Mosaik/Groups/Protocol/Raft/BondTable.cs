@@ -9,7 +9,7 @@ internal sealed class BondTable
 
     public int Count => _bonds.Count;
 
-    /// <summary>The number of the most recently added bond, even if it has closed since.</summary>
+    /// <summary>The serial number of the most recently added bond, even if that bond has closed since.</summary>
     public long NewestBondNumber { get; private set; }
 
     /// <summary>Whether any connected member is known to have log entries.</summary>
@@ -24,7 +24,7 @@ internal sealed class BondTable
 
     public bool Contains(PeerId peer) => BinarySearch(peer) >= 0;
 
-    /// <summary>Finds the bond with this peer id and incarnation.</summary>
+    /// <summary>Finds the bond to exactly this member. A peer that has restarted without its state is a different member.</summary>
     public BondView? Find(GroupMember member) => Find(member.PeerId) is { } bond && bond.Member == member ? bond : null;
 
     public bool Contains(GroupMember member) => Find(member) is not null;

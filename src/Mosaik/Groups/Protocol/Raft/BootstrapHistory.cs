@@ -3,12 +3,13 @@ using Mosaik.Primitives;
 namespace Mosaik.Groups.Protocol.Raft;
 
 /// <summary>
-/// Tracks whether Raft's log matching property holds, meaning that an index and a term identify the same entry on all members. In Available
-/// mode, a group can be bootstrapped more than once, and every bootstrap writes entries in term 1. A lineage id records which bootstrap
-/// wrote the local entries (docs/protocol/groups.md#terms-and-lineage).
+/// Tracks whether Raft's log matching property holds, meaning that an index and a term identify the same entry on all members.
+/// <para>In Available mode, which needs no fixed quorum, nodes that cannot reach each other may each bootstrap (create) the same group. Later
+/// terms have a random part that makes them unique, but every bootstrap starts with term 1. An id, the <i>lineage</i>, therefore records which
+/// bootstrap wrote the local entries of term 1 (docs/protocol/groups.md#terms-and-lineage).</para>
 /// </summary>
 /// <param name="bonds">The open connections to other members.</param>
-/// <param name="hasSingleBootstrap">True in Majority mode, where a group has one bootstrap and log matching always holds.</param>
+/// <param name="hasSingleBootstrap">True in Majority mode (standard Raft), where log matching always holds.</param>
 internal sealed class BootstrapHistory(BondTable bonds, bool hasSingleBootstrap)
 {
     /// <summary>The id of the bootstrap; null if the log has no entries of term 1, or the id is unknown.</summary>
@@ -21,8 +22,8 @@ internal sealed class BootstrapHistory(BondTable bonds, bool hasSingleBootstrap)
     public bool HasHadLegacyPeer { get; private set; }
 
     /// <summary>
-    /// Whether log matching holds for entries of this term. Legacy peers break it in two ways: they increment terms by one, so two leaders
-    /// can share a term, and they can keep conflicting entries that precede a matching entry.
+    /// Whether log matching holds for entries of this term. Legacy peers break it in two ways. Their terms have no random part, so two leaders
+    /// can share a term. They can also keep conflicting entries that precede a matching entry.
     /// </summary>
     public bool HasLogMatching(Term term) => hasSingleBootstrap || (term != Term.One && !HasHadLegacyPeer);
 

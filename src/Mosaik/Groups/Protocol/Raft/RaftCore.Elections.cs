@@ -12,14 +12,13 @@ namespace Mosaik.Groups.Protocol.Raft;
 // - _quorum holds the rules of the safety mode. Majority mode has a voter set. In Available mode, each side of a partition elects a leader.
 // - A member can abstain: it does not oppose the candidate, but stays out of the quorum.
 // - A new group waits for the bootstrap delay before its first election, so that its members can find each other.
-// - The leader of term 1 gives the log an id, its lineage, which tells apart logs that were started independently.
 //
 // The driver (the group's event loop) calls the public methods. Between BeginInput and EndInput, _step collects the resulting messages and
 // events in RaftEffects. A bond is the connection to another member. Message handlers return false on a protocol violation.
 internal sealed partial class RaftCore
 {
     /// <summary>
-    /// The bootstrap flags, <see cref="BondTraits.New"/> and <see cref="BondTraits.BootstrapsEarly"/>, that this node announces in a handshake.
+    /// The flags that tell a peer, in the handshake, whether this node is new to the group and whether it would hold an early election.
     /// </summary>
     public BondTraits BootstrapTraits => _earlyElection.Traits;
 
@@ -31,7 +30,10 @@ internal sealed partial class RaftCore
     /// </summary>
     public bool CanReachQuorum => !_quorum.QuorumStatus.LacksQuorum || (HasLeaderContact && !HasTooFewVotersForWrites);
 
-    /// <summary>Whether the driver delays this member's first election. The driver calls <see cref="Advance"/> when the delay ends.</summary>
+    /// <summary>
+    /// Whether the driver holds back this group's first election, to stagger the elections of many new groups. The driver calls
+    /// <see cref="Advance"/> when the wait ends.
+    /// </summary>
     public bool IsAwaitingBootstrapTurn { get; set; }
 
     private bool IsElectionTimerPaused => IsAwaitingBootstrapTurn && Role == RaftRole.Follower && _acceptedLeader is null;
@@ -39,6 +41,7 @@ internal sealed partial class RaftCore
     // A node is fenced during a split-brain conflict, and unloaded while its state machine has dropped its data to free memory.
     private bool MayLead => State == RaftState.Running && _isAuthorized && _quorum.IsVoter && !_isFenced && !IsUnloaded;
 
+    // Covers only this node's own state. Callers also ask _quorum.MayRequestVotes, which considers the log and the connected members.
     private bool MayCampaign => MayLead && _quorum.IsWillingToCampaign && !_isIsolatedByConnectionLimit;
 
     private bool HasLeaderContact => _acceptedLeader is { } leader && _bonds.Contains(leader.Member.PeerId)
@@ -55,6 +58,7 @@ internal sealed partial class RaftCore
     /// <inheritdoc cref="RaftSettings.TimeoutExtension"/>
     public void SetTimeoutExtension(TimeSpan extension) => _settings.TimeoutExtension = extension;
 
+    /// <summary>Sets whether this node may take part in creating (bootstrapping) a new group.</summary>
     public void SetBootstrapPermit(BootstrapPermit permit) => _quorum.SetBootstrapPermit(permit);
 
     /// <summary>
@@ -84,7 +88,10 @@ internal sealed partial class RaftCore
         && _log.Configs.FindEntry(_log.Last.Index.Value) is { Change: ConfigChangeKind.Rebuild, VoterSet.Count: 1 } recoveryEntry
         && recoveryEntry.Subject == _settings.Member;
 
-    /// <summary>Applies a log that ends with a recovery entry, and continues the log at <paramref name="target"/>.</summary>
+    /// <summary>
+    /// After <see cref="Recover"/>, applies the log and continues it at <paramref name="target"/>, so that the indexes of lost entries
+    /// are not reused.
+    /// </summary>
     public void SkipLogTo(LogCursor target, TimeSpan now, RaftEffects effects)
     {
         BeginInput(now, effects);
@@ -120,7 +127,7 @@ internal sealed partial class RaftCore
     private void OnElectionTimeout()
     {
         _quorum.ReportMissingQuorum();
-        if (!_electionTimer.AllowsCandidacy)
+        if (!_electionTimer.AllowsCandidacy) // the bootstrap delay is still running
         {
             _electionTimer.WaitUntilAllowed();
             return;
@@ -142,7 +149,7 @@ internal sealed partial class RaftCore
         _electionTimer.Restart();
     }
 
-    /// <summary>Campaigns immediately, or as soon as the startup delay has elapsed.</summary>
+    /// <summary>Campaigns immediately, or as soon as the bootstrap delay has elapsed.</summary>
     private void CampaignNow()
     {
         if (MayCampaign && _electionTimer.AllowsCandidacy && _quorum.MayRequestVotes(_log.Last))
@@ -156,7 +163,8 @@ internal sealed partial class RaftCore
         _electionTimer.FireWhenAllowed();
     }
 
-    // Leadership transfer: the named successor campaigns without waiting for its election timer, unless it is about to stop (Final).
+    // Leadership transfer: the named successor campaigns without waiting for its election timer. Its log must match the leader's (IsInSync),
+    // and it must not be about to stop (Final).
     private void CampaignAsSuccessor()
     {
         if (IsInSync && MayCampaign && Departure != DeparturePhase.Final && _quorum.MayRequestVotes(_log.Last))
@@ -165,6 +173,7 @@ internal sealed partial class RaftCore
 
     private void BecomeCandidate(bool isSuccessor = false)
     {
+        // The next term is not always _term + 1. Available mode skips terms, so that the sides of a partition use different terms.
         var nextTerm = _quorum.GetNextTerm(_term);
         if (!RaftWire.IsInRange(nextTerm))
         {
@@ -192,6 +201,8 @@ internal sealed partial class RaftCore
         _electionTimer.Stop();
         _restartBarrier.OnElected();
         _step.RaiseEvent(new RaftEvent.LeaderElected(_settings.LocalId, _term));
+
+        // The first leader gives the log an id, its lineage, which tells apart logs that were started independently.
         if (_term == Term.One)
             _bootstrapHistory.StartLineage(_settings.Member);
         _leadership.Start();
@@ -219,7 +230,7 @@ internal sealed partial class RaftCore
     {
         _term = term;
         _votedFor = vote;
-        _bootstrapHistory.InvalidateComparisons();
+        _bootstrapHistory.InvalidateComparisons(); // what is known about the peers' logs holds for one term only
         _earlyElection.Disable();
     }
 
@@ -227,7 +238,7 @@ internal sealed partial class RaftCore
     private void ClearRoleState()
     {
         EndQuiescence(); // quiescence is the pause of heartbeats in an idle group
-        FlushResponse();
+        FlushResponse(); // sends any queued AppendEntries response to the old leader
         if (Leader is { } formerLeader)
             _step.RaiseEvent(new RaftEvent.LeaderLost(formerLeader, _term));
         _leadership?.StepDown();
@@ -247,6 +258,8 @@ internal sealed partial class RaftCore
         bond.HasLog |= !request.Last.Index.IsZero;
         if (IsDisruptive(bond, request))
             return true;
+
+        // A successor's request reveals a leadership transfer. Pending calls then wait for the new leader instead of failing.
         if (request.IsSuccessor && _term < request.Term)
             _callsAcrossLeaderTransfer.OnHandoverAnnounced(_term, LeaderBond, lastIndex: null);
         if (request.Term > _term)
@@ -272,9 +285,8 @@ internal sealed partial class RaftCore
     }
 
     /// <summary>
-    /// If there is no leader, shortens the election timer to campaign in a term above <paramref name="requestedTerm"/>. A candidate outside
-    /// the voter set that cannot win can still use up the votes of outdated members. If it always timed out first, it would otherwise block
-    /// elections indefinitely.
+    /// Makes this node campaign soon, in a term above <paramref name="requestedTerm"/>, if there is no leader. The candidate of that term
+    /// cannot win, but it uses up the votes of members with outdated logs. If it always timed out first, no election would ever succeed.
     /// </summary>
     private void PreemptCandidate(Term requestedTerm)
     {
@@ -295,7 +307,8 @@ internal sealed partial class RaftCore
         if (_votedFor is { } vote && vote != candidate)
             return Vote.Denied;
 
-        // The local log does not count against the candidate if this node has diverged or was on the smaller side.
+        // The local log does not count against the candidate if it is already known to conflict with a leader's log (Diverged), or if this node
+        // was on the smaller side.
         if (State == RaftState.Diverged || side == PartitionSideOrder.Larger)
             return CastVote(candidate, Vote.Abstained);
 
@@ -313,6 +326,8 @@ internal sealed partial class RaftCore
 
         if (_quorum.ShouldWithholdVote(last))
             return Vote.Denied; // the candidate's log is up to date, but the group must not start yet
+
+        // Majority mode grants the vote. In Available mode, a member abstains if it is behind, has only just joined, or is an observer.
         return CastVote(candidate, _quorum.DecideVote(areLogsEqual: _log.Last == last, _electionTimer.IsRecentlyJoined));
     }
 

@@ -7,7 +7,7 @@ namespace Mosaik.Groups.Protocol.Raft;
 // 1. BeginLeaving announces the departure, so that the leader can replace this node in the voter set.
 // 2. FinishLeaving makes the departure final, which means that the node may stop at any moment.
 // 3. On a leader, TransferLeadership hands over to a successor. Pending calls (application requests) wait for the successor instead of
-//    failing. _callsAcrossLeaderTransfer tracks those calls, and its Term is the old leader's term.
+//    failing. _callsAcrossLeaderTransfer holds those calls. While it does, its Term is the old leader's term.
 // An idle group suspends its heartbeats (quiescence), so steps 1 and 3 first wake the group.
 internal sealed partial class RaftCore
 {
@@ -16,7 +16,7 @@ internal sealed partial class RaftCore
     /// <summary>Whether a leadership transfer is in progress. The driver delays new calls until this is false.</summary>
     public bool ShouldPauseCalls => _callsAcrossLeaderTransfer.Term is not null || AwaitsSuccessor;
 
-    /// <summary>Whether the voter set was ever resized, so that members of earlier releases cannot read the log.</summary>
+    /// <summary>Whether the voter set was ever resized. Only a resize stores a target size in the log, and earlier releases cannot read it.</summary>
     public bool IsResized => _log.Configs.Current?.TargetSize is not null;
 
     /// <summary>The voter count, zone, name and feature levels (state machine versions) that this node announces in a handshake.</summary>
@@ -32,6 +32,7 @@ internal sealed partial class RaftCore
     /// <inheritdoc cref="KnownMembers.Voters"/>
     public IReadOnlyList<VoterRecord> VoterRecords => _knownMembers.Voters;
 
+    // A transfer was announced, and this node neither leads nor has matched its log with a new leader yet.
     private bool AwaitsSuccessor => _callsAcrossLeaderTransfer.IsHandoverAnnounced && !IsInSync;
 
     private BondView? LeaderBond => _acceptedLeader is { } leader ? _bonds.Find(leader.Member) : null; // the connection to the leader
@@ -87,12 +88,13 @@ internal sealed partial class RaftCore
     private void AdvanceTransferAndDeparture()
     {
         RecordEntriesSurvivingTransfer();
-        _callsAcrossLeaderTransfer.EndStep();
+        _callsAcrossLeaderTransfer.EndStep(); // redirects the calls that are not in the log, and fails those that have waited too long
         var currentLeader = _leadership is not null ? _settings.Member : LeaderBond?.Member;
-        _departure.Evaluate(currentLeader, AwaitsSuccessor);
+        _departure.Evaluate(currentLeader, AwaitsSuccessor); // decides whether a leaving node may stop without the leader's permission
     }
 
-    // Records which entries of the old leader's term are in the successor's log. This must happen before the log is compacted.
+    // Records which entries of the old leader's term are in the successor's log, which shows whether a pending call must be sent again. This
+    // must happen before the log is compacted.
     private void RecordEntriesSurvivingTransfer()
     {
         if (_callsAcrossLeaderTransfer.Term is { } term)

@@ -11,10 +11,11 @@ namespace Mosaik.Groups.Protocol.Readiness;
 /// <para>A rolling update replaces the next replica as soon as this replica is ready. The node therefore normally stays unready until it
 /// has <i>settled</i>: it has caught up and, if it must replace a missing voter, has become a voter.</para>
 /// <para>That rule can deadlock. Suppose that release 2 adds a group that needs two of three replicas. The first updated replica is the only
-/// one that opens the group, so it never settles, and the second replica is never updated. A rollback to a release that uses a group which
-/// the other voters have <i>closed</i> (no longer open) has the same problem.</para>
+/// one that opens the group, so it never settles, and the second replica is never updated. A rollback has the same problem if the old release
+/// uses a group that the current release does not open. That group is <i>closed</i> on the other voters.</para>
 /// <para>Such a group reports AwaitingReplicas, and then Bootstrapping during its election. Both states count as ready. An isolated node
-/// also sees too few voters, so these states need evidence, such as another group of this node having a quorum (HasMultiVoterQuorum).</para>
+/// also sees too few voters, but must not count as ready. These states therefore need evidence that the node is not isolated, such as another
+/// of its groups having a quorum of several voters (HasMultiVoterQuorum).</para>
 /// </remarks>
 internal static class ReadinessRule
 {
@@ -42,7 +43,7 @@ internal static class ReadinessRule
             return ComponentReadiness.NotReady($"is suspended on this node: {suspension.Reason}");
         if (!status.IsAuthorized)
             return ComponentReadiness.NotReady("does not admit this node, because the node has no valid ticket");
-        if (status is { AwaitsBackup: true, Leader: null })
+        if (status is { AwaitsBackup: true, Leader: null }) // the group may not start until the backup has been checked or restored
             return ComponentReadiness.NotReady($"has no data: {status.BootstrapBlocker}");
         if (!status.IsOnline)
         {
@@ -61,13 +62,15 @@ internal static class ReadinessRule
     }
 
     /// <summary>
-    /// Whether a member that has been serving has evidence that the other members have no leader either. An unresponsive voter proves
-    /// nothing, because it may be part of a working quorum on the other side of a partition.
+    /// Whether the other members have no leader either, so that taking this replica out of service would not help.
     /// </summary>
     private static bool IsLeaderlessEverywhere(GroupReadinessInputs group)
     {
         if (group is not { RequiresQuorum: true, HasSettled: true, Status.Leader: null })
             return false;
+
+        // Without a quorum, each voter must be accounted for: connected, or known to have shut down. An unresponsive voter may be part of a
+        // working quorum on the other side of a partition. With a quorum, a short time without a leader is an ordinary election.
         return group.Status.QuorumStatus.LacksQuorum ? group.AreAllVotersAccountedFor : group.TimeWithoutLeader < GracePeriod;
     }
 
@@ -79,8 +82,8 @@ internal static class ReadinessRule
     {
         var quorum = group.Status.QuorumStatus;
 
-        // Only a member that has settled rules out a rolling update as the cause. Having been online briefly does not, because a node can
-        // follow a leader whose other voters have already closed the group.
+        // The deadlock cannot affect a member that has already settled, or a group that needs no quorum. A member that was only briefly online
+        // can still be affected: it may have followed a leader whose other voters had already closed the group.
         if (group.HasSettled || quorum.QuorumSize == 0)
             return null;
 

@@ -64,6 +64,7 @@ internal sealed partial class HealthAnalyzer
         foreach (var group in _overview.Groups)
         {
             // Skip queues without a leader. Their root cause is the lost quorum, which another rule reports.
+            // Subjects names the affected group. ToList is needed because the rules read _problems.
             if (group is { Leader: not null, Queue: { } queue })
                 _problems.AddRange(GetQueueProblems(group.Name, queue).Select(p => p with { Subjects = ToSubjects([group], p.Level) }).ToList());
         }

@@ -57,6 +57,8 @@ internal sealed class StreamConnection(SharedConnection shared, ITransportStream
     {
         if (!isDialler && TryClaimStream(direction))
             return this;
+
+        // No further stream can arrive, so wait until the link closes.
         throw CreateClosedException(await _closed.WaitAsync(cancellationToken).ConfigureAwait(false), null);
     }
 
@@ -72,6 +74,7 @@ internal sealed class StreamConnection(SharedConnection shared, ITransportStream
 
     public void ExportKeyingMaterial(ReadOnlySpan<byte> label, ReadOnlySpan<byte> context, Span<byte> output)
     {
+        // Append the stream id, so that each link on the shared connection gets different keying material.
         var streamContext = new byte[context.Length + sizeof(long)];
         context.CopyTo(streamContext);
         BinaryPrimitives.WriteInt64BigEndian(streamContext.AsSpan(context.Length), stream.Id);

@@ -9,7 +9,8 @@ namespace Mosaik.Networking.Protocol.Routers;
 /// </summary>
 /// <remarks>
 /// The class performs no I/O. One request is pending at a time: <see cref="GetRequest"/> returns it, and a response or
-/// <see cref="OnNoResponse"/> completes it. A mapping is renewed after half of its lifetime, starting with the protocol that last succeeded.
+/// <see cref="OnNoResponse"/> completes it. An <i>attempt</i> tries each protocol at most once, starting with the one that last succeeded.
+/// A mapping is renewed after half of its lifetime.
 /// </remarks>
 internal sealed class PortMappingCore
 {
@@ -53,6 +54,7 @@ internal sealed class PortMappingCore
         Releasing,
     }
 
+    /// <summary>The router's address, this node's local address, and the address at which peers see this node.</summary>
     public MappingTarget Target { get; private set; }
 
     /// <summary>The external address that the router forwards to this node, or null.</summary>
@@ -130,6 +132,7 @@ internal sealed class PortMappingCore
         _grantingProtocol?.BeginRelease();
     }
 
+    // A step is the protocol's verdict on a response: granted, refused, or another request follows. Null means an unrelated response.
     private bool ApplyStep(TimeSpan now, MappingStep? step)
     {
         if (step is null)

@@ -7,9 +7,9 @@ using static Mosaik.Primitives.TimeMath;
 namespace Mosaik.Services.Driver.Sessions;
 
 /// <summary>
-/// Runs the client session through which this process sends batches of commands to a replicated data type
-/// (docs/protocol/groups.md#client-sessions). At most one batch is in flight. The loop keeps running while it waits for the reply, so that
-/// timeouts and lost leases are detected promptly. The loop exits when the group stops.
+/// Runs this process's <i>session</i> with a replicated data type, such as a lock table or a work queue (docs/protocol/groups.md#client-sessions).
+/// A session collects the process's requests and lease renewals, and sends them to the Raft group in batches. At most one batch is in flight.
+/// The loop keeps running while it waits for the reply, so that timeouts and lost leases are detected promptly. It exits when the group stops.
 /// </summary>
 internal abstract class SessionDriver<TCommand, TResult>(GroupsContext context)
 {
@@ -18,8 +18,8 @@ internal abstract class SessionDriver<TCommand, TResult>(GroupsContext context)
     public GroupsContext Context => context;
 
     /// <summary>
-    /// The Raft group. This handle type does not return state machine replies, so a call succeeds even if this node receives the command's
-    /// effect in a snapshot instead of applying the command.
+    /// The Raft group. Its calls report only that a command was applied, and return no reply. They therefore succeed even if this node receives
+    /// the command's effect in a snapshot instead of applying the command.
     /// </summary>
     public Group<TCommand, Unit, TResult> Group { get; private set; } = null!; // set by Start
 
@@ -96,8 +96,7 @@ internal abstract class SessionDriver<TCommand, TResult>(GroupsContext context)
         var sendTask = Task.CompletedTask;
         while (!IsClosed)
         {
-            // To save a thread switch, BeginHandOff (below) reserves this thread for the continuation that a send wakes. If the loop
-            // continues without yielding, that continuation is still waiting, so move it to the thread pool.
+            // If the wait below completed synchronously, the work that BeginHandOff deferred has not run yet. Move it to the thread pool.
             ContinuationChain.QueueSuccessor();
             var nextDeadline = Advance();
             bool isDue;
@@ -113,10 +112,13 @@ internal abstract class SessionDriver<TCommand, TResult>(GroupsContext context)
 
             if (isDue)
             {
+                // Sending wakes other work, such as the group's event loop. To save a thread switch, that work is deferred, and runs on this
+                // thread as soon as this loop waits.
                 using var handOff = ContinuationChain.BeginHandOff();
                 sendTask = SendBatchAsync();
             }
 
+            // ClampDelay shortens the wait only if a test controls the clock, which can then jump at any moment.
             var timeout = nextDeadline == TimeSpan.MaxValue ? Timeout.InfiniteTimeSpan : Max(nextDeadline - context.Now, TimeSpan.Zero);
             await WakeSignal.WaitAsync(context.Policy.ClampDelay(timeout)).ConfigureAwait(false);
         }

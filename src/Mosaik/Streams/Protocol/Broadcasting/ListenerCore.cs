@@ -13,8 +13,9 @@ internal enum ListenerOutput
 
 /// <summary>
 /// Tracks the last sequence number received from each sender of a broadcast, to discard duplicates and detect gaps
-/// (docs/protocol/streams.md#broadcasts). A connection starts with an Opening header, whose sequence number is that of the newest message
-/// that can no longer be replayed. A graceful close ends with a Departure header, which refers to the sender's last message.
+/// (docs/protocol/streams.md#broadcasts). A sender keeps its recent messages, and replays them on a new connection. Two headers carry no message:
+/// <para>Opening starts a connection. Sequence number n means that the replay starts after message n.</para>
+/// <para>Departure ends a connection gracefully. Sequence number n means that message n was the last.</para>
 /// </summary>
 internal sealed class ListenerCore
 {

@@ -6,7 +6,8 @@ namespace Mosaik.Groups.Protocol.Raft.Leading;
 /// <summary>
 /// The leader's view of its followers: which members count toward the quorum, and their match indices. Each
 /// <see cref="Voting.QuorumPolicy"/> creates a tracker that implements the rules of its safety mode. In Majority mode, a replicated voter
-/// set defines the quorum, as in standard Raft. A bond is the connection to a member.
+/// set defines the quorum, as in standard Raft. The virtual members' defaults suit a mode without a voter set. A bond is the connection to a
+/// member, and a <i>round</i> is one numbered exchange in which the followers confirm the leadership for a read.
 /// </summary>
 internal abstract class ProgressTracker
 {
@@ -32,8 +33,8 @@ internal abstract class ProgressTracker
     public virtual bool UsesReadIndex => false;
 
     /// <summary>
-    /// Whether commands may be appended. False until the bootstrap entry is committed. A member that holds a command can therefore conclude
-    /// that bootstrapping is over and that the normal election rules apply.
+    /// Whether commands may be appended. In Majority mode, false until the entry that creates the first voter set is committed. A member that
+    /// holds a command therefore knows that the group exists, and that the normal election rules apply.
     /// </summary>
     public virtual bool AcceptsCommands => true;
 
@@ -43,7 +44,7 @@ internal abstract class ProgressTracker
     /// <summary>The highest ReadIndex round that a quorum has responded to.</summary>
     public virtual ulong ConfirmedRound => 0;
 
-    /// <summary>Whether the leader and the connected voters that were first to answer a heartbeat round still form a quorum.</summary>
+    /// <summary>Whether the voters that answered earlier rounds first still form a quorum with the leader. If so, a read asks only them.</summary>
     public virtual bool HasFastestQuorum => false;
 
     /// <summary>When the leader steps down unless a quorum responds (check-quorum).</summary>
@@ -91,7 +92,7 @@ internal abstract class ProgressTracker
         // Only voter replacement needs this.
     }
 
-    /// <summary>Whether a member could be the next leader, once it has the whole log.</summary>
+    /// <summary>Whether a member could be the next leader, once it has the whole log. A member that is about to stop cannot.</summary>
     public virtual bool CanBeSuccessor(BondView bond) => bond.Departure != DeparturePhase.Final;
 
     /// <summary>Records whether any voter wants to leave the group. Returns true if that request is new.</summary>

@@ -9,7 +9,8 @@ namespace Mosaik.Groups.Protocol.Raft.Leading;
 /// <para>1. The voter announces that it wants to leave. Its departure phase changes from None to Announced.</para>
 /// <para>2. The leader replaces the voter with a <i>standby</i> (a member that can become a voter), or may shrink the voter set.</para>
 /// <para>3. The leader <i>releases</i> the member, that is, tells it that it may stop.</para>
-/// This class only decides whether steps 2 and 3 are allowed. A bond is the connection to a member.
+/// This class only decides whether steps 2 and 3 are allowed. <c>departure.Selection</c> chooses the members to add and remove, and
+/// <c>configs</c> holds the current and the committed voter set. A bond is the connection to a member.
 /// </remarks>
 internal sealed class VoteHandover(
     RaftSettings settings, StepContext step, BondTable bonds, ConfigLog configs, DepartureTracker departure, VoterProgress progress)
@@ -39,13 +40,13 @@ internal sealed class VoteHandover(
     public bool CanTakeOver(BondView bond, VoterSet voterSet) => _leaveRequest is { } request && IsStandby(bond, voterSet)
         && progress.GetLastResponseTime(bond.Member) >= request.At && progress.GetMatchIndex(bond.Member) >= request.Committed;
 
-    /// <summary>
-    /// Whether a leaving member may stop now. <paramref name="isConfigCommitted"/> also requires a committed entry of the leader's term.
-    /// </summary>
+    /// <summary>Whether a leaving member may stop now.</summary>
+    /// <param name="member">The leaving member.</param>
+    /// <param name="isConfigCommitted">Whether both the current voter set and an entry of the leader's term are committed.</param>
     public bool MayRelease(GroupMember member, bool isConfigCommitted)
     {
         if (configs.Current is not { } voterSet || !departure.HasVote(member))
-            return true;
+            return true; // the member is in neither the current nor the committed voter set
 
         // A voter must stay while a membership change is running, or while a replacement or removal is still possible.
         if (!isConfigCommitted || voterSet.Count > settings.GetTargetSize(voterSet))
@@ -55,12 +56,13 @@ internal sealed class VoteHandover(
         if (voterSet.Members.Count(other => other != member && IsAvailableForQuorum(other)) >= configs.QuorumSize)
             return true;
 
-        // The other responsive voters do not form a quorum. NeedsPermissionToStop means that the loss could be permanent, because a voter
-        // has no disk. The voter set may then have to shrink, which is undecided until each silent voter responds or disconnects.
+        // Without this member, too few voters are known to be available. If a voter has no disk, the loss of quorum could be permanent
+        // (NeedsPermissionToStop), and the voter set may have to shrink first. That is undecided while a staying voter has neither responded
+        // nor disconnected.
         var isUndecided = departure.Selection.NeedsPermissionToStop(member)
             && voterSet.Members.Any(other => departure.GetPhase(other) == DeparturePhase.None && !IsAvailableForQuorum(other));
 
-        // Release the member anyway, unless it is configured to stay for the quorum, or a recently disconnected standby may return.
+        // Otherwise accept the loss of quorum, unless the settings say to preserve it, or a recently disconnected standby may return.
         return !departure.ShouldPreserveQuorum && !isUndecided && !departure.Selection.ExpectsReplacement(member);
     }
 
@@ -76,7 +78,8 @@ internal sealed class VoteHandover(
         return !departure.ShouldPreserveQuorum && !HasStandby(voterSet);
     }
 
-    // Require a recent response, because the connection to a crashed voter can stay open for several seconds.
+    // A voter that has only announced its departure still votes. Require a response since the request to leave, because the connection to a
+    // crashed voter can stay open for several seconds.
     private bool IsAvailableForQuorum(GroupMember member) => departure.GetPhase(member) is DeparturePhase.None or DeparturePhase.Announced
         && (member == settings.Member || progress.GetLastResponseTime(member) >= _leaveRequest?.At);
 
