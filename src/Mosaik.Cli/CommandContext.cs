@@ -64,6 +64,7 @@ internal sealed class CommandContext(Network network, ILoggerFactory logging, Pa
         }
         catch (MosaikConfigurationException error) when (error.Message.Contains(DataDirectoryOptionName, StringComparison.Ordinal))
         {
+            // Name the command-line options instead of the library's options.
             throw new ToolException(error.Message
                 .Replace(DataDirectoryOptionName, NodeOptions.DataDirectory.Name, StringComparison.Ordinal)
                 .Replace("NetworkOptions.SecretKey", NodeOptions.Secret.ValueOption.Name, StringComparison.Ordinal));
@@ -105,6 +106,8 @@ internal sealed class CommandContext(Network network, ILoggerFactory logging, Pa
         await Task.WhenAny(commandTask, network.Completion).WaitAsync(deadline.Token).ConfigureAwait(false);
         if (!network.Local.Termination.IsCancellationRequested)
             return await commandTask.ConfigureAwait(false);
+
+        // The node has stopped, so cancel the command.
         await stop.CancelAsync().ConfigureAwait(false);
         await ((Task)commandTask).WaitAsync(deadline.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing); // report the node's error instead
         try

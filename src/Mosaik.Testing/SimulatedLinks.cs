@@ -157,7 +157,7 @@ public sealed class SimulatedLinks
 
     /// <summary>
     /// Returns the arrival time of a reliably sent message, or null if the link is blocked. The time includes queueing, latency and one
-    /// retransmission delay per loss. That delay doubles with each loss, within the given limits.
+    /// retransmission delay per loss. That delay starts at one round trip and doubles with each loss, within the given limits.
     /// </summary>
     internal TimeSpan? GetReliableArrivalTime(
         IPAddress from, IPAddress to, TimeSpan now, int bytes, TimeSpan minRetransmissionDelay, TimeSpan maxRetransmissionDelay)

@@ -106,6 +106,8 @@ internal sealed class VirtualTimeProvider(DateTimeOffset start) : TimeProvider
         timer.Sequence = ++_sequence;
         PendingTimerCount++;
         _queue.Enqueue(new TimerQueueEntry(timer, _sequence), (_nowTicks + Math.Max(0, dueTime.Ticks), _sequence));
+
+        // A stopped or rescheduled timer leaves a stale entry behind. Clean up once such entries are most of a large queue.
         if (_queue.Count > 1024 && _queue.Count > 4 * PendingTimerCount)
             RemoveStaleEntries();
     }

@@ -119,6 +119,8 @@ internal sealed class FrozenDirectory(string path, IReadOnlyDictionary<string, F
             return null;
         if (Array.FindLast(names, static name => name.EndsWith(SegmentExtension, StringComparison.Ordinal)) is { } activeSegment)
             files[activeSegment] = CopyActiveSegment(files[activeSegment]);
+
+        // Patch in the batches from the redo log.
         var redoBySegment = redo.GroupBy(static record => JournalFiles.GetSegmentName(record.Segment), StringComparer.Ordinal);
         foreach (var records in redoBySegment.Where(records => files.ContainsKey(records.Key)))
         {

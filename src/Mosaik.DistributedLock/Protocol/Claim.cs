@@ -71,13 +71,15 @@ internal sealed class Claim(ulong number, string name, bool canWait, object? cal
     /// <summary>Whether the request was ever sent, and so may be in the table.</summary>
     public bool WasSent { get; set; }
 
-    /// <summary>Whether the request was omitted from a command batch because the local table showed its resource as held.</summary>
+    /// <summary>Whether a try-acquire found its resource held in the possibly stale local table, and waits one round trip to recheck.</summary>
     public bool IsDeferred { get; set; }
 
     /// <summary>Whether the caller stopped waiting without ever holding the lock. In that case the fencing token was never used.</summary>
     public bool IsAbandoned { get; set; }
 
-    /// <summary>How often this queue position was granted the lock after its caller had left. Limits how often it is taken over.</summary>
+    /// <summary>
+    /// How often the request was granted while it was abandoned. The count limits repeated calls of <see cref="TakeOverQueuePosition"/>.
+    /// </summary>
     public int WastedGrantCount { get; set; }
 
     /// <summary>The access request or lock name. Waiting claims with equal targets are interchangeable.</summary>

@@ -132,7 +132,8 @@ internal sealed partial class DhtCore(DhtSettings settings, RandomSource random,
         if (now >= _maintenanceAt)
         {
             _maintenanceAt = now + MaintenanceInterval;
-            foreach (var node in _table.Prune(now, IdleTimeBeforePing))
+            var silentNodes = _table.Prune(now, IdleTimeBeforePing); // removes stale nodes, and returns those that need a ping
+            foreach (var node in silentNodes)
                 _pingQueue.Enqueue(node.EndPoint);
         }
 
@@ -140,7 +141,7 @@ internal sealed partial class DhtCore(DhtSettings settings, RandomSource random,
         {
             _refreshAt = now + (_table.Count == 0 ? BootstrapRetryInterval : RefreshInterval);
             if (_table.Count > 0 || BootstrapNodes.Count > 0)
-                StartLookup(new Lookup(_table.LocalId), now);
+                StartLookup(new Lookup(_table.LocalId), now); // the responders fill the routing table
         }
 
         ProcessLookups(now);

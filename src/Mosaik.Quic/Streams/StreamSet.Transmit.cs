@@ -221,8 +221,8 @@ internal sealed partial class StreamSet
         return true;
     }
 
-    // All stream windows share one growth budget. The connection window is kept at no less than its initial size plus the budget used, so
-    // that a stalled stream with a large window cannot starve the other streams.
+    // The streams' receive windows share one growth budget. The connection window grows at least as much as they do together, so that a
+    // stalled stream with a large window cannot starve the other streams.
     private void GrowWindows(ReceiveStream receiveStream, in PathTiming timing)
     {
         _streamWindowGrowthBudget -= receiveStream.GrowWindow(timing, _maxStreamWindow, _streamWindowGrowthBudget);

@@ -322,7 +322,7 @@ public sealed class Cache<TKey, TValue> : IAsyncDisposable, IDisposable
     {
         try
         {
-            // The lower bound holds only for postcard, the default binary format. Other formats may compress the value.
+            // Reject oversized input early, except for a value in a format other than postcard (the default), which may compress it.
             var isTooLarge = GetMinEncodedSize(keyOrValue) > maxBytes && codec is not ValueCodec { Format.IsPostcard: false };
             var bytes = isTooLarge ? null : encode(codec, keyOrValue);
             if (bytes is not null && bytes.Length <= maxBytes)

@@ -10,7 +10,7 @@ namespace Mosaik.Collections;
 /// <para>
 /// The items are copied once per cluster, as soon as no running replica writes to the source any more. A copy that is interrupted resumes.
 /// Until it is complete, reads and writes of the new collection throw <see cref="CollectionOfflineException"/>. The source keeps its
-/// items, and rejects writes from the start of the copy until all replicas have been rolled back.
+/// items, and rejects writes from the start of the copy. It accepts writes again only if all replicas return to the earlier release.
 /// </para>
 /// <para>The conversion function can run several times and on any replica, so it must have no side effects.</para>
 /// </remarks>
@@ -38,13 +38,13 @@ public sealed class CollectionMigration
     /// Opens the source collection. The options argument comes from the .NET host's configuration, and is null without a host. The Boolean
     /// argument selects a writer (true) or a reader.
     /// </summary>
-    internal Func<NetworkCollections, CollectionOptions?, bool, CollectionReader> OpenSource { get; private init; } = null!; // set by From
+    internal Func<NetworkCollections, CollectionOptions?, bool, CollectionReader> OpenSource { get; private init; } = null!; // set by Create
 
     /// <summary>
     /// Converts the source's items. Returns an <see cref="IEnumerable{T}"/> of pairs, each with an item of type <see cref="ItemType"/> and
     /// its optional expiration time.
     /// </summary>
-    internal Func<CollectionReader, object> Convert { get; private init; } = null!; // set by From
+    internal Func<CollectionReader, object> Convert { get; private init; } = null!; // set by Create
 
     /// <summary>Migrates a map to a new map with the same keys.</summary>
     /// <typeparam name="TKey">The type of the keys.</typeparam>

@@ -6,13 +6,13 @@ namespace Mosaik.Collections;
 
 /// <summary>
 /// A position in the change feed of a table, which is valid on every member and across restarts. Store it as its <see cref="Token"/>, or
-/// serialize it as JSON. The default value starts the feed with a reset, after which the reader receives all rows.
+/// serialize it as JSON. The default value starts the feed with a reset: the reader discards what it has, and receives all rows.
 /// </summary>
 [StructLayout(LayoutKind.Auto)]
 public readonly record struct TableCheckpoint
 {
     // A checkpoint is three 64-bit numbers: the id of the epoch (leader term) in which it was issued, the table's revision at that time, and
-    // the revision up to which changes were delivered. The plain format has nothing else.
+    // the revision up to which changes were delivered. It has three formats: plain, extended and wide. The plain format has nothing else.
     //
     // A reader can also have partial progress, which consists of two more values:
     // - Remaining (14 bits): the reader is in the middle of a transaction, of which this many changes remain.
@@ -49,7 +49,7 @@ public readonly record struct TableCheckpoint
         var hasProgress = isScanning || remainingCount > 0;
         var isTooLarge = (isScanning && scanLag >= NoScanLag) || (ulong)remainingCount > MaxRemaining;
         if (!hasProgress || isTooLarge)
-            return; // keep the plain format
+            return; // keep the plain format, which drops any partial progress
         if (tableRevision <= MaxExtendedRevision)
         {
             var lowLag = scanLag & LowLagMask;
@@ -107,7 +107,8 @@ public readonly record struct TableCheckpoint
 
     private ulong ScanLag => IsWide
         ? WideProgress >> RemainingBits
-        : ((_packedTableRevision >> RevisionBits) & LowLagMask) | ((_packedDeliveredRevision >> (RevisionBits + RemainingBits)) << LowLagBits);
+        : ((_packedTableRevision >> RevisionBits) & LowLagMask)
+            | ((_packedDeliveredRevision >> (RevisionBits + RemainingBits)) << LowLagBits);
 
     /// <summary>Parses a <see cref="Token"/>.</summary>
     /// <param name="token">The text.</param>
@@ -124,7 +125,8 @@ public readonly record struct TableCheckpoint
     {
         checkpoint = default;
         var numbers = token?.Trim().Split('-', 4).Select(ParseHex).ToArray();
-        if (numbers is not [{ } epoch, { } tableRevision, { } deliveredRevision] || deliveredRevision > tableRevision)
+        if (numbers is not [{ } epoch, { } tableRevision, { } deliveredRevision]
+            || deliveredRevision > tableRevision) // also valid for packed numbers, because the format flag makes tableRevision the larger
             return false;
         checkpoint = new TableCheckpoint(epoch, tableRevision, deliveredRevision); // the numbers are already packed, and are stored unchanged
         return true;

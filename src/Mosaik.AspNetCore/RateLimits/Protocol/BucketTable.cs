@@ -39,6 +39,7 @@ internal sealed class BucketTable(int capacity = BucketTable.DefaultCapacity)
 
     // Contains each bucket once, ordered by the refill time (End) that the bucket had when it was queued. A refill time can only increase,
     // so outdated items are requeued when they reach the head. An up-to-date head item is the bucket that refills first.
+    // The key breaks ties, so that all replicas evict the same bucket.
     private readonly PriorityQueue<BucketKey, (long End, ulong High, ulong Low)> _refillTimes = new();
 
     public static DataType Type { get; } = new("rate-limits") { UsesLeaderTimestamps = true };

@@ -10,10 +10,10 @@ namespace Mosaik.Quic.Connection.Multipath;
 /// relayed path, and this class moves it to a direct path when hole punching finds one.
 /// </summary>
 /// <remarks>
-/// <para>A path is <em>validated</em> once its address has answered a challenge. It is <em>suspect</em> from a sign of failure until the
-/// peer acknowledges a newer packet. A <em>healthy</em> path is validated and not suspect.</para>
-/// <para>The active path carries all data. The other paths are on standby and carry only responses and keep-alives. Each side selects its
-/// own active path. To prevent a feedback loop, PATH_STATUS frames report only local observations and never echo the peer's status.</para>
+/// <para>Hole punching sends <em>probes</em> (PATH_CHALLENGE frames) to the peer's candidate addresses. A path is <em>validated</em> once
+/// the peer has also answered a challenge on the path itself. It is <em>suspect</em> from a sign of failure until the peer acknowledges a
+/// newer packet. <c>Loss.ProbeNow</c> requests such an ACK. A <em>healthy</em> path is validated and not suspect.</para>
+/// <para>The active path carries all data. The other paths carry only responses and keep-alives. Each side selects its own active path.</para>
 /// <para>Only the client opens paths, and only to addresses that answered a probe. The client also decides which paths to keep, because two
 /// sides that decided independently could abandon each other's choice. The client keeps one direct path, plus the relayed path as a
 /// backup.</para>
@@ -23,7 +23,7 @@ namespace Mosaik.Quic.Connection.Multipath;
 /// </remarks>
 /// <param name="isClient">Whether this side is the client.</param>
 /// <param name="table">Holds one slot per path id. A slot is unused, has an open path, or is abandoned.</param>
-/// <param name="scheduler">Schedules probes (PATH_CHALLENGE) to the peer's candidate addresses.</param>
+/// <param name="scheduler">Schedules the probes. Its <c>Addresses</c> holds the candidate addresses that both sides advertise.</param>
 /// <param name="isRelayed">Identifies relayed addresses.</param>
 /// <param name="createPath">Creates the path for a slot.</param>
 /// <param name="events">Receives an event when a migration ends.</param>
@@ -31,7 +31,7 @@ internal sealed class PathManager(
     bool isClient, PathTable table, PathProbeScheduler scheduler, Func<IPEndPoint, bool> isRelayed,
     Func<PathSlot, PathAddress, ConnectionPath> createPath, ConnectionEventQueue events)
 {
-    /// <summary>This many consecutive PTOs (RFC 9002 §6.2) make a path suspect. A single PTO usually indicates only packet loss.</summary>
+    /// <summary>This many consecutive probe timeouts (RFC 9002 §6.2) make a path suspect. One timeout usually indicates only packet loss.</summary>
     public const int SuspectProbeTimeouts = 2;
 
     /// <summary>A client abandons a path that has been suspect for this long, if another path is healthy.</summary>
@@ -107,7 +107,7 @@ internal sealed class PathManager(
                 slot.OnStatus(frame.SequenceNumber, frame.Type == FrameType.PathBackup);
                 return null;
             case FrameType.AddAddress when scheduler.Addresses.OnAddAddress(frame.SequenceNumber, frame.Address):
-                scheduler.ResetBackoff();
+                scheduler.ResetBackoff(); // the address is new, so probe it soon
                 return null;
             case FrameType.RemoveAddress:
                 scheduler.Addresses.OnRemoveAddress(frame.SequenceNumber);
@@ -151,11 +151,12 @@ internal sealed class PathManager(
 
     public bool TryTakeProbe(TimeSpan now, out PathAddress to, out ulong data) => scheduler.Prober.TryTakeDueChallenge(now, out to, out data);
 
-    /// <summary>Replaces the local addresses. If any was removed, all direct paths become suspect and are probed.</summary>
+    /// <summary>Replaces the local addresses. If any was removed, all direct paths become suspect and request an ACK.</summary>
     public void SetLocalAddresses(TimeSpan now, IReadOnlyList<IPEndPoint> addresses)
     {
         scheduler.ResetBackoff();
-        if (!scheduler.Addresses.SetLocalAddresses(addresses))
+        var wasAnyRemoved = scheduler.Addresses.SetLocalAddresses(addresses);
+        if (!wasAnyRemoved)
             return;
         foreach (var slot in table.Slots)
         {
@@ -181,7 +182,8 @@ internal sealed class PathManager(
             UpdateSlot(now, slot);
         var selectedPath = SelectActivePath(activePath);
 
-        // Ask the peer (PATH_STATUS) to avoid unhealthy paths, and to avoid the relay while a direct path works.
+        // Marking a path as a backup (PATH_STATUS) asks the peer to avoid it. Mark unhealthy paths, and the relay while a direct path works.
+        // The peer's own marks are never echoed, which would cause a feedback loop.
         var hasDirect = HasHealthyPath(directOnly: true);
         foreach (var slot in table.Slots)
         {
@@ -232,7 +234,7 @@ internal sealed class PathManager(
     private static void Open(PathSlot slot, ConnectionPath path)
     {
         slot.Path = path;
-        slot.Ids.Activate();
+        slot.Ids.Activate(); // registers the peer's stateless reset token
     }
 
     /// <summary>
@@ -287,8 +289,8 @@ internal sealed class PathManager(
         path is { IsValidated: true, IsHealthy: false } && now - path.LastReceivedAt >= SilenceTimeout && !IsRelayed(path);
 
     /// <summary>
-    /// Abandons a path that receives nothing, and probes the other paths immediately. They may be suspect only because their ACKs were sent
-    /// on the failed path, and waiting for their probe timers would delay PATH_ABANDON.
+    /// Abandons a path that receives nothing, and requests an ACK on the other paths immediately. They may be suspect only because their
+    /// ACKs were sent on the failed path, and waiting for their timers would delay PATH_ABANDON.
     /// </summary>
     private void AbandonSilentPath(TimeSpan now, PathSlot silentSlot)
     {

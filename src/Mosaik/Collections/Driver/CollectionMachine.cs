@@ -12,10 +12,14 @@ using Mosaik.Primitives;
 namespace Mosaik.Collections.Driver;
 
 /// <summary>
-/// Adapts a collection's <see cref="Replica"/> to the state machine interface of a group. The reply to a command is whether its condition
-/// held, as for a compare-and-swap. The signature is a fingerprint of the collection's definition, and extended peers are nodes with the
-/// .NET protocol extensions.
+/// Adapts a collection's <see cref="Replica"/> to the state machine interface of a Raft group. The reply to a command is whether its
+/// condition held, as for a compare-and-swap.
 /// </summary>
+/// <param name="signature">A fingerprint of the collection's definition.</param>
+/// <param name="sync">Brings lagging members up to date.</param>
+/// <param name="replica">This node's copy of the collection.</param>
+/// <param name="requiresExtendedPeers">Whether to reject members without the .NET protocol extensions, such as Rust nodes.</param>
+/// <param name="getPreference">Returns how willing this node is to lead.</param>
 [WireName("mosaik::collections::Machine")]
 internal sealed class CollectionMachine(
     UniqueId signature, CollectionSync sync, Replica replica, bool requiresExtendedPeers, Func<LeadershipPreference> getPreference)
@@ -23,7 +27,7 @@ internal sealed class CollectionMachine(
 {
     public UniqueId Signature => signature;
 
-    // The replica adds the values that it copies out of commands to this list. The log then shares those bytes instead of keeping its own.
+    /// <summary>The values that the replica has copied out of applied commands. The Raft log shares these bytes to save memory.</summary>
     public List<ReadOnlyMemory<byte>> CopiedValues { get; } = replica.Core.CopiedValues = [];
 
     public long StateBytes => replica.Core.HeapBytes;
@@ -45,6 +49,7 @@ internal sealed class CollectionMachine(
         return conditionHeld;
     }
 
+    /// <summary>Applies commands directly from the log's memory, without copying them first.</summary>
     public void ApplyInPlace(ReadOnlySpan<ReadOnlyMemory<byte>> commands, Span<bool> replies, in ApplyContext context) =>
         replica.Apply(commands, new LogCursor(context.Term, context.Committed.Index.Next), replies);
 
@@ -54,9 +59,10 @@ internal sealed class CollectionMachine(
     /// <summary>Republishes the state with a higher revision after a restore, so that the revisions of discarded writes are not reused.</summary>
     public void SkipNumbers(NumberSkip skip) => replica.Publish?.Invoke(replica.Core.Freeze(skip.Target.Index.Value));
 
+    /// <summary>Releases the items to free memory for an incoming snapshot.</summary>
     public bool TryUnload() => replica.TryUnload();
 
-    // A snapshot request is not application data, so a log with only such commands may be discarded in a conflict.
+    /// <summary>Whether a command holds no application data. After a split brain, a log with only such commands may be discarded.</summary>
     public bool IsHousekeeping(ReadOnlySpan<byte> command) => command is [var tag, ..] && tag == replica.Core.SnapshotCommandTag;
 
     public int GetFeatureLevel(ReadOnlySpan<byte> command, IDatumCodec<byte[]> codec) => 1; // level 2 adds a read-only mode, but no commands

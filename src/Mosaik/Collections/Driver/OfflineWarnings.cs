@@ -54,6 +54,7 @@ internal sealed class OfflineWarnings : IDisposable
             return; // the group came online, has stopped, or logs its own warning
         if (!_isDelayExtended && _context.Definitions.Count is > DefinitionRegistry.MaxUnbatchedGroups and var groupCount)
         {
+            // This node has opened many groups, so wait longer before reporting a problem with other nodes.
             _isDelayExtended = true;
             if (_context.LogLimiter.ShouldLog(nameof(CollectionsLog.ManyStarting), out _))
                 CollectionsLog.ManyStarting(_logger, _instance.StoreId, groupCount, _context.DataDirectory?.Workers.QueuedOpenCount ?? 0);

@@ -4,6 +4,7 @@ using static Mosaik.Collections.Protocol.VecCore.Command;
 namespace Mosaik.Collections.Protocol;
 
 /// <summary>Encodes list operations as commands for <see cref="VecCore"/>.</summary>
+/// <remarks>Callers pass the encoders as delegates that take an argument. Operations without one take the empty <c>Unit</c>.</remarks>
 internal static class VecCommands<T>
 {
     public static byte[] EncodeClear(Groups.Unit noArguments) => CommandWriter.Encode((uint)Clear);

@@ -21,7 +21,10 @@ public sealed class PriorityQueueSnapshot<TPriority, TKey, TValue> : IReadOnlyCo
     where TPriority : notnull
     where TKey : notnull
 {
-    private readonly CollectionState _state; // each item has three parts: priority (0), key (1) and value (2)
+    // The indexes of a stored item's three parts.
+    private const int PriorityPart = 0, KeyPart = 1, ValuePart = 2;
+
+    private readonly CollectionState _state;
     private readonly ValueCodec<TValue> _codec;
 
     internal PriorityQueueSnapshot(CollectionState state, ValueCodec<TValue> codec) => (_state, _codec) = (state, codec);
@@ -80,7 +83,7 @@ public sealed class PriorityQueueSnapshot<TPriority, TKey, TValue> : IReadOnlyCo
     IEnumerator IEnumerable.GetEnumerator() => GetEnumerator();
 
     /// <summary>Decodes only an item's priority. This works even if the item's value cannot be decoded.</summary>
-    internal static TPriority DecodePriority(StoredItem item) => CanonicalCodec<TPriority>.Instance.Decode(item.GetPart(0));
+    internal static TPriority DecodePriority(StoredItem item) => CanonicalCodec<TPriority>.Instance.Decode(item.GetPart(PriorityPart));
 
     /// <summary>Returns the changes since <paramref name="previousSnapshot"/>, or all entries if it is null.</summary>
     internal IReadOnlyList<PriorityChange<TPriority, TKey, TValue>> GetChangesSince(
@@ -96,7 +99,7 @@ public sealed class PriorityQueueSnapshot<TPriority, TKey, TValue> : IReadOnlyCo
             if (StoredItem.AreEqual(oldItem, newItem))
                 continue; // rewritten with the same content
             changes.Add(new PriorityChange<TPriority, TKey, TValue>(
-                StoredItemReader.DecodeKey<TKey>(newItem ?? oldItem!, 1, codec.Cache), // at most one is null
+                StoredItemReader.DecodeKey<TKey>(newItem ?? oldItem!, KeyPart, codec.Cache), // at most one is null
                 oldItem is null ? default(Optional<PriorityEntry<TPriority, TKey, TValue>>) : DecodeEntry(oldItem, codec),
                 newItem is null ? default(Optional<PriorityEntry<TPriority, TKey, TValue>>) : DecodeEntry(newItem, codec)));
         }
@@ -105,9 +108,9 @@ public sealed class PriorityQueueSnapshot<TPriority, TKey, TValue> : IReadOnlyCo
     }
 
     private static PriorityEntry<TPriority, TKey, TValue> DecodeEntry(StoredItem item, ValueCodec<TValue> codec) =>
-        StoredItemReader.TryGetValue(item, 2, codec, out var value)
-            ? new(DecodePriority(item), StoredItemReader.DecodeKey<TKey>(item, 1, codec.Cache), value)
-            : throw codec.CreateDecodingException(item.GetPart(2), StoredItemReader.DecodeKey<TKey>(item, 1, codec.Cache));
+        StoredItemReader.TryGetValue(item, ValuePart, codec, out var value)
+            ? new(DecodePriority(item), StoredItemReader.DecodeKey<TKey>(item, KeyPart, codec.Cache), value)
+            : throw codec.CreateDecodingException(item.GetPart(ValuePart), StoredItemReader.DecodeKey<TKey>(item, KeyPart, codec.Cache));
 
     private bool TryPeek(int position, out PriorityEntry<TPriority, TKey, TValue> entry)
     {

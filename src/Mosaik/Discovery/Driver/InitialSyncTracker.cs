@@ -3,13 +3,16 @@ using Mosaik.Primitives;
 namespace Mosaik.Discovery.Driver;
 
 /// <summary>
-/// Tracks the initial discovery period, during which a node waits to receive the catalogs of the peers that it expects. After this period,
-/// the node can assume that a Raft group does not exist if no peer advertises it (docs/protocol/groups.md#a-new-group). Thread-safe.
+/// Tracks the waiting period after startup, in which a node syncs with the peers that it expects: it receives their catalogs (lists of known
+/// nodes). Afterwards, it can assume that a Raft group does not exist if no peer advertises it (docs/protocol/groups.md#a-new-group).
+/// Thread-safe.
 /// </summary>
 internal sealed class InitialSyncTracker(TimeProvider time)
 {
     /// <summary>How long to wait for an expected peer to respond or to connect.</summary>
     public static readonly TimeSpan ResponseTimeout = TimeSpan.FromSeconds(5);
+
+    private static readonly TimeSpan NoPeerExpected = TimeSpan.Zero, NoDeadline = TimeSpan.MaxValue;
 
     private readonly Lock _lock = new();
     private readonly long _startTimestamp = time.GetTimestamp();
@@ -17,7 +20,7 @@ internal sealed class InitialSyncTracker(TimeProvider time)
     // The period lasts until the latest of these deadlines, which are relative to _startTimestamp.
     private readonly Dictionary<PeerId, TimeSpan> _peerDeadlines = []; // for each specified peer whose catalog has not arrived
     private TimeSpan _peerSearchDeadline; // for automatic peer discovery
-    private TimeSpan _firstSyncDeadline; // applies until any catalog arrives; zero if no peer was ever expected; MaxValue for no limit
+    private TimeSpan _firstSyncDeadline = NoPeerExpected; // applies until any catalog arrives
 
     private TimeSpan? _firstSyncAt;
     private bool _hasWaiter; // GetRemainingTime has reported a wait since Changed was last called
@@ -45,7 +48,7 @@ internal sealed class InitialSyncTracker(TimeProvider time)
         get
         {
             lock (_lock)
-                return !IsPeerSearchEnabled && !_hasCatalogEverHadPeer && _firstSyncDeadline == TimeSpan.Zero;
+                return !IsPeerSearchEnabled && !_hasCatalogEverHadPeer && _firstSyncDeadline == NoPeerExpected;
         }
     }
 
@@ -64,7 +67,7 @@ internal sealed class InitialSyncTracker(TimeProvider time)
             foreach (var peerDeadline in _peerDeadlines.Values)
                 deadline = TimeMath.Max(deadline, peerDeadline);
             _hasWaiter |= deadline > now;
-            return deadline == TimeSpan.MaxValue ? null : TimeMath.Max(deadline - now, TimeSpan.Zero);
+            return deadline == NoDeadline ? null : TimeMath.Max(deadline - now, TimeSpan.Zero);
         }
     }
 
@@ -80,7 +83,7 @@ internal sealed class InitialSyncTracker(TimeProvider time)
     {
         lock (_lock)
         {
-            if (_firstSyncDeadline == TimeSpan.Zero)
+            if (_firstSyncDeadline == NoPeerExpected)
                 _firstSyncDeadline = Now + ResponseTimeout;
         }
     }
@@ -100,7 +103,7 @@ internal sealed class InitialSyncTracker(TimeProvider time)
             foreach (var peer in peers)
             {
                 _peerDeadlines[peer] = now + ResponseTimeout;
-                _firstSyncDeadline = TimeSpan.MaxValue;
+                _firstSyncDeadline = NoDeadline;
             }
         }
     }

@@ -18,15 +18,17 @@ internal sealed partial class GroupContext(GroupsContext node, GroupKey key, Gro
     private ResolvedGroup _joinedGroup = new(definition.Id, definition.Safety);
     private (Incarnation? StartId, Incarnation Incarnation) _localMemberIds = (null, Incarnation.Random(node.Random));
 
+    /// <summary>The services that all groups on this node share.</summary>
     public GroupsContext NodeContext { get; } = node;
 
     public GroupKey Key { get; } = key;
 
+    /// <summary>The settings with which this node opened the group. The group id is derived from them.</summary>
     public GroupDefinition Definition { get; } = definition;
 
     /// <summary>
-    /// The id of the group that the node has joined. It differs from the configured id in <see cref="Definition"/> if the group was
-    /// bootstrapped with a different voter count.
+    /// The id of the group that the node has joined. The voter count is part of the id, so a group that was bootstrapped with a different
+    /// count has a different id than <see cref="Definition"/>.
     /// </summary>
     public GroupId GroupId => Volatile.Read(ref _joinedGroup).Id;
 
@@ -43,16 +45,16 @@ internal sealed partial class GroupContext(GroupsContext node, GroupKey key, Gro
     public bool IsSuspended { get; set; }
 
     /// <summary>
-    /// For a group registered with the .NET host, an id derived from the group's name and state machine signature (its version id);
-    /// otherwise null. The id detects that a changed group key would leave existing data behind.
+    /// For a group registered with the .NET host, an id derived from its name and its state machine's version; otherwise null. Unlike the
+    /// group id, it does not depend on the group key. The node can therefore recognize data on disk that a changed key would leave behind.
     /// </summary>
     public UniqueId? HostedId { get; init; }
 
     /// <summary>The contents of the metadata file (named <c>group</c>) in the group's directory.</summary>
-    public GroupFile Metadata => new(Label, Safety.SettingValue, $"{Key.Secret.Hashed().Derive("folder")}")
+    public GroupFile Metadata => new(Label, Safety.SettingValue, KeyFingerprint: $"{Key.Secret.Hashed().Derive("folder")}")
     {
         Name = Options.Collection is { } collection ? collection.Name : Options.Name,
-        DefinitionFingerprint = $"{Definition.Family}",
+        DefinitionFingerprint = $"{Definition.Family}", // the same for all definitions with this name
         RegistrationFingerprint = HostedId?.ToString(null, null),
     };
 
@@ -85,14 +87,15 @@ internal sealed partial class GroupContext(GroupsContext node, GroupKey key, Gro
     /// <summary>A description of the group for operators who inspect its directory.</summary>
     public string Label { get; init; } = "";
 
+    /// <summary>The statistics for monitoring. They omit a collection's name if it must not be reported to other nodes.</summary>
     public GroupStatistics Statistics { get; } = new(node, definition.Id, options.Collection is { IsReported: false } ? null : definition.Id.Name);
 
     /// <summary>A callback that runs on the loop before the state machine is first used.</summary>
     public Action? PrepareStateMachine { get; set; }
 
     /// <summary>
-    /// The replies to recently applied commands. Null until this node's first conditional write to a quorum-based collection. Used only on
-    /// the group's loop.
+    /// The replies to recently applied commands, in which this node looks up the outcome of its own write after a leader change. Null until
+    /// its first conditional write to a collection with a quorum. Used only on the group's loop.
     /// </summary>
     public RecentReplies? RecentReplies { get; set; }
 
@@ -105,7 +108,7 @@ internal sealed partial class GroupContext(GroupsContext node, GroupKey key, Gro
     public bool RetainsSyncMessages { get; set; } = true;
 
     /// <summary>Whether the safety mode requires a quorum of voters, so that peers must announce their role and incarnation.</summary>
-    public bool RequiresQuorum => Options.Safety.Digest is not null;
+    public bool RequiresQuorum => Options.Safety.Digest is not null; // only Safety.Available has no digest
 
     public NetworkId NetworkId => NodeContext.NetworkId;
 

@@ -6,9 +6,9 @@ namespace Mosaik.Networking.Protocol;
 /// <summary>Splits received bytes into frames. Each frame is a 4-byte big-endian length followed by the payload.</summary>
 /// <remarks>
 /// <para>Receive directly into <see cref="GetMemory"/>, call <see cref="Advance"/>, and then call <see cref="TryRead"/> until it returns
-/// Incomplete. A payload is a slice of the buffer and is valid until the next <see cref="GetMemory"/>.</para> <para>Memory grows with the
-/// bytes actually received, never with the declared length, which is checked against the limit as soon as the header is complete. The
-/// buffer starts small, doubles when full, and shrinks after a large frame. The caller handles I/O and timeouts.</para>
+/// Incomplete. A payload is a slice of the buffer and is valid until the next <see cref="GetMemory"/>.</para>
+/// <para>Memory grows with the bytes actually received, never with the declared length. That length is checked against the limit as soon as
+/// the header is complete. The buffer starts small, doubles when full, and shrinks after a large frame.</para>
 /// </remarks>
 /// <param name="pool">The pool to rent from, on first use. Null means the shared pool.</param>
 /// <param name="initialCapacity">The size of the first buffer.</param>
@@ -93,7 +93,7 @@ internal sealed class FrameBuffer(
         }
         else if (_buffer.Length - _end < _buffer.Length / 4 && pendingBytes <= _buffer.Length / 2)
         {
-            Compact(); // reuse the space of consumed frames
+            Compact(); // little space is left at the end, and moving the unread bytes to the front frees at least half the buffer
         }
         else if (_end == _buffer.Length)
         {

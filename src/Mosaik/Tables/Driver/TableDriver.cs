@@ -60,13 +60,14 @@ internal sealed class TableDriver
 
     public TableWriter Writer { get; }
 
+    /// <summary>Orders the retries of conflicting transactions, so that none starves.</summary>
     public ContentionManager Contention { get; }
 
     public TableOutboxStore Outbox { get; }
 
     public bool HasOutboxJobs => ReadLocked(static core => !core.Outbox.IsEmpty);
 
-    /// <inheritdoc cref="TableCore.CopiedValues"/>
+    /// <summary>The values that the table has copied out of applied commands. The Raft log shares these bytes to save memory.</summary>
     public List<ReadOnlyMemory<byte>> CopiedValues { get; } = [];
 
     public Action<long> RecordConflicts { get; }
@@ -74,8 +75,8 @@ internal sealed class TableDriver
     public TableLimits Limits => _instance.Options.StateMachineSettings as TableLimits ?? TableLimits.Default;
 
     /// <summary>
-    /// A token that is canceled when the table's history is discarded and replaced. Revisions that were read earlier are then invalid,
-    /// because the new history may use the same revisions for different values.
+    /// A token that is canceled when this replica discards its log (its history) for a conflicting one. Revisions that were read earlier are
+    /// then invalid, because the new log may use the same revisions for different values.
     /// </summary>
     public CancellationToken HistoryDiscarded => Volatile.Read(ref _historyDiscarded).Token;
 
@@ -105,7 +106,7 @@ internal sealed class TableDriver
                 _core.Apply(command.Span, context.Term.Value, context.Time.ToUnixTimeMilliseconds());
             if (_core.Time < previousTime)
             {
-                // The group has set its replicated clock back, so rows would expire too late. Ttls times them on the monotonic clock instead.
+                // The group has set its replicated clock back, so rows would expire too late. Measure their TTLs on the monotonic clock instead.
                 TablesLog.TimeRewound(_logger, _instance.StoreId, DateTimeOffset.FromUnixTimeMilliseconds(previousTime), context.Time);
                 _expiration.Ttls.OnClockRewound(_core, _context.Now);
                 Writer.Wake();
@@ -209,13 +210,14 @@ internal sealed class TableDriver
                 return TimeSpan.MaxValue;
 
             // Pause expiration while a migration copies one table into another. The source is sealed (read-only) and rejects all commands.
-            // The target, whose gate is closed during the copy, must not lose rows, because the migration tracks its progress by the row count.
+            // The target must not lose rows until the copy is complete, because the migration tracks its progress by the row count.
             if (status.Core.IsSealed || _instance.MigrationGate is { IsOpen: false, IsCopyComplete: false })
             {
                 _expiration.ResetLeaseTimeouts();
                 return _context.Now + TimeSpan.FromSeconds(1);
             }
 
+            // If no other process can be a member of the group, this process's lease never expires.
             _expiration.SetSoleHolder(Writer.IsSoleMember ? SessionId : null);
             var timestamp = _instance.Group.Time.NextTimestamp;
             var command = _expiration.GetNextCommand(_core, status.Core.Term.Value, timestamp, _context.Now, out var nextRunAt);
@@ -243,7 +245,7 @@ internal sealed class TableDriver
         {
             // Do not retry the command. Whichever node leads next decides again what to expire.
             TablesLog.ExpirationFailed(_logger, _instance.StoreId, error.Message);
-            await new Signal(_context.Scheduler, _context.TimeProvider).WaitAsync(RetryDelay).ConfigureAwait(false);
+            await new Signal(_context.Scheduler, _context.TimeProvider).WaitAsync(RetryDelay).ConfigureAwait(false); // never set: a delay
         }
 
         _isSweeping = false;

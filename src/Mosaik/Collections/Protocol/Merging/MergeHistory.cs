@@ -12,38 +12,38 @@ namespace Mosaik.Collections.Protocol.Merging;
 /// Keeps a replicated collection from losing writes after a network partition (docs/protocol/collections.md#merging). Under
 /// <c>Safety.Available</c>, both sides accept writes, and afterwards one side's log replaces the other. Suppose that both logs share entries
 /// 1 to 10, and the local log, which ends at 14, loses. Entry 10 is then the <i>fork point</i>, entries 11 to 14 are rolled back, and this
-/// class creates a <see cref="Merge"/> that proposes their changes again. All collections but lists merge key by key (<see cref="KeyedMerge"/>).
+/// class creates a <see cref="Merge"/> that proposes their changes again.
 /// </summary>
 /// <remarks>
-/// <para>During normal operation, the class records what a merge would need. <see cref="CausalHistory"/> summarizes the applied entries, so
-/// comparing two members' histories gives the fork point. <see cref="Checkpoints"/> retains past states and entries, from which a merge rebuilds
-/// the state at the fork point. A state's revision is its log index, and <c>host</c> is the local Raft member.</para>
 /// <para>The winning log arrives as a snapshot, optionally with a <i>suffix</i>: that log's entries after the fork point. The caller then runs
 /// <see cref="PrepareInstallation"/>, <see cref="OnSnapshotInstalling"/> and <see cref="OnSnapshotInstalled"/>, in this order.</para>
-/// <para>A <i>legacy peer</i> runs the Rust implementation, in which two leaders can use the same term. Term and index then no longer identify
-/// an entry, so <see cref="Estimator"/> has to estimate the fork point.</para>
+/// <para>At all other times, this class records what a merge would need. The parameter <c>host</c> is always the local Raft member.</para>
 /// </remarks>
 internal sealed class MergeHistory(Func<CollectionCore> createCore, PeerId localPeer, SnapshotSyncOptions options, Action<Merge> startMerge)
 {
-    /// <summary>
-    /// The maximum number of overwritten values that are remembered after a <see cref="ValueMerge"/>: the merge of a keyed collection whose
-    /// log had a Rust leader, so that only values can be compared. Their hashes use about 3 MiB.
-    /// </summary>
+    /// <summary>Limits the hashes in <see cref="_lastValueMerge"/> to about 3 MiB.</summary>
     private const int MaxSupersededValues = 65_536;
 
-    private CollectionState _state = CollectionState.Empty;
+    private CollectionState _state = CollectionState.Empty; // its Revision is the index of the last applied entry
     private long _appliedBytes;
     private Merge? _merge;
     private Term _lastSubmitTerm;
 
-    // The overwritten values that the last ValueMerge found, and its snapshot's index. A member that diverged from the rolled-back log
-    // earlier may still hold them. If that member's log wins a later merge, they must be recognized as outdated.
+    // If entries cannot be identified (see Estimator), a ValueMerge compares values instead. These are the hashes of the overwritten values
+    // that the last such merge found. A member that diverged even earlier may still hold those values. If its log wins a later merge, they
+    // must be recognized as outdated.
     private (HashSet<UInt128> Superseded, LogIndex SnapshotIndex) _lastValueMerge = ([], default);
 
+    /// <summary>A summary of the applied entries. Comparing two members' summaries gives the fork point.</summary>
     public CausalHistory CausalHistory { get; private set; } = CausalHistory.FromFirstEntry(LogCursor.Zero);
 
+    /// <summary>Past states and log entries, from which a merge rebuilds the state at the fork point.</summary>
     public Checkpoints Checkpoints { get; } = new(options);
 
+    /// <summary>
+    /// Estimates the fork point when the summaries cannot. A member that runs the Rust implementation (<c>HasHadLegacyPeer</c>) can lead in
+    /// the same term as another leader, so term and index no longer identify an entry.
+    /// </summary>
     public ForkEstimator Estimator { get; } = new();
 
     public IHistoryObserver? Observer { get; init; }
@@ -51,7 +51,10 @@ internal sealed class MergeHistory(Func<CollectionCore> createCore, PeerId local
     /// <summary>The merge that still has changes to propose, if there is one.</summary>
     public Merge? ActiveMerge => _merge is { IsFinished: false } ? _merge : null;
 
-    /// <summary>Records an applied command. Merge markers, the entries that coordinate a merge, are encoded as snapshot requests.</summary>
+    /// <summary>
+    /// Records an applied command. Members coordinate a merge through log entries called markers. A marker is disguised as a snapshot
+    /// request, so that members that cannot merge ignore it.
+    /// </summary>
     public void OnCommandApplied(ReadOnlyMemory<byte> command, LogCursor entry, SnapshotRequest? request, CollectionCore core)
     {
         _appliedBytes += command.Length;
@@ -69,7 +72,10 @@ internal sealed class MergeHistory(Func<CollectionCore> createCore, PeerId local
         }
     }
 
-    /// <summary>Records the state after a batch. Returns the state that readers see, which includes a keyed merge's pending changes.</summary>
+    /// <summary>
+    /// Records the state after a batch, and returns the state that readers see. Every collection except a list uses a
+    /// <see cref="KeyedMerge"/>, whose pending changes are already visible to readers.
+    /// </summary>
     public CollectionState OnBatchApplied(CollectionState state, Term term)
     {
         Invariant.Always(state.Revision > _state.Revision, "only a snapshot rolls a collection back");
@@ -84,6 +90,7 @@ internal sealed class MergeHistory(Func<CollectionCore> createCore, PeerId local
         Estimator.OnCommitted(host);
     }
 
+    /// <summary>Called as time passes.</summary>
     public void OnAdvance(ISyncHost host)
     {
         Estimator.OnAdvance(host);
@@ -102,7 +109,9 @@ internal sealed class MergeHistory(Func<CollectionCore> createCore, PeerId local
         if (!bond.HasDeparted)
             Checkpoints.OnUnreachable(bond.Peer, host.Now);
         Estimator.OnBondDown(host, bond);
-        (_merge as KeyedMerge)?.OnLeaderLost(); // the lost bond may have been the one to the leader
+
+        // The peer may have been the leader, so the changes that TryPrepareCommand has proposed may have to be proposed again.
+        (_merge as KeyedMerge)?.OnLeaderLost();
     }
 
     /// <summary>
@@ -141,7 +150,7 @@ internal sealed class MergeHistory(Func<CollectionCore> createCore, PeerId local
 
     /// <summary>
     /// Returns the log entries to send with a snapshot offer: those after the requester's fork point. A joining member has no fork point,
-    /// so it receives the entries since the oldest checkpoint (retained past state) that a future merge may need.
+    /// but may later have to merge with a member that is unreachable now. It receives the entries since the checkpoint kept for that member.
     /// </summary>
     public LogSuffix? GetSuffixToSend(ISyncHost host, PeerId requester, LogIndex? fork, LogIndex lastIncluded, Tree<StoredItem> items)
     {
@@ -167,7 +176,7 @@ internal sealed class MergeHistory(Func<CollectionCore> createCore, PeerId local
     public PendingSnapshotInstall PrepareInstallation(
         ISyncHost host, Tree<StoredItem> items, SnapshotOffer offer, UniqueId? remoteLineage, LogCursor? forkUpperBound)
     {
-        // Find the fork point. rollbackIndex is null if the snapshot is not known to roll back any local entry.
+        // Find the last shared entry: exactly from the two logs' terms if possible, and otherwise by estimate.
         if (host.HasHadLegacyPeer)
             Estimator.OnSnapshotFetched(offer, CausalHistory, createCore());
         var remoteHistory = offer.CausalHistory;
@@ -175,6 +184,8 @@ internal sealed class MergeHistory(Func<CollectionCore> createCore, PeerId local
         var (lastSharedEntry, isExact) = forkFromTerms is null || host.HasHadLegacyPeer
             ? Estimator.Estimate(host, CausalHistory, remoteHistory, forkFromTerms, forkUpperBound)
             : (forkFromTerms, true);
+
+        // rollbackIndex is null if the snapshot is not known to roll back any local entry. The whole committed log then counts as shared.
         var rollbackIndex = host.FindLastSurvivingEntry(offer.LastIncluded, remoteLineage, lastSharedEntry)?.Index;
         var fork = rollbackIndex ?? host.Committed.Index;
 
@@ -205,6 +216,8 @@ internal sealed class MergeHistory(Func<CollectionCore> createCore, PeerId local
         {
             CausalHistory = remoteHistory ?? ForkEstimator.InferRustLeaderHistory(host, CausalHistory, forkUpperBound, offer.LastIncluded),
             ForkUpperBound = lastSharedEntry,
+
+            // Without a suffix from the leader, an empty one records the fork point, unless that point is only an estimate.
             ConfirmedSuffix = suffix ?? (isExact ? new LogSuffix(fork.Value, []) : null),
             Merge = merge,
         };

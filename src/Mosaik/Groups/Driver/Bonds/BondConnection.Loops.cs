@@ -8,9 +8,9 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Groups.Driver.Bonds;
 
-// The read loop and the write loop of a bond (the connection to another group member). While a large message is in transit, both loops
-// report its chunks to _progress, and the receiver confirms them with ProgressAck, so that a slow transfer is not taken for a stall.
-// ProgressAck, shared heartbeats and clock samples are .NET extensions of the protocol, and are all encoded as variants of Pong.
+// The read loop and the write loop of a bond (the connection to another group member).
+// A slow transfer of a large message must not be mistaken for a stall. Both loops therefore pass each chunk to OnChunk, which returns true
+// when it is time to report progress. The receiver then also sends ProgressAck.
 internal sealed partial class BondConnection
 {
     /// <summary>Unblocks the reader and the writer when the connection closes.</summary>
@@ -37,6 +37,8 @@ internal sealed partial class BondConnection
                 if (message is not { } raftMessage)
                     continue;
                 hasDelivered = true;
+
+                // Backpressure: stop reading while the inbox has too many messages or too many bytes.
                 if (!_inbox.TryAdd(raftMessage))
                 {
                     _context.Loop.Wake(); // the group's event loop drains the inbox
@@ -62,14 +64,17 @@ internal sealed partial class BondConnection
         message = null;
         if (payload.IsEmpty)
             return false;
+
+        // More Raft messages will follow one from a .NET member, so the next ping may be skipped.
         HasRaftTraffic = SupportsExtensions && payload.Span[0] == BondMessage.Raft;
         switch (payload.Span[0])
         {
             case BondMessage.Ping:
-                if (IsSendQueueEmpty)
+                if (IsSendQueueEmpty) // otherwise, the queued messages show that this node is alive
                     Send(BondMessage.PongFrame, FrameKind.Message);
                 return true;
             case BondMessage.Pong:
+                // Three .NET extensions are encoded as variants of Pong: ProgressAck, the heartbeat that groups share, and clock samples.
                 if (SupportsExtensions && payload.Span.SequenceEqual(BondMessage.ProgressAck))
                     _progress.OnProgress();
                 SharedHeartbeat?.OnPong(payload.Span);
@@ -141,6 +146,8 @@ internal sealed partial class BondConnection
         {
             var remainingBytes = batch.Join();
             var isLarge = remainingBytes.Length > LargeMessageBytes;
+
+            // Send a large batch in chunks. The final send takes the rest, up to two chunks, and counts all the frames.
             while (isLarge && remainingBytes.Length > 2 * MaxBatchBytes)
             {
                 await _link.Sender.SendFramedAsync(remainingBytes[..MaxBatchBytes], frameCount: 0, CancellationToken.None).ConfigureAwait(false);

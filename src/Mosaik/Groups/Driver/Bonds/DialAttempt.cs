@@ -5,7 +5,7 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Groups.Driver.Bonds;
 
-/// <summary>An outgoing connection attempt, which another thread can abort with a close code.</summary>
+/// <summary>An attempt to open a bond (a connection to another group member). Another thread can abort it with a close code.</summary>
 internal sealed class DialAttempt(PeerId peer, long number) : IDisposable
 {
     private readonly Lock _lock = new();
@@ -15,6 +15,7 @@ internal sealed class DialAttempt(PeerId peer, long number) : IDisposable
 
     public PeerId Peer => peer;
 
+    /// <summary>Distinguishes this attempt from other attempts to reach the same peer.</summary>
     public long Number => number;
 
     public CancellationToken Token => _cancellation.Token;

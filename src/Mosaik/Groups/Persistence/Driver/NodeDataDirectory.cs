@@ -20,7 +20,7 @@ internal sealed class NodeDataDirectory(
 
     private const string OptionName = "NetworkOptions.DataDirectory";
     private const string KeyFileName = "key";
-    private const string NodeFileName = RedoFence.NodeFileName;
+    private const string NodeFileName = RedoFence.NodeFileName; // records the node and the network to which the directory belongs
 
     private readonly Lock _lock = new();
 

@@ -19,6 +19,8 @@ internal sealed class DirectoryProbe : IJournalReplayTarget
     public static DirectoryProbe Run(IDisk disk, GroupFile metadata)
     {
         var names = disk.ListFiles();
+
+        // A snapshot implies earlier entries. A journal that its metadata file does not mark as intact may have had some too.
         var probe = new DirectoryProbe { HasEntries = metadata.Condition != JournalCondition.Intact || names.Any(JournalFiles.IsSnapshot) };
         try
         {

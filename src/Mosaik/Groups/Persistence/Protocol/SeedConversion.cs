@@ -6,13 +6,15 @@ using Mosaik.Quic;
 namespace Mosaik.Groups.Persistence.Protocol;
 
 /// <summary>
-/// Keeps a group's data when its safety mode changes from <see cref="Safety.Available"/> (no quorum) to Majority. The old journal (the snapshot
-/// and Raft log on disk), called the seed, is copied into the new group's directory (docs/protocol/definitions.md#from-available-to-majority).
+/// Keeps a group's data when its safety mode changes from <see cref="Safety.Available"/> (no quorum) to Majority. The change creates a new
+/// group with its own directory. This class seeds that group with the old group's journal (its snapshot and Raft log on disk), converted to
+/// the Majority format (docs/protocol/definitions.md#from-available-to-majority).
 /// </summary>
 internal static class SeedConversion
 {
     private const int BytesPerBatch = 4 << 20;
 
+    /// <summary>Reads the old journal. <c>Log</c> has its entries, and <c>Restored</c> has its snapshot and Raft term.</summary>
     /// <exception cref="IOException">The directory is damaged, or a later release has written it.</exception>
     public static (ILogStore Log, RestoredLog Restored) Read(IDisk source, GroupId group, RandomSource random)
     {
@@ -32,11 +34,12 @@ internal static class SeedConversion
     {
         Clear(target);
         var term = source.Restored.HardState.Term;
-        var log = new InMemoryLogStore();
+        var log = new InMemoryLogStore(); // Open requires a log to load into, although the target is empty
         using var files = JournalFiles.Open(target, group, Incarnation.Random(random), random, log, out _, sizes);
         var batch = new JournalBatch();
 
-        // Copy the state machine's snapshot, if there is one, and then the log entries.
+        // Copy the snapshot, and then the log entries. If the state machine cannot take snapshots, the snapshot file holds only log entries,
+        // which the loop below copies.
         if (source.Restored.Snapshot is { Header.ContainsLogEntries: false } snapshot)
         {
             using var writer = new SnapshotWriter(target);
@@ -59,7 +62,7 @@ internal static class SeedConversion
         }
 
         files.Write(batch, term, vote: null, commitIndex: source.Log.Last.Index);
-        GroupDirectory.Recover(files, source.Log.Last.Index, term, localId);
+        GroupDirectory.Recover(files, source.Log.Last.Index, term, localId); // appends the entry that makes this node the only voter
     }
 
     /// <summary>Deletes all files in the target directory. The directory must not contain data that is still needed.</summary>

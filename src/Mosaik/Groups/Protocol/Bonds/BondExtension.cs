@@ -21,7 +21,7 @@ namespace Mosaik.Groups.Protocol.Bonds;
 /// capabilities are ignored.
 /// </remarks>
 /// <param name="Capabilities">A bit mask of the capability constants below.</param>
-/// <param name="Role">The sender's role, in safety modes with a quorum.</param>
+/// <param name="Role">Whether the sender is a voter or a learner. Only a group with a quorum sends it.</param>
 /// <param name="Incarnation">
 /// The sender's incarnation id, which changes when the sender restarts without its state; null if it was not sent.
 /// </param>
@@ -36,7 +36,7 @@ internal sealed record BondExtension(ulong Capabilities, GroupRole? Role, Incarn
     /// <summary>The sender is new: it has not yet observed any Raft term in this group.</summary>
     public const ulong IsNew = 4;
 
-    /// <summary>The sender is new, and bootstraps the group as soon as all known members are bonded.</summary>
+    /// <summary>The sender is new, and bootstraps the group as soon as it is connected to all known members.</summary>
     public const ulong BootstrapsEarly = 8;
 
     /// <summary>
@@ -73,24 +73,25 @@ internal sealed record BondExtension(ulong Capabilities, GroupRole? Role, Incarn
 
     /// <summary>
     /// A random id that changes at every startup. Only members with a data directory send it, because their incarnation survives restarts.
+    /// It is not an incarnation, and only shares that type.
     /// </summary>
     public Incarnation? StartId { get; init; }
 
-    /// <summary>The sender's name, zone, desired voter count and feature levels.</summary>
+    /// <summary>The sender's name, zone, desired voter count and feature levels (its newest and its active state machine version).</summary>
     public MemberProfile Profile { get; init; }
 
     /// <summary>The schema of the sender's serialized types, or null if it was not sent.</summary>
     public LayoutClaim? Layouts { get; init; }
 
     /// <summary>
-    /// Identifies the bootstrap, restore or recovery that started the sender's log. Null in Available mode and from earlier releases.
+    /// Identifies the bootstrap, restore or recovery that started the sender's log. Null in a group without a quorum, and from earlier releases.
     /// </summary>
     public HistoryClaim? History { get; init; }
 
     /// <summary>An id that changes whenever the sender restarts, with or without a data directory.</summary>
     public Incarnation? ProcessInstanceId => StartId ?? Incarnation;
 
-    /// <summary>The flags that the Raft core needs.</summary>
+    /// <summary>The flags that the Raft core needs. A sender with a <see cref="StartId"/> has a data directory, so it is durable.</summary>
     public BondTraits Traits => (StartId is null ? BondTraits.None : BondTraits.Durable)
         | MapCapability(SupportsBootstrapQuorum, BondTraits.SupportsBootstrapQuorum) | MapCapability(IsNew, BondTraits.New)
         | MapCapability(BootstrapsEarly, BondTraits.BootstrapsEarly) | MapCapability(AnnouncesDeparture, BondTraits.AnnouncesDeparture)

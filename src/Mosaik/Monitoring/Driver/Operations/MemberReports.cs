@@ -6,28 +6,24 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Monitoring.Driver.Operations;
 
-/// <summary>
-/// Builds the <see cref="MemberReport"/> of a local group, which cluster repair commands use, from the group's published status. The voter
-/// set is replicated, so a member has data if it knows any voters. A fenced member has stopped serving because of conflicting log
-/// histories. Bonds are the connections to other members, and <c>Store</c> is the name from which the group key is derived.
-/// </summary>
+/// <summary>Builds this node's <see cref="MemberReport"/> for a group. The commands that repair a cluster compare these reports.</summary>
 internal static class MemberReports
 {
     public static MemberReport Create(GroupDriver group)
     {
         var (context, status) = (group.Context, group.Status.Current.Core);
-        var flags = GetFlagIf(status.Voters.Count > 0, MemberReportFlags.HasData)
+        var flags = GetFlagIf(status.Voters.Count > 0, MemberReportFlags.HasData) // the voter set comes from the replicated log
             | GetFlagIf(status.Leader is not null, MemberReportFlags.HasLeader)
             | GetFlagIf(status.IsLeader, MemberReportFlags.IsLeader)
             | GetFlagIf(status.CanVote, MemberReportFlags.CanVote)
             | GetFlagIf(group.DiskTotals is not null, MemberReportFlags.IsStored)
-            | GetFlagIf(status.Conflict is { IsFenced: true }, MemberReportFlags.IsFenced)
+            | GetFlagIf(status.Conflict is { IsFenced: true }, MemberReportFlags.IsFenced) // stopped serving after a split brain
             | GetFlagIf(status.Suspension is not null || status.State != RaftState.Running, MemberReportFlags.IsSuspended)
             | GetFlagIf(group.Options.Tickets.Count > 0, MemberReportFlags.NeedsTicket);
         return new MemberReport(context.LocalId, group.GroupId, flags)
         {
             Name = group.Statistics.Name ?? "",
-            Store = group.Options.KeyName,
+            Store = group.Options.KeyName, // the name from which the group key is derived
             KeyFingerprint = context.Key.IsSecret ? MemberReport.ComputeFingerprint(context.Key) : default(UniqueId?),
             History = status.History,
             ConflictingHistoryId = status.Conflict?.OtherHistoryId,
@@ -38,6 +34,7 @@ internal static class MemberReports
             DisconnectedVoters = [.. status.Voters.Where(IsDisconnected)],
         };
 
+        // Bonds are the connections to other members.
         bool IsDisconnected(GroupMember voter) => voter.PeerId != context.LocalId && !group.Bonds.Contains(voter.PeerId);
     }
 

@@ -24,7 +24,7 @@ internal sealed record NodeConfiguration
     public IReadOnlyList<SuspendedGroup> SuspendedGroups { get; init; } = [];
 }
 
-/// <summary>One member's configuration of a group. Both voter counts are 0 for <c>Safety.Available</c>.</summary>
+/// <summary>One member's configuration of a group. Both voter counts are 0 for a group without a quorum (<c>Safety.Available</c>).</summary>
 /// <param name="ConfiguredVoterCount">The voter count in this member's configuration.</param>
 /// <param name="TargetVoterCount">The voter count that the group currently aims to maintain.</param>
 /// <param name="AllowBootstrap">Whether this member may take part in bootstrapping the group.</param>

@@ -12,6 +12,7 @@ namespace Mosaik.Monitoring.Protocol.Presentation;
 /// <summary>
 /// Formats a network overview as one line of JSON, with full ids. Unknown values are omitted. A dotted name such as "problem.fix" is not
 /// written literally: it identifies a renamed field, which JsonLine writes under both its current and its former name.
+/// A <c>label</c> field holds the display name, and a <c>name</c> field is built from the user-supplied name or the type.
 /// </summary>
 internal static class OverviewJson
 {
@@ -30,6 +31,8 @@ internal static class OverviewJson
             ("quotas", GetQuotas(overview).Select(ToJson)),
             ("nodes", details?.Nodes.Select(node => ToJson(node, overview))),
             ("streams", details?.Streams.Select(stream => ToJson(stream, overview))),
+
+            // Only a collection has an item count.
             ("groups", details?.Groups.Where(static g => g.ItemCount is null).Select(group => ToJson(group, overview))),
             ("collections", details?.Groups.Where(static g => g.ItemCount is not null).Select(group => ToJson(group, overview))));
     }
@@ -68,6 +71,7 @@ internal static class OverviewJson
         _ => "unknown",
     };
 
+    /// <summary>Returns the value of a node's <c>path</c> field.</summary>
     public static string? GetJsonValue(TransportAddress? path) => path switch
     {
         null => null,

@@ -41,7 +41,7 @@ internal sealed class BroadcastListener<T> : IReceiveHooks<BroadcastEnvelope<T>>
             StreamId = stream,
             SubscribeIf = options.AcceptIf,
             Tickets = options.Tickets,
-            Codec = new Decoder(this, context.LocalId, codec),
+            Codec = new Decoder(this, context.LocalId, codec), // only a default: GetCodec creates a decoder for each sender
             ReceiveHooks = this,
             Mismatch = mismatch,
 
@@ -59,16 +59,16 @@ internal sealed class BroadcastListener<T> : IReceiveHooks<BroadcastEnvelope<T>>
     {
         while (_consumer.TryRead(out var envelope))
         {
-            var action = envelope switch
+            var output = envelope switch
             {
                 { Header: { } header } => _core.OnMessage(envelope.Sender, header, envelope.PredatesListener),
                 { IsDisconnect: false } => ListenerOutput.Gap, // a loss marker
                 _ when _isDisposed || _context.IsStopping => ListenerOutput.Nothing, // this node closed the connection itself
                 _ => _core.OnDisconnected(envelope.Sender),
             };
-            if (action == ListenerOutput.Nothing)
+            if (output == ListenerOutput.Nothing)
                 continue;
-            var isGap = action != ListenerOutput.Message || !envelope.HasMessage;
+            var isGap = output != ListenerOutput.Message || !envelope.HasMessage; // an undecodable message is a gap too
             message = new(envelope.Sender, (isGap ? default : envelope.Message)!, isGap); // not null unless this is a gap
             return true;
         }
@@ -107,8 +107,8 @@ internal sealed class BroadcastListener<T> : IReceiveHooks<BroadcastEnvelope<T>>
             return CreateLossMarker(sender);
         }
 
-        // Senders replay their recent messages. Those that were first sent before this listener opened are not decoded. Opening and
-        // Departure, a connection's first and last frames, contain no message.
+        // A connection carries an Opening frame, recent messages (Replay), new messages (Message) and finally a Departure frame.
+        // A replayed message is not decoded if it was first sent before this listener opened.
         var predatesListener = header.Kind != BroadcastFrameKind.Message && header.Age > _context.Now - _openedAt;
         var envelope = new BroadcastEnvelope<T>(sender, header) { PredatesListener = predatesListener };
         if (predatesListener || header.Kind is BroadcastFrameKind.Opening or BroadcastFrameKind.Departure)
@@ -139,6 +139,7 @@ internal sealed class BroadcastListener<T> : IReceiveHooks<BroadcastEnvelope<T>>
     {
         public Layout? Layout => (codec as ILayoutSource)?.Layout;
 
+        /// <summary>Returns the decoder for a sender whose schema (layout) is incompatible, or null to reject that sender.</summary>
         public IDatumCodec<BroadcastEnvelope<T>>? GetFallbackCodec(string conflict) =>
             (codec as ILayoutFallback<T>)?.GetFallbackCodec(conflict) is { } fallback ? new Decoder(listener, sender, fallback) : null;
 

@@ -11,11 +11,11 @@ namespace Mosaik.Streams.Driver.Broadcasting;
 /// </summary>
 /// <remarks>
 /// <para>A sender may skip a peer that does not subscribe to a topic, but its copy of the peer's subscriptions (the <i>route</i>) may be
-/// outdated. The subscriber therefore grants it a <i>lease</i>: permission to trust the route for a short time. Without a lease, the sender
-/// sends everything. A new subscription is confirmed once every sender has either acknowledged it or holds no lease from before it.</para>
-/// <para>Every node plays both roles. For each peer, it has a sending link with a <see cref="RouteCore"/>, and a receiving link with a session
-/// in <see cref="SubscriberCore"/>. Control messages (subscriptions, leases, acknowledgements) flow opposite to the data: this node writes
-/// them to its receiving link, and reads them from its sending link. Lock order: the broadcast sender's lock, then this lock.</para>
+/// outdated. The subscriber therefore grants the sender a <i>lease</i>: permission to trust the route for a short time. Without a lease, the
+/// sender sends everything. A new subscription is confirmed once each sender has acknowledged it or holds no older lease.</para>
+/// <para>Every node is both a sender and a subscriber, so it has two links to each peer. The control messages of both roles flow opposite
+/// to the data: this node writes them to its receiving link, and reads them from its sending link.</para>
+/// <para>Lock order: the broadcast sender's lock, then this lock.</para>
 /// </remarks>
 internal sealed class BroadcastRouter
 {
@@ -28,8 +28,8 @@ internal sealed class BroadcastRouter
     private readonly StreamContext _context;
     private readonly List<SendingLink> _sendingLinks = [];
     private readonly List<ReceivingLink> _receivingLinks = [];
-    private readonly PriorityQueue<Completion, ulong> _confirmationsByVersion = new();
-    private readonly SubscriberCore? _subscriber;
+    private readonly PriorityQueue<Completion, ulong> _confirmationsByVersion = new(); // each new subscription gets the next version
+    private readonly SubscriberCore? _subscriber; // this node's subscriptions, with one session per sender; null without topics
     private readonly ITimer? _timer;
     private TimeSpan _renewLeasesUntil;
     private bool _isTicking, _isClosed;
@@ -104,7 +104,7 @@ internal sealed class BroadcastRouter
         var sendingLink = new SendingLink(link, backlog, isAddressable, new RouteCore());
         lock (_lock)
             _sendingLinks.Add(sendingLink);
-        _context.FailureDetector.Add(link, probe: null);
+        _context.FailureDetector.Add(link, probe: null); // a probe is a control message, so only a receiving link can send one
         return sendingLink;
     }
 
@@ -140,6 +140,8 @@ internal sealed class BroadcastRouter
         lock (_lock)
         {
             var now = _context.Now;
+
+            // Subscription updates and lease grants are for this node as a sender. All other kinds are for this node as a subscriber.
             if (message.Kind == ControlKind.Update)
                 sendingLink.Route.OnUpdate(message);
             else if (message.Kind == ControlKind.LeaseGrant)
@@ -228,6 +230,7 @@ internal sealed class BroadcastRouter
 
     private ReceivingLink? FindReceivingLink(PeerId peer) => _receivingLinks.FindLast(receivingLink => receivingLink.Link.RemoteId == peer);
 
+    /// <summary>Returns the next control message for a peer: first from this node as a sender, then from this node as a subscriber.</summary>
     private ControlMessage? TakeMessage(ReceivingLink receivingLink)
     {
         lock (_lock)
@@ -251,7 +254,7 @@ internal sealed class BroadcastRouter
         }
     }
 
-    /// <summary>A connection on which this node sends. <c>IsAddressable</c> is false for an older peer that must receive every message.</summary>
+    /// <summary>A connection on which this node sends, with its send queue (<c>Backlog</c>) and the peer's subscriptions (<c>Route</c>).</summary>
     internal sealed record SendingLink(Link Link, Backlog Backlog, bool IsAddressable, RouteCore Route);
 
     /// <summary>A connection on which this node listens. Its reverse direction carries the control messages for that peer.</summary>

@@ -3,12 +3,14 @@ using Mosaik.Waiting;
 namespace Mosaik.Streams.Protocol.Broadcasting;
 
 /// <summary>
-/// Tracks a node's topic subscriptions as a versioned bitmap, and replicates the bitmap to all senders (docs/protocol/streams.md#topics). A
-/// sender may skip messages for unsubscribed topics only while it holds a lease from this node. A new subscription is confirmed once no
-/// sender can skip its messages: every sender has either acknowledged the new version or holds no lease from before the change.
+/// Tracks a node's topic subscriptions, and replicates them to all senders (docs/protocol/streams.md#topics). Each topic hashes to one bit
+/// of a bitmap, which is stored and sent in 64-bit words. Each new subscription increments the bitmap's version.
+/// <para>A sender's copy of the bitmap may be outdated, so it may skip unsubscribed topics only while it holds a lease from this node. A new
+/// subscription is confirmed once every sender has either acknowledged its version or holds no lease from before it.</para>
 /// </summary>
 /// <param name="lastEpoch">
-/// The initial value for epochs, which identify connections. It is random, so that epochs are not reused after a restart.
+/// The start of the connection numbers (epochs). Each message carries its epoch, so that messages about an earlier connection are ignored.
+/// The start is random, so that epochs are not reused after a restart.
 /// </param>
 internal sealed class SubscriberCore(ulong lastEpoch)
 {

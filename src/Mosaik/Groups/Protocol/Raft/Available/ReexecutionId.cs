@@ -4,12 +4,14 @@ using Mosaik.Primitives;
 namespace Mosaik.Groups.Protocol.Raft.Available;
 
 /// <summary>
-/// Derives a deduplication id for a rolled-back command that is executed again but was submitted without an id. The id encodes the
-/// command's original log position, so all members derive the same id (docs/protocol/groups.md#repeatable-calls).
+/// Derives a deduplication id for a command that was submitted without one. In a group without a quorum, a command can be rolled back when
+/// a network partition heals, and then be executed again. All members derive the same id, so that it is executed again only once
+/// (docs/protocol/groups.md#repeatable-calls).
 /// </summary>
 internal static class ReexecutionId
 {
-    private const int CursorLength = 2 * sizeof(ulong);
+    // An id is the term and index (the cursor) of the command's original log entry, followed by a hash of them and the group.
+    private const int CursorLength = 2 * sizeof(ulong), HashLength = UniqueId.Length - CursorLength;
 
     /// <summary>
     /// Returns the id of a log entry. <paramref name="lineage"/> identifies the bootstrap that started the log. It is needed for entries of
@@ -23,7 +25,7 @@ internal static class ReexecutionId
         var hash = group.Derive(id[..CursorLength]);
         if (entry.Term == Term.One && lineage is { } bootstrapId)
             hash = hash.Derive(bootstrapId);
-        hash.AsSpan()[..CursorLength].CopyTo(id[CursorLength..]);
+        hash.AsSpan()[..HashLength].CopyTo(id[CursorLength..]);
         return UniqueId.FromRaw(id);
     }
 

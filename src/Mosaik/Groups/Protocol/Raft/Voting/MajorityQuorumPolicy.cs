@@ -10,10 +10,10 @@ namespace Mosaik.Groups.Protocol.Raft.Voting;
 /// </summary>
 /// <remarks>
 /// <para><c>configs.Current</c> is that voter set, and <c>configs.Last</c> is its log entry. A <i>standby</i> has the voter role but is not
-/// in the set, so it can replace a failed voter. A bond is a connection to a member.</para>
-/// <para>A new group has no voter set until its first leader writes one (the <i>bootstrap</i>). Until that entry is committed,
-/// <see cref="BootstrapQuorum"/> is active. It requires F voters and allows at most 2F − 1, so two separate bootstraps cannot both succeed.
-/// If the group may exist elsewhere, the driver's <i>permit</i> forbids this node to campaign (Wait), or even to vote (Refuse).</para>
+/// in the set, so it can replace a failed voter. A bond is a connection to a member, and <c>last</c> is the end of the local log.</para>
+/// <para>A new group has no voter set until its first leader writes one (the <i>bootstrap</i>). Until that entry is committed, an election
+/// needs a fixed number of votes (<see cref="BootstrapQuorum"/>). Fewer than twice that many voters may run, so that two separate
+/// bootstraps cannot both succeed.</para>
 /// </remarks>
 internal sealed class MajorityQuorumPolicy(
     RaftSettings settings, StepContext step, BondTable bonds, ConfigLog configs, IRaftMachine machine, DepartureTracker departure)
@@ -24,13 +24,13 @@ internal sealed class MajorityQuorumPolicy(
     private readonly LostVoters _lostVoters = new(settings, step, configs);
     private readonly BootstrapQuorum _bootstrapRule = new(settings, configs);
     private bool _hasVoterRole = settings.IsVoter;
-    private Term _termToExceed; // the highest term of a candidate that cannot win; this node campaigns above it
+    private Term _termToExceed; // the highest term of another candidate that cannot win; this node's next campaign uses a higher term
     private TimeSpan _nextSurplusReportAt;
     private TimeSpan _nextNoQuorumReportAt;
 
     public override bool IsVoter => _hasVoterRole;
 
-    public override bool CountsTowardQuorum => _hasVoterRole;
+    public override bool CountsTowardQuorum => _hasVoterRole; // a standby is eligible too, but is counted only once it is in the voter set
 
     public override bool IsCommittedVoter => configs.Committed?.Contains(settings.Member) == true;
 
@@ -99,8 +99,10 @@ internal sealed class MajorityQuorumPolicy(
 
     public DepartureTracker Departure => departure;
 
+    /// <summary>A node that has recently heard from its leader ignores vote requests.</summary>
     public override bool HasLeaderStickiness => true;
 
+    /// <summary>A member that prefers not to lead still leads if no other can, because it may have the only copy of a committed entry.</summary>
     protected override bool LeadsAsLastResort => true;
 
     private int RunningVoterCount => ConnectedVoterCount + (_hasVoterRole ? 1 : 0);
@@ -116,6 +118,8 @@ internal sealed class MajorityQuorumPolicy(
     {
         if (!last.Index.IsZero)
             return configs.Current is not null;
+
+        // If the group may already exist elsewhere, the permit forbids this node to campaign (Wait), or even to vote (Refuse).
         if (_bootstrapRule.Permit is BootstrapPermit.Wait or BootstrapPermit.Refuse)
             return false;
         var voters = ConnectedVoterCount + 1;
@@ -139,6 +143,7 @@ internal sealed class MajorityQuorumPolicy(
             _termToExceed = requestedTerm;
     }
 
+    /// <summary>Always grants the vote, because the caller has already made Raft's standard checks of the candidate.</summary>
     public override Vote DecideVote(bool areLogsEqual, bool isRecentlyJoined) => Vote.Granted;
 
     public override bool IsElected(Election election)
@@ -187,7 +192,7 @@ internal sealed class MajorityQuorumPolicy(
         step.RaiseEvent(new RaftEvent.NoQuorum(presentCount, quorumSize));
     }
 
-    /// <summary>Raises an event if more voters are running than are allowed after the bootstrap.</summary>
+    /// <summary>Raises an event if too many voters are running. After the bootstrap, only members of earlier releases impose a limit.</summary>
     public void ReportSurplusVoters()
     {
         var voters = RunningVoterCount;
