@@ -12,6 +12,7 @@ using Mosaik.Waiting;
 namespace Mosaik.AspNetCore.Caching;
 
 /// <summary>The kind of an invalidation message. A message consists of this letter followed by the key or tag.</summary>
+/// <remarks>The output cache uses only <see cref="Tag"/>. The other kinds belong to the hybrid cache.</remarks>
 internal enum InvalidationKind
 {
     /// <summary>A key was removed.</summary>
@@ -32,6 +33,8 @@ internal enum InvalidationKind
 internal sealed partial class EvictionBroadcaster : IAsyncDisposable
 {
     private static readonly TimeSpan InvalidationSpread = TimeSpan.FromSeconds(5);
+
+    // Each tag is wrapped in an array, so that WithShardTag need not allocate for an entry without other tags.
     private static readonly string[][] ShardTags = [.. "0123456789abcdef".Select(static digit => new[] { $"mosaik/part/{digit}" })];
 
     private readonly Broadcast<string> _broadcast;

@@ -38,6 +38,8 @@ internal static class ClusterCommands
         CollectionCommands.Secret.AddTo(command);
         GroupKeyOption.AddTo(command);
         NodeOptions.AddTo(command, hasDataOption: false);
+
+        // On Ctrl+C, the CLI prints "interrupted before", followed by this text.
         const string InterruptedBefore = "the command was complete; run it again to see what is left";
         command.SetAction((parseResult, cancellation) => CommandContext.RunAsync(
             parseResult, NodeSettings.CreateForObserver(parseResult) with { ShowsAddress = false, InterruptedBeforeText = InterruptedBefore },
@@ -56,6 +58,7 @@ internal static class ClusterCommands
     /// <summary>Prints a table, or with <c>--json</c> one object per row.</summary>
     public static void PrintTable(ParseResult parseResult, string[] columns, List<string[]> rows)
     {
+        // Rank 0 means that a column is never dropped to fit the table's width.
         var table = new TextTable([.. columns.Select(static column => (column.ToUpperInvariant(), 0))]);
         rows.ForEach(table.Add);
         var lines = parseResult.GetValue(NodeOptions.Json) ? rows.Select(FormatJsonObject) : table.RenderLines(int.MaxValue, rows.Count);

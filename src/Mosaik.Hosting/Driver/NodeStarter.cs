@@ -15,10 +15,13 @@ namespace Mosaik.Hosting.Driver;
 
 /// <summary>
 /// Starts a node exactly once, on first use. The first user is either the host, or a service that is created before the host starts.
-/// The node's options come from the configuration, then the application's callbacks, then the presets (the safe defaults of
-/// <c>AddMosaikCluster</c>). A registration holds what the application declared for one node, including its components (groups,
-/// collections and streams). A host can have several nodes; the default node is the one whose registration has no service key.
 /// </summary>
+/// <remarks>
+/// <para>The node's options come from the configuration, and then from the application's callbacks. If <c>AddMosaikCluster</c> was called
+/// (<c>registration.IsCluster</c>), its safe defaults, the presets, are applied last.</para>
+/// <para>The registration holds what the application declared for this node, including its components (groups, collections and streams).
+/// A host can have several nodes. <c>registration.Key</c> is the node's dependency injection key, or null for the default node.</para>
+/// </remarks>
 internal sealed class NodeStarter(IServiceProvider provider, NodeRegistration registration) : IAsyncDisposable, IDisposable
 {
     private readonly ConcurrentQueue<string> _migrationSources = [];
@@ -75,7 +78,7 @@ internal sealed class NodeStarter(IServiceProvider provider, NodeRegistration re
             return;
         _startCancellation.Cancel(); // the host may stop while the node is still starting
         await ((Task)startTask).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing); // callers of StartAsync observe the error
-        using var development = Development;
+        using var development = Development; // disposed last, even if the start has failed
         if (!startTask.IsCompletedSuccessfully)
             return;
         var network = await startTask.ConfigureAwait(false);
@@ -108,7 +111,8 @@ internal sealed class NodeStarter(IServiceProvider provider, NodeRegistration re
         var settings = Settings;
         var groupNames = registration.Components.Where(static component => component.Kind == "group").Select(static group => group.Name);
         WarnOfUnusedSections($"{registration.Section}:Groups", groupNames);
-        // Only the first registration lists the host's nodes, so this check runs once.
+
+        // Nodes lists all nodes of the host, but is empty except in the first registration. This check therefore runs once.
         if (registration.Nodes.Count > 0)
             WarnOfUnusedSections($"{MosaikBuilder.RootSection}:Networks", registration.Nodes.Select(static n => n.Key).OfType<string>());
         var name = settings.Network ?? registration.NetworkName ?? registration.Key
@@ -119,6 +123,8 @@ internal sealed class NodeStarter(IServiceProvider provider, NodeRegistration re
 
         var baseOptions = CreateOptions(settings);
         var options = registration.Configure(baseOptions);
+
+        // Record whether the serialization format is only the default of AddMosaikCluster, and not the application's choice.
         var usesDefaultFormat = (registration.Format ?? settings.Format) is null && options.Format == baseOptions.Format;
         var policy = options.Policy with { IsFormatImplicit = registration.IsCluster && usesDefaultFormat };
         Options = ApplyPresets(name, options with { Policy = policy });
@@ -136,7 +142,7 @@ internal sealed class NodeStarter(IServiceProvider provider, NodeRegistration re
             // Default to the host name, because only a named node learns the names of its peers.
             Name = settings.Name ?? (RecentNames.IsValidName(Environment.MachineName) ? Environment.MachineName : null),
             SecretKey = settings.Secret,
-            Key = settings.Key,
+            Key = settings.Key, // the network key, a pre-shared secret
             PreviousKey = settings.PreviousKey,
             Replicas = settings.Replicas,
             Format = registration.Format ?? settings.Format ?? (registration.IsCluster ? DatumFormat.Json() : DatumFormat.Postcard),
@@ -176,7 +182,7 @@ internal sealed class NodeStarter(IServiceProvider provider, NodeRegistration re
 
     private NetworkOptions ApplyPresets(string network, NetworkOptions options)
     {
-        if (provider.IsDesignTime)
+        if (provider.IsDesignTime) // a build tool runs the host
             return DesignTime.Isolate(options);
         if (!registration.IsCluster)
             return options;
@@ -185,7 +191,7 @@ internal sealed class NodeStarter(IServiceProvider provider, NodeRegistration re
         return ClusterPreset.Apply(Development?.AddDefaults(options) ?? options, Settings.Allow, provider, registration);
     }
 
-    /// <summary>Whether other hosts can reach a node and join without a network key.</summary>
+    /// <summary>Whether other hosts can reach a node and join without a network key. Custom transports are not checked.</summary>
     public static bool AcceptsUnknownPeers(NetworkOptions options) =>
         options is { Key: null, TransportFactory: null } && (options.Relay.Urls.Count > 0 || !BindsOnlyLoopback(options));
 

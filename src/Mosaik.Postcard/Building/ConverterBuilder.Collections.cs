@@ -8,8 +8,8 @@ using PolyType.Abstractions;
 
 namespace Mosaik.Postcard.Building;
 
-// Builds the postcard converters for collections from their shapes (PolyType metadata). Common types get a specialized converter. Other
-// types get a general converter, which constructs the collection through its shape.
+// Builds the converters that serialize collections in the binary postcard format, from their shapes (PolyType metadata). Common types get
+// a specialized converter. Other types get a general converter, which constructs the collection through its shape.
 internal sealed partial class ConverterBuilder
 {
     // The visitor state for a collection whose elements are annotated as non-nullable: List<string>, as opposed to List<string?>.
@@ -25,6 +25,7 @@ internal sealed partial class ConverterBuilder
         if (IsUnsupportedLifoCollection(typeof(TEnumerable)))
             throw CreateUnsupportedError<TEnumerable>("its elements would be deserialized in reverse order; use Stack<T> or a list");
 
+        // The elements of a set, like the keys of a dictionary, never get the converter that allows null strings.
         var element = enumerableShape.IsSetType
             ? GetConverter(enumerableShape.ElementType)
             : GetElementConverter<TEnumerable, TElement>(enumerableShape.ElementType, state);
@@ -45,6 +46,7 @@ internal sealed partial class ConverterBuilder
         if (enumerableShape.ConstructionStrategy == CollectionConstructionStrategy.None)
             throw CreateUnsupportedError<TEnumerable>("it has no usable constructor or factory method");
 
+        // Only elements are serialized. If a custom collection has extra properties, WrapIfNeeded makes a write fail instead of losing them.
         var isSortedSet = enumerableShape is { IsSetType: true, SupportedComparer: CollectionComparerOptions.Comparer };
         if (isSortedSet)
             RequireComparable<TEnumerable, TElement>();
@@ -64,6 +66,7 @@ internal sealed partial class ConverterBuilder
         if (dictionaryShape.ConstructionStrategy == CollectionConstructionStrategy.None)
             throw CreateUnsupportedError<TDictionary>("it has no usable constructor or factory method");
 
+        // Choose the order in which entries are written. A dictionary without an order of its own is sorted by its encoded keys.
         var unsortedOrder = typeof(TDictionary).IsAssignableTo(typeof(OrderedDictionary<TKey, TValue>)) ? MapOrder.Preserved : MapOrder.ByEncodedKey;
         var order = dictionaryShape.SupportedComparer == CollectionComparerOptions.Comparer ? MapOrder.ByKey : unsortedOrder;
         if (order == MapOrder.ByKey)

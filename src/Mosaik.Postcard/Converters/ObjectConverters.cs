@@ -32,7 +32,7 @@ internal abstract class ObjectConverter<T>(MemberWriter<T>[] members) : Postcard
                 ThrowUndeclaredSubclass(value.GetType());
         }
 
-        writer.Enter();
+        writer.Enter(); // enforces the maximum nesting depth
         ref var owner = ref Unsafe.AsRef(in value);
         if (writer.TracksErrorPath)
         {
@@ -53,7 +53,10 @@ internal abstract class ObjectConverter<T>(MemberWriter<T>[] members) : Postcard
     /// <summary>Creates an object without setting any member.</summary>
     protected abstract T CreateDefaultInstance();
 
-    /// <summary>Reads the members of the top-level object. If the input ends early, the remaining members get their default values.</summary>
+    /// <summary>
+    /// Reads the members of the top-level object. If the input ends early, the remaining members get their default values. A type can
+    /// therefore gain members at its end and still read older data.
+    /// </summary>
     protected bool TryReadOrDefault<TOwner>(ref PostcardReader reader, MemberReader<TOwner>[] readers, ref TOwner owner)
     {
         if (!reader.TryEnter())

@@ -10,8 +10,8 @@ using Mosaik.Waiting;
 namespace Mosaik.Relay.Driver;
 
 /// <summary>
-/// Runs a relay server's listeners, connections and timers. All connections share one <see cref="RelayServerCore"/>. Its lock is held only
-/// briefly, to enqueue or dequeue a message.
+/// Runs a relay server, which forwards packets between nodes that cannot reach each other directly. This class owns the listeners,
+/// connections and timers. All connections share one <see cref="RelayServerCore"/>, which is locked briefly to enqueue or dequeue a message.
 /// </summary>
 internal sealed class RelayServerDriver : IAsyncDisposable
 {
@@ -51,7 +51,7 @@ internal sealed class RelayServerDriver : IAsyncDisposable
         _admission = new RelayAdmission(options.MaxConnections, options.MaxConnectionsPerAddress);
         _wakeSignal = new Signal(Scheduler, options.TimeProvider);
         _meter = new RelayServerMeter(this);
-        Http = new RelayHttpService(options.AccessToken, stunPort: null, FormatHealthJson);
+        Http = new RelayHttpService(options.AccessToken, stunPort: null, FormatHealthJson); // Bind replaces it once the STUN port is known
     }
 
     public static TaskScheduler Scheduler => TaskScheduler.Default;
@@ -76,7 +76,7 @@ internal sealed class RelayServerDriver : IAsyncDisposable
     /// <summary>The UDP port of the STUN service, or null if it is disabled.</summary>
     public int? StunPort => _stunServices.Count > 0 ? _stunServices[0].Port : null;
 
-    /// <summary>The number of STUN and QUIC address requests answered.</summary>
+    /// <summary>How often the relay has told a node its public address, over STUN or QUIC.</summary>
     public long AddressResponseCount => _stunServices.Sum(static s => s.ResponseCount) + (_quicAddressService?.ResponseCount ?? 0);
 
     public int ConnectedNodeCount => ReadUnderLock(static (core, _) => core.NodeCount);
@@ -116,7 +116,7 @@ internal sealed class RelayServerDriver : IAsyncDisposable
             return read(_core, _admission);
     }
 
-    /// <summary>Registers an authenticated connection.</summary>
+    /// <summary>Registers an authenticated connection. Only clients of protocol version 2 support Status frames.</summary>
     public RelayServerClient Add(RelayId id, bool supportsStatus, RelayServerConnection connection)
     {
         RelayServerClient client;
@@ -195,7 +195,7 @@ internal sealed class RelayServerDriver : IAsyncDisposable
 
         EndPoints = [.. _listeners.Select(static l => (IPEndPoint)l.LocalEndPoint!)]; // never null for a bound socket
         if (_options.AddressPort is not { } port)
-            return;
+            return; // STUN is disabled
         var addresses = _options.Listen.Select(static e => e.Address).Distinct().ToArray();
         foreach (var address in addresses)
         {

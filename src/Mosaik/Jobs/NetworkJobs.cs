@@ -14,7 +14,7 @@ namespace Mosaik.Jobs;
 /// <summary>Opens durable work queues on a node, through <c>network.Jobs</c>. This class is thread-safe.</summary>
 public sealed class NetworkJobs
 {
-    private readonly ServiceRegistry _services;
+    private readonly ServiceRegistry _services; // runs each work queue as a service with its own Raft group, and counts its handles
     private readonly ILogger _logger;
     private readonly WireNameResolver _names;
 
@@ -41,6 +41,8 @@ public sealed class NetworkJobs
         options ??= OpenQueues.Find(queue => queue.Name == name)?.Options ?? new WorkQueueOptions();
         var format = QueueType.Instance.ResolveFormat(options.Format, _services.Groups.Context.DefaultFormat);
         var payloadCodec = ValueCodec.Create<T>(format, StoreId.From(name));
+
+        // A queue is identified by its name and its format. The binary format has no WireName, and uses the payload type's name instead.
         var identity = new QueueIdentity(name, payloadCodec.Format.WireName ?? _names.Resolve(typeof(T)));
         return new WorkQueue<T>(_services, Open(identity, options, payloadCodec));
     }
@@ -66,17 +68,19 @@ public sealed class NetworkJobs
             var layout = payloadCodec?.CreateLayout([]); // the schema of the serialized payload
             group = group with
             {
-                IsTraced = false,
+                IsTraced = false, // the queue traces its jobs instead of its Raft commands
                 Layouts = layout is null ? null : new GroupLayouts(layout),
-                Collection = (identity.Name, IsReported: options.Secret is null),
+                Collection = (identity.Name, IsReported: options.Secret is null), // a queue with a secret hides its name from other nodes
                 OwningService = queue,
             };
             queue.Driver = new JobDriver(_services.Groups, identity, options, group, _logger)
-            { PayloadFormatter = JsonTranscoder.Create(identity.Type, "value", layout) };
+            {
+                PayloadFormatter = JsonTranscoder.Create(identity.Type, "value", layout), // shows payloads to operators
+            };
             return queue;
         }
 
-        // All handles share one session, which uses the first handle's options. A later handle must not list additional consumer groups,
+        // All handles share one driver, which uses the first handle's options. A later handle must not list additional consumer groups,
         // because those groups would miss jobs. The safety mode and the ticket validators need no check here, because they are part of the
         // group id. The format does need a check, because the id includes only the format's name.
         void ValidateSharedOptions(QueueInstance queue)

@@ -9,9 +9,13 @@ namespace Mosaik.Codecs.Protocol;
 
 /// <summary>
 /// Encodes and compares a collection's values as JSON. A stored value can have <i>unknown properties</i>, which only another version of the
-/// application declares. Updates preserve them. Comparisons ignore them, like whitespace, property order and computed properties.
-/// A <see cref="JsonView"/> finds them by comparing the stored JSON with its <i>round-trip JSON</i>: the value decoded and serialized again.
+/// application declares. Updates preserve them. Comparisons ignore them, and also ignore whitespace, property order and computed properties.
 /// </summary>
+/// <remarks>
+/// <para>The <i>round-trip JSON</i> is a stored value, decoded and serialized again. A <see cref="JsonView"/> finds the unknown properties,
+/// which are missing from it. JSON that this version has just serialized serves as its own round-trip JSON.</para>
+/// <para>A read contract is the serializer's metadata for the value type. The underlying contract unwraps a nullable value type.</para>
+/// </remarks>
 internal sealed class JsonValueCodec<T>(DatumFormat format, JsonDatumCodec<T> codec, StoreId store) : ValueCodec<T>(format, store)
 {
     private readonly JsonDocumentOptions _documentOptions = new()
@@ -52,6 +56,7 @@ internal sealed class JsonValueCodec<T>(DatumFormat format, JsonDatumCodec<T> co
 
     protected override byte[] Serialize(T value) => codec.Encode(value);
 
+    /// <summary>Whether <paramref name="value"/>, decoded from <paramref name="stored"/>, equals the value in <paramref name="encoded"/>.</summary>
     protected override bool IsEquivalent(T value, ReadOnlySpan<byte> stored, ReadOnlySpan<byte> encoded)
     {
         var roundTripJson = Serialize(value);

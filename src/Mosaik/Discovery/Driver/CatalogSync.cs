@@ -9,15 +9,17 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Discovery.Driver;
 
-/// <summary>Implements the catalog sync protocol, in which two nodes exchange snapshots of all the peer entries that they know.</summary>
+/// <summary>
+/// Implements the catalog sync, in which two nodes exchange snapshots of their catalogs. A catalog is a node's membership list. It holds
+/// one signed, versioned entry per known peer.
+/// </summary>
 /// <remarks>
 /// <para>The initiator connects, sends its snapshot and receives the responder's snapshot. It then checks the network id, merges the
-/// entries and closes the link with code 200.</para>
-/// <para>The responder receives the snapshot and checks the network id, closing with code 101 on a mismatch. It captures its own snapshot,
-/// merges the received entries, sends the snapshot and waits for the close. Because the responder merges before it sends, both catalogs are
-/// up to date when the initiator finishes.</para>
+/// entries and closes the link (the connection).</para>
+/// <para>The responder receives the snapshot and checks the network id. It captures its own snapshot, merges the received entries, sends the
+/// snapshot and waits for the close. Because it merges before it sends, both catalogs are up to date when the initiator finishes.</para>
 /// <para>A sync is limited to 64 MiB per frame, 10 s without progress, and 60 s in total. Entries are accepted or rejected individually. If
-/// the entry list cannot be parsed, the whole snapshot is rejected and the link is closed with code 400.</para>
+/// the entry list cannot be parsed, the whole snapshot is rejected as a protocol violation.</para>
 /// <para>A <i>scan</i> parses a received snapshot and selects the entries whose signatures are worth verifying. The sender's network id and
 /// clock time are read from the sender's own entry.</para>
 /// </remarks>
@@ -41,7 +43,7 @@ internal static class CatalogSync
             if (!await driver.TryBeginSendingSnapshotAsync(start.SyncId, deadline.Token).ConfigureAwait(false))
             {
                 await CloseAsync(link).ConfigureAwait(false);
-                return; // the sync is postponed, and will be retried
+                return; // the sync is postponed, so that a seed node is not overloaded by all nodes at once
             }
 
             // An observer (a read-only node) sends only its own entry. Sending its whole catalog could change which nodes the peer knows.
@@ -65,6 +67,8 @@ internal static class CatalogSync
                 throw ReportAndCreateDifferentNetworkError(driver, start.Peer, network);
             }
             var changedCount = await MergeAsync(driver, scan, start.Peer, EntrySource.FromOutboundSync(start.SyncId), deadline).ConfigureAwait(false);
+
+            // Only an observer has a poller. It receives no gossip, so it detects departed nodes by their absence from the snapshot.
             driver.Poller?.OnCatalogDownloaded(start.Peer, scan.ListedPeers.ToHashSet());
             if (link.Rtt is { } rtt)
                 driver.RecordRttSample(start.Peer, rtt);
@@ -108,7 +112,9 @@ internal static class CatalogSync
             await link.CloseAsync(CloseCode.DifferentNetwork).ConfigureAwait(false);
             return null;
         }
-        // Capture the snapshot before merging. If the peer omitted its own entry, send it only this node's entry instead of the catalog.
+
+        // Capture the snapshot before merging, so that the received entries are not echoed. If the peer omitted its own entry, its network
+        // is unknown, so send it only this node's entry.
         var catalog = driver.Catalog;
         var snapshot = scan.SenderNetwork is null
             ? CatalogSnapshot.FromSorted([GetLocalEntry(driver, catalog)])
@@ -172,6 +178,8 @@ internal static class CatalogSync
             (var verifiedEntries, var invalidEntries) =
                 await driver.EntryVerifier.VerifyWithFaultsAsync(scan.Candidates, deadline.Token).ConfigureAwait(false);
             driver.RecordRejectedEntries(sender, scan.Rejections, invalidEntries);
+
+            // The catalog accepts or rejects each offered entry.
             var results = verifiedEntries.Count == 0
                 ? []
                 : await driver.OfferAsync(verifiedEntries, source, deadline.Token).ConfigureAwait(false);

@@ -8,10 +8,10 @@ namespace Mosaik.Groups;
 /// Callers may keep the memory of an entry, so bytes in a block are never overwritten. Growing or truncating the segment allocates a new
 /// block.
 /// </remarks>
-/// <param name="previous">The previous segment, from which the block size is estimated.</param>
+/// <param name="previous">The previous segment. Its used bytes, plus an eighth as headroom, give the initial block size.</param>
 internal sealed class LogSegment(LogSegment? previous)
 {
-    public const int Capacity = 256;
+    public const int Capacity = 256; // in entries; a slot is an entry's position in the segment
 
     // Larger entries are not copied. This keeps blocks out of the large object heap, which only a full garbage collection frees.
     public const int MaxCopiedBytes = 256;

@@ -5,9 +5,11 @@ using Mosaik.Waiting;
 
 namespace Mosaik.Jobs.Driver;
 
-// A work queue starts at feature level 1, the original command format. Level 2 (JobLimits.MaxFeatureLevel) prevents a downgrade of the
-// library, so it is activated only when a call first needs it. Such calls are deferred until the activation ends, and only then passed to
-// _session, which batches this node's calls into Raft commands. A failed activation therefore does not fail other calls.
+// A feature level is a version of the work queue's command format. A queue starts at level 1. Once level 2 (JobLimits.MaxFeatureLevel) is
+// active, the library can no longer be downgraded. That level is therefore activated only when a call first needs it.
+//
+// _session batches this node's calls into Raft commands. Calls that need level 2 are kept out of it until the activation ends, so that a
+// failed activation does not fail other calls.
 internal sealed partial class JobDriver
 {
     private static readonly TimeSpan LevelRequestInterval = TimeSpan.FromSeconds(5);
@@ -71,7 +73,10 @@ internal sealed partial class JobDriver
         Wake();
     }
 
-    /// <summary>Requests the level for the subscriptions of local workers, which keep running in the meantime. Runs under the lock.</summary>
+    /// <summary>
+    /// Requests level 2 if a local worker needs it to send its subscription, such as the job types that it handles. The workers keep
+    /// running in the meantime. Runs under the lock.
+    /// </summary>
     private void RequestFeatureLevelForWorkers()
     {
         if (!_session.IsAwaitingLevelTwo || Context.Now < _nextLevelRequestAt || !Group.IsOnline)

@@ -15,7 +15,7 @@ internal sealed record JobControl(ControlVerb Verb)
 
     public JobState State { get; init; }
 
-    /// <summary>The number of a job, where 0 selects all jobs, or a concurrency limit, where 0 removes the limit.</summary>
+    /// <summary>For LimitConcurrency, the limit, or 0 for none. Otherwise the sequence number of a job, or 0 for all jobs.</summary>
     public long Number { get; init; }
 
     public OutboxBatch? Batch { get; init; }
@@ -37,6 +37,7 @@ internal sealed record JobControl(ControlVerb Verb)
     public int CountBytes() => Id.Length + (Batch?.Jobs.Sum(static job => job.Job.Length) ?? 0)
         + (int)(Schedule?.Value?.CountBytes() ?? 0) + (Schedule?.Job?.Body.Length ?? 0);
 
+    // The token identifies a batch. The value 0 is reserved for an outbox that has not delivered a batch yet.
     private static bool IsValidBatch(OutboxBatch batch) => batch is { Token: not 0, Jobs.Length: <= OutboxBatch.MaxJobs }
         && Array.TrueForAll(batch.Jobs, static job => job.WaitedMs >= 0 && PreparedJob.Decode(job.Job) is not null);
 }

@@ -3,19 +3,22 @@ using Mosaik.Services.Protocol.Sessions;
 namespace Mosaik.Jobs.Protocol;
 
 /// <summary>
-/// A request from this process to a work queue: a job to enqueue, or an administrative request. The latter is an <see cref="Operation"/>
-/// or, from feature level (command format version) 2, a <see cref="Control"/>.
+/// A request from this process to a work queue. It holds a <see cref="Job"/> to enqueue, an <see cref="Operation"/> or a <see cref="Control"/>.
 /// </summary>
 internal class JobRequest : SessionRequest
 {
     public NewJob Job { get; init; }
 
+    /// <summary>The job's type name, and what happens if its id already exists.</summary>
     public JobDetails Details { get; init; }
 
+    /// <summary>The kind of caller, which determines how much of the queue's reserved capacity the job may use.</summary>
     public JobOrigin Origin { get; init; }
 
+    /// <summary>An administrative request of the original command format (feature level 1), such as requeuing dead letters.</summary>
     public QueueOperation? Operation { get; init; }
 
+    /// <summary>An administrative request that feature level 2 has added, such as canceling a job or pausing a consumer group.</summary>
     public JobControl? Control { get; init; }
 
     public bool IsJob => Operation is null && Control is null;

@@ -5,10 +5,12 @@ namespace Mosaik.Jobs.Protocol;
 // The part of a work queue's state machine that tracks attempts, which are the individual runs of a job:
 // 1. RenewLease records a worker process (identified by a session id) and its offers: how many jobs it can run per consumer group.
 // 2. Dispatch assigns ready jobs to processes with free slots. A fencing token identifies each attempt.
-// 3. Settle applies the result that the process reports. Returned and Declined (cannot deserialize) do not use up an attempt.
+// 3. Settle applies the outcome that the process reports.
 // 4. If the process stops renewing its lease instead, ExpireLease counts a crash against each of its jobs.
+//
 // A withdrawn job was canceled or replaced while running, and is not retried. Its replacement, the successor, waits for the attempt to end.
 // Jobs with the same ordering key run one at a time, and ReleaseKey lets the next job with that key run.
+// Time is the queue's replicated clock in Unix milliseconds. Of the AdmissionSettings, only the queue's size limit is used here.
 internal sealed partial class QueueReplicaCore
 {
     /// <summary>
@@ -49,6 +51,8 @@ internal sealed partial class QueueReplicaCore
             return JobReply.Accepted;
         }
 
+        // Returned means that the job was not started, was canceled or was postponed. Declined means that the worker cannot deserialize
+        // the job. Neither uses up an attempt. Discarded is a final failure that leaves no dead letter.
         if (settlement.Outcome != Outcome.Returned)
         {
             history = settlement.Outcome == Outcome.Declined
@@ -70,7 +74,7 @@ internal sealed partial class QueueReplicaCore
 
     private void ExpireLease(LeaseExpiration expiration, AdmissionSettings admission)
     {
-        // Ignore the expiration if the process has renewed its lease since the expiration was proposed.
+        // RenewalTicks identifies a heartbeat. Ignore the expiration if the process has sent another heartbeat in the meantime.
         if (FindProcess(expiration.Session) is not { } process || process.Heartbeat.RenewalTicks != expiration.RenewalTicks)
             return;
         _processes.Remove(process.Session);
@@ -94,12 +98,14 @@ internal sealed partial class QueueReplicaCore
         }
     }
 
-    /// <summary>Counts a failure, and returns the error to store with the job (in state machine version 1, only for dead letters).</summary>
+    /// <summary>Counts a failure, and returns the error text to store with the job.</summary>
     private string RecordFailure(ConsumerGroupState group, StoredJob job, string error, bool isDeadLetter, AdmissionSettings admission)
     {
         group.Counters.FailedCount++;
         group.RecentFailures = (group.RecentFailures.Count + 1, error.Length > 0 ? error : group.RecentFailures.LastError);
-        _ids.RecordError(job, error);
+        _ids.RecordError(job, error); // for status queries by the application's job id
+
+        // The first version of the state machine (feature level 1) stores errors only for dead letters.
         if (FeatureLevel > 1)
             return TruncateError(error, admission.MaxBytes);
         return isDeadLetter ? error : "";
@@ -112,6 +118,8 @@ internal sealed partial class QueueReplicaCore
         ReleaseBytesAndId(group, job, outcome);
         if (!isWithdrawn || _ids.Find(job.ReadId()) is not { } entry)
             return;
+
+        // If the job was replaced, its id now refers to the successor.
         if (group.Find(entry.Number) is { } successor && group.GetListKind(successor) == JobListKind.Successor)
             group.Add(group.Take(JobListKind.Successor, successor), Time);
     }
@@ -121,7 +129,7 @@ internal sealed partial class QueueReplicaCore
         group.AddToList(JobListKind.DeadLetters, UpdateJob(group, job, Time, history));
         group.ReleaseKey(job);
         if (job.ReadId() is { } id)
-            FinishedIds.Add(id);
+            FinishedIds.Add(id); // the ids of the jobs that the current command has finished
     }
 
     /// <summary>Returns how many more jobs the pause and the concurrency limit allow a group to run.</summary>
@@ -144,6 +152,7 @@ internal sealed partial class QueueReplicaCore
         // Round robin: start after the process that received the last job (false sorts before true).
         foreach (var process in Processes.OrderBy(process => process.Session <= group.Counters.LastAssignedSession))
         {
+            // A process that has been silent for a quarter of its lease may have crashed, so it gets no new jobs.
             var isResponsive = Time - process.LastSeenAt <= process.Heartbeat.LeaseMs / 4;
             if (!isResponsive || process.FindOffer(group.Name) is not { } offer)
                 continue;

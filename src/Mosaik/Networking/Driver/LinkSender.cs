@@ -86,7 +86,7 @@ internal sealed class LinkSender(LinkState state, int maxPayload) : IDisposable
         }
         catch (Exception e)
         {
-            _writer.Clear(); // no part of the batch has been sent yet
+            _writer.Clear(); // no part of the frame has been sent yet
             throw new LinkException(
                 LinkPhase.Send, LinkErrorKind.Encode, State.RemoteId, $"Cannot encode {typeof(T).GetDisplayName()}: {e.Message}", null, e);
         }

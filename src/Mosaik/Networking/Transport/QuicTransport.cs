@@ -17,7 +17,7 @@ namespace Mosaik.Networking.Transport;
 public sealed partial class QuicTransport : ITransport
 {
     private const int MaxDirectAddresses = 32;
-    private const int DefaultPrefixLength = 24;
+    private const int DefaultPrefixLength = 24; // the subnet size to assume when the host's network interfaces are not read
 
     private readonly TransportOptions _options;
     private readonly QuicEndpoint _endpoint;
@@ -148,6 +148,8 @@ public sealed partial class QuicTransport : ITransport
     public async ValueTask<PeerId> IdentifyAsync(IPEndPoint at, string alpn, CancellationToken cancellationToken = default)
     {
         ArgumentNullException.ThrowIfNull(at);
+
+        // The peer's id is not known yet. Only direct paths are needed, so the local id serves as a placeholder.
         if (GetPathsTo(LocalId, [new TransportAddress.Ip(at)]).Direct is not [var remote])
             throw new TransportException(TransportErrorKind.ConnectFailed, "None of this node's sockets can send to that address.");
         try
@@ -171,7 +173,7 @@ public sealed partial class QuicTransport : ITransport
                 var connection = await _endpoint.AcceptAsync(cancellationToken).ConfigureAwait(false);
                 if (connection.Alpn != PortGuesser.Alpn || _natTraverser?.Guesser is not { } guesser)
                     return new QuicTransportConnection(connection);
-                guesser.Serve(connection, IsAdmitted);
+                guesser.Serve(connection, IsAdmitted); // an internal connection, which the caller never sees
             }
         }
         catch (QuicException e)
@@ -251,7 +253,7 @@ public sealed partial class QuicTransport : ITransport
         TransportOptions options, IReadOnlyList<IPEndPoint> endPoints, RelayManager? relays) => new()
         {
             IdentitySeed = options.SecretKey.Seed,
-            BindEndPoints = relays is null ? endPoints : [.. endPoints, RelayEndPoint.Local],
+            BindEndPoints = relays is null ? endPoints : [.. endPoints, RelayEndPoint.Local], // a virtual socket for all relayed paths
             TimeProvider = options.TimeProvider,
             Scheduler = options.Scheduler,
             Random = options.Random,
@@ -261,6 +263,7 @@ public sealed partial class QuicTransport : ITransport
             BusyPolling = options.BusyPolling,
             MaxDatagramSize = options.MaxDatagramSize,
             CongestionControl = options.CongestionControl,
+            // IsRelayed enables hole punching, which a relay-only node must not attempt.
             IsRelayed = relays is null || options.RelayOnly ? null : static remote => remote is RelayEndPoint,
         };
 

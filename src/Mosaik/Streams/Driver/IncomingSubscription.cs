@@ -10,11 +10,11 @@ namespace Mosaik.Streams.Driver;
 
 /// <summary>The consumer's side of one subscription. It connects to one producer, receives messages, and reconnects after failures.</summary>
 /// <remarks>
-/// Each attempt connects to the producer's current address, sends the handshake, validates the StartStream response, and receives until the
-/// connection closes. The close reason and the connection's health determine the delay before the next attempt
-/// (<see cref="ReconnectCore"/>). The loop runs until the consumer stops the subscription, and never throws. The application sees the
-/// subscription as a "channel" (<see cref="ChannelInfo"/>), which survives transient failures and is terminated by persistent ones.
-/// A link is the connection of one attempt, and a peer entry is the record in which the producer publishes its address.
+/// <para>Each attempt opens a connection (<see cref="Link"/>), sends the handshake, validates the producer's StartStream response, and
+/// receives until the connection closes. The close reason and the connection's health determine the delay before the next attempt
+/// (<see cref="ReconnectCore"/>). The loop runs until the consumer stops the subscription, and never throws.</para>
+/// <para>The application sees the subscription as a <i>channel</i> (<see cref="ChannelInfo"/>). The channel survives transient failures, and
+/// is terminated by persistent ones.</para>
 /// </remarks>
 internal sealed partial class IncomingSubscription<T> : IAsyncDisposable
 {
@@ -31,10 +31,10 @@ internal sealed partial class IncomingSubscription<T> : IAsyncDisposable
     private readonly LogLimiter _logLimiter;
     private readonly Task _loop;
 
-    private PeerEntry _producerEntry;
+    private PeerEntry _producerEntry; // the record in which the producer publishes its address and streams
     private IDatumCodec<T> _codec; // the codec for the current connection
     private volatile ChannelInfo? _channel; // the public view of this subscription, listed in Consumer.Producers
-    private CriteriaMatcher<T>? _filter;
+    private CriteriaMatcher<T>? _filter; // set if the consumer has a filter that the producer does not apply
     private long _receivedCount;
     private bool _isRepeatedFailure;
     private bool _needsRttCheck;
@@ -42,7 +42,7 @@ internal sealed partial class IncomingSubscription<T> : IAsyncDisposable
     private bool _producerAcceptsProgressReports;
     private bool _livenessCheckFailed; // the connection failed while this node was checking that the producer is alive
     private bool _hasReportedTooSlow; // reset after each attempt
-    private StreamId _requestedStreamId;
+    private StreamId _requestedStreamId; // a Rust producer may know the stream under another id
     private volatile Signal? _disconnectSignal; // non-null while connected; signaled on disconnect
     private volatile bool _isStopping;
 
@@ -61,6 +61,8 @@ internal sealed partial class IncomingSubscription<T> : IAsyncDisposable
         _consumer = consumer;
         _context = consumer.Context;
         _producerEntry = entry;
+
+        // ReceiveHooks is set only if this consumer is part of a Broadcast, a stream that all its members both produce and consume.
         _codec = _defaultCodec = consumer.Options.ReceiveHooks?.GetCodec(entry.Id) ?? consumer.Codec;
         _schedule = new ReconnectCore(consumer.CreateBackoff(), _context.Random);
         _retrySignal = new Signal(_context.Scheduler, _context.TimeProvider);
@@ -139,6 +141,7 @@ internal sealed partial class IncomingSubscription<T> : IAsyncDisposable
                 return;
             }
 
+            // Unsuitable means that CheckEligibility has rejected the producer.
             if (_stop.IsCancellationRequested || outcome == SubscriptionEndReason.Unsuitable)
                 break;
             var nextAttempt = ReportFailureAndPlanRetry(outcome, code, wasHealthy);
@@ -257,17 +260,17 @@ internal sealed partial class IncomingSubscription<T> : IAsyncDisposable
     {
         _requestedStreamId = _consumer.GetRequestedStreamId(Volatile.Read(ref _producerEntry));
 
-        // Only the consumer of a broadcast has receive hooks. It sends AddressingMarker instead of a filter, which allows the producer to
-        // omit messages that are addressed to other nodes.
+        // A Broadcast sends AddressingMarker instead of a filter, which lets the producer omit messages that are addressed to other nodes.
+        // In simulations, EmulatesRust disables such .NET extensions.
         var announcesAddressing = _consumer.Options.ReceiveHooks is not null && !_context.Options.EmulatesRust;
         return new StreamHandshake(_context.NetworkId, _requestedStreamId).Encode(
             announcesAddressing ? StreamHandshake.AddressingMarker : _consumer.Options.Criteria.Encoded.Span);
     }
 
-    /// <summary>Evaluates the producer with this connection's round-trip time, before the handshake is sent.</summary>
+    /// <summary>Checks the round-trip time limit and the access rules before the handshake, now that the round-trip time is known.</summary>
     private bool CheckEligibility(TimeSpan? rtt)
     {
-        var smoothedRtt = _context.Discovery.PreviewSmoothedRtt(ProducerId, rtt);
+        var smoothedRtt = _context.Discovery.PreviewSmoothedRtt(ProducerId, rtt); // the average, including the new sample
         if (rtt is { } sample)
             _context.Discovery.RecordRttSample(ProducerId, sample);
         if ((_context.MaxRtt is { } limit && smoothedRtt > limit)
@@ -296,8 +299,8 @@ internal sealed partial class IncomingSubscription<T> : IAsyncDisposable
         if (start.Stream != _requestedStreamId)
             return CloseCode.StreamNotFound;
 
-        // The producer appends a marker (a fixed byte string) for each optional feature that it supports. If the producer does not evaluate
-        // criteria, it sends everything and the consumer filters locally.
+        // The producer appends a marker (a fixed byte string) for each optional feature that it supports. The marker BlockPrefix confirms
+        // that it applies the consumer's filter. Otherwise it sends everything, and the consumer filters locally.
         var extension = payload.Span[StreamHandshake.Size..];
         _filter = StreamHandshake.TryConsumeMarker(ref extension, CriteriaCodec.BlockPrefix) ? null : _consumer.Matcher;
         _readsAhead = !StreamHandshake.TryConsumeMarker(ref extension, StreamHandshake.BackpressureMarker);
@@ -306,8 +309,8 @@ internal sealed partial class IncomingSubscription<T> : IAsyncDisposable
     }
 
     /// <summary>
-    /// Returns whether the producer's message layout (schema) is compatible, switching to a fallback codec if necessary. A producer that
-    /// sends no layout is assumed to be compatible.
+    /// Returns whether this node can read messages with the producer's layout (schema). For an incompatible layout, some codecs offer a
+    /// fallback that decodes messages partially. A producer that sends no layout is assumed to be compatible.
     /// </summary>
     private bool CheckLayoutCompatibility(ReadOnlySpan<byte> layoutBlock)
     {

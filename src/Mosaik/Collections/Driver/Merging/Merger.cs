@@ -10,15 +10,19 @@ using Mosaik.Primitives;
 namespace Mosaik.Collections.Driver.Merging;
 
 /// <summary>
-/// Runs a collection's merges, which reapply the local changes that were rolled back when a network partition healed. It submits each
-/// merge's commands to the group and publishes a report. One member proposes the commands; if it stalls, the others take over in peer id
-/// order. A <see cref="Merge"/> is accessed only on the group's event loop.
+/// Runs a collection's merges. In Available mode, both sides of a network partition accept writes. When the partition heals, one side's log
+/// is rolled back, and a merge reapplies that side's changes. This class submits a merge's commands to the group and publishes a report.
 /// </summary>
+/// <remarks>
+/// The members of the losing side share these changes, so only one of them proposes the commands. If it stalls, the others take over in
+/// peer id order. A <see cref="Merge"/> is accessed only on the group's event loop.
+/// </remarks>
 internal sealed class Merger(CollectionInstance instance, GroupsContext context, ILogger logger)
 {
     private readonly TaskSet _tasks = new(context.Scheduler);
     private int _runningCount;
 
+    /// <summary>Delivers the report of each merge to all subscribers.</summary>
     public DivergenceHub<MergeReport> Reports { get; } = new(context.Scheduler);
 
     public bool IsMerging => Volatile.Read(ref _runningCount) > 0;
@@ -42,7 +46,7 @@ internal sealed class Merger(CollectionInstance instance, GroupsContext context,
         try
         {
             await group.When.Online().WaitAsync().ConfigureAwait(false);
-            var isAvailableMode = group.Options.Safety.Digest is null;
+            var isAvailableMode = group.Options.Safety.Digest is null; // every other safety mode adds a digest to the group id
             if (isAvailableMode && group.Bonds.Count == 0) // a bond is a connection to another member
                 CollectionsLog.BootstrappedAlone(logger, instance.StoreId);
             var neverMet = GroupCondition.Create(group.When.Status, static _ => false);
@@ -83,6 +87,7 @@ internal sealed class Merger(CollectionInstance instance, GroupsContext context,
     {
         protected override bool IsFinished => merge.IsFinished;
 
+        // This member's position in the takeover order.
         private int RankByPeerId => instance.Group.Bonds.Count(bond => bond.PeerId.CompareTo(context.LocalId) < 0);
 
         protected override Task<BatchOutcome> TrySubmit()

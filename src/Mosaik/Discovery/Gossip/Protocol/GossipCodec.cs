@@ -6,6 +6,7 @@ using Mosaik.Primitives;
 namespace Mosaik.Discovery.Gossip.Protocol;
 
 /// <summary>Encodes and decodes gossip frames. A frame is a 4-byte big-endian length followed by a postcard-encoded message.</summary>
+/// <remarks>The messages belong to two protocol layers: HyParView for membership, and Plumtree for broadcast.</remarks>
 internal static class GossipCodec
 {
     public const int PrefixLength = 4;
@@ -55,7 +56,8 @@ internal static class GossipCodec
     /// <summary>Returns the maximum content size, in bytes, for a broadcast that this node originates.</summary>
     public static int GetMaxContentLength(GossipScope scope, int maxMessageSize)
     {
-        var overhead = scope.IsSwarm ? BroadcastOverhead : BroadcastOverhead - 1; // a broadcast only to neighbors has no hop count
+        // A swarm broadcast is forwarded to all nodes. Other broadcasts reach only the neighbors, and have no hop count.
+        var overhead = scope.IsSwarm ? BroadcastOverhead : BroadcastOverhead - 1;
         var availableBytes = maxMessageSize - 1 - overhead; // for the content and its length prefix, strictly below the limit
         var length = availableBytes - 1;
         while (length + GetVarintLength(length) > availableBytes)

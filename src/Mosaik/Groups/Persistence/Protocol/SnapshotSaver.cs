@@ -6,7 +6,8 @@ namespace Mosaik.Groups.Persistence.Protocol;
 
 /// <summary>
 /// Saves one snapshot while the group keeps running. On the group's event loop, it reads the snapshot from the state machine in chunks, and
-/// creates one disk job at a time. It also collects the suffix: the log entries that follow the snapshot.
+/// creates one disk job at a time. It also collects the suffix: the log entries that follow the snapshot. The journal (write-ahead log)
+/// will continue from the snapshot in a new segment file, which must start with those entries.
 /// </summary>
 internal sealed class SnapshotSaver(SnapshotPoint point, ISnapshotReader reader, JournalBatch suffix)
 {
@@ -27,7 +28,7 @@ internal sealed class SnapshotSaver(SnapshotPoint point, ISnapshotReader reader,
     /// <summary>The error that caused the snapshot to be abandoned, if any.</summary>
     public Exception? Error { get; private set; }
 
-    /// <summary>Whether entries that the snapshot covers have been removed from the log.</summary>
+    /// <summary>Whether entries that the snapshot covers have been rolled back or replaced, which invalidates the snapshot.</summary>
     public bool CoversRemovedEntries { get; private set; }
 
     /// <summary>Whether all chunks are on the disk, so that the journal can make this snapshot its current one.</summary>

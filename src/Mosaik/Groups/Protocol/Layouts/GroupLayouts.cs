@@ -6,8 +6,7 @@ namespace Mosaik.Groups.Protocol.Layouts;
 
 /// <summary>
 /// The layouts (serialization schemas) of the types that this node uses for a group or collection (docs/protocol/layouts.md#groups).
-/// A layout lists types (its nodes) and names its top-level types by role, such as "command". Members send their layouts to each other as
-/// a <see cref="LayoutClaim"/>, so that a node can check whether another release of the application is compatible.
+/// Members send their layouts to each other as a <see cref="LayoutClaim"/>, to check whether their releases of the application are compatible.
 /// </summary>
 /// <param name="Data">The types in the log: the commands of a group, or the keys and values of a collection.</param>
 internal sealed record GroupLayouts(Layout Data)
@@ -17,7 +16,7 @@ internal sealed record GroupLayouts(Layout Data)
     /// </summary>
     public const int MaxBytes = 40 * 1024;
 
-    private const string CommandRole = "command";
+    private const string CommandRole = "command"; // a role is the name of a top-level type in a layout
 
     /// <summary>The layout of the queries; null if it is not known.</summary>
     public Layout? Query { get; private init; }
@@ -25,6 +24,7 @@ internal sealed record GroupLayouts(Layout Data)
     /// <summary>The layout of the query results; null if it is not known.</summary>
     public Layout? Result { get; private init; }
 
+    // The serializers of the types that Data describes.
     private IReadOnlyList<PostcardConverter?> Converters { get; init; } = [];
 
     /// <summary>
@@ -39,7 +39,8 @@ internal sealed record GroupLayouts(Layout Data)
             return null;
         var builder = new LayoutBuilder();
         var data = builder.Build([(CommandRole, LayoutUse.Value, postcard.Converter)]);
-        if (data.Nodes[data.Roles[0].Type].Kind == NodeKind.Opaque)
+        var commandType = data.Nodes[data.Roles[0].Type];
+        if (commandType.Kind == NodeKind.Opaque)
             return null; // a custom converter hides the structure of the command type
         return new GroupLayouts(data) { Converters = builder.Converters, Query = GetLayout(queries), Result = GetLayout(results) };
     }

@@ -19,8 +19,12 @@ internal sealed class PendingCalls(RandomSource random, IRaftMachine machine, bo
     private readonly List<AppendedCall> _appendedCalls = [];
     private int _head;
     private readonly Dictionary<ulong, ForwardedRequest> _forwardedRequests = [];
+
+    // In send order. These queues may still list requests that have completed.
     private readonly Queue<(ulong Id, TimeSpan Deadline)> _commandDeadlines = new();
     private readonly Queue<(ulong Id, TimeSpan Deadline)> _queryDeadlines = new();
+
+    // Each extension postpones all deadlines of its queue.
     private readonly DeadlineExtension _commandDeadlineExtension = new();
     private readonly DeadlineExtension _queryDeadlineExtension = new();
     private long _lastSequence;
@@ -62,12 +66,12 @@ internal sealed class PendingCalls(RandomSource random, IRaftMachine machine, bo
     /// <summary>The sequence number of a forwarded request in send order; null if no request with this id is pending.</summary>
     public long? FindSequence(ulong id) => _forwardedRequests.TryGetValue(id, out var call) ? call.Sequence : null;
 
-    /// <summary>Extends the timeouts of forwarded commands after progress on their bond.</summary>
+    /// <summary>Extends the timeouts of forwarded calls after progress on their bond.</summary>
     /// <param name="bond">The bond that made progress.</param>
     /// <param name="sequence">
-    /// The sequence number of the request that was just answered, or 0 for other progress. Only commands sent after it are extended.
+    /// The sequence number of the request that was just answered, or 0 for other progress. Only calls sent after it are extended.
     /// </param>
-    /// <param name="until">The earliest time at which the commands may time out.</param>
+    /// <param name="until">The earliest time at which the calls may time out.</param>
     public void ExtendCommandDeadlines(BondView bond, long sequence, TimeSpan until) =>
         ExtendDeadlines(_commandDeadlines, _commandDeadlineExtension, bond, sequence, until);
 
@@ -79,7 +83,7 @@ internal sealed class PendingCalls(RandomSource random, IRaftMachine machine, bo
     public bool TryAcknowledge(ulong id, LogRange assignedRange, Term term, RaftEffects effects)
     {
         if (!_forwardedRequests.TryGetValue(id, out var call) || call.IsQuery)
-            return true;
+            return true; // not an error, because the call may have timed out
         if (assignedRange.Count != (ulong)call.Count)
             return false;
         _forwardedRequests.Remove(id);
@@ -123,8 +127,8 @@ internal sealed class PendingCalls(RandomSource random, IRaftMachine machine, bo
             if (term == call.Term)
                 machine.DeliverReplies(call.Token, call.AssignedRange);
 
-            // If the terms differ, the call has failed. Report Lost (safe to retry) only if its first entry was replaced too, because a
-            // new leader may have kept the first commands, and only if this group never rolls back commits.
+            // If the terms differ, the call has failed. A new leader may still have kept the call's first commands, and a group that can
+            // roll back commits may bring them back. Report Lost (safe to retry) only if neither is possible.
             var isAbsent = term is not null && log.TermAt(call.AssignedRange.Start) is { } first && first != call.Term;
             var outcome = areCommitsIrreversible && isAbsent ? OfflineOutcome.Lost : OfflineOutcome.Unknown;
             CommandFailure? failure = term == call.Term ? null : new(outcome, OfflineReason.Overwritten);
@@ -224,7 +228,7 @@ internal sealed class PendingCalls(RandomSource random, IRaftMachine machine, bo
     }
 
     /// <summary>
-    /// Redirects the unacknowledged calls on a bond, in send order. The caller must have established that they are not in the log.
+    /// Like <see cref="RedirectQueries"/>, for the unacknowledged calls on a bond, in send order. They must be known not to be in the log.
     /// </summary>
     public void RedirectCommands(BondView bond, RaftEffects effects)
     {
@@ -257,6 +261,7 @@ internal sealed class PendingCalls(RandomSource random, IRaftMachine machine, bo
         }
     }
 
+    // Removing from the front shifts the list, so wait until all calls, or many and at least half of them, have completed.
     private void TrimCompleted()
     {
         const int MinTrimCount = 1024;

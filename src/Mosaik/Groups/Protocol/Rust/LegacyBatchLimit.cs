@@ -7,16 +7,18 @@ namespace Mosaik.Groups.Protocol.Rust;
 /// node. Such a peer returns all requested entries in one message, regardless of their size.
 /// </summary>
 /// <remarks>
-/// The limit starts small, and doubles as long as the responses stay small. An oversized response closes the connection. If the connection
-/// closes during a request, the limit is therefore halved until a catch-up completes.
+/// The limit starts small, and doubles as long as the responses stay small. An oversized response closes the connection (the bond). If that
+/// happens during a request, a ceiling of half the requested count applies until a catch-up completes.
 /// </remarks>
 internal sealed class LegacyBatchLimit(long maxResponseBytes)
 {
     internal const int InitialLimit = 16;
 
-    private readonly Dictionary<PeerId, int> _pendingRequests = [];
+    private const int Unlimited = int.MaxValue / 2; // can be doubled without overflow
+
+    private readonly Dictionary<PeerId, int> _pendingRequests = []; // the number of entries requested from each peer
     private int _limit = InitialLimit;
-    private int _ceiling = int.MaxValue / 2;
+    private int _ceiling = Unlimited;
 
     public int MaxEntries => Math.Min(_limit, _ceiling);
 
@@ -30,7 +32,7 @@ internal sealed class LegacyBatchLimit(long maxResponseBytes)
         _pendingRequests.Remove(peer);
         if (count == 0)
             return;
-        var entriesThatFit = Math.Clamp(maxResponseBytes * count / Math.Max(bytes, 1), 1, int.MaxValue / 2);
+        var entriesThatFit = Math.Clamp(maxResponseBytes * count / Math.Max(bytes, 1), 1, Unlimited);
         _limit = (int)Math.Min(entriesThatFit, Math.Max(_limit, count) * 2L);
     }
 
@@ -40,5 +42,5 @@ internal sealed class LegacyBatchLimit(long maxResponseBytes)
             _ceiling = Math.Max(1, Math.Min(_ceiling, count) / 2);
     }
 
-    public void OnCatchUpCompleted() => _ceiling = int.MaxValue / 2;
+    public void OnCatchUpCompleted() => _ceiling = Unlimited;
 }

@@ -47,7 +47,7 @@ internal sealed class RetainedTail(ISyncHost host, int maxEntries, long maxBytes
     /// <summary>Accounts for newly committed entries, and releases the old entries that are no longer needed.</summary>
     public void Advance(LogIndex commitIndex)
     {
-        var lastPrunedIndex = host.Log.Available.Start.Value;
+        var lastPrunedIndex = host.Log.Available.Start.Value; // the start of this range is exclusive
         if (_firstHeld <= lastPrunedIndex || commitIndex.Value < _tailEnd)
         {
             // A snapshot was installed, and the log now starts after it.
@@ -87,6 +87,7 @@ internal sealed class RetainedTail(ISyncHost host, int maxEntries, long maxBytes
         }
 
         // Cap the index, because a member from the other side of a partition may report an index beyond the end of the local log.
+        // Do so only when the report changes. Otherwise the capped index would advance with the log, although the member has not.
         if (lastIndex != hold.ReportedIndex)
         {
             hold.ReportedIndex = lastIndex;
@@ -119,7 +120,9 @@ internal sealed class RetainedTail(ISyncHost host, int maxEntries, long maxBytes
             return true;
         foreach (var hold in _holds.Values)
         {
-            if (hold.RetainAfterIndex < _firstHeld && _heldBytes - (BytesPerSnapshotByte * hold.SnapshotBytes) <= catchUpBytes)
+            // The member's allowance is catchUpBytes plus the extra for the snapshot bytes that it has received.
+            var needsOldestEntry = hold.RetainAfterIndex < _firstHeld;
+            if (needsOldestEntry && _heldBytes - (BytesPerSnapshotByte * hold.SnapshotBytes) <= catchUpBytes)
                 return false;
         }
 

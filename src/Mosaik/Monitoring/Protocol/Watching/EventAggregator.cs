@@ -31,6 +31,8 @@ internal sealed class EventAggregator(PeerId localId)
         {
             if (existingEntry.Reporters.Count < MaxReporters && !existingEntry.Reporters.Contains(reporter))
                 existingEntry.Reporters.Add(reporter);
+
+            // Reports of one event can differ in their details. Keep the highest number, and the first OtherPeer (such as a former leader).
             var known = existingEntry.Data;
             existingEntry.Data = known with { Number = Math.Max(known.Number, item.Number), OtherPeer = known.OtherPeer ?? item.OtherPeer };
             return;

@@ -109,6 +109,7 @@ internal sealed class NatTraverser : IAsyncDisposable
         _onAddressesChanged();
     }
 
+    // Finds the router to ask for a port mapping. There is a NAT to configure only if this host's address (route.Own) is private.
     private MappingTarget? FindMappingTarget(IPAddress observed)
     {
         if (LocalInterfaces.FindRouteTo(observed) is not { } route || !EndpointAddress.IsPrivate(route.Own))

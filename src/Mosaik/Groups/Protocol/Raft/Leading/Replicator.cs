@@ -32,7 +32,7 @@ internal sealed class Replicator(RaftSettings settings, StepContext step, BondTa
     /// <summary>Whether a read or a voter replacement needs a new round of responses from the followers.</summary>
     public bool IsHeartbeatRequested => _isHeartbeatRequested;
 
-    /// <summary>Whether the next messages only replicate and commit entries, so that no read or membership change waits for their rounds.</summary>
+    /// <summary>Whether no read or membership change waits for the next rounds. Followers may then omit responses with nothing new.</summary>
     public bool IsOnlyReplicating { get; set; }
 
     /// <summary>Requests a heartbeat at the end of the current event loop iteration, unless entries are broadcast first.</summary>
@@ -48,7 +48,9 @@ internal sealed class Replicator(RaftSettings settings, StepContext step, BondTa
 
     public void SendHeartbeatTo(BondView bond) => step.Send(bond, CreateMessage(StartRound(), log.Last, [], 0), FrameKind.Heartbeat);
 
-    /// <summary>Starts a round that involves only the voters that responded first to the previous rounds.</summary>
+    /// <summary>
+    /// Confirms leadership for reads with few messages. Sends a heartbeat only to the quorum that responded first to the previous rounds.
+    /// </summary>
     public void ProbeFastestQuorum()
     {
         var round = StartRound();
@@ -150,8 +152,8 @@ internal sealed class Replicator(RaftSettings settings, StepContext step, BondTa
     private SharedFrame CreateMessage(
         ulong round, LogCursor previous, ReadOnlySpan<LogEntry> entries, long bytes, PeerId? successor = null, bool beginsQuiescence = false)
     {
-        // The lineage identifies the bootstrap that started this log. Side describes this leader's side of a network partition, and breaks
-        // the tie between two leaders when the partition heals.
+        // The lineage identifies the bootstrap that started this log. Only Majority mode, which requires a quorum, uses rounds.
+        // Without a quorum, each side of a network partition can elect a leader. Side decides which of them wins when the partition heals.
         var extensionFields = new MessageTail(log.LineageToSend, settings.IsMajorityMode ? round : null)
         {
             Successor = successor,

@@ -7,11 +7,14 @@ namespace Mosaik.Groups.Protocol.Raft.Leading;
 /// Chooses the Raft leader's next membership change, to keep the voter set at its target size (docs/protocol/groups.md#replacing-voters).
 /// A voter is replaced by a <i>standby</i> (a non-voting member that can become a voter) if the voter is lost or leaving, or if the standby
 /// is a better choice. A replacement takes two log entries, for example {A, B, C} to {A, B, C, D} to {A, B, D}.
-/// <para>A voter is <i>lost</i> if it has restarted without its state, has departed, or has been disconnected for too long. A voter set is
-/// <i>reduced</i> if voters were removed without replacement.</para>
-/// <para>A <i>bond</i> is the connection to a member, and a durable member has a disk. A member's departure phase is None (staying), Announced
-/// (wants to leave), Final (may stop at any moment) or null (disconnected). A member with a lower rank is a better voter.</para>
 /// </summary>
+/// <remarks>
+/// <para>A voter is <i>present</i> while the leader has a connection (a bond) to it, and <i>absent</i> otherwise. An absent voter is
+/// <i>lost</i> if it has restarted without its state, has left gracefully (departed), or has been absent for too long.</para>
+/// <para><c>departure.GetPhase</c> returns None (staying), Announced (leaving), Final (leaving at any moment) or null (absent).</para>
+/// <para>A voter with a disk (a <i>durable</i> voter) may be replaced only by a standby with a disk. MayReplace and similar methods of
+/// <see cref="VoterSelection"/> check such rules.</para>
+/// </remarks>
 internal sealed class VoterReplacement(
     RaftSettings settings, StepContext step, BondTable bonds, ConfigLog configs, LostVoters lostVoters, VoterProgress progress,
     DepartureTracker departure, VoteHandover leavingVoterHandover)
@@ -41,7 +44,7 @@ internal sealed class VoterReplacement(
         if (ProposeResize(voterSet, size, commitIndex) is { } resize)
             return resize;
 
-        // A shutdown may require removing a voter even though no standby replaces it.
+        // A shutdown may require removing a voter even though no standby replaces it. The voter set is then called reduced.
         var mayReduce = voterSet.Count <= size && leavingVoterHandover.MayShrinkVoterSet(voterSet);
         if (mayReduce && ProposeRemovalWithoutReplacement(voterSet, size) is { } reduction && CanCommit(reduction))
             return reduction;
@@ -69,8 +72,8 @@ internal sealed class VoterReplacement(
     {
         var desiredSize = _targetSizeAgreement.GetTargetCount(size);
 
-        // A reduced voter set uses special quorum rules, which a resize entry turns off. Resize such a set only if its ordinary quorum is
-        // a majority of the new size.
+        // In a reduced set, a write still needs a majority of the target size. A resize entry ends that protection, so a majority of the
+        // remaining voters must also be a majority of the new size.
         var isQuorumTooSmall = configs.IsReduced && voterSet.QuorumSize <= desiredSize / 2;
         if (desiredSize == size || isQuorumTooSmall || !CanCommit(CreateResizeEntry(voterSet, desiredSize)))
             return null;
@@ -98,13 +101,14 @@ internal sealed class VoterReplacement(
             : new ConfigEntry(ConfigChangeKind.Remove, voterToDrop, voterSet.Without(voterToDrop));
     }
 
-    // Adds a standby to an undersized voter set. The entry's kind is Add for a reduced set. It is Rebuild for a set that is undersized
-    // because of a forced recovery or a larger target size.
+    // Adds a standby to an undersized voter set. The entry's kind determines the quorum rule. With Add, a reduced set stays reduced until
+    // it is full. With Rebuild, a set that grows after a forced recovery or a resize uses an ordinary majority.
     private ConfigEntry? ProposeFillVacancy(VoterSet voterSet, ulong commitIndex)
     {
         BondView? choice = null;
         foreach (var bond in bonds)
         {
+            // CanTakeOver means that the standby has all entries that were committed when a voter asked to leave.
             var isReady = IsCaughtUpStandby(bond, voterSet, commitIndex) || leavingVoterHandover.CanTakeOver(bond, voterSet);
             if (isReady && _selection.MayFillVacancy(bond, voterSet) && CanCommit(CreateAddEntry(bond)))
                 choice = ChooseBetter(choice, bond, voterSet);
@@ -188,7 +192,8 @@ internal sealed class VoterReplacement(
     private bool HaveAllResponded(IEnumerable<GroupMember> voters, BondView standby) =>
         voters.All(member => member == settings.Member || progress.HasRespondedSinceStandbyConnected(member, standby.Member));
 
-    // Keeps a standby with a disk for a voter with a disk that may have crashed, unless a leaving member's shutdown is about to time out.
+    // If only some voters are durable, a durable standby is saved for them until they have all proved to be alive. The reservation ends
+    // when a leaving member's shutdown is about to time out (IsUrgent).
     private bool IsReservedForDurableVoter(BondView standby, VoterSet voterSet)
     {
         if (!standby.IsDurable || departure.IsUrgent || voterSet.Members.All(_selection.HasDisk))
@@ -197,6 +202,7 @@ internal sealed class VoterReplacement(
         return !HaveAllResponded(connectedDurableVoters, standby);
     }
 
+    // A member with a lower rank is a better voter.
     private BondView ChooseBetter(BondView? best, BondView next, VoterSet voterSet) =>
         best is null || _selection.GetRank(next.Member, voterSet).CompareTo(_selection.GetRank(best.Member, voterSet)) < 0 ? next : best;
 
@@ -280,15 +286,15 @@ internal sealed class VoterReplacement(
         return (first, VoterRemoval.Leaving);
     }
 
-    // A voter was added although none is missing. Removes the worst voter if the added voter is better, and otherwise the added voter.
+    // A voter was added although none is absent or leaving. Removes the worst voter if the added voter is better, or else the added voter.
     private (GroupMember, VoterRemoval) ChooseVoterToDisplace(GroupMember worst, VoterSet voterSet)
     {
         var addedVoter = configs.Last?.Subject ?? default;
         return _selection.IsBetterVoter(addedVoter, worst, voterSet) ? (worst, VoterRemoval.Rebalanced) : (addedVoter, VoterRemoval.Surplus);
     }
 
-    // The removal order is: restarted (superseded) voters, departed voters, then the voter that has been absent longest. Ties go to the
-    // smaller id.
+    // VoterRemoval is declared in removal order: restarted (Superseded), departed, absent. Among absent voters, the one that has been absent
+    // longest goes first. On a tie, the caller keeps the voter that it saw first, which has the smaller id.
     private bool IsRemovedBefore(GroupMember member, VoterRemoval reason, GroupMember other, VoterRemoval otherReason)
     {
         if (reason != otherReason)
