@@ -52,6 +52,8 @@ public static class MosaikCachingExtensions
             throw new InvalidOperationException(
                 "AddMosaikCache was called twice. An application can have only one IDistributedCache, so remove one "
                 + "of the calls.");
+
+        // The FusionCache library needs a separate cache for its tag records. It is detected by name, to avoid a package reference.
         services.AddSingleton(provider => new MosaikDistributedCache(
             provider.RequireNode(nameof(AddMosaikCache)).Collections,
             name,
@@ -121,6 +123,8 @@ public static class MosaikCachingExtensions
         services.AddOutputCache(configure ?? (static _ => { }));
         services.Decorate<IOutputCacheStore, MosaikOutputCacheStore>(nameof(AddMosaikOutputCache), (provider, inner) =>
             new MosaikOutputCacheStore(inner, new EvictionBroadcaster(provider, inner, $"output-cache/1/{name}")));
+
+        // As a startup filter, the store adds middleware that records which evictions preceded each request.
         return services.AddSingleton<IStartupFilter>(static provider => provider.GetRequiredService<MosaikOutputCacheStore>());
     }
 }

@@ -27,10 +27,11 @@ public sealed partial class MosaikRateLimits
     private readonly PermitBatcher _batcher;
     private readonly ILogger _logger;
 
-    // For each limit without a name, the options factory that first created it. Null means that a duplicate has already been logged.
+    // These two dictionaries serve only WarnIfDuplicate, which detects unnamed ASP.NET Core policies that share permits by accident.
+    // For each unnamed limit, the options factory that first created it. Null means that the warning has already been logged.
     private readonly ConcurrentDictionary<Limit, MethodInfo?> _factories = new();
 
-    // Recently created limiters of policies that passed no limit name.
+    // The recently created limiters of unnamed policies.
     private readonly ConcurrentDictionary<BucketKey, SharedLimiter> _recentLimiters = new();
 
     internal MosaikRateLimits(PermitBatcher batcher, ILogger logger) => (_batcher, _logger) = (batcher, logger);
@@ -91,7 +92,8 @@ public sealed partial class MosaikRateLimits
 
         var limit = rule.Limit;
 
-        // Limiters with the same hash share one bucket of permits. Hash the UTF-16 code units, so that a malformed string is also a valid key.
+        // Limiters with the same hash share one bucket of permits. The name's length marks where the name ends and the key starts.
+        // Hash the UTF-16 code units, so that a malformed string is also a valid key.
         var text = FormattableString.Invariant($"{(int)limit.Kind} {limit.Permits} {limit.Period} {limit.Parts} {name.Length} {name}{key}");
         var hash = UniqueId.Hash(MemoryMarshal.AsBytes(text.AsSpan()));
         var bucket = new BucketKey(BinaryPrimitives.ReadUInt64LittleEndian(hash.AsSpan()), BinaryPrimitives.ReadUInt64LittleEndian(hash.AsSpan()[8..]));

@@ -41,6 +41,8 @@ public static class MosaikLockServiceCollectionExtensions
             var network = provider.RequireNode("AddMosaikLocks()", options.NodeKey);
             return new MosaikLockProvider(network, options, provider.GetService<ILogger<MosaikLockProvider>>());
         });
+
+        // Tell the node in advance that it will join a Raft group, because the provider joins only after the node has started.
         services.AddSingleton(static provider => new GroupInUse(provider.GetRequiredService<IOptions<MosaikLockOptions>>().Value.NodeKey));
         services.AddSingleton<IDistributedLockProvider>(static provider => provider.GetRequiredService<MosaikLockProvider>());
 

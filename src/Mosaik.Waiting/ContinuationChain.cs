@@ -7,9 +7,12 @@ namespace Mosaik.Waiting;
 /// <remarks>
 /// <para>Suppose that continuation A sets a signal that B awaits. B is saved as the thread's <i>successor</i>, and runs when A returns, so A
 /// should be about to await. There is only one successor at a time. Further continuations go to the thread pool.</para>
-/// <para>A socket's receive thread starts a chain by <i>collecting</i> the continuations that it wakes while it processes datagrams. The
-/// first becomes the successor. If that is <i>node work</i> (Mosaik's internal code, not the application's), further node work joins a
-/// queue, the <i>batch</i>. Afterwards, the thread runs the successor and then the batch.</para>
+/// <para><i>Node work</i> is a continuation of Mosaik's internal code, as opposed to the application's. There are three ways to chain:</para>
+/// <para>1. <see cref="TrySetSuccessor"/> chains a continuation after the one that is running.</para>
+/// <para>2. <see cref="TryHandOff"/> does the same, but only if the running code has opted in with <see cref="BeginHandOff"/>.</para>
+/// <para>3. <see cref="TryCollect"/> starts a chain on a socket's receive thread, which <i>collects</i> the continuations that it wakes while
+/// it processes datagrams. The first becomes the successor. If that is node work, further node work joins a queue, the <i>batch</i>.
+/// Afterwards, the thread runs the successor and then the batch.</para>
 /// </remarks>
 internal static class ContinuationChain
 {
@@ -32,14 +35,14 @@ internal static class ContinuationChain
     private static ContinuationBatch? Batch;
 
     /// <summary>
-    /// Whether this thread's latest chain has run the event loop of QUIC or of a built-in data type, such as a replicated map. A receive
-    /// thread grants such a chain more time than application code.
+    /// Whether this thread's latest chain has run the event loop of QUIC or of a built-in data type, such as a replicated map. Such a chain
+    /// may occupy a receive thread for longer than application code may.
     /// </summary>
     [field: ThreadStatic]
     public static bool HasRunBuiltInStep { get; set; }
 
     /// <summary>
-    /// Opens a scope in which the first internal continuation (<see cref="NodeWork"/>) that this thread wakes becomes the successor. This
+    /// Opens a scope in which the first node work (<see cref="NodeWork"/>) that this thread wakes becomes the successor. This
     /// avoids waking a pool thread. The caller must not block in the scope, and must await or call <see cref="QueueSuccessor"/> soon afterwards.
     /// </summary>
     public static HandOffScope BeginHandOff()
@@ -55,7 +58,8 @@ internal static class ContinuationChain
     /// <summary>Runs a continuation and its successors.</summary>
     public static void Run(IChainableContinuation work)
     {
-        // The standby thread replaces a starved thread pool for node work only. It accepts no successor, which might be application code.
+        // The standby thread is a fallback that runs node work while the thread pool is starved. It accepts no successor, because that might
+        // be application code.
         var remainingSuccessors = StandbyThread.IsCurrent ? 0 : MaxSuccessors;
         HasRunBuiltInStep = false;
         try
@@ -95,7 +99,7 @@ internal static class ContinuationChain
 
     /// <summary>
     /// Starts collecting, so that <see cref="TryCollect"/> saves continuations for this thread. Collecting is disabled while the thread
-    /// pool is starved, because all of Mosaik's internal work must then run on one fallback thread, the <see cref="StandbyThread"/>.
+    /// pool is starved, because all node work must then run on the <see cref="StandbyThread"/>.
     /// </summary>
     public static void BeginCollecting(ContinuationBatch batch)
     {
@@ -104,6 +108,7 @@ internal static class ContinuationChain
     }
 
     /// <summary>Appends node work to this thread's batch. Returns false if the batch is missing, empty or full.</summary>
+    /// <remarks>If this thread blocks, a watchdog empties the batch into the thread pool, but only once. Later additions would be stuck.</remarks>
     public static bool TryAppendToBatch(IChainableContinuation work) => Batch is { } batch && batch.TryAdd(work, mayAddToEmptyBatch: false);
 
     /// <summary>

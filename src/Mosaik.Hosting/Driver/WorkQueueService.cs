@@ -22,7 +22,7 @@ internal sealed class WorkQueueService<T>(IServiceProvider provider, NodeRegistr
     /// </summary>
     public async Task StartedAsync(CancellationToken cancellationToken)
     {
-        if (provider.IsDesignTime)
+        if (provider.IsDesignTime) // a build tool runs the host
             return;
         var groups = registration.Handlers.Select(static handler => handler.ConsumerGroup).Distinct(StringComparer.Ordinal).ToList();
         if (groups.Count > 0 && registration.WorkerConfigurations.Find(item => !groups.Contains(item.Group)).Group is { } unknownGroup)
@@ -78,7 +78,7 @@ internal sealed class WorkQueueService<T>(IServiceProvider provider, NodeRegistr
         queue.DeclareSchedules(role, registration.Schedules);
         if (_workers.Exists(static worker => worker.Options is { ConsumerGroup: WorkerOptions.DefaultGroup, IsSharedByApplications: false }))
             queue.Driver.AnnounceApplication(application); // lets different applications notice that they compete for the same jobs
-        _ = stoppingToken.Register(() => queue.DeclareSchedules(application: null));
+        _ = stoppingToken.Register(() => queue.DeclareSchedules(application: null)); // withdraws the declarations
         await Task.WhenAll(_workers.Select(worker => RunAsync(queue, worker, stoppingToken))).ConfigureAwait(false);
     }
 

@@ -67,6 +67,8 @@ internal abstract class CongestionController(int maxDatagramSize = 1200)
         BytesInFlight += size;
         BytesSent += size;
         LastSentAt = now;
+
+        // Slow start doubles the window in each round trip, so half of the window counts as full use.
         WasWindowFullyUsed |= IsSlowStart
             ? BytesInFlight >= Window / 2
             : BytesInFlight + (long)MaxUnusedDatagrams * MaxDatagramSize >= Window;

@@ -13,13 +13,12 @@ namespace Mosaik.Streams;
 /// properties, all of which must be true. The producer evaluates the filter, so that unwanted messages are not sent.
 /// </summary>
 /// <remarks>
-/// <para>Filters are immutable, so each method returns a new filter. Fields and properties are identified by their
-/// names in the message's type shape. An empty name refers to the message itself, for streams of simple values.
-/// Equality conditions require a type with value equality, and ranges require a comparable type. Strings are compared
-/// ordinally, and NaN is outside every range. Each value must have the type of its field or property, which is checked
-/// when the consumer is created.</para> <para>A producer that does not support filters, or does not know the field or
-/// property, sends all messages, and the consumer filters them with the same result. An empty filter adds no bytes on
-/// the wire.</para>
+/// <para>Filters are immutable, so each method returns a new filter. Fields and properties are identified by their names in the message's
+/// type shape (PolyType's serialization metadata). An empty name refers to the message itself, for streams of simple values.</para>
+/// <para>Equality conditions require a type with value equality, and ranges require a comparable type. Strings are compared ordinally, and
+/// NaN is outside every range. Each value must have the type of its field or property, which is checked when the consumer is created.</para>
+/// <para>A producer that does not support filters, or does not know the field or property, sends all messages, and the consumer filters them
+/// with the same result. An empty filter adds no bytes on the wire.</para>
 /// </remarks>
 public sealed class Criteria : IEquatable<Criteria>
 {

@@ -22,8 +22,8 @@ public sealed class TableTransaction<TKey, TValue>
     private readonly List<ReadCondition> _conditions = []; // the keys and ranges that were read, which must be unchanged at the commit
     private readonly List<RowWrite> _writes = [];
 
-    // The row that the transaction sees for each key that it has read or written. Most transactions never read their own writes, so a
-    // written row is kept as its content until TryGetSeenRow needs the row.
+    // The row that the transaction sees for each key that it has read or written, by sort key (the key encoded as sortable bytes). Most
+    // transactions never read their own writes, so a written row stays serialized (WrittenContent) until TryGetSeenRow needs the row.
     private readonly Dictionary<byte[], (TableItem? Row, byte[]? WrittenContent)> _rowsByKey = new(EncodedKeyComparer.Instance);
 
     // A copy-on-write view of the table with the transaction's writes applied. Only range reads use it, so it is null until the first one.
@@ -37,7 +37,7 @@ public sealed class TableTransaction<TKey, TValue>
 
     /// <inheritdoc cref="TableSnapshot{TKey, TValue}.Find"/>
     public TableRow<TKey, TValue>? Find(TKey key) =>
-        Read(_codec.EncodeSortKey(key)) is { } item ? new(item, _codec.ValueCodec, bypassesDecodeCache: true) : null;
+        Read(_codec.EncodeSortKey(key)) is { } item ? new(item, _codec.ValueCodec, bypassesDecodeCache: true) : null; // the caller's own copy
 
     /// <summary>Returns whether a key has a row.</summary>
     /// <param name="key">The key.</param>
@@ -113,7 +113,7 @@ public sealed class TableTransaction<TKey, TValue>
         if (TryGetSeenRow(sortKey, out var item))
             return item;
         item = _state.Items.Find(sortKey);
-        AddCondition(ReadCondition.FromKey(sortKey, item?.Revision ?? 0));
+        AddCondition(ReadCondition.FromKey(sortKey, item?.Revision ?? 0)); // 0 requires that the row is still absent
         _rowsByKey[sortKey] = (Row: item, WrittenContent: null);
         return item;
     }
@@ -140,8 +140,8 @@ public sealed class TableTransaction<TKey, TValue>
         // Negative enum keys are stored last, so one key range can map to several stored ranges.
         foreach (var (from, to) in SignedEnumOrder.GetStoredRanges(range.From, range.To))
         {
-            var condition = new ReadCondition(from, to, Count: 0, _state.Revision);
-            AddCondition(condition with { Count = (uint)_state.Items.LocateRange(condition).Count });
+            var uncountedRange = new ReadCondition(from, to, Count: 0, _state.Revision);
+            AddCondition(uncountedRange with { Count = (uint)_state.Items.LocateRange(uncountedRange).Count });
         }
 
         // Apply the transaction's new writes to the view, so that the range includes them.

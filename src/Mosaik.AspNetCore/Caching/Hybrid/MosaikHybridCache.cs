@@ -26,9 +26,8 @@ namespace Mosaik.AspNetCore.Caching.Hybrid;
 /// </summary>
 /// <remarks>
 /// <para>
-/// This class, the <i>hybrid cache</i>, combines three kinds of storage. The <i>memory cache</i> ("local" in names) belongs to one server.
-/// The <i>L2 cache</i> ("second level" in names) is an <see cref="IDistributedCache"/>, such as Redis. Mosaik collections, opened with
-/// <c>Collections.Cache</c>, replicate the generations and the values passed to <c>SetAsync</c>.
+/// The <i>memory cache</i> belongs to one server. The <i>L2 (second-level) cache</i> is an <see cref="IDistributedCache"/>, such as Redis.
+/// In addition, two Mosaik collections replicate the generations and the values passed to <c>SetAsync</c> to all servers.
 /// </para>
 /// <para>
 /// A removal has three steps. It invalidates the generation, which takes effect without waiting for the L2 cache. It then updates the L2
@@ -51,6 +50,8 @@ internal sealed partial class MosaikHybridCache : HybridCache, IAsyncDisposable,
     private readonly TimeProvider _time;
     private readonly ILogger _logger;
     private readonly LogLimiter _logLimiter;
+
+    // The loads in progress (each a SharedLoad<T>), so that concurrent misses for a key share one load.
     private readonly ConcurrentDictionary<(string Key, HybridCacheEntryFlags Flags, Type Type), object> _pendingLoads = new();
     private long _lastTimestamp;
     private bool _hasWarnedOfOpenNetwork;
@@ -71,6 +72,8 @@ internal sealed partial class MosaikHybridCache : HybridCache, IAsyncDisposable,
         // MemoryDistributedCache is not shared, so another server could not remove an entry from it.
         if (distributedCache is not null && distributedCache.GetType() != typeof(MemoryDistributedCache))
             _secondLevel = new SecondLevelCache(distributedCache);
+
+        // The seed differs between servers and between restarts, so that no generation is used twice.
         _generations = new Generations(
             node.Collections.Cache<ulong, ulong>($"hybrid-cache/{name}", new CacheOptions { Format = DatumFormat.Postcard }),
             seed: CacheText.ComputeDigest(FormattableString.Invariant($"{node.Local.Id} {TimeProvider.System.GetUtcNow().UtcTicks}")));
@@ -81,14 +84,15 @@ internal sealed partial class MosaikHybridCache : HybridCache, IAsyncDisposable,
             _handover = new MemoryHandover(_memory, _generations, () => _secondLevel is null && node.Discovery.Driver.InitialSync.IsStandalone);
 
         // Replicate values only on a private network. Otherwise an unauthorized node could read and forge values that the application
-        // assumes are confined to its memory and its L2 cache.
+        // assumes are confined to its memory and its L2 cache. If the .NET host has no options for the node, check its transport instead:
+        // a KeyedTransport admits only peers that know the network key.
         var isPrivate = services.GetKeyedService<NodeStarter>(MosaikBuilder.RootSection)?.Options is { } nodeOptions
             ? !NodeStarter.AcceptsUnknownPeers(nodeOptions)
             : node.Local.AuthenticatedTransport is KeyedTransport;
         var valueOptions = new CacheOptions { Format = DatumFormat.Postcard, MaxBytes = SharedValues.MaxBytes, AffectsReadiness = false };
         _sharedValues = new SharedValues(isPrivate ? node.Collections.Cache<ulong, byte[]>($"hybrid-cache-values/{name}", valueOptions) : null);
-        var channel = node.Streams.Broadcast<string>($"hybrid-cache/1/{name}", new BroadcastOptions { Format = DatumFormat.Postcard });
-        _legacyPeers = new LegacyPeers(channel, _generations, OnLegacyInvalidation, OnLegacyGap);
+        var legacyChannel = node.Streams.Broadcast<string>($"hybrid-cache/1/{name}", new BroadcastOptions { Format = DatumFormat.Postcard });
+        _legacyPeers = new LegacyPeers(legacyChannel, _generations, OnLegacyInvalidation, OnLegacyGap);
     }
 
     /// <summary>Whether this hybrid cache is a keyed service, and so shares the memory cache with other hybrid caches.</summary>
@@ -143,13 +147,14 @@ internal sealed partial class MosaikHybridCache : HybridCache, IAsyncDisposable,
         var id = Generations.GetTagId(tag);
         var secondLevel = SecondLevelCache.AcceptsTag(tag) ? _secondLevel : null;
 
-        // The L2 cache cannot remove entries by tag. It stores the tag's removal time instead, and readers ignore older entries.
-        var recordTask = secondLevel is null ? Task.CompletedTask : _generations.RecordRemovalAsync(id, GetNextTimestamp());
+        // The L2 cache cannot remove entries by tag. MarkRemovedAsync stores the tag's removal time there instead, and readers ignore older
+        // entries. That write may be delayed or overwritten, so the time is also replicated directly to all servers.
+        var replicateTimeTask = secondLevel is null ? Task.CompletedTask : _generations.RecordRemovalAsync(id, GetNextTimestamp());
 
         // Invalidate before writing the tag's removal time to the L2 cache. Another server that found no removal time there may
         // concurrently write an older timestamp over the new one. That server then sees the changed generation and records the removal
         // again.
-        await PublishAsync(Task.WhenAll(recordTask, _generations.InvalidateAsync(id)), InvalidationKind.Tag, tag).ConfigureAwait(false);
+        await PublishAsync(Task.WhenAll(replicateTimeTask, _generations.InvalidateAsync(id)), InvalidationKind.Tag, tag).ConfigureAwait(false);
         if (secondLevel is not null)
             await MarkRemovedAsync(secondLevel, tag).WaitAsync(cancellationToken).ConfigureAwait(false);
     }
@@ -250,6 +255,7 @@ internal sealed partial class MosaikHybridCache : HybridCache, IAsyncDisposable,
             return _lastTimestamp = Math.Max(_lastTimestamp + 1, NowTicks);
     }
 
+    /// <summary>Notifies legacy servers about a key or tag, and waits for that message and for the generation change already in progress.</summary>
     private Task PublishAsync(Task change, InvalidationKind legacyKind, string name) =>
         WarnIfNodeStoppedAsync(Task.WhenAll(change, _legacyPeers.SendAsync(legacyKind, name)));
 
@@ -302,7 +308,9 @@ internal sealed partial class MosaikHybridCache : HybridCache, IAsyncDisposable,
         /// </summary>
         public bool CanReadSharedValues => Settings.IsFlagClear(L2 is null ? DisableLocalCacheRead : DisableDistributedCacheRead);
 
-        /// <summary>Whether the call may replicate its value to the other servers.</summary>
+        /// <summary>
+        /// Whether the call may write <see cref="SharedValues"/>. L2 writes must be allowed. Without an L2 cache, so must local writes.
+        /// </summary>
         public bool IsShareable =>
             IsEncodable && Settings.IsFlagClear(DisableDistributedCacheWrite) && (L2 is not null || Settings.IsFlagClear(DisableLocalCacheWrite));
     }

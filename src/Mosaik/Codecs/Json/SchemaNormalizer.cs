@@ -28,7 +28,7 @@ internal sealed class SchemaNormalizer(Layout schema, Utf8JsonWriter writer)
             node = schema.Nodes[node.Members[0].Type];
         switch (node.Kind, json.ValueKind)
         {
-            case (NodeKind.Opaque or NodeKind.Option, _):
+            case (NodeKind.Opaque or NodeKind.Option, _): // a type that the schema cannot describe, or an allowed null
                 json.WriteTo(writer);
                 break;
             case (NodeKind.Scalar or NodeKind.Enum or NodeKind.Flags, _):
@@ -113,6 +113,8 @@ internal sealed class SchemaNormalizer(Layout schema, Utf8JsonWriter writer)
             nameof(TimeOnly) => QuoteIfValid(
                 TimeOnly.TryParseExact(text, ["H:mm", "H:mm:ss.FFFFFFF"], InvariantCulture, DateTimeStyles.None, out var time),
                 time.ToTimeSpan().ToString("c")),
+
+            // Require a colon, because a bare number would be parsed as days.
             nameof(TimeSpan) => QuoteIfValid(
                 TimeSpan.TryParseExact(text, "c", InvariantCulture, out var span) && text.Contains(':', StringComparison.Ordinal),
                 span.ToString("c")),
@@ -238,7 +240,7 @@ internal sealed class SchemaNormalizer(Layout schema, Utf8JsonWriter writer)
         }
 
         // Unknown properties are allowed, because another application version may have exported the data. But if a known property is also
-        // missing, the unknown property is probably a misspelling.
+        // missing, the unknown property is probably a misspelling. Computed properties are neither required nor optional, and may be missing.
         var mayBeMisspelled = unknownName is not null && node.Size == JsonLayout.SkipsUnknown;
         bool MustBePresent(LayoutMember member) => member.Tag == JsonLayout.RequiredTag || (mayBeMisspelled && member.Tag == JsonLayout.OptionalTag);
         if (node.Members.FirstOrDefault(member => !seen.Contains(member) && MustBePresent(member)) is not { } missingMember)

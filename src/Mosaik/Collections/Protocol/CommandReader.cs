@@ -14,7 +14,7 @@ namespace Mosaik.Collections.Protocol;
 /// </summary>
 internal ref struct CommandReader
 {
-    /// <summary>The start position to pass for an item whose parts are not contiguous in the command.</summary>
+    /// <summary>The start position to pass for an item whose parts are not contiguous in the command. It forces the item to be re-encoded.</summary>
     public const int NotContiguous = int.MaxValue;
 
     /// <summary>
@@ -33,7 +33,10 @@ internal ref struct CommandReader
     public CommandReader(ReadOnlyMemory<byte> command)
         : this(command.Span, validateOnly: false) => _ = MemoryMarshal.TryGetArray(command, out _command);
 
-    /// <summary>Creates a reader for a command or for snapshot items, which copies the bytes of each item.</summary>
+    /// <summary>
+    /// Creates a reader that copies the bytes of each item. With <paramref name="validateOnly"/>, <see cref="ShouldApply"/> is always false,
+    /// so the code that applies a command can also be used just to check it.
+    /// </summary>
     public CommandReader(ReadOnlySpan<byte> bytes, bool validateOnly)
     {
         _bytes = bytes;
@@ -56,10 +59,11 @@ internal ref struct CommandReader
 
     public void MarkMalformed() => _reader.Fail(PostcardError.InvalidValue);
 
-    /// <summary>Records that a condition did not hold, so that part of the command had no effect.</summary>
+    /// <summary>Records that a condition, such as that of a compare-exchange, did not hold, so part of the command had no effect.</summary>
     public void FailCondition() => HasFailedCondition = true;
 
-    // A compare-exchange command ends with this marker byte if its expected value is complete, including any unknown trailing fields.
+    // A writer may drop trailing fields that only another application version knows. A compare-exchange command ends with this marker byte
+    // if the writer has dropped none from the expected value.
     public readonly bool IsAtCompleteValueMarker => _bytes[Position..] is [ValueComparison.CompleteValueMarker, ..];
 
     /// <summary>Reads a length-prefixed value. The value is not validated, because another application version may have written it.</summary>
@@ -80,7 +84,7 @@ internal ref struct CommandReader
             return default;
         }
 
-        _wasCanonicalized |= canonical != value;
+        _wasCanonicalized |= canonical != value; // true if the codec returned different memory
         return canonical;
     }
 
@@ -100,7 +104,7 @@ internal ref struct CommandReader
     }
 
     /// <summary>
-    /// Reads an item's one or two parts, and returns the item's rank (the hash of the first part). The first part is read as a key unless
+    /// Reads an item's one or two parts, and returns the hash of the first part (the item's rank). The first part is read as a key unless
     /// <paramref name="keyCodec"/> is null.
     /// </summary>
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
@@ -165,6 +169,7 @@ internal ref struct CommandReader
 
     private readonly bool CanShareBuffer(int length) => _command.Array is { } array && array.Length - length <= length / MinItemToWasteRatio;
 
+    // Whether the input from start onward is exactly the item's stored form: no key was re-encoded, and there are no extra bytes.
     private readonly bool CanStoreVerbatim(int start, int length) => !_wasCanonicalized && Position - start == length;
 
     // The length prefix is a varint with 7 bits per byte.

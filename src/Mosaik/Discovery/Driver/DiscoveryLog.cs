@@ -5,6 +5,7 @@ using Mosaik.Primitives;
 namespace Mosaik.Discovery.Driver;
 
 /// <summary>Log messages of discovery, event ids 2000–2999.</summary>
+/// <remarks>An explicit <c>EventName</c> keeps the logged name of an event independent of its method's name.</remarks>
 internal static partial class DiscoveryLog
 {
     [LoggerMessage(2001, LogLevel.Information, "Discovered {Peer}")]

@@ -5,8 +5,8 @@ using Mosaik.Primitives;
 namespace Mosaik.Groups.Protocol;
 
 /// <summary>
-/// Derives a group's id from its key, its options and the signatures (configuration fingerprints) of its components, with a chain of hashes
-/// (docs/protocol/groups.md#identity). No other value affects the id.
+/// Derives a group's id with a chain of hashes (docs/protocol/groups.md#identity). The inputs are its key, its options, and the signatures
+/// (configuration fingerprints) of its state machine, its state sync (catch-up) protocol and its ticket validators. Nothing else affects the id.
 /// </summary>
 internal static class GroupIdentity
 {

@@ -5,17 +5,18 @@ namespace Mosaik.Jobs.Protocol;
 //
 // An attempt is one run of a job, and is identified by its fencing token:
 // 1. The assignment appears in Replica, the local copy of the queue's state.
-// 2. The handler starts once a slot is free and this process's lease is fresh (enough of it remains). attempt.Worker is set while it runs.
-// 3. The attempt is settled: its result is sent to the queue, which removes the assignment.
+// 2. The handler starts once a slot is free. This process's lease must be not just valid but fresh, that is, not about to expire.
+//    attempt.Worker is set while the handler runs.
+// 3. The attempt is settled: its result is sent to the queue, which removes the assignment. Outcome.Returned gives the job back unfinished.
 // A handler that keeps running after its assignment was removed is lingering, and its slot is not offered.
 //
 // A stopping worker lets its handlers run until DrainDeadline, and then cancels them. It then waits until LeaveDeadline for the queue to
-// confirm the return of its jobs.
+// confirm that it has given back its jobs.
 internal sealed partial class JobSessionCore
 {
     private static readonly TimeSpan LeaveTimeout = TimeSpan.FromSeconds(5);
 
-    // Most handlers return right after completing their job explicitly. Their slot is still advertised as free during this time, which
+    // Most handlers exit right after completing their job explicitly. Their slot is still offered as free during this time, which
     // saves a round trip per job.
     private static readonly TimeSpan HandlerReturnTimeout = TimeSpan.FromMilliseconds(100);
 
@@ -48,9 +49,7 @@ internal sealed partial class JobSessionCore
         return true;
     }
 
-    /// <summary>
-    /// Frees the concurrency slot of a handler that has returned. If no result was reported, the job is returned to the queue.
-    /// </summary>
+    /// <summary>Frees the slot of a handler that has exited. If the handler reported no result, the job is given back to the queue.</summary>
     public void OnHandlerReturned(LocalAttempt attempt)
     {
         Settle(attempt, Outcome.Returned);
@@ -66,7 +65,8 @@ internal sealed partial class JobSessionCore
 
     private int CountOfferedSlots(LocalWorker worker)
     {
-        if (_isIdle || IsSuspended) // the process is idle after a whole lease period without work
+        // After a whole lease period without work, the process is idle. It then offers no slots, so that it can switch to a long lease.
+        if (_isIdle || IsSuspended)
             return 0;
         return worker.Offer.Slots - _attempts.Count(attempt => attempt.Worker == worker && attempt.IsLingering);
     }
@@ -144,9 +144,11 @@ internal sealed partial class JobSessionCore
             if (attempt is not { Worker: not null, IsAssigned: false, IsLingering: false })
                 continue;
 
-            // Only a handler that has reported its result is expected to return soon, and gets a grace period.
+            // Only a handler that has reported its result is expected to exit soon, and gets a grace period.
             var unassignedAt = attempt.UnassignedAt ??= now;
             attempt.IsLingering = attempt.IsLeaseLost || attempt.Settlement is null || now - unassignedAt >= HandlerReturnTimeout;
+
+            // Track the earliest end of a grace period. Subtracting avoids an overflow when Close passes TimeSpan.MaxValue as the time.
             if (!attempt.IsLingering && unassignedAt < _nextHandlerReturnDeadline - HandlerReturnTimeout)
                 _nextHandlerReturnDeadline = unassignedAt + HandlerReturnTimeout;
         }
@@ -182,7 +184,7 @@ internal sealed partial class JobSessionCore
         }
     }
 
-    // Whether all slots are taken and no handler is about to return. A job must not wait here then, because another worker may be idle.
+    // Whether all slots are taken and no handler is about to exit. A job must not wait here then, because another worker may be free.
     private bool IsOverbooked(LocalWorker worker) => worker.RunningHandlerCount >= worker.Offer.Slots
         && !_attempts.Exists(attempt => attempt.Worker == worker && attempt is { IsAssigned: false, IsLingering: false });
 
@@ -193,6 +195,7 @@ internal sealed partial class JobSessionCore
         return Replica.FindProcess(_sessionId) is { } process && (process.FindOffer(group) is not null || process.CountRunning(group) > 0);
     }
 
+    // Handles the queue's reply codes, one for each settlement that was sent, in the same order.
     private void OnSettled(ReadOnlySpan<int> results)
     {
         foreach (var result in results)

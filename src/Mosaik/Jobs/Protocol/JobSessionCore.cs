@@ -10,16 +10,19 @@ namespace Mosaik.Jobs.Protocol;
 /// finished jobs (settlements) and the workers' capacity (offers). It also renews the lease under which this process holds its jobs.
 /// </summary>
 /// <remarks>
-/// This class does no I/O. Its caller calls <see cref="Advance"/> after every input, and again at the deadline that the method returns. At
-/// <see cref="NextCommandAt"/>, the caller calls <see cref="TakeCommand"/>, retries the command until it is applied, and then calls
-/// <see cref="OnExecuted"/>. The feature level is the version of the command format. Level 2 adds an extension to each command, with
-/// subscriptions (the job types that workers want), details of the jobs, and controls (administrative requests).
-/// <c>TimeSpan</c> times are from the local monotonic clock; <c>time</c> is in Unix milliseconds.
+/// <para>This class does no I/O. Its caller calls <see cref="Advance"/> after every input, and again at the deadline that the method returns.
+/// At <see cref="NextCommandAt"/>, the caller calls <see cref="TakeCommand"/>, retries the command until it is applied, and then calls
+/// <see cref="OnExecuted"/>.</para>
+/// <para>The feature level is the version of the command format. Level 2 adds an extension to each command, with subscriptions (the job types
+/// that workers want) and details of the jobs. Administrative requests have two encodings: <i>operations</i> work at both levels, whereas
+/// <i>controls</i> are part of the extension.</para>
+/// <para><c>TimeSpan</c> times are from the local monotonic clock; <c>time</c> is in Unix milliseconds.</para>
 /// </remarks>
 internal sealed partial class JobSessionCore
 {
     private const int MaxRetryErrorLength = 500;
 
+    // Limits how often the leader sends a command only to advance the queue's time.
     private static readonly TimeSpan MinTickInterval = TimeSpan.FromMilliseconds(10);
 
     private readonly ulong _sessionId;
@@ -58,6 +61,8 @@ internal sealed partial class JobSessionCore
         {
             if (_inFlightCommand is not null)
                 return TimeSpan.MaxValue;
+
+            // Results, and any change to the offers or subscriptions, are sent immediately.
             var localProcess = Replica.FindProcess(_sessionId);
             if (_attemptsToSettle.Count > 0 || !GetOffers().SequenceEqual(localProcess?.Heartbeat.Offers ?? []))
                 return TimeSpan.Zero;
@@ -69,7 +74,7 @@ internal sealed partial class JobSessionCore
             var dueAt = Replica.NextDueAt; // of the next delayed job
             if (dueAt != long.MaxValue)
             {
-                // The queue's time advances only when a command is applied.
+                // The queue's time advances only when a command is applied, so the leader must send one. MaxLeaseMs just caps the wait.
                 var remainingMs = Math.Clamp(dueAt - Math.Max(Replica.Time, _wallClockMs), 0, JobLimits.MaxLeaseMs);
                 next = Min(next, _lastAppliedAt + Max(MinTickInterval, TimeSpan.FromMilliseconds(remainingMs)));
             }
@@ -111,6 +116,10 @@ internal sealed partial class JobSessionCore
 
     public void Submit(JobRequest request, TimeSpan now) => _requests.Add(request, now);
 
+    /// <summary>
+    /// Starts and cancels handlers, fails the requests that have timed out, and returns the next deadline. Time before
+    /// <paramref name="timeoutsStartAt"/> does not count toward a request's timeout.
+    /// </summary>
     public TimeSpan Advance(TimeSpan now, bool isLeader, TimeSpan timeoutsStartAt = default)
     {
         _leaderSince = isLeader ? _leaderSince ?? now : null;
@@ -122,7 +131,7 @@ internal sealed partial class JobSessionCore
     public JobCommand TakeCommand(TimeSpan now)
     {
         _lastRenewalTicks = Math.Max(_lastRenewalTicks + 1, now.Ticks); // identifies this lease renewal, so it must be unique
-        var maxBytes = _requests.StartBatch(Replica, now);
+        var maxQueueBytes = _requests.StartBatch(Replica, now); // the queue size up to which this batch's jobs are accepted
 
         // The extension (the fields of feature level 2) is built before the jobs, so that a concurrent cancellation can never leave a job
         // without the details that the extension holds for it.
@@ -130,7 +139,7 @@ internal sealed partial class JobSessionCore
         _inFlightCommand = new JobCommand(
             Replica.Sessions.CreateCommandNumber(_sessionId, ++_lastCommandNumber),
             new WorkerHeartbeat(NodeName, _lastRenewalTicks, LeaseMs, [.. GetOffers()]),
-            _settings.Admission with { MaxBytes = maxBytes },
+            _settings.Admission with { MaxBytes = maxQueueBytes },
             BuildSettlements(),
             _requests.BuildJobs(),
             _requests.BuildOperations(),
@@ -161,6 +170,7 @@ internal sealed partial class JobSessionCore
             return;
         }
 
+        // The reply has one code for each settlement, followed by one for each request.
         var results = PostcardSerializer.Default.Decode<JobReply>(reply).Results;
         OnSettled(results.AsSpan(0, command.Settlements.Length));
         _requests.OnResults(results.AsMemory(command.Settlements.Length), now);
@@ -171,7 +181,7 @@ internal sealed partial class JobSessionCore
         }
     }
 
-    /// <summary>Fails all calls and cancels all handlers, because the group has stopped on this node.</summary>
+    /// <summary>Fails all requests and cancels all handlers, because the queue's Raft group has stopped on this node.</summary>
     public void Close()
     {
         _requests.Expire(TimeSpan.MaxValue);
@@ -198,7 +208,8 @@ internal sealed partial class JobSessionCore
                 continue;
 
             // The state machine of level 1 stores the error of a dead letter without checking the queue's size, so the sender has to check.
-            // Other processes use up the free space concurrently. Assume twice the known processes, because the replica may lack some.
+            // Other processes fill the free space concurrently, so use only a share of it. The replica may not list all of them, so assume
+            // twice as many.
             var senderCount = 2 * (Replica.Processes.Count + 1);
             settlement = settlement with { Error = Replica.TruncateError(settlement.Error, _settings.Admission.MaxBytes, errorBytes, senderCount) };
             errorBytes += 2 * settlement.Error.Length; // UTF-16
@@ -216,4 +227,9 @@ internal sealed partial class JobSessionCore
     }
 }
 
+/// <summary>The settings of a <see cref="JobSessionCore"/>.</summary>
+/// <param name="Node">The default name of this process.</param>
+/// <param name="Lease">How long this process keeps its jobs without a renewal.</param>
+/// <param name="Timeout">The timeout of a request.</param>
+/// <param name="Admission">The rules by which the queue accepts this process's new jobs, such as the queue's size limit.</param>
 internal sealed record SessionSettings(string Node, TimeSpan Lease, TimeSpan Timeout, AdmissionSettings Admission);

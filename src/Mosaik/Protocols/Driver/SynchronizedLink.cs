@@ -18,12 +18,12 @@ internal sealed class SynchronizedLink : IAsyncDisposable
     private readonly Lock _lock = new();
     private readonly ProtocolsSubsystem _subsystem;
     private readonly Link _link;
-    private readonly TimeSpan _drainTimeout;
+    private readonly TimeSpan _drainTimeout; // how long a close waits for the peer to acknowledge the sent messages
     private readonly Mailbox<bool> _sendLock; // a one-slot mailbox, used as an async FIFO lock
     private int _referenceCount = 1; // pending calls, plus one for the owner until it disposes
     private bool _isDisposed;
     private bool _isReceiving;
-    private bool _isDraining;
+    private bool _isDraining; // set by DrainAsync: the application may finish its current message, but receives no more
     private volatile bool _isClosing;
 
     public SynchronizedLink(ProtocolsSubsystem subsystem, Link link, int maxPayload, TimeSpan drainTimeout)

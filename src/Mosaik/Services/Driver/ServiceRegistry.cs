@@ -26,7 +26,7 @@ internal sealed class ServiceRegistry(NetworkGroups groups)
     }
 
     /// <summary>Opens an instance, or adds a handle if the instance is already open. Both callbacks run under the registry's lock.</summary>
-    /// <param name="definition">Identifies the instance, together with the options.</param>
+    /// <param name="definition">The data type, the instance's name (its store id) and the type arguments.</param>
     /// <param name="options">The options of the handle.</param>
     /// <param name="create">
     /// Creates the instance. The callback must join the group with the given options, with <see cref="GroupOptions.OwningService"/> set to the
@@ -39,14 +39,14 @@ internal sealed class ServiceRegistry(NetworkGroups groups)
         var (dataType, storeId, typeArguments, typeArgumentWireNames) = definition;
         var groupOptions = dataType.CreateGroupOptions($"{storeId:N}", options, groups.DefaultSafety);
 
-        // A wire name identifies a type argument to other nodes, so only data types that store application values have wire names. These
-        // data types share one namespace: reusing a map's name for a queue is reported as a conflict.
+        // Only data types that store application values, such as maps and queues, have wire names (type names as other nodes see them).
+        // These data types share one namespace: reusing a map's name for a queue is reported as a conflict.
         var storesApplicationValues = typeArgumentWireNames.Length > 0;
-        var mayShareNameWithPeers = options.Secret is null;
+        var mayRevealNameToPeers = options.Secret is null;
         if (storesApplicationValues)
         {
             var label = dataType.FormatLabel(storeId, typeArgumentWireNames);
-            groupOptions = groupOptions with { Label = label, Collection = (storeId.Name, IsReported: mayShareNameWithPeers) };
+            groupOptions = groupOptions with { Label = label, Collection = (storeId.Name, IsReported: mayRevealNameToPeers) };
         }
 
         var id = GroupIdentity.WithSafety(dataType.ComputeBaseId(storeId, typeArgumentWireNames, groupOptions), groupOptions.Safety);
@@ -101,6 +101,8 @@ internal sealed class ServiceRegistry(NetworkGroups groups)
         }
 
         await closeTask.ConfigureAwait(false);
+
+        // Search by instance, because Open may have reused the id for a new instance. The default key then removes nothing.
         lock (_lock)
             _openInstances.Remove(_openInstances.FirstOrDefault(entry => entry.Value == instance).Key);
     }

@@ -10,7 +10,8 @@ namespace Mosaik.Collections.Protocol.Merging;
 /// <para>A write is identified by (term, index). In each log, a key's <i>version</i> consists of <c>Origin</c>, the write that produced
 /// the value, and <c>SeenWrites</c>, the last write to the key in each term. For example, SeenWrites [(3, 10), (5, 14)] <i>covers</i> (has
 /// seen) the write (3, 8), but not (3, 11). A value is newer if its log has seen the other value's origin. If neither log has, or the
-/// required entries are no longer retained, the values are concurrent. The steps are:</para>
+/// required entries are no longer retained, the values are <i>concurrent</i>. A local change that is discarded is a <i>conflict</i>.</para>
+/// <para>The steps are:</para>
 /// <para>1. <see cref="FindChanges"/> replays both logs to compute the versions.</para>
 /// <para>2. <see cref="Resolve"/> picks each key's value. The results form the <i>preview</i> (<c>Core</c>), the state that the collection
 /// will have after the merge. A key is pending while its preview differs from its committed value.</para>
@@ -18,8 +19,7 @@ namespace Mosaik.Collections.Protocol.Merging;
 /// precedes each batch and <i>announces</i> the original versions, so that the copied values do not look like new writes.</para>
 /// <para>4. Meanwhile, the application and other members' merges keep writing to the log. <see cref="OnMarker"/>, <see cref="IsStale"/>
 /// and <see cref="ApplyToPreview"/> handle their entries, so that an overwritten value never reappears.</para>
-/// <para><c>Scope.LocalEntries</c> and <c>Scope.RemoteEntries</c> are the writes that each side's state included when the merge began. A key
-/// is passed as any stored item with that key. Iterators of <c>int</c> yield the cost of each step, so that the work can run in slices.</para>
+/// <para><c>Scope.LocalEntries</c> and <c>Scope.RemoteEntries</c> are the writes that each side's state included when the merge began.</para>
 /// </remarks>
 internal sealed class VersionedMerge(CollectionCore core, PeerId localPeer, MergeScope scope, MergeReplay replay)
     : KeyedMerge(core, localPeer, scope, replay)
@@ -28,15 +28,16 @@ internal sealed class VersionedMerge(CollectionCore core, PeerId localPeer, Merg
     private readonly KeyVersions _versions = new();
     private readonly KeyVersions _remoteVersions = new();
 
-    // Keys with writes that the winning log has not seen. Their versions must be announced in a marker even if no command is needed, for
+    // Keys with writes that the remote log has not seen. Their versions must be announced in a marker even if no command is needed, for
     // example if a key was changed and then reverted.
     private readonly SortedSet<ulong> _unannouncedKeyHashes = [];
     private ulong[] _inFlightAnnouncements = [];
 
-    // Keys whose local value lost a conflict. Other members would treat an announced write as merged, so these versions are announced only
-    // just before the application writes the key again.
+    // Keys whose local value was discarded, in a conflict or by a later application write. Other members would treat an announced write as
+    // merged, so these versions are announced only just before the application writes the key again.
     private readonly HashSet<ulong> _conflictingKeyHashes = [];
 
+    /// <summary>Handles a committed marker from any member. <paramref name="mergedEntries"/> lists the writes merged so far.</summary>
     public override void OnMarker(MergeMarker marker, VersionVector mergedEntries)
     {
         foreach (var (keyHash, writes) in marker.Versions)
@@ -66,6 +67,7 @@ internal sealed class VersionedMerge(CollectionCore core, PeerId localPeer, Merg
         _inFlightAnnouncements = [];
     }
 
+    /// <summary>Computes the versions and resolves the keys. Yields the cost of each step, so that the caller can spread out the work.</summary>
     protected override IEnumerable<int> FindChanges(CollectionState local, Merge? unfinishedMerge)
     {
         // Compute the local versions, including those of an earlier merge that this merge has interrupted.
@@ -85,6 +87,8 @@ internal sealed class VersionedMerge(CollectionCore core, PeerId localPeer, Merg
         // Compute the remote versions.
         foreach (var cost in Replay.ReplayRemoteLog().SelectMany(entry => TrackRemote(entry).Append(entry.ReplayCost)))
             yield return cost;
+
+        // Versions are needed only if another merge has changed either log. They are complete only if both logs could be fully replayed.
         Report.IsWriteOrderKnown = Replay.HasBothLogs || !Scope.NeedsVersions;
 
         // Resolve every key that has a local version. If only the key's hash is known, from a marker, just pass its version on.
@@ -103,6 +107,7 @@ internal sealed class VersionedMerge(CollectionCore core, PeerId localPeer, Merg
             yield return cost;
     }
 
+    /// <summary>Returns the value that a key gets in the preview. <paramref name="key"/> is any stored item with that key.</summary>
     protected override StoredItem? Resolve(StoredItem key, StoredItem? local, StoredItem? remote)
     {
         var keyHash = HashKey(key);
@@ -110,18 +115,19 @@ internal sealed class VersionedMerge(CollectionCore core, PeerId localPeer, Merg
         var remoteVersion = _remoteVersions.Find(keyHash) ?? new KeyState();
 
         // A delayed merge command may have overwritten a newer value (a stale overwrite). Compare the values from before that command.
-        var storedValue = remote;
+        var storedValue = remote; // what the remote state actually holds
         local = localVersion.GetOriginValue(local);
         remote = remoteVersion.GetOriginValue(remote);
 
         // A fallback for missing versions: the local log changed the key and then reverted it, but another member has merged only the first
-        // change. The revert must then be merged too.
+        // change. The revert must then be merged too. A value that is not IsFromApplication was copied there by a merge, and
+        // SupersededValues holds the values that the local log has since replaced.
         var wasRevertedLocally = Scope.OverlapsOtherMerge && !remoteVersion.IsFromApplication
             && SupersededValues.Contains(HashKeyAndValue(key, remote));
 
         // The newer value wins. For concurrent values (null), the fallback and the base class's conflict rule decide.
         var prefersLocal = IsLocalNewer(localVersion, remoteVersion) ?? (wasRevertedLocally || ShouldLocalValueWin(key, local, remote));
-        var isValueFromLocalLog = prefersLocal && Core.CanReplace(remote);
+        var isValueFromLocalLog = prefersLocal && Core.CanReplace(remote); // a write-once value cannot be replaced
         var result = isValueFromLocalLog ? local : remote;
 
         // A version is normally announced together with the key's merge command. There is no command if the local value has lost (a
@@ -165,10 +171,12 @@ internal sealed class VersionedMerge(CollectionCore core, PeerId localPeer, Merg
     protected override bool IsStale(AppliedEntry entry, StoredItem key, StoredItem? value)
     {
         if (_versions.FindAnnouncedVersion(entry, HashKey(key)) is not var (writes, isStale))
-            return base.IsStale(entry, key, value);
+            return base.IsStale(entry, key, value); // no marker has announced a version for this command
 
         var state = _versions[HashKey(key)]; // the preview's version
         var isValueFromLocalLog = Scope.LocalEntries.Contains(writes[^1]); // the last announced write is the origin of the command's value
+
+        // The application wrote the preview's value, and none of the command's writes can have followed that write in the same log.
         var isConcurrent = state.IsFromApplication && !Array.Exists(writes, state.Origin.MayPrecede);
 
         // The command's version may already have been outdated when it was announced. Also, a write that the application made during the
@@ -198,8 +206,10 @@ internal sealed class VersionedMerge(CollectionCore core, PeerId localPeer, Merg
     protected override bool DropMergedChanges(VersionVector mergedEntries) =>
         base.DropMergedChanges(mergedEntries) && _unannouncedKeyHashes.Count == 0;
 
-    // Whether a pending key can be dropped because another member has finished merging mergedEntries. With both logs, the versions already
-    // show which writes that member has copied. Only a local write that conflicted with a remote application write remains to be dropped.
+    // Whether a pending key can be dropped because another member has finished merging mergedEntries.
+    // - If both logs were replayed, the versions already show which writes that member has copied. Only a local write concurrent with a
+    //   remote application write remains to be dropped.
+    // - Otherwise, drop the key if that merge included its origin, or all local writes that the remote log lacked (MissingEntries).
     protected override bool IsResolvedByOtherMerge(StoredItem key, VersionVector mergedEntries)
     {
         var origin = _versions[HashKey(key)].Origin;
@@ -257,6 +267,7 @@ internal sealed class VersionedMerge(CollectionCore core, PeerId localPeer, Merg
         bool HasRemoteSeen(EntryId write) => Scope.RemoteEntries.Contains(write) || write.IsCoveredBy(remoteVersion.SeenWrites);
     }
 
+    // A marker lists a key's seen writes with the origin last.
     private KeyVersion GetVersion(ulong keyHash) => new(keyHash, _versions[keyHash].GetWritesEndingWith(_versions[keyHash].Origin));
 
     // Only the entries after the last gap in the retained local log are tracked.

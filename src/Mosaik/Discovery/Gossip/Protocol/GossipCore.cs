@@ -14,10 +14,10 @@ namespace Mosaik.Discovery.Gossip.Protocol;
 /// <see cref="OnTimer"/>, no earlier than its due time.</para>
 /// </remarks>
 /// <param name="localId">This node.</param>
-/// <param name="localPeerData">The peer data that this node advertises, or null for none.</param>
+/// <param name="localPeerData">The addresses that this node advertises to its peers, or null for none.</param>
 /// <param name="options">Settings.</param>
 /// <param name="random">The random source that seeds each topic's random number generator.</param>
-/// <param name="emulatesIrohGossip">Whether to behave exactly like iroh-gossip. Only the simulator sets this.</param>
+/// <param name="emulatesIrohGossip">Whether to behave exactly like the Rust library iroh-gossip. Only the simulator sets this.</param>
 internal sealed class GossipCore(PeerId localId, PeerData? localPeerData, GossipOptions options, RandomSource random, bool emulatesIrohGossip = false)
 {
     private readonly OrderedDictionary<TopicId, TopicCore> _topics = [];
@@ -131,6 +131,7 @@ internal sealed class GossipCore(PeerId localId, PeerData? localPeerData, Gossip
         }
     }
 
+    /// <summary>Records that a topic no longer uses a peer. Returns true if it was the last topic that did.</summary>
     private bool ReleaseAndCheckUnused(TopicId topic, PeerId peer)
     {
         if (!_topicsByPeer.TryGetValue(peer, out var topics))

@@ -12,15 +12,15 @@ internal sealed partial class HyParViewCore
     {
         // The shuffle timer also expires these records of recent Neighbor and Disconnect exchanges.
         _refusingPeers.Clear(); // peers that refused a neighbor request may have capacity by now
-        _repliedTwiceTo.Clear();
-        _lateReplyExpected.Clear();
-        _disconnectSentTo.Clear();
+        _repliedTwiceTo.Clear(); // a peer that repeats its neighbor request gets one extra reply per interval
+        _lateReplyExpected.Clear(); // stop expecting replies from peers that were evicted before they replied
+        _disconnectSentTo.Clear(); // a peer may be told again that it is not a neighbor
         if (_activeView.PickRandom(random) is { } target)
         {
             List<GossipPeerInfo> nodes =
             [
-                .. _activeView.Sample(random, options.ShuffleActiveCount, target).Select(GetPeerInfo),
-                .. _passiveView.Sample(random, options.ShufflePassiveCount, target).Select(GetPeerInfo),
+                .. _activeView.Sample(random, options.ShuffleActiveCount, except: target).Select(GetPeerInfo),
+                .. _passiveView.Sample(random, options.ShufflePassiveCount, except: target).Select(GetPeerInfo),
                 new GossipPeerInfo(localId, _localPeerData),
             ];
             SendShuffle(target, localId, nodes, options.ShuffleRandomWalkLength);

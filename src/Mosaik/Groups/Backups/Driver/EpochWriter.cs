@@ -74,7 +74,7 @@ internal sealed class EpochWriter(GroupBackup group, BackupReader reader)
         var node = group.Context.NodeContext;
         var network = (UniqueId)group.Context.NetworkId;
         var owner = await reader.ReadOwnerAsync(stopToken).ConfigureAwait(false);
-        var ids = node.Cluster.GetLocalIds();
+        var ids = node.Cluster.GetLocalIds(); // several, if the leaders of different groups created an id at the same time
         if (ids.Count == 0)
             throw new BackupException(BackupProblem.Unreachable, "this node does not know its cluster id yet");
         if (owner is null)

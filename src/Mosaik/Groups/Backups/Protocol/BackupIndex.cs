@@ -116,7 +116,10 @@ internal sealed class BackupIndex
         return isLaterRestore || _snapshots.Count == 0;
     }
 
-    /// <summary>Whether the backup contains data that was written after this <c>RestoreFrom</c> setting had been applied.</summary>
+    /// <summary>
+    /// Whether the restore that the <c>RestoreFrom</c> setting requests has already been done: an epoch has recorded that setting, and a
+    /// snapshot has been uploaded since.
+    /// </summary>
     public bool HasAppliedRestore(BackupLocation restore) =>
         Epochs.Exists(epoch => epoch.Record.AppliedRestoreDigest == restore.Digest
             && _snapshots.Exists(snapshot => snapshot.Epoch.Number >= epoch.Name.Number));

@@ -17,6 +17,8 @@ namespace Mosaik.Groups.Driver.Clocks;
 /// <para><i>Time ahead</i>: the timestamps in the log are in the future, so the leader must rewind (set back) the group's clock.</para>
 /// Clocks are compared as offsets: the wall time minus this node's monotonic time, in milliseconds.
 /// </summary>
+/// <param name="context">The group's context.</param>
+/// <param name="wallClockMachine">The group's state machine if it stores absolute times and therefore needs rewinds; otherwise null.</param>
 internal sealed partial class ClockSampler(GroupContext context, IWallClockStateMachine? wallClockMachine)
 {
     private const long SkewWarningThresholdMs = 5000;
@@ -26,11 +28,11 @@ internal sealed partial class ClockSampler(GroupContext context, IWallClockState
     // Skew is reported only after this delay. If all clocks jump together, the local clock appears skewed until the peers are sampled again.
     private static readonly TimeSpan SkewReportDelay = TimeSpan.FromSeconds(3);
 
-    private readonly Lock _lock = new();
+    private readonly Lock _lock = new(); // guards each bond's ClockProbe, which the read loop and the group's event loop both use
     private volatile bool _hasNewSampleOrBond = true;
     private TimeSpan _checkedAt;
     private TimeSpan? _skewedSince;
-    private object? _lastVoters;
+    private object? _lastVoters; // only compared by reference, to detect a new voter set
     private bool _isSkewReported, _isTimeAheadReported;
 
     public GroupTime Time { get; } = new(context.NodeContext, wallClockMachine is not null);
@@ -50,7 +52,10 @@ internal sealed partial class ClockSampler(GroupContext context, IWallClockState
         _hasNewSampleOrBond = true;
     }
 
-    /// <summary>Handles a clock request or response, which is the payload of a Pong message. Runs on the connection's read loop.</summary>
+    /// <summary>
+    /// Handles a clock request or response. Both are sent as the payload of a Pong message, so a Pong need not answer a Ping. Runs on the
+    /// connection's read loop.
+    /// </summary>
     public void OnPong(BondConnection bond, ReadOnlySpan<byte> message)
     {
         if (message.StartsWith(ClockProbe.Request))
@@ -64,7 +69,8 @@ internal sealed partial class ClockSampler(GroupContext context, IWallClockState
         _hasNewSampleOrBond = true;
         context.Loop.Wake();
 
-        // Groups that share a connection also share its heartbeat, and one clock sample while the two clocks agree. Afterward, each group probes.
+        // While the peer's clock agrees with the local clock, all groups on the connection share one sample (PeerClock). Once the clocks
+        // disagree, each group must take its own samples, so wake the groups.
         if (bond.SharedHeartbeat is not { } heartbeat)
             return;
         var haveClocksStoppedAgreeing = heartbeat.PeerClock.Update(bond.ClockProbe.Sample, LocalOffset);
@@ -168,7 +174,7 @@ internal sealed partial class ClockSampler(GroupContext context, IWallClockState
             if (!isPeerVoter)
                 continue;
             connectedVoterCount++;
-            if (bond.ClockProbe is null)
+            if (bond.ClockProbe is null) // an earlier release
                 legacyVoterCount++;
             if (Probe(bond, localOffset) is { } sample)
                 samples.Add(sample);
@@ -178,7 +184,7 @@ internal sealed partial class ClockSampler(GroupContext context, IWallClockState
         // group would ignore clock corrections.
         var voterCount = voters?.Count ?? Math.Max(connectedVoterCount, context.Safety.VoterCount);
         var clockCount = voterCount - legacyVoterCount;
-        var countsLocalClock = isVoter || clockCount == 0;
+        var countsLocalClock = isVoter || clockCount == 0; // a learner uses its own clock only if no voter reports a time
         return Time.Update(localOffset, countsLocalClock, [.. samples], clockCount, status.ActiveLevel);
     }
 

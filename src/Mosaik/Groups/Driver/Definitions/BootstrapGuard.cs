@@ -13,9 +13,10 @@ namespace Mosaik.Groups.Driver.Definitions;
 /// <remarks>
 /// <para>Each node announces its groups in its peer entry, a gossiped record. The catalog holds the entries that this node has received.
 /// <see cref="Evaluate"/> discards the announcements of dead nodes, and lets <see cref="BootstrapCheck"/> decide from the rest.</para>
-/// <para>Gossip may be incomplete, so a positive decision is delayed until this node has exchanged catalogs with a quorum of the
+/// <para>Gossip may be incomplete, so a positive decision is delayed until this node has synced (exchanged) catalogs with a quorum of the
 /// <i>anchor</i>: another group that already runs on the same replicas. Without an anchor, it waits for the configured peers.</para>
-/// <para>A new group starts empty, from a backup, or from a <i>seed</i>: the data that it stored while it used <c>Safety.Available</c>.</para>
+/// <para>A new group starts empty, from a backup, or from <i>seed data</i>. Seed data exists if the group used to run without a quorum
+/// (<c>Safety.Available</c>). One node <i>converts</i> the data stored at that time into the new group's initial state.</para>
 /// </remarks>
 internal sealed class BootstrapGuard(GroupContext context)
 {
@@ -30,7 +31,8 @@ internal sealed class BootstrapGuard(GroupContext context)
 
     private readonly TimeSpan _startedAt = context.Now;
 
-    // When to retry the catalog exchange with each voter of the anchor: MaxValue while an exchange is running, null once it has succeeded.
+    // The state of the catalog sync with each voter of the anchor:
+    // no entry = not started, MaxValue = running, null = succeeded, any other time = failed and to be retried then.
     private readonly Dictionary<PeerId, TimeSpan?> _syncRetryTimes = [];
     private TimeSpan? _waitingSince;
     private bool _hasWarnedOfUnresponsivePeers;
@@ -43,7 +45,7 @@ internal sealed class BootstrapGuard(GroupContext context)
     /// <summary>Decides whether this voter may bootstrap the group now.</summary>
     /// <param name="group">The group that the node has joined.</param>
     /// <param name="peerGroups">The groups of the same name that peers announce.</param>
-    /// <param name="formerMembers">The last known members of the group that wrote the seed.</param>
+    /// <param name="formerMembers">The last known members of the group that wrote the seed data.</param>
     /// <param name="bonds">The group's connections to other members.</param>
     /// <param name="backup">Whether to wait for or restore a backup, or null if the group may start empty.</param>
     public BootstrapDecision Evaluate(
@@ -51,9 +53,13 @@ internal sealed class BootstrapGuard(GroupContext context)
     {
         var options = context.Options;
         var elapsed = context.Now - _startedAt;
+
+        // Extension holds what a .NET member has said about itself in the connection's handshake.
         var connectedVoters = bonds.All.ToArray()
             .Where(bond => bond.Extension?.Role == GroupRole.Voter && context.Safety.AllowsVoter(bond.PeerId))
             .Select(static bond => bond.PeerId).ToList();
+
+        // Discard the announcements of dead nodes. Before a restore, the rule is stricter (see PeerEntryRenewalTimeout).
         var liveGroups = peerGroups.FindAll(MayBeAlive);
         if (backup is not null && elapsed >= PeerEntryRenewalTimeout)
             liveGroups.RemoveAll(g => g.Peer is { } peer && !connectedVoters.Contains(peer) && IsPeerEntryOlderThanProcess(peer));
@@ -72,7 +78,7 @@ internal sealed class BootstrapGuard(GroupContext context)
             AwaitedPeers = awaitsFormerMembers ? formerMembers : [],
         }.Evaluate();
 
-        // The group can start from a backup, empty, or from a seed. Each of the three may have to wait for more peers.
+        // The group can start from a backup, empty, or from seed data. Each of the three may have to wait for more peers.
         if (decision.ShouldRestore && FindReasonToWait(peerGroups, bonds) is { } restoreWaitReason)
             decision = decision with { ShouldRestore = false, Reason = restoreWaitReason };
         var mayStartEmpty = options.AllowBootstrap && decision.Permit is not (BootstrapPermit.Wait or BootstrapPermit.Refuse);
@@ -89,6 +95,7 @@ internal sealed class BootstrapGuard(GroupContext context)
     private static PeerId? FindVoterWithData(BondManager bonds) =>
         Array.Find(bonds.All.ToArray(), static bond => bond.Extension is { Role: GroupRole.Voter, History.BelongsToHistory: true })?.PeerId;
 
+    // Before converting seed data, give the other members up to BootstrapDelay to connect.
     private bool MayConvertSeed(TimeSpan elapsed, BondManager bonds) =>
         context.Options.AllowBootstrap && (elapsed >= context.Options.Consensus.BootstrapDelay || bonds.AreAllMembersBonded());
 
@@ -113,6 +120,7 @@ internal sealed class BootstrapGuard(GroupContext context)
     /// </summary>
     private string? FindReasonToWait(List<DiscoveredGroup> peerGroups, BondManager bonds)
     {
+        // Only groups that are sized by the Replicas setting are known to run on the same nodes as the anchor.
         var anchor = context.UsesReplicasSetting ? context.NodeContext.Definitions.Anchor : null;
         if (anchor is not null && !HasContactedQuorum(anchor, bonds))
         {
@@ -126,36 +134,36 @@ internal sealed class BootstrapGuard(GroupContext context)
         return FindReasonToAwaitConfiguredPeers(peerGroups, bonds);
     }
 
-    /// <summary>Returns a reason to wait until each configured peer has responded, or the startup timeout has expired.</summary>
+    /// <summary>Returns a reason to wait until each configured peer has responded, or <c>IsolationTimeout</c> has passed since startup.</summary>
     private string? FindReasonToAwaitConfiguredPeers(List<DiscoveredGroup> peerGroups, BondManager bonds)
     {
-        // A peer whose announcement was discarded as dead also counts as silent, unless it is connected.
-        var configuredPeers = context.Discovery.Driver.Seeds;
-        var silentPeers = configuredPeers.DescribeUnresponsivePeers(
+        // A peer whose announcement was discarded as dead also counts as unresponsive, unless it is connected.
+        var configuredPeers = context.Discovery.Driver.Seeds; // seed nodes, which are unrelated to seed data
+        var unresponsivePeers = configuredPeers.DescribeUnresponsivePeers(
             isUnconfirmed: peer => !bonds.TryGet(peer, out _) && peerGroups.Exists(g => g.Peer == peer && !MayBeAlive(g)));
-        if (silentPeers is null)
+        if (unresponsivePeers is null)
             return null;
         var readiness = configuredPeers.GetReadinessContext();
         if (readiness.Uptime < ReadinessContext.IsolationTimeout)
         {
             context.Loop.TimeoutsStartAt = context.Now; // calls must not time out during this wait
         }
-        else if (!readiness.IsAwaitingFirstSync)
+        else if (!readiness.IsAwaitingFirstSync) // a node that has never synced keeps waiting if a peer has another network key or name
         {
-            // The wait has timed out, so bootstrap without the silent peers.
+            // The wait has timed out, so bootstrap without the unresponsive peers.
             if (!_hasWarnedOfUnresponsivePeers)
-                DefinitionsLog.BootstrapsWithoutPeers(context.Logger, context.GroupId, silentPeers);
+                DefinitionsLog.BootstrapsWithoutPeers(context.Logger, context.GroupId, unresponsivePeers);
             _hasWarnedOfUnresponsivePeers = true;
             return null;
         }
 
-        return $"this node waits for an answer from {silentPeers}, where it may exist already; "
+        return $"this node waits for an answer from {unresponsivePeers}, where it may exist already; "
             + "restore the connection, or remove that peer from Mosaik:Peers";
     }
 
     /// <summary>
     /// Returns whether this node has contacted a quorum of the anchor group. Any two quorums overlap. So if two replicas each open a group
-    /// and then exchange catalogs with a quorum, the second replica learns about the first. The minority side of a partition cannot
+    /// and then sync catalogs with a quorum, the second replica learns about the first. The minority side of a partition cannot
     /// bootstrap at all.
     /// </summary>
     private bool HasContactedQuorum(GroupDriver anchor, BondManager bonds)
@@ -170,7 +178,7 @@ internal sealed class BootstrapGuard(GroupContext context)
         if (hasContactedMajority)
             return true;
 
-        // Start the exchanges that are due. A later poll sees their results.
+        // Start the syncs that are due. A later poll sees their results.
         foreach (var peer in uncontactedVoters.Where(peer => _syncRetryTimes.GetValueOrDefault(peer, TimeSpan.Zero) <= context.Now))
         {
             _syncRetryTimes[peer] = TimeSpan.MaxValue;

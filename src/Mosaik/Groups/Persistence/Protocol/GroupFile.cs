@@ -6,9 +6,13 @@ using Mosaik.Primitives;
 namespace Mosaik.Groups.Persistence.Protocol;
 
 /// <summary>
-/// The metadata of a group's directory, stored in a text file named <c>group</c> for operators and tools. The file is created after the
-/// journal's first batch has been written.
+/// The metadata of a Raft group's directory, stored in a text file named <c>group</c> for operators and tools. The file is created after the
+/// first write to the group's journal (write-ahead log).
 /// </summary>
+/// <remarks>
+/// A group's id changes with its settings. The three fingerprints each hash only a part of the group's identity, so that a node can still
+/// recognize the directory after such a change. The keys and values in the file are a fixed format, and some differ from the names here.
+/// </remarks>
 /// <param name="Label">A description of the collection or the state machine.</param>
 /// <param name="Safety">The safety mode, as it is written in settings.</param>
 /// <param name="KeyFingerprint">A fingerprint that is equal for all groups with the same group key.</param>
@@ -35,7 +39,7 @@ internal sealed record GroupFile(string Label, string Safety, string KeyFingerpr
     /// </summary>
     public string? RegistrationFingerprint { get; init; }
 
-    /// <summary>The id of the Available group from which this Majority group was converted, if any.</summary>
+    /// <summary>If the safety mode was changed from Available to Majority, the id of the earlier group whose data this group took over.</summary>
     public string? ConvertedFrom { get; init; }
 
     /// <summary>The schema of the types that are serialized in the log entries, in Base64; null if it is not known.</summary>

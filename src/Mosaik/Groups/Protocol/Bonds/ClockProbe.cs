@@ -8,7 +8,7 @@ namespace Mosaik.Groups.Protocol.Bonds;
 /// </summary>
 internal sealed class ClockProbe
 {
-    private const byte RequestTag = 4, ResponseTag = 5;
+    private const byte RequestTag = 4, ResponseTag = 5; // the first byte of a Pong's payload; BondMessage uses 1 to 3
 
     public static readonly TimeSpan InSyncInterval = TimeSpan.FromSeconds(15), SkewedInterval = TimeSpan.FromSeconds(1);
 

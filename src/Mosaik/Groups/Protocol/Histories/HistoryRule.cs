@@ -7,8 +7,9 @@ namespace Mosaik.Groups.Protocol.Histories;
 /// <remarks>
 /// <para>Each bootstrap, restore from a backup, or recovery from a lost quorum starts an independent log with its own id: a <i>history</i>.
 /// Raft cannot reconcile two histories, so members first exchange <i>claims</i>, which summarize their history, last term and voter set.</para>
-/// <para>Old releases had no history ids. In a group that such a release created, a claim's <c>History</c> is null until the upgraded group
-/// gives itself a random (<i>retroactive</i>) id, with a <see cref="GroupHistory.CreatedAt"/> of 0.</para>
+/// <para>A new member belongs to no history yet (<c>BelongsToHistory</c> is false).</para>
+/// <para>Old releases had no history ids. A member of a group that such a release created belongs to a history, but its claim's
+/// <c>History</c> is null. After an upgrade, the group gives itself a random (<i>retroactive</i>) id.</para>
 /// </remarks>
 internal static class HistoryRule
 {
@@ -39,6 +40,8 @@ internal static class HistoryRule
         // A member that was offline when its upgraded group got an id cannot prove that it shares the history. Let it rejoin anyway.
         if (HasMissingOrRetroactiveId(local) && HasMissingOrRetroactiveId(other) && (local.History is null || other.History is null))
             return HistoryRelation.Compatible;
+
+        // The histories are unrelated. If both contain application data (HasWrites), neither may be discarded automatically.
         if (local.HasWrites && other.HasWrites)
             return isOlder ? HistoryRelation.LocalIsOlder : HistoryRelation.LocalIsYounger;
 
@@ -52,14 +55,17 @@ internal static class HistoryRule
 
     private static bool HasMissingOrRetroactiveId(HistoryClaim claim) => claim.History is null or { HasRetroactiveId: true };
 
+    // Whether an old release created the group. Unlike HasRetroactiveId, this stays true after a recovery has given the group a new id.
+    private static bool PredatesHistoryIds(GroupHistory history) => history.CreatedAt == 0;
+
     // Whether a member without a history may keep its log when it joins. The only obstacle is an uncommitted bootstrap entry whose hash
     // (ProvisionalId) differs from the hash of the group's committed bootstrap entry (Origin).
     private static bool CanJoin(HistoryClaim joining, GroupMember member, HistoryClaim group)
     {
         if (joining.ProvisionalId is not { } provisionalId || group.History is null || provisionalId == group.History.Origin)
             return true;
-        if (joining.HasWrites && group.History.CreatedAt == 0)
-            return true; // the group predates history ids, so its origin is random and the mismatch proves nothing
+        if (joining.HasWrites && PredatesHistoryIds(group.History))
+            return true; // such a group's origin is random, so the mismatch proves nothing
 
         // A voter whose entry lost the race to bootstrap this group is harmless: it cannot win an election, and Raft overwrites its entry.
         return group.Voters.Contains(member) && (joining.LastTerm < group.LastTerm || HasMissingOrRetroactiveId(group));
@@ -78,9 +84,9 @@ internal static class HistoryRule
             && (history.FencedBy == other.Id || (other.ServingSince > 0 && other.ServingSince < history.StartedAt)))
             return false;
 
-        // The history from before a recovery cannot be recognized by id if it never had one, or lost it in a downgrade. Compare terms
-        // instead: a recovery jumps to a much higher term, so the earlier history's last term is below RecoveryTerm.
-        var mayBePredecessor = history.CreatedAt == 0 || sharesVoter;
+        // A history normally lists those that it replaces in SupersededIds. That fails if its predecessor never had an id, or lost the id in
+        // a downgrade to an old release. Compare terms then: a recovery jumps to RecoveryTerm, far above the predecessor's last term.
+        var mayBePredecessor = PredatesHistoryIds(history) || sharesVoter;
         var isBeforeRecovery = mayBePredecessor && other.LastTerm < history.RecoveryTerm;
         var supersedesHistoryWithoutId = history.SupersededIds.Contains(GroupHistory.NoId);
         var isKeptByOperator = supersedesHistoryWithoutId && history.RecoveryTerm.IsZero; // without a recovery, only an operator supersedes
@@ -103,6 +109,7 @@ internal enum HistoryRelation
     /// <summary>One of the members has no history yet, or nothing shows that the histories differ.</summary>
     Compatible,
 
+    /// <summary>The members are known to share one history.</summary>
     Same,
 
     /// <summary>The local history wins, and the peer must discard its log.</summary>

@@ -12,6 +12,7 @@ namespace Mosaik.Groups.Protocol.Sync;
 /// </summary>
 internal abstract record ReplayMessage
 {
+    // Upper bounds for sizing a frame: everything except the entries, and an entry's two varints (its length and its term).
     private const int MaxFixedFieldBytes = 64 + MessageTail.MaxLength;
     private const int MaxEntryOverhead = 20;
 
@@ -28,7 +29,8 @@ internal abstract record ReplayMessage
     }
 
     /// <summary>
-    /// Decodes a StateSync message whose leading connection-level tag has been removed. The returned entries are slices of the message.
+    /// Decodes a message that starts with its <see cref="RaftMessageKind"/> byte, or returns null if it is malformed. The returned entries
+    /// are slices of the message.
     /// </summary>
     public static ReplayMessage? Read(ReadOnlyMemory<byte> message, bool supportsExtensions)
     {

@@ -23,7 +23,7 @@ internal sealed record PollReachability(TimeSpan Timeout)
     /// <summary>Whether the last response showed that the node does not share its status.</summary>
     public bool HasNoStatus { get; private init; }
 
-    private OutageReason Reason { get; init; }
+    private OutageReason Reason { get; init; } // NoResponse (the default) until an explicit error occurs
 
     public PollReachability WithRequest(TimeSpan now) => PendingSince is null ? this with { PendingSince = now } : this;
 

@@ -70,6 +70,7 @@ internal static class StreamViewBuilder
         return new ConsumerView(peer, readRate, queuedCount, missedCount, (firstMissAt, lastMissAt));
     }
 
+    // Returns only nodes that are responding, because the others have no CurrentSample.
     private static IEnumerable<StreamParticipant> GetParticipants(StreamId id, List<ObservedNode> nodes, bool isProducer)
     {
         foreach (var node in nodes)

@@ -63,7 +63,7 @@ internal sealed class AddressProbe(TransportOptions options)
             StunBinding.WriteRequest(request, id);
             for (var i = 0; i < MaxStunAttempts && transaction.ObservedAddress is null; i++)
             {
-                endpoint.SendForeignDatagram(new IPEndPoint(address, port), request);
+                endpoint.SendForeignDatagram(new IPEndPoint(address, port), request); // a non-QUIC datagram on the QUIC socket
                 await transaction.ResponseSignal.WaitAsync(StunTimeout, cancellationToken).ConfigureAwait(false);
             }
 

@@ -5,7 +5,8 @@ namespace Mosaik.Groups.Protocol.Raft.Leading;
 /// acknowledged round. A round is the number that the leader puts in its heartbeats, and that a member echoes in its response.
 /// </summary>
 /// <remarks>
-/// The key is the peer id and incarnation. Members outside the voter set are included, so that they count as soon as they are added.
+/// A node that restarts without its state counts as a new member. Members outside the voter set are tracked too, so that their
+/// acknowledgements count as soon as they become voters.
 /// </remarks>
 internal sealed class VoterProgress(TimeSpan electedAt)
 {
@@ -18,7 +19,7 @@ internal sealed class VoterProgress(TimeSpan electedAt)
 
     public int Count => _entries.Count;
 
-    /// <summary>Records contact with a member in the leader's term.</summary>
+    /// <summary>Records a message from a member in the leader's term. <paramref name="round"/> is 0 if the message echoes no round.</summary>
     public void RecordContact(GroupMember member, TimeSpan now, ulong round)
     {
         if (GetOrAddEntry(member) is not { } entry)
@@ -30,8 +31,8 @@ internal sealed class VoterProgress(TimeSpan electedAt)
     }
 
     /// <summary>
-    /// Advances the contact time after a connection-level heartbeat. <paramref name="until"/> can be in the future, so it does not prove
-    /// that the member is alive at that time.
+    /// Advances the contact time after a connection-level heartbeat, which replaces Raft heartbeats in an idle group. Such a heartbeat counts
+    /// as contact until the next one is due, so it does not prove that the member was still alive at <paramref name="until"/>.
     /// </summary>
     public void ExtendContact(GroupMember member, TimeSpan until)
     {

@@ -25,7 +25,7 @@ internal readonly record struct RequestVote(Term Term, PeerId Candidate, LogCurs
     {
         value = default;
         var reader = new PostcardReader(message);
-        if (!reader.TryReadByte(out _)
+        if (!reader.TryReadByte(out _) // skips the Raft message kind
             || !Term.TryRead(ref reader, out var term)
             || !reader.TryReadRaw(PeerId.Length, out var candidate)
             || !LogCursor.TryRead(ref reader, out var last)
