@@ -10,9 +10,9 @@ using Mosaik.Waiting;
 namespace Mosaik.AspNetCore.RateLimits;
 
 /// <summary>
-/// Sends permit requests (<see cref="Take"/> commands) in batches to the Raft group that counts the permits of all servers. The base class
-/// runs the send loop, with one batch in flight while the next batch collects requests. All requests in a batch share one timeout and one
-/// completion, which minimizes allocations per request.
+/// Sends rate limit requests in batches to the Raft group that counts the permits of all servers. Each request is a <see cref="Take"/> command,
+/// and its reply is a <see cref="Decision"/>. The base class runs the send loop, with one batch in flight while the next batch collects
+/// requests. All requests in a batch share one timeout and one completion, which minimizes allocations per request.
 /// </summary>
 internal sealed partial class PermitBatcher(Group<Take, Unit, int, Decision> group, TimeSpan responseTimeout, TimeProvider time, ILogger logger)
     : SessionDriver<Take, int>(group.NodeContext)

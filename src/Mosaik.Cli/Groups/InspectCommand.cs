@@ -57,6 +57,8 @@ internal static class InspectCommand
         output.WriteLine($"committed:  at least {group.CommitIndex}");
         if (parseResult.GetValue(Entries) is { } range)
             PrintEntries(group, range, output);
+
+        // ReadGroup would have thrown if a file that the node needs were corrupted.
         if (checks.Find(static check => !check.IsIntact) is { } corruptedFile)
             throw new ToolException(
                 $"'{corruptedFile.Name}' is corrupted. The node does not need this file to start, so no data is lost, but check the disk");

@@ -126,7 +126,7 @@ internal sealed class ConnectionHandshake(
         if (!IsAwaitingServer || packet.Header.SourceConnectionId != OriginalDestination)
             return false;
         (var offset, var length) = packet.Header.VersionsRange;
-        for (var versions = packet.Datagram.Slice(offset, length); !versions.IsEmpty; versions = versions[4..])
+        for (var versions = packet.Datagram.Slice(offset, length); !versions.IsEmpty; versions = versions[sizeof(uint)..])
         {
             if (BinaryPrimitives.ReadUInt32BigEndian(versions) == settings.InitialVersion)
                 return false;
@@ -180,9 +180,10 @@ internal sealed class ConnectionHandshake(
             error ??= _peerInitialId is { IsEmpty: false } ? null : "multipath without connection ids";
             Extensions = FrameExtensions.Multipath | (parameters.MaxPeerAddresses > 0 ? FrameExtensions.NatTraversal : FrameExtensions.None);
         }
+        // Address discovery needs one side that requests the address and one that provides it, so the roles must differ.
         if (IsAddressDiscovery && parameters?.AddressDiscovery is { } role && role != LocalAddressDiscoveryRole)
             Extensions |= FrameExtensions.ObservedAddress;
-        reason = error ?? "transport parameters";
+        reason = error ?? "transport parameters"; // used only if null is returned
         if (error is not null)
             return null;
         PeerParameters = parameters;

@@ -12,7 +12,7 @@ internal sealed partial class QuicConnectionCore
     /// </summary>
     private QuicError? OnCrypto(in IncomingPacket packet, in Frame frame, out string reason)
     {
-        reason = "CRYPTO data beyond the buffer";
+        reason = "CRYPTO data beyond the buffer"; // for the error that crypto.OnCrypto may return
         var crypto = _levels[packet.Level].Crypto;
         if (crypto.OnCrypto(frame.Offset, frame.Data) is { } error)
             return error;
@@ -87,6 +87,8 @@ internal sealed partial class QuicConnectionCore
             _addressReports = new AddressReports(IsClient);
         if (IsClient)
             return;
+
+        // A server confirms the handshake as soon as it completes. A client waits for HANDSHAKE_DONE (RFC 9001 §4.1.2).
         _handshake.Confirm(_owner.CreateAddressToken(now, Path));
         OnHandshakeConfirmed(now);
     }

@@ -28,8 +28,8 @@ internal sealed partial class QuicEndpointCore : IConnectionOwner
     private readonly Dictionary<ulong, QuicConnectionCore> _byIssuedConnectionId = [];
     private readonly Dictionary<ConnectionId, QuicConnectionCore> _byClientChosenConnectionId = [];
     private readonly Dictionary<ulong, List<QuicConnectionCore>> _byResetToken = [];
-    private readonly Dictionary<SourceKey, int> _handshakeCountBySource = [];
-    private readonly SortedDictionary<ulong, QuicConnectionCore> _connectionsByNumber = [];
+    private readonly Dictionary<SourceKey, int> _handshakeCountBySource = []; // for the limit per IPv4 address or IPv6 /64
+    private readonly SortedDictionary<ulong, QuicConnectionCore> _connectionsByNumber = []; // by connection.Id, a local serial number
     private readonly TimerHeap _timers = new();
     private readonly Queue<QuicConnectionCore> _establishedQueue = new();
     private readonly Queue<QuicConnectionCore> _handshakeQueue = new();
@@ -87,7 +87,7 @@ internal sealed partial class QuicEndpointCore : IConnectionOwner
     /// <summary>Starts a connection. Returns null if the connection limit is reached.</summary>
     /// <param name="now">The current time.</param>
     /// <param name="path">The peer's address and, optionally, the local address.</param>
-    /// <param name="peerKey">The 32-byte public key that the peer must own; empty for an address discovery server.</param>
+    /// <param name="peerKey">The 32-byte public key that the peer must own; empty for a server that only reports our public address.</param>
     /// <param name="serverName">SNI, or null.</param>
     /// <param name="alpn">The offered protocols, in order of preference.</param>
     public QuicConnectionCore? Connect(
@@ -97,7 +97,7 @@ internal sealed partial class QuicEndpointCore : IConnectionOwner
             return null;
         var connection = QuicConnectionCore.Connect(
             _settings.Connection, this, ++_lastConnectionNumber, now, path, peerKey, serverName, alpn,
-            peerKey.IsEmpty ? null : TakeStoredToken(peerKey.Span));
+            addressToken: peerKey.IsEmpty ? null : TakeStoredToken(peerKey.Span)); // from the NEW_TOKEN frame of an earlier connection
         Register(connection);
         return connection;
     }
@@ -132,7 +132,7 @@ internal sealed partial class QuicEndpointCore : IConnectionOwner
     public bool PollTransmit(TimeSpan now, Span<byte> buffer, out Transmit transmit)
     {
         _lastSender = null;
-        if (TryTakeReply(buffer, out transmit))
+        if (TryTakeReply(buffer, out transmit)) // stateless replies, such as Retry packets, belong to no connection and go first
             return true;
         while (TryTakeWork(out var connection))
         {
@@ -315,7 +315,7 @@ internal sealed partial class QuicEndpointCore : IConnectionOwner
         _timers.SetDeadline(connection, deadline: null);
         _connectionsByNumber.Remove(connection.Id);
         connection.RetireIds();
-        if (!connection.Bookkeeping.FirstDestination.IsEmpty)
+        if (!connection.Bookkeeping.FirstDestination.IsEmpty) // the id that the client chose for its first Initial packet
             _byClientChosenConnectionId.Remove(connection.Bookkeeping.FirstDestination);
         ReleaseAcceptSlot(connection);
         connection.OnRemoved();

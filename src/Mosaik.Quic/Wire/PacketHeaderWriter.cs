@@ -93,8 +93,8 @@ internal static class PacketHeaderWriter
         // The fixed bit is optional in this packet. Set it so that receivers can distinguish QUIC from other protocols on the same port
         // (RFC 9000 §17.2.1).
         packet[0] = (byte)(PacketHeader.LongHeaderBit | PacketHeader.FixedBit | randomBits);
-        BinaryPrimitives.WriteUInt32BigEndian(packet[1..], 0);
-        var position = 5;
+        BinaryPrimitives.WriteUInt32BigEndian(packet[1..], 0); // version 0 identifies this packet type
+        var position = 5; // after the first byte and the version
         packet[position++] = checked((byte)destination.Length);
         destination.CopyTo(packet[position..]);
         position += destination.Length;
@@ -114,7 +114,7 @@ internal static class PacketHeaderWriter
     {
         packet[0] = (byte)(PacketHeader.LongHeaderBit | PacketHeader.FixedBit | ((int)type << 4) | lowBits);
         BinaryPrimitives.WriteUInt32BigEndian(packet[1..], PacketHeader.Version1);
-        var position = 5;
+        var position = 5; // after the first byte and the version
         packet[position++] = (byte)destination.Length;
         position += destination.CopyTo(packet[position..]);
         packet[position++] = (byte)source.Length;

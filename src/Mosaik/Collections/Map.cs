@@ -11,7 +11,8 @@ namespace Mosaik.Collections;
 /// </summary>
 /// <remarks>
 /// Every member applies all writes in the same order. A write is submitted when you call the method and completes when
-/// it is applied on this node, so you can read your own writes. A write returns a revision even if it changed nothing.
+/// it is applied on this node, so you can read your own writes. A write returns a revision (its position in that order)
+/// even if it changed nothing.
 /// </remarks>
 /// <typeparam name="TKey">The type of the keys.</typeparam>
 /// <typeparam name="TValue">The type of the values.</typeparam>

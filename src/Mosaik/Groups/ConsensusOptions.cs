@@ -35,9 +35,12 @@ public sealed record ConsensusOptions
 
     /// <summary>
     /// How long a follower waits without hearing from the leader before it starts an election. The default is
-    /// <see cref="GroupsOptions.ElectionTimeout"/> if that option is set. If neither option is set, the timeout is two heartbeat intervals,
-    /// clamped to between 1 and 2 s; a group with members that lack Raft pre-vote (Rust nodes and older releases) uses 2 s instead.
+    /// <see cref="GroupsOptions.ElectionTimeout"/> if that option is set.
     /// </summary>
+    /// <remarks>
+    /// If neither option is set, the timeout is two heartbeat intervals, clamped to between 1 and 2 s. It is always 2 s if some members lack
+    /// Raft pre-vote, as Rust nodes and older releases do.
+    /// </remarks>
     public TimeSpan ElectionTimeout
     {
         get => _electionTimeout ?? InheritedElectionTimeout ?? TimeSpan.FromSeconds(Math.Clamp(2 * HeartbeatInterval.TotalSeconds, 1, 2));
@@ -115,8 +118,8 @@ public sealed record ConsensusOptions
     }
 
     /// <summary>
-    /// Validates an election timeout from a node's or a collection's options. The bounds are derived from the default heartbeat interval
-    /// and the default voter replacement delay.
+    /// Validates an election timeout from a node's or a collection's options. It must exceed the default heartbeat interval, and must not
+    /// exceed the default time after which an unreachable voter is replaced.
     /// </summary>
     internal static void ValidateInheritedElectionTimeout(TimeSpan? electionTimeout) => OptionCheck.Require(
         electionTimeout is null or { TotalSeconds: > 0.5 and <= 30 }, nameof(ElectionTimeout),

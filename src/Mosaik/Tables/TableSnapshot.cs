@@ -11,9 +11,11 @@ namespace Mosaik.Collections;
 public sealed class TableSnapshot<TKey, TValue> : IReadOnlyCollection<TableRow<TKey, TValue>>
     where TKey : notnull
 {
+    // The tree is sorted by the keys' encoded bytes (SortKey). That is the key order, unless keys contain negative enum values, which are
+    // encoded as unsigned and so stored last. Below, a position counts rows in stored order, and an index counts them in key order.
     private readonly Tree<StoredItem> _rows;
     private readonly RowCodec<TKey, TValue> _codec;
-    private readonly int _start;
+    private readonly int _start; // the index of this snapshot's first row in the whole table
     private readonly bool _bypassesDecodeCache; // rows decode their own copies instead of sharing the node's cached values
 
     internal TableSnapshot(
@@ -40,11 +42,9 @@ public sealed class TableSnapshot<TKey, TValue> : IReadOnlyCollection<TableRow<T
     /// <returns>The row, or null if there is none.</returns>
     public TableRow<TKey, TValue>? Find(TKey key)
     {
-        var bound = _codec.EncodeBound(key);
-        // The tree is sorted by the keys' encoded bytes (SortKey). A row's position in that stored order equals its index in key order,
-        // unless keys contain enums with negative values.
-        var position = _rows.FindPosition(RowProbe.FromSortKey(bound.SortKey), out var isFound);
-        var index = bound.SignedEnumOffsets.Length == 0 ? position : _rows.IndexOf(bound);
+        var encodedKey = _codec.EncodeBound(key);
+        var position = _rows.FindPosition(RowProbe.FromSortKey(encodedKey.SortKey), out var isFound);
+        var index = encodedKey.SignedEnumOffsets.Length == 0 ? position : _rows.IndexOf(encodedKey);
         return isFound && index >= _start && index < _start + Count ? CreateRow(_rows[position]) : null;
     }
 

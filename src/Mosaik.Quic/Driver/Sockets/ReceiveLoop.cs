@@ -170,6 +170,7 @@ internal sealed class ReceiveLoop : IDisposable
                 continue;
             }
 
+            // The OS may coalesce several datagrams of SegmentSize bytes into one buffer. The last one may be shorter.
             datagramCount += (buffer.Length + buffer.SegmentSize - 1) / buffer.SegmentSize;
             _batch[count++] = buffer;
         }

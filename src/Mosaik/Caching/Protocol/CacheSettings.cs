@@ -25,7 +25,7 @@ internal sealed record CacheSettings
     /// </summary>
     public const int ReconnectTimeoutTicks = 48;
 
-    /// <summary>The time after which a new node is considered warm, even if it has not finished copying the other nodes' entries.</summary>
+    /// <summary>The time after which a new node reports its warm-up as complete, even if it is still copying the other nodes' entries.</summary>
     public const int WarmupTimeoutTicks = 240;
 
     public static readonly TimeSpan TickInterval = TimeSpan.FromMilliseconds(250);
@@ -34,6 +34,7 @@ internal sealed record CacheSettings
 
     public required long MaxBytes { get; init; }
 
+    /// <summary>How long to wait for another node's response.</summary>
     public required int ResponseTimeoutTicks { get; init; }
 
     /// <summary>How long to wait for a value factory on another node.</summary>
@@ -54,7 +55,7 @@ internal sealed record CacheSettings
     /// <summary>How long to wait for a silent node or for missing writes.</summary>
     public int SilenceTimeoutTicks => ResponseTimeoutTicks + (2 * HeartbeatIntervalTicks);
 
-    /// <summary>The maximum combined size of an entry's key and value.</summary>
+    /// <summary>The maximum combined size of an entry's key and value. One entry may use at most a quarter of the cache's memory.</summary>
     public int MaxEntryBytes => (int)Math.Min(MaxValueBytes, MaxBytes / 4);
 
     public static int ToTimerTicks(TimeSpan time) => (int)Math.Ceiling(time / TickInterval);

@@ -8,9 +8,10 @@ namespace Mosaik.Caching.Protocol;
 
 /// <summary>Encodes and decodes the one message type that the nodes of a distributed cache exchange (docs/protocol/cache.md).</summary>
 /// <remarks>
-/// Each node (a writer) numbers its own writes, and a watermark is a position in that sequence. A message has three parts:
+/// <para>Each node (a writer) numbers its own writes, and a watermark is a position in that sequence. A message has three parts:</para>
 /// <list type="number">
-/// <item>A header with three watermarks: the last write that can no longer be resent, and the positions before and after this message.</item>
+/// <item>A header with the sender's watermarks before and after this message's writes. A third one, the discarded watermark, marks the last
+/// write that the sender can no longer resend.</item>
 /// <item>Lists of writes, lookups and other items, and an optional page of entries for a node that is copying the whole cache.</item>
 /// <item>An extension that older nodes ignore. It includes invalidations (removals by key prefix or hash) and a chunk of a large value.</item>
 /// </list>
@@ -42,14 +43,14 @@ internal static class CacheWire
             output.WriteWatermark(hasInvalidations ? message.WatermarkAfterWrites : message.DiscardedWatermark);
             output.WriteWatermark(hasInvalidations ? message.WatermarkAfterWrites : message.WatermarkBeforeWrites);
             output.WriteWatermark(message.WatermarkAfterWrites);
-            output.WriteList(message.WriterStatuses, static (ref o, status) =>
+            output.WriteList(message.WriterStatuses, static (ref o, status) => // acknowledgements of the other writers' writes
             {
                 o.WriteId(status.Id);
                 o.WriteWatermark(status.KnownWatermark);
                 o.WriteFlag(status.IsReceiving);
             });
             output.WriteList(message.Writes, static (ref o, record) => o.WriteRecord(record));
-            output.WriteList(message.Renewals, static (ref o, renewal) =>
+            output.WriteList(message.Renewals, static (ref o, renewal) => // extensions of sliding expirations
             {
                 o.WriteBytes(renewal.Key);
                 o.WriteVersion(renewal.Version);
@@ -58,13 +59,13 @@ internal static class CacheWire
             {
                 o.WriteNumber(lookup.Id);
                 o.WriteBytes(lookup.Key);
-                o.WriteTimestamp(lookup.ClaimTimestamp);
+                o.WriteTimestamp(lookup.ClaimTimestamp); // if no node has the value, the node with the earliest claim computes it
             });
             output.WriteList(message.LookupResponses, static (ref o, response) =>
             {
                 o.WriteId(response.RecipientId);
                 o.WriteNumber(response.Id);
-                o.WriteFlag(response.IsBusy);
+                o.WriteFlag(response.IsBusy); // the responder is computing the value, or has the earlier claim
                 o.WriteFlag(response.Record is not null);
                 if (response.Record is { } record)
                     o.WriteRecord(record);
@@ -73,7 +74,7 @@ internal static class CacheWire
             {
                 o.WriteId(request.RecipientId);
                 o.WriteFlag(request.IsForPage);
-                o.WriteNumber(request.Number);
+                o.WriteNumber(request.Number); // the page to send, or else the write after which to resend
             });
             output.WriteFlag(message.Page is not null);
             if (message.Page is { } page)
@@ -125,7 +126,7 @@ internal static class CacheWire
         input.ReadList(
             message.Requests,
             static (ref i) => new CacheRequest(i.ReadId(), IsForPage: i.ReadFlag(), i.ReadNumber()),
-            RemoteWriterSet.MaxWriters + 1);
+            RemoteWriterSet.MaxWriters + 1); // one resend request per writer, and one page request
         if (input.ReadFlag())
         {
             message.Page = new CachePage(input.ReadId(), input.ReadNumber(), IsLast: input.ReadFlag(), Records: []);
@@ -144,8 +145,8 @@ internal static class CacheWire
 
     private static void WriteExtension(ref CacheFieldWriter output, CacheMessage message)
     {
-        output.WriteFlag(message.OmitsWatermarks);
-        output.WriteFlag(message.IsTransferring);
+        output.WriteFlag(message.OmitsWatermarks); // WriterStatuses lists only the recipient
+        output.WriteFlag(message.IsTransferring); // the sender is sending large values in chunks
         output.WriteFlag(message.RecipientId != 0); // 0 for a broadcast
         if (message.RecipientId != 0)
         {
@@ -296,7 +297,7 @@ internal static class CacheWire
             if (!ReadFlag() || !Validate(_reader.TryReadBytes(CacheSettings.MaxValueBytes, out var value)))
                 return recordWithoutValue;
             var (lifetime, sliding, idle) = (ReadDuration(), ReadDuration(), ReadDuration());
-            if (valueCodec is not null && (isChunk || valueCodec.CanDecode(value)))
+            if (valueCodec is not null && (isChunk || valueCodec.CanDecode(value))) // part of a value cannot be decoded on its own
                 return recordWithoutValue with { Value = value.ToArray(), Lifetime = lifetime, SlidingExpiration = sliding, IdleTime = idle };
             RejectedValueCount++;
             return recordWithoutValue;

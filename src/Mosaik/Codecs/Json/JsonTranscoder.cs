@@ -6,6 +6,10 @@ using Mosaik.Primitives;
 namespace Mosaik.Codecs.Json;
 
 /// <summary>Converts the encoded keys or values of a collection to JSON and back (docs/operations/cli.md#records-and-json-values).</summary>
+/// <remarks>
+/// Values are stored as JSON, in a custom format, or in postcard, a binary format without field names. Postcard can be read only with a schema,
+/// the <see cref="Layout"/>. Its <c>Nodes</c> describe types, and its <c>Roles</c> name the root types, such as "key" and "value".
+/// </remarks>
 internal abstract class JsonTranscoder
 {
     /// <summary>The transcoder for an unknown type.</summary>
@@ -14,12 +18,12 @@ internal abstract class JsonTranscoder
     /// <summary>Whether every value is a JSON string. If so, the quotation marks can be omitted in user input and output.</summary>
     public virtual bool IsJsonString => false;
 
-    /// <summary>Whether a wire name denotes a serialization format (JSON or custom) instead of a postcard type.</summary>
+    /// <summary>Whether a type name denotes a serialization format (JSON or custom) instead of a postcard type.</summary>
     public static bool IsFormatName(string typeName) => typeName.StartsWith("format::", StringComparison.Ordinal);
 
     /// <summary>
-    /// Creates the transcoder for a type, given its wire name (the name that identifies it to other nodes). The layout is the schema that
-    /// the collection has recorded, if any. It lists the type under a role, such as "key" or "value".
+    /// Creates the transcoder for a type, given the name that identifies it to other nodes (its wire name). If the collection has recorded no
+    /// layout, the name itself may describe a built-in type, which yields a layout with a single role.
     /// </summary>
     public static JsonTranscoder Create(string typeName, string role, Layout? recordedLayout)
     {
@@ -96,7 +100,7 @@ internal abstract class JsonTranscoder
             var text = JsonText.Write(writer => new LayoutDecoder(layout, writer).Decode(bytes.Span, typeIndex));
             using var json = JsonText.Parse(text);
             if (text.Any(char.IsControl))
-                return null;
+                return null; // the result must be one printable line
 
             // Verify the round trip. Only a prefix must match, because encoding appends defaults for fields that were added after the value
             // was written.

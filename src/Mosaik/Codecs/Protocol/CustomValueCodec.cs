@@ -19,6 +19,7 @@ internal sealed class CustomValueCodec<T>(DatumFormat format, IDatumCodec<T> cod
         return bytes.WrittenSpan.ToArray();
     }
 
+    /// <summary>For a compare-exchange, whether the stored <paramref name="value"/> equals the expected one in <paramref name="encoded"/>.</summary>
     protected override bool IsEquivalent(T value, ReadOnlySpan<byte> stored, ReadOnlySpan<byte> encoded)
     {
         var expected = Decode(encoded);

@@ -28,7 +28,7 @@ internal sealed class KeyUpdateBatcher<TKey>(
 
     private readonly Lock _lock = new();
     private readonly Dictionary<byte[], List<PendingUpdate>> _queuedUpdates = new(EncodedKeyComparer.Instance);
-    private readonly Dictionary<byte[], (TimeSpan Since, TimeSpan Last)> _streaks = new(EncodedKeyComparer.Instance);
+    private readonly Dictionary<byte[], (TimeSpan StartedAt, TimeSpan LastSuccessAt)> _streaks = new(EncodedKeyComparer.Instance);
 
     /// <summary>
     /// Changes the value of a key, and returns the new value. <paramref name="transform"/> maps the old encoded value to the new one, where
@@ -60,7 +60,7 @@ internal sealed class KeyUpdateBatcher<TKey>(
             var startedAt = context.Now;
             var succeeded = await TryExchangeAsync(key, batch).ConfigureAwait(false);
             var roundTrip = context.Now - startedAt;
-            if (UpdateStreakAndCheckLimit(keyBytes, succeeded, startedAt, roundTrip))
+            if (UpdateStreakAndCheckLimit(keyBytes, succeeded, startedAt, roundTrip)) // the signal is never set: it is only a delay
                 await new Signal(context.Scheduler, context.TimeProvider).WaitAsync(PauseRoundTrips * roundTrip).ConfigureAwait(false);
         }
     }
@@ -116,8 +116,8 @@ internal sealed class KeyUpdateBatcher<TKey>(
     {
         lock (_lock)
         {
-            var continuesStreak = _streaks.Remove(key, out var streak) && startedAt - streak.Last < PauseRoundTrips * roundTrip;
-            var streakStart = continuesStreak ? streak.Since : startedAt;
+            var continuesStreak = _streaks.Remove(key, out var streak) && startedAt - streak.LastSuccessAt < PauseRoundTrips * roundTrip;
+            var streakStart = continuesStreak ? streak.StartedAt : startedAt;
             var isStreakTooLong = succeeded && startedAt - streakStart >= MaxStreakDuration;
             if (_streaks.Count == MaxTrackedStreaks)
                 _streaks.Clear();

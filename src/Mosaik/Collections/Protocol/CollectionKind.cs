@@ -7,9 +7,13 @@ using Mosaik.Services.Protocol;
 namespace Mosaik.Collections.Protocol;
 
 /// <summary>
-/// Describes a kind of collection, such as a map or a set. It computes the two signatures (fingerprints) from which a collection's group id
+/// Describes a kind of collection, such as a map or a set. It computes the two hashes (signatures) from which a collection's group id
 /// is derived: one of its name and types, and one of its snapshot transfer (sync) settings.
 /// </summary>
+/// <remarks>
+/// The Rust implementation must compute the same ids, so the hashed strings and integer widths are those of its source code. For example,
+/// "depq" is its double-ended priority queue. <c>Derive</c> hashes an id together with more input.
+/// </remarks>
 /// <param name="Name">The name in metrics.</param>
 /// <param name="SignaturePrefix">The string that is hashed first into the state machine's signature.</param>
 /// <param name="StateMachineName">The name of the state machine, without type arguments.</param>
@@ -84,7 +88,8 @@ internal record CollectionKind(string Name, string SignaturePrefix, string State
         }
     }
 
-    /// <summary>Returns the <see cref="ExportedItem.ExpiresAt"/> of an item: 0 if it never expires, or null if exports omit it.</summary>
+    /// <summary>Returns the <see cref="ExportedItem.ExpiresAt"/> of an item, which is 0 if the item never expires.</summary>
+    /// <remarks>An override returns null to leave the item out of the export.</remarks>
     protected virtual long? GetExpiry(StoredItem item) => 0;
 
     private static CollectionKind Create(string displayName, string name, string stateMachineName, params string[] roles) =>

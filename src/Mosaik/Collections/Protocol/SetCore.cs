@@ -23,8 +23,10 @@ internal sealed class SetCore(CanonicalCodec elementCodec) : KeyedCore(elementCo
 
     public override uint SnapshotCommandTag => (uint)Command.TakeSnapshot;
 
+    // A nonzero count allows the items to stay serialized (packed) until they are accessed.
     public override int PackedPartCount => 1;
 
+    /// <summary>Encodes the command that adds <paramref name="replacement"/> or, if that is null, removes <paramref name="expected"/>.</summary>
     public override byte[] EncodeReplacement(StoredItem? expected, StoredItem? replacement) => replacement is null
         ? CommandWriter.EncodeMany<StoredItem>((uint)Command.Remove, [expected!], static (ref w, item) => w.WritePart(item, 0)) // at most one is null
         : CommandWriter.Encode((uint)Command.Add, replacement, static (ref w, item) => w.WritePart(item, 0));

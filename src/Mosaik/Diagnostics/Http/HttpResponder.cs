@@ -22,7 +22,8 @@ internal sealed class HttpResponder : IAsyncDisposable
 
     private static readonly TimeSpan HeaderTimeout = TimeSpan.FromSeconds(10);
     private static readonly TimeSpan RetryDelay = TimeSpan.FromMilliseconds(100);
-    private static readonly TimeSpan GracePeriod = TimeSpan.FromSeconds(1); // minimum age for eviction; also the bind retry interval
+    private static readonly TimeSpan GracePeriod = TimeSpan.FromSeconds(1); // the minimum age for eviction
+    private static readonly TimeSpan BindRetryInterval = TimeSpan.FromSeconds(1);
 
     private readonly TcpListener _listener;
     private readonly Func<HttpExchange, CancellationToken, Task> _handler;
@@ -84,7 +85,7 @@ internal sealed class HttpResponder : IAsyncDisposable
         try
         {
             while (!IsListening && !TryListen())
-                await new Signal().WaitAsync(GracePeriod, _stopSource.Token).ConfigureAwait(false); // never set: only a delay
+                await new Signal().WaitAsync(BindRetryInterval, _stopSource.Token).ConfigureAwait(false); // never set: only a delay
             while (true)
             {
                 if (await TryAcceptAsync().ConfigureAwait(false) is not { } client)
@@ -194,6 +195,7 @@ internal sealed class HttpResponder : IAsyncDisposable
             break;
         }
 
+        // The header is malformed or too long. A placeholder request serves only to send the error.
         await new HttpExchange("GET", Path: "", Host: "", stream)
             .RespondAsync("400 Bad Request", "text/plain", Encoding.ASCII.GetBytes("Invalid HTTP request.\n"), "", cancellation.Token).ConfigureAwait(false);
         return null;

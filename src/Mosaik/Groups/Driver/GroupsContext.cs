@@ -28,7 +28,7 @@ internal sealed class GroupsContext(NetworkDiscovery discovery, ILogger logger) 
     /// <summary>The monotonic time that measures TTLs. The time follows <see cref="NodePolicy.ApplicationTime"/> if that clock is set.</summary>
     public TimeSpan ApplicationNow => Policy.ElapsedApplicationTime ?? Now;
 
-    /// <inheritdoc cref="GroupMemory"/>
+    /// <summary>The memory limits for the groups' own buffers, such as recent log entries. <see cref="Budget"/> covers their data.</summary>
     public GroupMemory Memory { get; } = new();
 
     /// <summary>The data directory, or null if groups are kept only in memory.</summary>
@@ -37,9 +37,10 @@ internal sealed class GroupsContext(NetworkDiscovery discovery, ILogger logger) 
     /// <summary>The continuous backup, or null if neither a backup nor a restore is configured. Set before a group can be joined.</summary>
     public NodeBackup? Backup { get; set; }
 
-    public NodeBudget Budget { get; init; } = new(null, null, null); // the node's quotas for the heap and the disk
+    /// <summary>The node's quotas for the heap and the disk.</summary>
+    public NodeBudget Budget { get; init; } = new(memory: null, disk: null, probe: null);
 
-    /// <summary>The safety mode of groups and collections whose options do not specify one.</summary>
+    /// <summary>The safety mode (whether writes need a quorum) of groups and collections whose options do not specify one.</summary>
     public Safety DefaultSafety { get; init; } = Safety.Available;
 
     /// <summary>The zone and name that this node announces to other members. Each is null if it is unknown or not shared.</summary>
@@ -48,6 +49,7 @@ internal sealed class GroupsContext(NetworkDiscovery discovery, ILogger logger) 
     /// <inheritdoc cref="NetworkOptions.ClusterId"/>
     public Guid? ClusterId { get; init; }
 
+    /// <summary>Tracks the cluster's id, which keeps a node that cannot reach its cluster from starting empty.</summary>
     public ClusterDriver Cluster { get; set; } = null!; // set before a group can be joined
 
     /// <summary>How long a leaving voter waits for a standby member to replace it.</summary>
@@ -63,7 +65,7 @@ internal sealed class GroupsContext(NetworkDiscovery discovery, ILogger logger) 
     /// <summary>The open groups, and the groups that peers announce.</summary>
     public DefinitionRegistry Definitions { get; } = new(discovery, discovery.Driver.TimeProvider);
 
-    /// <summary>The peer entries that one group has already sent, so that other groups need not repeat them.</summary>
+    /// <summary>The peer entries (signed records that describe nodes) that one group has already sent, so that others need not repeat them.</summary>
     public SentPeerEntries SentEntries { get; } = new();
 
     /// <summary>Rate-limits clock warnings across groups, because every group detects the same skew.</summary>
@@ -72,7 +74,7 @@ internal sealed class GroupsContext(NetworkDiscovery discovery, ILogger logger) 
     /// <summary>The log level for messages about a group that is waiting for other replicas to start.</summary>
     public LogLevel WaitingLogLevel => Discovery.Driver.Node.WaitingLogLevel;
 
-    /// <summary>Makes this node known to peers that do not know it.</summary>
+    /// <summary>Introduces this node to a peer that rejected it as unknown, by exchanging catalogs (lists of peer entries).</summary>
     public CatalogExchangeCoalescer CatalogExchanges { get; } = new();
 
     /// <summary>Sends the trace context of commands to other members; null if that is disabled.</summary>
@@ -81,6 +83,7 @@ internal sealed class GroupsContext(NetworkDiscovery discovery, ILogger logger) 
     public bool ExceedsMaxRtt(PeerId peer, TimeSpan? rtt) =>
         (MaxRtt is { } limit && rtt > limit) || !Discovery.Driver.State.IsWithinMaxRtt(peer);
 
-    /// <summary>Looks up a peer without <see cref="NetworkDiscovery.Catalog"/>, which re-signs the local entry after each opened group.</summary>
+    /// <summary>Looks up a peer's entry.</summary>
+    /// <remarks>Avoids <see cref="NetworkDiscovery.Catalog"/>, because reading it signs this node's entry again if a group was just opened.</remarks>
     public SignedPeerEntry? FindPeerEntry(PeerId peer) => Discovery.Driver.State.GetSigned(peer, Discovery.Driver.WallMs);
 }

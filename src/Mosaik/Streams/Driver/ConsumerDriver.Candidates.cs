@@ -9,9 +9,9 @@ namespace Mosaik.Streams.Driver;
 /// <content>
 /// The loop that selects a consumer's producers. A candidate is a peer whose peer entry (its gossiped record) advertises the stream. A
 /// candidate that passes the application's access rules is eligible, and gets a subscription, which reconnects automatically.
-/// <para>Each iteration reads the feeds (queues of changes from discovery), evaluates the rules for each candidate whose entry, round-trip
-/// time (RTT) or credentials may have changed, and sleeps until more work is due. A Rust producer may advertise the stream under a second
-/// id, the alias.</para>
+/// <para>Discovery reports changes through queues, called feeds. Each iteration reads the feeds, evaluates the rules for each candidate whose
+/// entry, round-trip time (RTT) or credentials may have changed, and sleeps until more work is due.</para>
+/// <para>The Rust implementation derives a stream's id from the message type. If that id differs, it is watched too, as <c>_alias</c>.</para>
 /// </content>
 internal sealed partial class ConsumerDriver<T>
 {
@@ -78,7 +78,9 @@ internal sealed partial class ConsumerDriver<T>
     {
         using var stopRegistration = Context.StoppingToken.UnsafeRegister(
             static self => ((ConsumerDriver<T>)self!).BeginStop(), this);
-        // Producers that use another serialization format advertise another id, Mismatch.Id. The guard reports them to the readiness check.
+
+        // A stream's id depends on its serialization format, so a producer with the wrong format would go unnoticed. Options.Mismatch has
+        // the id that such a producer would advertise. If one appears, the guard reports it to the node's readiness check.
         using var formatGuard = Options.Mismatch is { } mismatch ? new FormatGuard(Context, StreamId, mismatch) : null;
         using var producerFeed = Context.Discovery.SubscribeToProducers(StreamId, _signal, _alias);
         using var mismatchFeed = Options.Mismatch is { } otherFormat ? Context.Discovery.SubscribeToProducers(otherFormat.Id, _signal) : null;
@@ -148,7 +150,7 @@ internal sealed partial class ConsumerDriver<T>
         switch (delta.Kind)
         {
             case StreamPeerDeltaKind.OwnEntryChanged:
-                // This node's tags or tickets may have changed, so producers that refused it may now accept it. Retry them.
+                // This node's tags or credentials may have changed, so producers that refused it may now accept it. Retry them.
                 foreach (var subscription in _candidates.Values)
                     subscription?.TriggerRetry();
                 EvaluateLocalNode(rttFeed);
@@ -188,7 +190,7 @@ internal sealed partial class ConsumerDriver<T>
     /// </summary>
     private void EvaluateLocalNode(PeerUpdateSubscription rttFeed)
     {
-        var isBroadcast = Options.ReceiveHooks is not null;
+        var isBroadcast = Options.ReceiveHooks is not null; // only a broadcast, in which every node both sends and receives, sets hooks
         if (_hasLoggedLocalProducer || isBroadcast)
             return;
         var localEntry = Context.Discovery.Driver.Local.Entry;
@@ -221,8 +223,8 @@ internal sealed partial class ConsumerDriver<T>
         var subscription = _candidates[id];
         if (peer is not null && isWithinRttLimit && verdict.IsAllowed)
         {
-            // Keep the subscription unless the producer has restarted, which leaves the old connection dead. A clock jump also looks like a
-            // restart, so if a .NET producer's entry is otherwise unchanged, keep the subscription and check whether its connection is alive.
+            // A restart of the producer leaves the old connection dead, so it needs a new subscription. But a clock jump also looks like
+            // a restart. If a .NET producer's entry is otherwise unchanged, keep the subscription and test its connection instead.
             if (subscription is not null && (!restarted || (!contentChanged && !peer.Entry.IsRustPeer && subscription.TryStartLivenessCheck())))
             {
                 subscription.Update(peer.Entry, contentChanged);
@@ -231,7 +233,7 @@ internal sealed partial class ConsumerDriver<T>
 
             StopSubscription(subscription);
             var previousStopTask = _stopTasks.GetValueOrDefault(id, Task.CompletedTask);
-            var needsRttCheck = verdict.DependsOnRtt && peer.Rtt is null;
+            var needsRttCheck = verdict.DependsOnRtt && peer.Rtt is null; // the subscription measures the RTT, and may then call OnIneligible
             _candidates[id] = new IncomingSubscription<T>(this, peer.Entry, previousStopTask, needsRttCheck);
         }
         else if (subscription is not null)

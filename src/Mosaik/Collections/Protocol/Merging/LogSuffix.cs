@@ -6,10 +6,13 @@ using Mosaik.Primitives;
 namespace Mosaik.Collections.Protocol.Merging;
 
 /// <summary>
-/// The leader's log entries from the fork point (the last entry that it shares with the receiver's log) up to a snapshot. Merging the two
-/// sides of a network partition needs them, because the snapshot alone does not show which changes were reverted or already merged. The
-/// receiver also retains the entries, in case further sides of the partition reconnect later.
+/// The leader's log entries from the fork point (the last entry that it shares with the receiver's log) up to a snapshot. They are sent with
+/// the snapshot, so that the two sides of a network partition can be merged.
 /// </summary>
+/// <remarks>
+/// The receiver must merge its own writes into the snapshot, which alone does not show which changes were reverted or already merged. The
+/// receiver also retains the entries, in case further sides of the partition reconnect later.
+/// </remarks>
 internal sealed record LogSuffix(ulong ForkIndex, IReadOnlyList<LogEntry> Entries)
 {
     /// <summary>The largest suffix that is sent, as measured by <see cref="GetSize"/>.</summary>
@@ -19,8 +22,8 @@ internal sealed record LogSuffix(ulong ForkIndex, IReadOnlyList<LogEntry> Entrie
     private const int MaxCount = MaxBytes / EntryOverheadBytes;
 
     /// <summary>
-    /// The commands that roll the snapshot back to the state at <see cref="ForkIndex"/>. They are sent only to a joining member, which keeps
-    /// that state as a checkpoint for future merges.
+    /// The commands that roll the snapshot back to the state at <see cref="ForkIndex"/>, which future merges need. They are sent only to a
+    /// joining member, because it has no log of its own from which to rebuild that state.
     /// </summary>
     public byte[][]? UndoCommands { get; init; }
 
@@ -45,6 +48,7 @@ internal sealed record LogSuffix(ulong ForkIndex, IReadOnlyList<LogEntry> Entrie
         Entries.All(e => core.IsWellFormed(e.Bytes.Span)) && (UndoCommands ?? []).All(c => core.IsWellFormed(c));
 
     /// <summary>Returns the entries after an index, or null if the suffix does not reach back to that index.</summary>
+    /// <remarks>The entry at offset 0 has the index <see cref="ForkIndex"/> + 1.</remarks>
     public LogSuffix? SliceAfter(ulong index) =>
         index < ForkIndex ? null : new(index, [.. Entries.Where((_, offset) => ForkIndex + (ulong)offset >= index)]);
 
@@ -70,6 +74,7 @@ internal sealed record LogSuffix(ulong ForkIndex, IReadOnlyList<LogEntry> Entrie
         return remainingBytes < 0 || core is OnceCore ? null : this with { UndoCommands = [.. undoCommands] };
     }
 
+    /// <summary>Applies the <see cref="UndoCommands"/> to a snapshot. Overwrites the state of the state machine <paramref name="core"/>.</summary>
     public CollectionState RebuildStateAtFork(CollectionCore core, Tree<StoredItem> snapshot)
     {
         core.Load(ForkIndex == 0 ? default : snapshot);

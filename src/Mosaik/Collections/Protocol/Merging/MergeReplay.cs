@@ -10,10 +10,13 @@ namespace Mosaik.Collections.Protocol.Merging;
 /// </summary>
 /// <remarks>
 /// <para>Example: the logs agree up to entry 100, the <i>fork point</i>. The local log ends at 120, and another member has already merged it
-/// up to 110, the <i>merge base</i>. Entries 111 to 120 remain to be merged. <c>scope</c> holds both indices.</para>
-/// <para>Each of <c>localRanges</c> is a past state with the entries that follow it; there can be gaps between the ranges.
-/// <c>remoteSuffix</c> is the end of the remote log. A state's revision is its log index. A lineage identifies a log's bootstrap.</para>
+/// up to 110, the <i>merge base</i>. Entries 111 to 120 remain to be merged.</para>
+/// <para>Freezing the state machine captures its current state, whose revision is the log index.</para>
 /// </remarks>
+/// <param name="core">The scratch state machine.</param>
+/// <param name="scope">The fork point, the merge base and the ids (lineages) of the two logs.</param>
+/// <param name="localRanges">The retained parts of the local log, possibly with gaps. Each is a past state with the entries that follow it.</param>
+/// <param name="remoteSuffix">The end of the remote log, or null if the leader has not sent it.</param>
 internal sealed class MergeReplay(CollectionCore core, MergeScope scope, List<RetainedRange> localRanges, LogSuffix? remoteSuffix)
 {
     private CollectionState? _forkState = scope.ForkIndex == 0 ? CollectionState.Empty : null;
@@ -81,7 +84,9 @@ internal sealed class MergeReplay(CollectionCore core, MergeScope scope, List<Re
     {
         var command = entry.Bytes.ToArray();
         var before = core.FreezeItems();
-        // A marker (an entry that coordinates a merge) is encoded as a snapshot request, which Apply returns.
+
+        // A marker is a no-op entry with which members coordinate a merge. It is disguised as an expired snapshot request, so that members
+        // that cannot merge ignore it. Apply returns such a request, and null for any other command.
         var marker = core.Apply(command) is { } request ? MergeMarker.FromSnapshotRequest(request, command) : null;
         var id = EntryId.Create(entry.Term, index, lineage);
         return new AppliedEntry(id, command, before, After: core.FreezeItems(), MergeMarker.HasMergeTag(core, command), marker);
@@ -96,9 +101,10 @@ internal sealed class MergeReplay(CollectionCore core, MergeScope scope, List<Re
     }
 }
 
-/// <summary>A log entry with the states before and after it. A merge, not the application, writes merge commands and markers.</summary>
+/// <summary>A log entry with the states before and after it.</summary>
+/// <remarks>An entry is an application's write, a rolled-back write that a merge has repeated (<c>IsMergeCommand</c>), or a marker.</remarks>
 internal sealed record AppliedEntry(EntryId Id, byte[] Command, Tree<StoredItem> Before, Tree<StoredItem> After, bool IsMergeCommand, MergeMarker? Marker)
 {
-    /// <summary>The cost of replaying the entry, in the work units that <see cref="PendingSnapshotInstall"/> uses to slice its work.</summary>
+    /// <summary>The estimated cost of replaying the entry, so that a long merge can pause regularly: one unit, plus one per 64 bytes.</summary>
     public int ReplayCost => 1 + (Command.Length / 64);
 }

@@ -14,18 +14,16 @@ namespace Mosaik.Collections.Protocol.Merging;
 /// elements, <see cref="BuildNextBatch"/> turns them into commands, and <see cref="OnCommitted"/> crosses off those that were committed.</para>
 /// <para>Appends are not idempotent, so only one member at a time, the <i>proposer</i>, submits them. Members coordinate with <i>markers</i>,
 /// log entries that change no data: Claim acquires the role, Takeover replaces a stalled proposer, and Done releases the role.</para>
-/// <para>The inherited <c>Scope</c> says which log entries need merging, and <c>Replay</c> rebuilds past states of both logs. Iterators of
-/// <c>int</c> yield the cost of each step, so that the caller can pause the work between steps.</para>
 /// </remarks>
 internal sealed class SequenceMerge(CollectionCore core, PeerId localPeer, MergeScope scope, MergeReplay replay)
     : Merge(core, localPeer, scope, replay)
 {
-    // The elements to append, in order. The dictionaries count, by content hash, how many of them are still pending and how many are
-    // committed but not dequeued yet. Among equal elements, the earliest are treated as committed.
+    // The lost elements, in order. Any member may append them, so a committed element can be recognized only by its content hash. It then
+    // moves from the pending counts to the committed counts, and is dequeued when it reaches the front. The earliest of equal elements goes first.
     private readonly Queue<StoredItem> _elements = new();
     private readonly Dictionary<UInt128, int> _pendingCounts = [];
     private readonly Dictionary<UInt128, int> _committedCounts = [];
-    private bool _needsBarrier;
+    private bool _needsBarrier; // see BuildNextBatch
 
     // Whether a member that was proposing these elements has been replaced. Its last batch may still be committed later, even while a
     // member from another side of the partition is the proposer.
@@ -47,9 +45,11 @@ internal sealed class SequenceMerge(CollectionCore core, PeerId localPeer, Merge
         base.OnMarker(marker, mergedEntries);
     }
 
+    /// <summary>Queues the lost elements. Yields the cost of each step, so that the caller can pause the work between steps.</summary>
     protected override IEnumerable<int> FindChanges(CollectionState local, Merge? unfinishedMerge)
     {
-        // Rebuild the base: the list where the logs diverged (the fork), plus any local entries that another member has already merged.
+        // Replaying the local log yields two past states of the list. ForkItems is the list at the point where the logs diverged. BaseItems
+        // also includes the local entries that another member has already merged.
         foreach (var entry in Replay.ReplayLocalLog().TakeWhile(entry => entry.Id.Index <= Scope.BaseIndex))
             yield return entry.ReplayCost;
         foreach (var cost in DetectActiveProposer())
@@ -80,6 +80,7 @@ internal sealed class SequenceMerge(CollectionCore core, PeerId localPeer, Merge
             yield return 1;
         }
 
+        // The report also counts the elements that another member has already merged.
         Report.MergedCount = _elements.Count + Math.Max(0, baseItems.Count - Replay.ForkItems.Count);
         if (!Scope.MayOverlapOtherMerge || !HasPendingChanges)
             yield break;
@@ -96,8 +97,8 @@ internal sealed class SequenceMerge(CollectionCore core, PeerId localPeer, Merge
     protected override void OnCommitted(AppliedEntry entry, bool mayBeFromMerge)
     {
         // Ignore other appends. An equal element that the application appends is a new element, not one of the lost ones.
-        var mayAppendLocalElements = MayProposerHaveLocalElements || _mayReceiveLateBatch;
-        if (!mayBeFromMerge || !mayAppendLocalElements || entry.Command[0] != (byte)VecCore.Command.PushBackMany)
+        var mayAppendLostElements = MayProposerHaveLocalElements || _mayReceiveLateBatch;
+        if (!mayBeFromMerge || !mayAppendLostElements || entry.Command[0] != (byte)VecCore.Command.PushBackMany)
             return;
         foreach (var element in entry.After.GetRange(entry.Before.Count, entry.After.Count - entry.Before.Count))
             CrossOff(element);
@@ -110,7 +111,7 @@ internal sealed class SequenceMerge(CollectionCore core, PeerId localPeer, Merge
         if (_needsBarrier)
         {
             _needsBarrier = false;
-            return [EncodeVersionsMarker([])];
+            return [EncodeVersionsMarker([])]; // with no key versions to record, this marker is a no-op
         }
 
         while (_elements.TryPeek(out var first) && TryDecrementCount(_committedCounts, first))
@@ -128,7 +129,7 @@ internal sealed class SequenceMerge(CollectionCore core, PeerId localPeer, Merge
         }
 
         var command = CommandWriter.EncodeMany((uint)VecCore.Command.PushBackMany, batch, static (ref w, element) => w.WritePart(element, 0));
-        return batch.Count > 0 ? [MergeMarker.AppendMergeTag(command)] : [];
+        return batch.Count > 0 ? [MergeMarker.AppendMergeTag(command)] : []; // the tag distinguishes it from the application's appends
     }
 
     private static int FindFirstDifference(Tree<StoredItem> baseItems, Tree<StoredItem> currentItems) =>
@@ -189,7 +190,7 @@ internal sealed class SequenceMerge(CollectionCore core, PeerId localPeer, Merge
         if (!TryDecrementCount(_pendingCounts, element))
             return;
         IncrementCount(_committedCounts, element);
-        PostponeTakeover();
+        PostponeTakeover(); // the proposer is making progress
     }
 
     private IEnumerable<StoredItem> GetUncommittedElements()

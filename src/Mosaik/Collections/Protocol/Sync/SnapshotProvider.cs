@@ -9,13 +9,19 @@ using Mosaik.Primitives;
 namespace Mosaik.Collections.Protocol.Sync;
 
 /// <summary>
-/// Serves a collection's state to lagging members. If possible, the leader resends only the missing log entries. Otherwise, it appends the
-/// member's request to the log, so that every member takes a snapshot at the same index and offers it. Only .NET members support the
-/// protocol extensions; Rust members do not. A bond is the connection to a member.
-/// <para><c>replica.MergeHistory</c> tracks what is needed to merge writes after a network partition, and is null if the collection never
-/// merges. With it, an offer also carries the causal history (a summary of the entries that the snapshot reflects) and the entries since
-/// the fork (the point where the two logs diverged). A lineage id tells separately bootstrapped logs apart.</para>
+/// Serves a collection's state to lagging members.
 /// </summary>
+/// <remarks>
+/// <list type="number">
+/// <item>The lagging member sends a request to the leader. If possible, the leader only resends the missing log entries.</item>
+/// <item>Otherwise, the leader appends the request to the log, so that every member takes a snapshot at the same index and offers it.</item>
+/// <item>The requester fetches the snapshot in chunks from the members that offered it.</item>
+/// </list>
+/// <para><c>host</c> is this node's Raft instance, and a bond is its connection to a member. A member without <c>SupportsExtensions</c> runs
+/// the Rust implementation.</para>
+/// <para>Some collections accept writes on both sides of a network partition, and merge them afterwards. Only those have a
+/// <c>replica.MergeHistory</c>, to which this class also forwards Raft's events.</para>
+/// </remarks>
 internal sealed class SnapshotProvider(ISyncHost host, Replica replica, SnapshotSyncOptions options) : SyncProvider
 {
     /// <summary>
@@ -29,9 +35,11 @@ internal sealed class SnapshotProvider(ISyncHost host, Replica replica, Snapshot
     private readonly List<RetainedSnapshot> _retainedSnapshots = [];
     private readonly Dictionary<PeerId, TimeSpan> _requestedAt = [];
 
-    // For each requester, the index of the last entry that its log shares with the local log.
+    // For each requester, the fork: the index of the last entry that its log shares with the local log.
     private readonly Dictionary<PeerId, LogIndex> _forkIndexByPeer = [];
     private readonly ChunkRequestQueue<SnapshotMessage.Fetch> _fetches = new(host);
+
+    // The most recent log entries, which are kept so that a member that lags only slightly needs no snapshot.
     private readonly RetainedTail _tail = new(host, options.RetainedWrites, options.RetainedBytes, options.MaxBufferedBytes);
 
     public override RetainedTail? RetainedEntries => _tail;
@@ -64,7 +72,7 @@ internal sealed class SnapshotProvider(ISyncHost host, Replica replica, Snapshot
                     ServeFetch(sender, fetch);
                 return SyncMessageResult.Handled;
             default:
-                return SyncMessageResult.ForCatchUp;
+                return SyncMessageResult.ForCatchUp; // a response to a request that this node has made
         }
     }
 
@@ -86,12 +94,16 @@ internal sealed class SnapshotProvider(ISyncHost host, Replica replica, Snapshot
             if (!bond.SupportsExtensions && !CanServeRust(snapshot, bond))
                 continue;
             snapshot.WasOfferedToRust |= !bond.SupportsExtensions;
+
+            // To merge its own writes, the requester needs the entries since the fork, and the causal history: a summary of all entries
+            // that the snapshot reflects.
             LogIndex? forkIndex = _forkIndexByPeer.Remove(requester, out var fork) ? fork : null;
             var entriesSinceFork = replica.MergeHistory?.GetSuffixToSend(host, requester, forkIndex, lastIncluded.Index, items);
             SendOffer(requester, snapshot, voters, bond.SupportsExtensions ? causalHistory : null, entriesSinceFork);
         }
     }
 
+    /// <summary>Proposes the unmerged changes to a local command's keys ahead of that command. Returns false if the command must wait.</summary>
     public override bool TryPrepareCall(ReadOnlyMemory<byte> command) => replica.MergeHistory?.TryPrepareCommand(host, command) ?? true;
 
     public override void OnBondUp(BondView bond) => replica.MergeHistory?.OnBondUp(host, bond);
@@ -114,27 +126,29 @@ internal sealed class SnapshotProvider(ISyncHost host, Replica replica, Snapshot
 
     private void HandleRequest(BondView sender, SnapshotMessage.Request request)
     {
+        // Determine the fork for a later merge. The estimator observes catch-ups, so that it can guess a fork that a Rust member cannot report.
         replica.MergeHistory?.Estimator.OnCatchUpServing(sender);
         if (request.CausalHistory is not null && replica.MergeHistory?.FindForkPoint(host, request.CausalHistory, request.Lineage) is { } fork)
             _forkIndexByPeer[sender.Peer] = fork.Index;
 
-        // No snapshot is needed if the local log still has the requester's last committed entry.
+        // No snapshot is needed if the local log still has the requester's last committed entry. Separately bootstrapped logs can have
+        // different entries at the same index and term, so the id of the bootstrap (the lineage) is compared too.
         if (request.LastCommitted is { } lastCommitted && lastCommitted.Index >= host.Log.Available.Start)
         {
             if (host.IsSameEntry(lastCommitted, sender, request.Lineage))
             {
-                host.AdoptCommit(lastCommitted);
+                host.AdoptCommit(lastCommitted); // the requester may know of a commit that this leader does not
                 host.Resend(sender, lastCommitted);
                 return;
             }
 
-            // The requester's log has diverged, so report the last entry that both logs may share. The snapshot alone would not show the
-            // requester that its entries are rolled back, because the snapshot may have a higher index.
+            // The requester's log has diverged. Here, an Unavailable message tells it the last entry that both logs may share. The snapshot
+            // alone would not show the requester that its entries are rolled back, because the snapshot may have a higher index.
             if (LogDivergence.FindDivergence(host, lastCommitted) is { } lastSharedEntry)
                 host.Send(sender.Peer, SnapshotMessage.CreateUnavailableFrame(lastSharedEntry));
         }
 
-        // The peer's previous request has not been committed yet. In Majority mode, the quorum may depend on that peer.
+        // The peer's previous request has not been committed yet. If commits need a fixed majority, they may be waiting for that very peer.
         if (_requestedAt.TryGetValue(sender.Peer, out var requestedAt))
         {
             if (host.Now < requestedAt + MinRequestInterval)

@@ -90,7 +90,7 @@ internal sealed partial class PlumTreeCore(GossipOptions options, Func<PeerId, b
         CheckInvariants();
     }
 
-    /// <summary>Originates a broadcast, which receivers forward only if it has swarm scope. The caller has checked its size.</summary>
+    /// <summary>Originates a broadcast to the whole topic (swarm scope), or only to direct neighbors. The caller has checked its size.</summary>
     public void Broadcast(ReadOnlyMemory<byte> content, GossipScope scope, TimeSpan now)
     {
         EnsureSweepScheduled();
@@ -151,6 +151,7 @@ internal sealed partial class PlumTreeCore(GossipOptions options, Func<PeerId, b
         CheckInvariants();
     }
 
+    // The sweep removes expired ids and payloads. Every entry point calls this method, so the first call starts the timer.
     private void EnsureSweepScheduled()
     {
         if (_sweepScheduled)

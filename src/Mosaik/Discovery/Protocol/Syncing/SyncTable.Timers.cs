@@ -3,15 +3,18 @@ using static Mosaik.Primitives.TimeMath;
 
 namespace Mosaik.Discovery.Protocol.Syncing;
 
-// The per-peer timers for catalog syncs, in which two nodes exchange all peer entries that they know. A timer's meaning depends on the phase:
+// The per-peer timers for catalog syncs. The catalog has an entry for each known peer. Entries normally spread by gossip, but in a sync, two
+// nodes exchange their whole catalogs. A timer's meaning depends on the peer's phase:
 // - Failed: retry after a backoff.
 // - AwaitingGossip: the peer's entry has not arrived by gossip, so sync after all.
-// - Synced: sync again after a lost connection (resync), periodically if gossip is not used (refresh), or if a bootstrap peer has left the
-//   catalog or a peer that disappeared is still missing (recheck).
+// - Synced: sync again in one of these cases:
+//   - Resync: the connection was lost.
+//   - Refresh: gossip is not used, so all peers are synced periodically.
+//   - Recheck: a bootstrap peer (a configured seed node) has no entry, or a peer that disappeared is still missing.
 // Timers are never removed. Instead, a peer's TimerGeneration changes, and timers of older generations are ignored.
 internal sealed partial class SyncTable
 {
-    /// <summary>How long to wait for a new neighbor's announcement before syncing with it.</summary>
+    /// <summary>How long to wait for a new neighbor to announce its entry by gossip before syncing with it.</summary>
     internal static readonly TimeSpan AnnouncementTimeout = TimeSpan.FromMilliseconds(500);
 
     private static readonly TimeSpan MinResyncInterval = TimeSpan.FromSeconds(5);
@@ -30,7 +33,7 @@ internal sealed partial class SyncTable
         if (interval is null)
             return; // pending refresh timers will do nothing
         foreach (var id in _skippedPeers.ToArray())
-            Find(id); // creates the state of each peer whose sync was skipped, because all peers now need syncs
+            Find(id); // as a side effect, creates the state of a peer that has needed no sync so far
         foreach ((var id, var peer) in _peers.OrderBy(static p => p.Key))
         {
             if (peer.Phase != SyncPhase.Synced)
@@ -101,7 +104,8 @@ internal sealed partial class SyncTable
         peer.LastFailureAt = now;
         if (outcome == SyncOutcome.DifferentNetwork)
             return; // not retried automatically
-        // This node needs bootstrap, dialed and missing peers to join the network, so their backoff starts at 2 s, as for gossip joins.
+
+        // Peers that are retried without an entry are this node's way into the network. Their backoff starts at 2 s, as for gossip joins.
         double initialBackoffSeconds = peer.IsRetriedWithoutEntry(now) ? 2 : 1;
         var backoffSeconds = Math.Min(60, initialBackoffSeconds * Math.Pow(2, Math.Min(peer.FailureCount, 6)));
         peer.FailureCount++;

@@ -26,6 +26,7 @@ internal sealed class DirectoryBackupStore(string path, TaskScheduler scheduler)
         () =>
         {
             // File.Move checks for an existing file in a separate step on Unix, so only a lock makes the creation exclusive.
+            // The first lock excludes other threads, and the directory's lock file excludes other processes.
             lock (_createLock)
             {
                 using var directoryLock = new SystemDisk(_root).TryLock() ?? throw new IOException($"Another process is creating an object in '{_root}'.");
@@ -107,10 +108,10 @@ internal sealed class DirectoryBackupStore(string path, TaskScheduler scheduler)
             .OrderBy(static entry => entry.Name, StringComparer.Ordinal),
     ];
 
-    /// <summary>Writes atomically by renaming a temporary file. Returns true or throws. Each SystemDisk stands for one directory.</summary>
+    /// <summary>Writes atomically by renaming a temporary file. Always returns true, because the callers need a result.</summary>
     private bool Write(string name, ReadOnlySpan<byte> content)
     {
-        var staging = new SystemDisk(GetPath("tmp"));
+        var staging = new SystemDisk(GetPath("tmp")); // a SystemDisk opens one directory, and creates it if it is missing
         var temporaryName = Path.GetRandomFileName();
         try
         {

@@ -5,6 +5,7 @@ using Mosaik.Primitives;
 namespace Mosaik.Groups.Driver.Reporting;
 
 /// <summary>An immutable view of a group's leader, commit index, voters and event counters, which any thread can read.</summary>
+/// <remarks>The counters let a waiter notice an event even if the status has already changed back when the waiter runs.</remarks>
 /// <param name="Core">The status of the Raft core. It is compared by value to detect changes.</param>
 internal sealed record GroupStatus(RaftStatus Core)
 {
@@ -26,7 +27,7 @@ internal sealed record GroupStatus(RaftStatus Core)
 
     public IReadOnlyList<GroupMember> Voters => Core.Voters;
 
-    /// <inheritdoc cref="RaftStatus.Suspension"/>
+    /// <summary>Why this node currently takes no part in the group, or null if it does.</summary>
     public GroupSuspension? Suspension => Core.Suspension;
 
     public GroupState State => Core.State switch
@@ -40,8 +41,8 @@ internal sealed record GroupStatus(RaftStatus Core)
     public PeerId? LastLeader { get; private init; }
 
     /// <summary>
-    /// Whether the member has finished joining (<see cref="RaftStatus.IsSettled"/>) at least once. Reset when the member discards its
-    /// state.
+    /// Whether the member has finished joining at least once: it was online, and was either a voter or not needed as one. Reset when the
+    /// member discards its state.
     /// </summary>
     public bool HasSettled { get; private init; }
 

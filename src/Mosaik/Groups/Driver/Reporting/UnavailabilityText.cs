@@ -3,7 +3,7 @@ using Mosaik.Groups.Protocol.Raft.Voting;
 
 namespace Mosaik.Groups.Driver.Reporting;
 
-/// <summary>Explains why a group has no quorum or is suspended.</summary>
+/// <summary>Explains why a group has no quorum, or why this node has suspended its part in the group.</summary>
 internal static class UnavailabilityText
 {
     /// <summary>Returns the explanation as a clause to embed in a message, or null if the group has a leader or enough voters.</summary>
@@ -12,9 +12,11 @@ internal static class UnavailabilityText
         if (status.Suspension is { } suspension)
             return suspension.Reason;
         var (voterCount, quorumSize, reachableCount, withoutStateCount, allowBootstrap) = status.QuorumStatus;
-        if (quorumSize == 0 || status.Leader is not null || status.State != RaftState.Running)
+        if (quorumSize == 0 || status.Leader is not null || status.State != RaftState.Running) // 0: the group needs no fixed quorum
             return null;
-        if (voterCount == 0 && !allowBootstrap && !status.AwaitsBackup) // a group has no voters until it is bootstrapped
+
+        // A group has no voters until it is bootstrapped. A member that awaits a restore from backup is not waiting for a leader.
+        if (voterCount == 0 && !allowBootstrap && !status.AwaitsBackup)
             return "this member has no data and is not allowed to bootstrap the group, so it waits for a leader that "
                 + "has the data";
         if (status.BootstrapBlocker is { } blocker)
@@ -24,7 +26,8 @@ internal static class UnavailabilityText
         if (voterCount == 0)
             return $"{reachableCount} of the {quorumSize} voters needed to bootstrap the group are reachable";
 
-        // AwaitsStandbys: the voter set is smaller than a majority of its target size, and waits for more members to become voters.
+        // The voter set can be smaller than a majority of its configured size. The group then waits for other members (standbys) to become
+        // voters. This happens after a restore from backup, and after voters without disks have stopped.
         if (status.QuorumStatus.AwaitsStandbys && status.History is { IsUnconfirmedRestore: true })
             return $"{reachableCount} of {voterCount} voters have its data; it comes online when {quorumSize} replicas have copied the data";
         if (status.QuorumStatus.AwaitsStandbys)

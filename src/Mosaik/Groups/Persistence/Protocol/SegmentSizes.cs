@@ -1,6 +1,7 @@
 namespace Mosaik.Groups.Persistence.Protocol;
 
-/// <summary>Chooses the sizes of a journal's segment files. Preallocated segments at most double in size, up to a limit.</summary>
+/// <summary>Chooses the sizes of the segment files of a write-ahead log. Preallocated segments at most double in size, up to a limit.</summary>
+/// <remarks>A batch is the data of one fsync. A segment is preallocated either by filling it with zeros, or by only reserving its space.</remarks>
 /// <param name="MinBytes">The size of the first segment in bytes.</param>
 /// <param name="MaxBytes">The maximum segment size in bytes. It is exceeded only to fit a very large batch.</param>
 internal sealed record SegmentSizes(long MinBytes = 1 << 20, long MaxBytes = 16 << 20)
@@ -11,18 +12,18 @@ internal sealed record SegmentSizes(long MinBytes = 1 << 20, long MaxBytes = 16 
     /// </summary>
     public long LargeBatchBytes { get; init; } = 128 << 10;
 
-    /// <summary>The size of the largest batch that is written with one system call. Larger batches are written in chunks.</summary>
+    /// <summary>The largest batch that is written with one system call: 4 MiB by default. Larger batches are written in chunks.</summary>
     public long MaxSingleWriteBytes => MaxBytes / 4;
 
-    /// <summary>The chunk size for batches that exceed <see cref="MaxSingleWriteBytes"/>.</summary>
+    /// <summary>The chunk size for batches that exceed <see cref="MaxSingleWriteBytes"/>: 256 KiB by default.</summary>
     public int ChunkBytes => (int)(MinBytes / 4);
 
     public long GetNextLength(long length) => Math.Min(length * 2, MaxBytes);
 
     /// <summary>Limits the length of a segment that starts <paramref name="distance"/> bytes before or after the compaction threshold.</summary>
     /// <remarks>
-    /// Publishing a snapshot (a checkpoint) starts a new segment, which wastes the unused part of the current segment. Segments therefore
-    /// shrink as the log nears the threshold, and grow again if saving the snapshot takes long.
+    /// When the log reaches that threshold, a snapshot is saved. Switching to it (a checkpoint) starts a new segment, and wastes the rest of
+    /// the current one. Segments therefore shrink as the log nears the threshold, and grow again if saving the snapshot takes long.
     /// </remarks>
     public long LimitNearCheckpoint(long length, long distance) =>
         distance >= length ? length : Math.Min(length, JournalBlock.RoundUp(distance) + MinBytes);

@@ -6,7 +6,7 @@ namespace Mosaik.Groups.Protocol.Raft;
 
 /// <summary>
 /// A follower's state for its leader in one term: whether their logs match, any running catch-up (a fetch of missing entries), and the
-/// next AppendEntries response. In a response, <see cref="Vote.Granted"/> means success, and the bond is the connection to the leader.
+/// next AppendEntries response.
 /// </summary>
 internal sealed class AcceptedLeader(GroupMember member, Term term)
 {
@@ -19,31 +19,31 @@ internal sealed class AcceptedLeader(GroupMember member, Term term)
     /// <summary>When the last message from the leader arrived, or <see cref="TimeSpan.MinValue"/> once the connection has closed.</summary>
     public TimeSpan LastContactAt { get; set; }
 
-    /// <summary>In Majority mode, the highest ReadIndex round that the leader has sent.</summary>
+    /// <summary>The highest ReadIndex round that the leader has sent. Responses echo it, so that the leader can confirm its reads.</summary>
     public ulong HighestRound { get; set; }
 
     /// <summary>
-    /// Whether the leader lacks entries that this node has committed and not rolled back. A node that is eligible for leadership rejects
-    /// such a leader.
+    /// Whether the leader lacks entries that this node has committed and not rolled back. That is possible only in a group without a fixed
+    /// quorum, where both sides of a partition can commit. A node that is eligible for leadership rejects such a leader.
     /// </summary>
     public bool LeaderLacksCommittedEntries { get; set; }
 
     /// <summary>Whether the local log is known to match the leader's log.</summary>
     public bool IsLogVerified { get; set; }
 
-    /// <summary>Whether the most recent catch-up stage finished below the leader's commit index.</summary>
+    /// <summary>Whether the last catch-up finished below the leader's commit index, so that another one must follow.</summary>
     public bool IsFollowerLagging { get; set; }
 
     /// <summary>
-    /// Null unless the group is quiescent (idle, with Raft heartbeats paused). Otherwise, whether this follower last reported that it
-    /// counts toward the quorum.
+    /// Set only while the group is quiescent (idle, with Raft heartbeats paused).
     /// </summary>
+    /// <remarks>The value is whether this follower counted toward the quorum when the pause began. If that changes, the pause ends.</remarks>
     public bool? QuiescentAsVoter { get; set; }
 
     /// <summary>The running catch-up; null if the log matches the leader's log or has not been compared yet.</summary>
     public CatchUp? CatchUp { get; set; }
 
-    /// <summary>The time until which the last connection-level heartbeat counts as contact with the leader.</summary>
+    /// <summary>The time until which the connection's own heartbeat, which all groups share, counts as contact with the leader.</summary>
     public TimeSpan? ContactExtendedUntil { get; set; }
 
     /// <summary>The response to send at the end of the current event loop iteration.</summary>
@@ -55,19 +55,22 @@ internal sealed class AcceptedLeader(GroupMember member, Term term)
     /// <summary>The complete response to send once its entries are durable. So far, only the durable prefix has been acknowledged.</summary>
     public Response? DeferredResponse { get; set; }
 
-    /// <summary>Whether the leader has sent a message without <see cref="MessageTail.IsResponseOptional"/> since the last response.</summary>
+    /// <summary>Whether the leader has asked for a response since the last one. It can also mark a message as needing none.</summary>
     public bool LeaderAwaitsResponse { get; set; }
 
     /// <summary>Queues <see cref="DeferredResponse"/> again after more entries have become durable.</summary>
     public void RequeueDeferredResponse() => PendingResponse ??= DeferredResponse;
 
-    /// <summary>Queues a cumulative AppendEntries response, replacing any unsent one. A granted vote acknowledges the index.</summary>
+    /// <summary>Queues a cumulative AppendEntries response, replacing any unsent one.</summary>
+    /// <param name="bond">The connection to the leader.</param>
+    /// <param name="index">The log index to report.</param>
+    /// <param name="vote">Raft's success flag: <see cref="Vote.Granted"/> acknowledges the entries up to the index.</param>
     public void QueueResponse(BondView bond, ulong index, Vote vote) => PendingResponse = new Response(bond, ReportedIndex = index, vote);
 
     public void OnResponseSent() => PendingResponse = null;
 
     /// <summary>
-    /// Classifies a response as required (and records it as sent), or as a repetition that the driver may drop. A repetition is required
+    /// Classifies a response as required (and records it as sent), or as a repetition that need not be sent. A repetition is required
     /// again after <paramref name="maxSilence"/>, so that a slow fsync does not look like a failure.
     /// </summary>
     public FrameKind ClassifyResponse(Response response, TimeSpan now, TimeSpan maxSilence)

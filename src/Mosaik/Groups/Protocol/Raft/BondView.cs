@@ -5,11 +5,8 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Groups.Protocol.Raft;
 
-/// <summary>The Raft core's state for one bond, which is the authenticated connection to another member.</summary>
-/// <remarks>
-/// Majority mode is standard Raft with a voter set. To bootstrap is to create the group's log. An incarnation is a random id that changes
-/// when a peer restarts without its state.
-/// </remarks>
+/// <summary>What Raft knows about one bond: the authenticated connection to another member of the group, called the peer.</summary>
+/// <remarks>A group in Majority mode runs standard Raft with a voter set. Other groups keep committing on both sides of a partition.</remarks>
 internal sealed class BondView(long number, GroupMember member, bool supportsExtensions, bool isVoter, BondTraits traits = BondTraits.None)
 {
     /// <summary>The id used to address frames to this bond. It is unique in the group, and newer bonds have higher numbers.</summary>
@@ -17,7 +14,9 @@ internal sealed class BondView(long number, GroupMember member, bool supportsExt
 
     public PeerId Peer => Member.PeerId;
 
-    /// <summary>The peer id and incarnation. The incarnation is set only if <see cref="SupportsExtensions"/> is true.</summary>
+    /// <summary>
+    /// The peer id and, if <see cref="SupportsExtensions"/> is true, a random id that changes when the peer restarts without its state.
+    /// </summary>
     public GroupMember Member { get; } = member;
 
     /// <summary>Whether the peer supports the .NET protocol extensions (extra fields at the end of messages). False for Rust nodes.</summary>
@@ -66,7 +65,7 @@ internal sealed class BondView(long number, GroupMember member, bool supportsExt
     /// </summary>
     public TimeSpan? UnsealRequestedAt { get; set; }
 
-    /// <summary>The peer's name, zone, desired voter count and feature levels.</summary>
+    /// <summary>The peer's name, availability zone, desired voter count and supported state machine versions.</summary>
     public MemberProfile Profile { get; init; }
 
     /// <summary>
@@ -79,7 +78,7 @@ internal sealed class BondView(long number, GroupMember member, bool supportsExt
     /// <summary>Whether the leaving peer has reported that its shutdown timeout is about to expire.</summary>
     public bool IsDepartureUrgent { get; set; }
 
-    /// <summary>Whether the peer has the role Voter and is not leaving.</summary>
+    /// <summary>Whether the peer is willing to vote and is not leaving.</summary>
     public bool IsStayingVoterOrStandby => IsVoterOrStandby && Departure == DeparturePhase.None;
 
     /// <summary>
@@ -88,7 +87,7 @@ internal sealed class BondView(long number, GroupMember member, bool supportsExt
     /// </summary>
     public ulong? ReportedIndex { get; set; }
 
-    /// <summary>On the leader, whether the peer is a voter that responded to its latest heartbeat round before a quorum had.</summary>
+    /// <summary>On the leader, whether the peer was among the first voters to answer its last heartbeat. Reads ask those voters first.</summary>
     public bool IsInFastestQuorum { get; set; }
 
     /// <summary>On the leader, the last time at which the peer confirmed that it receives the leader's messages.</summary>
@@ -100,8 +99,8 @@ internal sealed class BondView(long number, GroupMember member, bool supportsExt
     public bool HasLog { get; set; }
 
     /// <summary>
-    /// Whether the peer is the current leader and its log is known to come from the same bootstrap as the local log, which index and term
-    /// alone cannot always prove. Reset in each term, because a deposed leader may adopt another log.
+    /// Whether the peer is the current leader, and the same bootstrap is known to have created its log and the local log. Logs that were
+    /// created separately can have different entries at the same index and term. Reset in each term, because the peer may adopt another log.
     /// </summary>
     public bool SharesBootstrap { get; set; }
 
@@ -113,7 +112,7 @@ internal sealed class BondView(long number, GroupMember member, bool supportsExt
     /// <summary>For a closed bond, when data was last received. If null, the time of closing is used.</summary>
     public TimeSpan? LastReceivedAt { get; set; }
 
-    /// <summary>The peer's side of a partition, as described in its last heartbeat.</summary>
+    /// <summary>The size and recent commits of the peer's side of a healing partition, which decide the winning side.</summary>
     public PartitionSide? Side { get; set; }
 }
 
@@ -134,7 +133,7 @@ internal enum BondTraits
     /// <summary>At the time of the handshake, the peer had never observed a Raft term in this group.</summary>
     New = 4,
 
-    /// <summary>The peer is new, and starts an <see cref="Voting.EarlyElection"/> if it can.</summary>
+    /// <summary>The peer is new, and may start the group's first election without the usual delay (<see cref="Voting.EarlyElection"/>).</summary>
     BootstrapsEarly = 8,
 
     /// <summary>The connection has one heartbeat for all groups, which can replace Raft heartbeats and their responses.</summary>
@@ -148,6 +147,6 @@ internal enum BondTraits
     /// <summary>The peer understands the pre-vote messages.</summary>
     PreVote = 64,
 
-    /// <summary>The peer supports the quorum rules for a temporarily reduced voter set (see <see cref="Voting.ReducedVoterSetRules"/>).</summary>
+    /// <summary>The peer supports a voter set that is temporarily below its configured size (<see cref="Voting.ReducedVoterSetRules"/>).</summary>
     ReducedVoterSets = 128,
 }

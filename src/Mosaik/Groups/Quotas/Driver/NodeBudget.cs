@@ -3,10 +3,13 @@ using Mosaik.Groups.Quotas.Protocol;
 namespace Mosaik.Groups.Quotas.Driver;
 
 /// <summary>
-/// The memory and disk budget that all groups and caches of a node share. They report their sizes to the counters below. Replicated data is
-/// <i>non-evictable</i>, so writes are rejected when it fills the quota. Caches and retained logs are <i>evictable</i>: they shrink to fit
-/// the <i>spare</i> rest of the quota. All methods and properties are thread-safe and run in constant time.
+/// The memory and disk budget that all groups and caches of a node share. They report their sizes to the counters below. All methods and
+/// properties are thread-safe and run in constant time.
 /// </summary>
+/// <remarks>
+/// <see cref="State"/>, <see cref="History"/> and <see cref="RemovedItems"/> cannot be evicted, so writes are rejected when they fill the
+/// memory limit. <see cref="Caches"/> and <see cref="DiscardableData"/> are evictable: they shrink to fit the rest, <see cref="SpareBytes"/>.
+/// </remarks>
 internal sealed class NodeBudget
 {
     private readonly QuotaSetting _diskSetting;
@@ -54,7 +57,7 @@ internal sealed class NodeBudget
     /// <summary>The size of the groups' state, plus the size of logs that are never compacted.</summary>
     public ByteCounter State { get; }
 
-    /// <summary>The size of change feed tombstones, plus the size of logs retained for merging after a partition.</summary>
+    /// <summary>The size of the records of past changes: the tombstones of tables, and the logs kept for merging after a partition.</summary>
     public ByteCounter History { get; }
 
     /// <summary>The size of data that can be discarded safely: cached deserialized values, and logs retained for lagging members.</summary>
@@ -81,7 +84,7 @@ internal sealed class NodeBudget
     /// <summary>All bytes on the heap that the quota covers.</summary>
     public long TrackedBytes => NonEvictableBytes + EvictableBytes;
 
-    /// <summary>The maximum size of one work queue. The limit prevents a backlog from using the entire quota.</summary>
+    /// <summary>The maximum size of one work queue: three quarters of the quota, so that a backlog leaves room for other data.</summary>
     public long MaxQueueBytes => MemoryQuota < Usage.Unlimited ? MemoryQuota / 4 * 3 : long.MaxValue;
 
     /// <summary>The part of the memory quota that remains for caches, retained logs and deserialized values.</summary>
@@ -89,6 +92,7 @@ internal sealed class NodeBudget
 
     private long MemoryLimit => Volatile.Read(ref _memoryLimit);
 
+    // History and removed items count only in part, because the application cannot free them by removing data.
     private long NonEvictableBytes => QuotaRules.GetNonEvictableBytes(MemoryLimit, State.Bytes, History.Bytes)
         + QuotaRules.GetChargedRemovedBytes(MemoryLimit, RemovedItems.Bytes);
 
@@ -96,7 +100,7 @@ internal sealed class NodeBudget
 
     /// <summary>Returns the size limit for a cache that currently uses <paramref name="bytes"/>. A larger cache must shrink.</summary>
     public long GetCacheLimit(long bytes) => QuotaRules.GetFairShare(
-        pool: Math.Max(SpareBytes / 4, SpareBytes - DiscardableData.Bytes),
+        pool: Math.Max(SpareBytes / 4, SpareBytes - DiscardableData.Bytes), // the caches always get at least a quarter of the spare bytes
         usedByOthers: Caches.Bytes - bytes,
         consumerCount: Caches.OwnerCount + (bytes == 0 ? 1 : 0)); // an empty cache is not counted as an owner yet
 
@@ -105,6 +109,7 @@ internal sealed class NodeBudget
 
     public UsageReport CreateReport(IReadOnlyList<GroupSize> groups) => new(Memory, Disk, Volatile.Read(ref _untrackedHeapBytes), groups);
 
+    /// <summary>Adjusts the memory limit to <paramref name="untrackedBytes"/>: the heap usage that no counter covers.</summary>
     public void OnHeapMeasured(long heapLimit, long untrackedBytes)
     {
         var limit = MemoryQuota < Usage.Unlimited ? QuotaRules.GetMemoryLimit(MemoryQuota, heapLimit, untrackedBytes) : MemoryQuota;
@@ -113,9 +118,13 @@ internal sealed class NodeBudget
     }
 
     /// <summary>
-    /// Returns whether obsolete files nearly fill the disk quota and there is enough free space to compact them. Compaction writes two
-    /// checkpoints, each with a snapshot and <paramref name="segmentBytes"/> of new log segments.
+    /// Returns whether obsolete files nearly fill the disk quota and there is enough free space to compact them.
     /// </summary>
+    /// <remarks>
+    /// Disk usage normally peaks at <c>DiskAmplification</c> times the snapshot size, while a new snapshot is written. At other times it is
+    /// one snapshot less, and anything more is obsolete. A group keeps two snapshots, so compaction must write two new ones, each with
+    /// <paramref name="segmentBytes"/> of new log files.
+    /// </remarks>
     public bool ShouldReclaimDisk(long segmentBytes) => Disk.Percent >= Usage.WarningPercent
         && Volatile.Read(ref _fileBytes) > (QuotaRules.DiskAmplification - 1) * Snapshots.Bytes
         && Volatile.Read(ref _freeDiskBytes) > 2 * (Snapshots.Bytes + History.Bytes + segmentBytes);

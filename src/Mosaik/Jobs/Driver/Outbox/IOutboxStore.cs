@@ -3,18 +3,22 @@ using Mosaik.Jobs.Protocol.Outbox;
 namespace Mosaik.Jobs.Driver.Outbox;
 
 /// <summary>The table or SQL database that holds a transactional outbox. Calls for different queues run concurrently.</summary>
+/// <remarks>
+/// The application stores each job as a row, with the address of its destination queue. A forwarder reads a batch of rows, enqueues their
+/// jobs, and acknowledges the batch. The store keeps a cursor per queue, which identifies the last acknowledged batch.
+/// </remarks>
 internal interface IOutboxStore
 {
     /// <summary>Names the storage in messages, for example <c>the table orders</c>.</summary>
     string Name { get; }
 
-    /// <summary>Whether the rows count against the same node quotas as the queues.</summary>
+    /// <summary>Whether the rows count against the same memory and disk quotas as the queues.</summary>
     bool SharesQuota { get; }
 
     /// <summary>How often a forwarder looks for rows that another process has left behind, and retries after a failure.</summary>
     TimeSpan PollInterval { get; }
 
-    /// <summary>Returns whether an address, which each row stores to name its destination, refers to a queue.</summary>
+    /// <summary>Returns whether a row's address refers to the given queue.</summary>
     bool IsAddressedTo(string address, JobDriver queue);
 
     /// <summary>Explains why an address matches no open queue, and what the operator should do with its rows.</summary>
@@ -23,9 +27,11 @@ internal interface IOutboxStore
     /// <summary>Maps the address of each queue that has rows to the creation time of its oldest row.</summary>
     ValueTask<Dictionary<string, long>> GetOldestRowTimesAsync(CancellationToken cancellationToken);
 
-    /// <summary>Reads the oldest rows and the cursor (the last acknowledged batch). Null if there are no rows or the cursor has moved.</summary>
+    /// <summary>Reads the cursor and the oldest rows for the address <paramref name="queue"/>.</summary>
+    /// <returns>Null if there are no rows, or if another forwarder moved the cursor during the read.</returns>
     ValueTask<OutboxPage?> ReadAsync(string queue, int maxRows, CancellationToken cancellationToken);
 
-    /// <summary>Deletes the forwarded rows. Returns true if that took effect and <see cref="OutboxAck.IndicatesRestore"/> holds.</summary>
+    /// <summary>Deletes the forwarded rows.</summary>
+    /// <returns>True if the acknowledgement took effect but did not match the outbox, which reveals a restore of the outbox or the queue.</returns>
     ValueTask<bool> AcknowledgeAsync(OutboxAck ack, CancellationToken cancellationToken);
 }

@@ -6,19 +6,22 @@ using Mosaik.Groups.Protocol;
 namespace Mosaik.Jobs.Protocol.Schedules;
 
 /// <summary>
-/// Stores cron schedules in a work queue's original format (feature level 1), so that the library can still be downgraded
-/// (docs/protocol/schedules.md#feature-level-1). That format has only <see cref="ScheduleOccurrence"/> records (Name, Definition, Time), and
-/// cannot change a record without enqueuing a job. A schedule is therefore spread over two kinds of records:
+/// Stores cron schedules in the original format of a work queue (level 1), so that the library can still be downgraded
+/// (docs/protocol/schedules.md#feature-level-1). Level 2 has dedicated schedule records, which older versions cannot read.
+/// </summary>
+/// <remarks>
+/// <para>Level 1 has one record type, <see cref="ScheduleOccurrence"/>, with a Name, a Definition string and a Time. A record can be added at
+/// any time, but can be changed only by enqueuing a job. This class therefore uses that type in two ways:</para>
 /// <list type="bullet">
-/// <item>One <i>occurrence record</i>, whose Time is the schedule's last run.</item>
-/// <item>A numbered <i>declaration record</i> for each change to the schedule. The highest number applies.</item>
+/// <item>Each run updates the schedule's single <i>occurrence record</i>, whose Time is the last run.</item>
+/// <item>Each other change to the schedule adds a numbered <i>declaration record</i>. The highest number applies.</item>
 /// </list>
 /// <code>
 /// Record       Name                      Definition ("|" stands for Separator)
 /// occurrence   {name}                    {zone} {cron}[|{wall-clock time}]
 /// declaration  |{hash of name}{number}   {name}|{cron}|{zone}|{six numbers; see CreateDeclaration}
 /// </code>
-/// </summary>
+/// </remarks>
 internal static class LevelOneSchedules
 {
     private const char Separator = '\u001f';
@@ -55,6 +58,7 @@ internal static class LevelOneSchedules
             return null;
 
         // The hashes identify the application and the node that declare the schedule. The other numbers are Unix milliseconds.
+        // All runs up to ProcessedUntil were enqueued or skipped. RetiredAt is when the application stopped declaring the schedule, or 0.
         var version = change.ExpectedVersion;
         var numbers = FormattableString.Invariant(
             $"{value.ApplicationHash} {value.DeclarerHash} {version.LastOccurrenceAt} {value.ProcessedUntil} {value.LastRunAt} {value.RetiredAt}");
@@ -63,11 +67,11 @@ internal static class LevelOneSchedules
         return definition.Length <= JobLimits.MaxTextLength ? new(Verb.AddSchedule, name, Number: 0, definition) : null;
     }
 
-    /// <summary>Returns the request for a run that is due.</summary>
+    /// <summary>Returns the occurrence record to submit with the job of a run that is due.</summary>
     /// <remarks>
-    /// The queue accepts an occurrence only if its time is later than the last recorded occurrence. After a clock correction, the queue's
-    /// clock can be ahead of the wall clocks. The request then uses a time at least 1 ms after the recorded occurrence, and appends the
-    /// actual wall-clock time to the definition.
+    /// The queue accepts the record only if its time is later than the last one. If the wall clocks were set back, the queue's replicated
+    /// clock and that last time can be in the future. The record then uses a time at least 1 ms after the last one, and appends the actual
+    /// wall-clock time to its definition.
     /// </remarks>
     public static ScheduleOccurrence CreateOccurrence(ScheduleChange change, ScheduleRule rule, long wallTime, long queueTime)
     {
@@ -98,7 +102,8 @@ internal static class LevelOneSchedules
             return new(name, unknownRule) { Version = version, ProcessedUntil = ranAt, NextRunAt = CronSchedule.Never };
         }
 
-        // A run after the declaration has updated only the occurrence record, so the times in the declaration are outdated.
+        // knownOccurrence was the last run when the declaration was written. A later run has updated only the occurrence record, so the
+        // times in the declaration are then outdated.
         var hasRunSince = version.LastOccurrenceAt > ParseTime(knownOccurrence);
         var schedule = new StoredSchedule(name, new ScheduleRule(cron, zone, MissedRuns.RunOnce, OverlappingRuns.Wait))
         {

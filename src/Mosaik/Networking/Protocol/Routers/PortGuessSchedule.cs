@@ -35,7 +35,7 @@ internal sealed class PortGuessSchedule(PeerId localId)
 
     /// <summary>Starts an outbound attempt if one is due. The caller must then call <see cref="CompleteAttempt"/>.</summary>
     /// <returns>
-    /// The number of earlier outbound attempts that missed, which is sent to the peer as the round number. Null if no attempt is due.
+    /// The number of earlier outbound attempts in which all guesses missed, which the caller sends to the peer. Null if no attempt is due.
     /// </returns>
     public byte? TryStartOutbound(TimeSpan now, PeerId peer)
     {

@@ -5,11 +5,13 @@ using Mosaik.Postcard;
 namespace Mosaik.Groups.Protocol.Raft.Durability;
 
 /// <summary>
-/// Detects, in Majority mode, that a data directory was restored from an outdated copy. The restored member keeps its identity but has lost
-/// votes and acknowledged entries, and cannot notice this by itself. Each voter with a disk therefore reports a watermark (its durable term
-/// and commit index) to its peers. On every new bond (connection), a peer sends the last watermark back as a reminder. A member that is
-/// behind its own watermark stops (docs/protocol/groups.md#stale-copies).
+/// Detects that a voter's data directory was restored from an outdated copy (docs/protocol/groups.md#stale-copies). Such a member keeps its
+/// identity but has lost votes and acknowledged entries, which breaks Raft's guarantees. It cannot notice this by itself.
 /// </summary>
+/// <remarks>
+/// Each voter with a disk therefore reports a watermark (its durable term and commit index) to its peers. On every new bond (connection), a
+/// peer sends the last watermark back as a reminder. A member that is behind its own watermark stops.
+/// </remarks>
 internal sealed class StaleCopyDetector(RaftSettings settings, StepContext step, BondTable bonds, RaftLog log)
 {
     private const int MaxWatermarks = 64;
@@ -31,6 +33,7 @@ internal sealed class StaleCopyDetector(RaftSettings settings, StepContext step,
 
     private bool IsEnabled => settings.IsDurable; // a durable member persists its log on a disk
 
+    /// <summary>Whether a member is known to have a disk. For a disconnected member, a recorded watermark proves that.</summary>
     public bool HasDisk(GroupMember member)
     {
         if (member == settings.Member)

@@ -8,13 +8,14 @@ namespace Mosaik.Groups.Protocol.Raft.Leading;
 
 /// <summary>
 /// The Raft leader's state and logic for one term (docs/protocol/groups.md#leading). During a step (one iteration of the group's event
-/// loop), the leader only queues calls and reads and records responses. <see cref="TryFlush"/> then appends, commits and answers.
+/// loop), the leader only queues calls (writes) and reads, and records responses. <see cref="TryFlush"/> then appends, commits and answers.
 /// </summary>
 /// <remarks>
-/// <para>A group runs in one of two modes. Majority mode is standard Raft, with a voter set that is changed through config entries. Available
-/// mode has no voter set, so each side of a partition can commit. The progress tracker implements the quorum rules of the mode.</para>
-/// <para>A bond is the connection to another member. A member that shuts down announces its departure, and then awaits its release: the
-/// leader's permission to stop. A departing leader first transfers leadership to another member, the successor.</para>
+/// <para>A group runs in one of two modes, whose quorum rules the progress tracker implements. Majority mode is standard Raft, with a voter
+/// set that is changed through config entries. Available mode has no voter set, so each side of a partition can commit.</para>
+/// <para>A bond is the connection to another member.</para>
+/// <para>A member that shuts down announces its departure, and then awaits its release: the leader's permission to stop. A departing leader
+/// first transfers leadership to another member, the successor.</para>
 /// </remarks>
 internal sealed class Leadership
 {
@@ -33,7 +34,7 @@ internal sealed class Leadership
     private TimeSpan? _removedFromVoterSetAt;
 
     // Whether new calls are delayed until the whole log is committed. This is required before the voter set shrinks below a majority of its
-    // target size, because the smaller quorum must not commit any application write.
+    // configured (target) size, for example from two of three voters to one. The smaller quorum must not commit any application write.
     private bool _isDraining;
 
     /// <summary>Creates the state of a newly elected leader. <see cref="Start"/> announces it to the other members.</summary>
@@ -91,7 +92,7 @@ internal sealed class Leadership
     /// <summary>Sends the first messages of the term.</summary>
     public void Start()
     {
-        if (_progress.FirstEntry is { } firstEntry)
+        if (_progress.FirstEntry is { } firstEntry) // only in Majority mode
         {
             AppendConfigOrNoOpEntry(firstEntry);
             return;
@@ -103,6 +104,7 @@ internal sealed class Leadership
     }
 
     /// <summary>Queues a call, which is appended at the end of the step.</summary>
+    /// <remarks>A local call has a <paramref name="token"/> that identifies it. A forwarded call has the bond <paramref name="from"/>.</remarks>
     public void Submit(
         object? token, BondView? from, ulong? requestId, ReadOnlySpan<ReadOnlyMemory<byte>> commands, SubmitMode mode) =>
         _calls.Add(token, from, requestId, _log.AddTimestamps(commands), mode);
@@ -152,6 +154,8 @@ internal sealed class Leadership
     public void OnResponse(BondView bond, in AppendEntriesResponse response)
     {
         Quiescence.OnResponse(bond, response);
+
+        // Vote tells whether the follower accepted the entries. Round echoes the number of the leader's message, which confirms reads.
         var index = Math.Min(response.LastIndex.Value, _log.Last.Index.Value);
         _progress.OnResponse(bond, response.Vote, index, Math.Min(response.Tail.Round ?? 0, _replicator.Round));
     }
@@ -198,14 +202,15 @@ internal sealed class Leadership
     /// Appends queued calls, advances the commit index and answers reads at the end of a step. Returns false if the leader must step down
     /// because it is no longer a voter.
     /// </summary>
+    /// <param name="hasMoreCommands">Whether more commands are already waiting for the next step.</param>
     public bool TryFlush(bool hasMoreCommands)
     {
         AdvanceCommit();
         if (!TryChangeConfig())
             return false;
 
-        // 1. New reads wait for a quorum to answer the next message (a ReadIndex round). It is enough to ask the fastest quorum: the voters
-        // that answered earlier rounds first. If there is none, ask all members.
+        // 1. A new read waits until a quorum confirms this leader by answering its next message (a ReadIndex round). To save messages, ask
+        // only the fastest quorum: the voters that answered earlier rounds first. If those are not known, ask all members.
         var readRound = _replicator.Round + 1;
         var needsReadRound = _log.Committed.Term == _term && _reads.AssignRound(readRound, _progress);
         if (needsReadRound && !_progress.HasFastestQuorum)
@@ -271,6 +276,7 @@ internal sealed class Leadership
         if (quorumIndex <= _log.Committed.Index.Value || _log.Store.TermAt(new LogIndex(quorumIndex)) != _term)
         {
             // In Available mode, entries from earlier terms can also be committed once every member that counts toward the quorum has them.
+            // In Majority mode, MinMatchIndex is 0, which commits nothing.
             quorumIndex = _progress.MinMatchIndex;
         }
 
@@ -308,8 +314,8 @@ internal sealed class Leadership
         return true;
     }
 
-    // A leader without a disk that was replaced by a voter with a disk also transfers leadership. No shutdown timeout applies in this case,
-    // so the transfer is limited to one election timeout here.
+    // A leader without a disk can lose its place in the voter set to a member with a disk. It then transfers leadership as a departing leader
+    // does. No shutdown timeout limits that transfer, so it is limited to one election timeout here.
     private bool TryYieldToDurableVoter()
     {
         if (_settings.IsDurable || !_departure.Selection.UsesDisks)
@@ -346,6 +352,7 @@ internal sealed class Leadership
             return;
 
         // Prefer a member that is staying. Choose a departing member only if no staying member is eligible.
+        // Leadership transfer is a .NET protocol extension, so a Rust member is never eligible.
         var isStayingMemberEligible = _bonds.Any(bond => bond is { SupportsExtensions: true, Departure: DeparturePhase.None }
             && _progress.CanBeSuccessor(bond) && _progress.GetMatchIndex(bond) is not null);
         var requiredDeparturePhase = isStayingMemberEligible ? DeparturePhase.None : DeparturePhase.Announced;
