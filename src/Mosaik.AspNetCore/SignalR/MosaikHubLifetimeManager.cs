@@ -38,6 +38,8 @@ internal sealed partial class MosaikHubLifetimeManager<THub> : HubLifetimeManage
         _maxBytesPerClient = settings.MaxBytesPerClient;
         _logger = loggers.CreateLogger("Mosaik.SignalR");
         _maxMessageBytes = network.Streams.Options.MaxDatumBytes;
+
+        // Servers find each other by the hub's type name. [WireName] overrides that name, and may use the Rust separator "::".
         var nameAttribute = typeof(THub).IsGenericType ? null : typeof(THub).GetCustomAttribute<WireNameAttribute>();
         var hubName = nameAttribute?.Name.Replace("::", ".", StringComparison.Ordinal);
         Backplane = new Backplane(network, hubName ?? typeof(THub).ToString(), _invocations, settings, _logger);
@@ -106,7 +108,7 @@ internal sealed partial class MosaikHubLifetimeManager<THub> : HubLifetimeManage
 
     public ValueTask DisposeAsync() => Backplane.DisposeAsync();
 
-    /// <summary>Normalizes and deduplicates names. Skips null, such as the id of an anonymous user.</summary>
+    /// <summary>Replaces overlong or malformed names with their hashes, and removes duplicates and nulls (anonymous users).</summary>
     private static IReadOnlyList<string> NormalizeNames(IReadOnlyList<string?> names) =>
         names.Count == 0 ? [] : [.. names.OfType<string>().Select(HubNames.Normalize).Distinct(StringComparer.Ordinal)];
 
@@ -155,7 +157,7 @@ internal sealed partial class MosaikHubLifetimeManager<THub> : HubLifetimeManage
         (connectionId, groupName) = (HubNames.Normalize(connectionId), HubNames.Normalize(groupName));
         if (Clients.TrySetMembership(connectionId, groupName, isMember, out var routingUpdate))
         {
-            await routingUpdate.WaitAsync(cancellationToken).ConfigureAwait(false);
+            await routingUpdate.WaitAsync(cancellationToken).ConfigureAwait(false); // until all servers know of the change
             return;
         }
 

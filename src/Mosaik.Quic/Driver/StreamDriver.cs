@@ -22,10 +22,10 @@ internal sealed class StreamDriver
     private WriteOperation? _writeOperation;
     private OperationQueue<bool>? _ackWaiters;
 
-    // The core removes a stream when both directions have closed, so their final status is kept here. The read status is Open until then.
-    private StreamResult _finalReadResult;
+    // The core removes a stream when both directions have closed, so these fields keep what later calls need.
+    private StreamResult _finalReadResult; // its status is Open until the read direction has closed
     private QuicException? _writeError;
-    private SendStream? _sendStream;
+    private SendStream? _sendStream; // the core's send state, for AcknowledgedBytes
     private bool _isRemoved;
     private int _isReading;
     private int _isWriting;
@@ -72,7 +72,9 @@ internal sealed class StreamDriver
         var operation = _readOperation;
         if (_eventLoop.TryEnter())
         {
-            var isTurnPending = _eventLoop.IsTurnPending; // whether another thread is already due to run the event loop
+            // A read can produce packets to send, such as flow control updates. Who sends them depends on whether a run of the event loop
+            // (a turn) was already scheduled.
+            var isTurnPending = _eventLoop.IsTurnPending;
             bool isDone;
             int bytesRead;
             QuicException? error;
@@ -121,7 +123,7 @@ internal sealed class StreamDriver
 
         var operation = _writeOperation;
         var length = data.Length;
-        if (_eventLoop.TryEnterToWrite(length))
+        if (_eventLoop.TryEnterToWrite(length)) // a small write spins briefly for the lock
         {
             bool isDone;
             QuicException? error;
@@ -277,7 +279,7 @@ internal sealed class StreamDriver
                     Core.Finish(Id);
                 return true;
             case StreamStatus.Open or StreamStatus.ConnectionClosed:
-                return false;   // resumed when buffer space is free or the connection closes
+                return false;   // OnWritable retries the write, or OnConnectionClosed fails it
             default:
                 error = result.Status == StreamStatus.Aborted ? CreateStoppedError(result.Code) : CreateAlreadyClosedError();
                 return true;
@@ -344,15 +346,17 @@ internal sealed class StreamDriver
             if (!stream.TryRead(_destination.Span, out var bytesRead, out var error))
                 return;
             if (error is null)
-                SetReceivedResult(bytesRead);
+                SetReceivedResult(bytesRead); // like SetResult, but the reader may continue on the receive thread
             else
                 SetException(error);
         }
 
         protected override void RemoveFromWaitQueue()
         {
+            // This operation waits in _readOperation, not in a queue.
         }
 
+        // Called when the caller has fetched the result, so that the operation can be reused.
         protected override void OnReleased()
         {
             base.OnReleased();
@@ -388,6 +392,7 @@ internal sealed class StreamDriver
 
         protected override void RemoveFromWaitQueue()
         {
+            // This operation waits in _writeOperation, not in a queue.
         }
 
         protected override void OnReleased()

@@ -12,6 +12,8 @@ namespace Mosaik.Quic.Streams;
 /// error. Too many fragments are not: adjacent fragments are merged when they outnumber the ranges by <see cref="MergeThreshold"/> or waste
 /// too much memory. A peer can therefore send contiguous data in tiny frames without causing an error or unbounded memory use.</para>
 /// </remarks>
+/// <param name="pool">Provides the byte arrays.</param>
+/// <param name="window">The flow control window in bytes, which determines how many ranges are allowed.</param>
 internal sealed class Reassembler(BlockPool pool, ulong window = 0)
 {
     /// <summary>The limit on out-of-order ranges for windows up to 1.25 MiB.</summary>
@@ -274,6 +276,7 @@ internal sealed class Reassembler(BlockPool pool, ulong window = 0)
     {
         if (_head + _fragmentCount == _fragments.Length)
         {
+            // No slot is free at the end. Move the fragments to the front if most of the array is unused, and grow the array otherwise.
             var target = _head > _fragments.Length / 2 ? _fragments : new Fragment[Math.Max(8, _fragments.Length * 2)];
             Array.Copy(_fragments, _head, target, 0, _fragmentCount);
             _fragments = target;

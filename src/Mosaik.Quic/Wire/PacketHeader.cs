@@ -10,9 +10,10 @@ namespace Mosaik.Quic.Wire;
 /// <remarks>
 /// <para>A datagram holds one or more packets (RFC 9000 §12.2). Initial, 0-RTT and Handshake packets have a length field; all others extend
 /// to the end of the datagram. If <see cref="TryParse"/> fails, drop the rest of the datagram. If only decryption fails, continue at
-/// <see cref="End"/>.</para> <para>Parsing checks the fixed bit and the 20-byte id limit (version 1 only), all lengths, the presence of a
-/// Retry's tag, and that a version list has complete entries. The caller checks <see cref="HasSample"/>, <see cref="HasReservedBits"/>, the
-/// minimum size of Initial datagrams, and that coalesced packets have the same destination id.</para>
+/// <see cref="End"/>.</para>
+/// <para>Parsing checks the fixed bit and the 20-byte id limit (version 1 only), all lengths, the presence of a Retry's tag, and that a
+/// version list has complete entries. The caller checks <see cref="HasSample"/>, <see cref="HasReservedBits"/>, the minimum size of Initial
+/// datagrams, and that coalesced packets have the same destination id.</para>
 /// </remarks>
 [StructLayout(LayoutKind.Auto)]
 internal readonly struct PacketHeader

@@ -66,33 +66,35 @@ internal readonly ref struct RelayFrame
         if (!VarInt.TryRead(message, out var typeNumber, out var typeLength) || message.Length - typeLength > MaxPayloadLength)
             return false;
         var payload = message[typeLength..];
-        var type = typeNumber <= (ulong)RelayFrameType.Status ? (RelayFrameType)typeNumber : RelayFrameType.Unknown;
+        const ulong HighestKnownType = (ulong)RelayFrameType.Status;
+        var type = typeNumber <= HighestKnownType ? (RelayFrameType)typeNumber : RelayFrameType.Unknown;
         return type switch
         {
             RelayFrameType.ServerChallenge => TryReadPayload(type, payload, ChallengeLength, out frame),
             RelayFrameType.ClientAuth => TryReadAuth(payload, out frame),
             RelayFrameType.ServerDeniesAuth => TryReadReason(payload, out frame),
-            RelayFrameType.ClientToRelayDatagram or RelayFrameType.RelayToClientDatagram => TryReadDatagrams(type, payload, 0, out frame),
+            RelayFrameType.ClientToRelayDatagram or RelayFrameType.RelayToClientDatagram =>
+                TryReadDatagrams(type, payload, segmentSizeLength: 0, out frame),
             RelayFrameType.ClientToRelayDatagramBatch or RelayFrameType.RelayToClientDatagramBatch =>
                 TryReadDatagrams(type, payload, SegmentSizeLength, out frame),
             RelayFrameType.EndpointGone => TryReadEndpointGone(payload, out frame),
             RelayFrameType.Ping or RelayFrameType.Pong => TryReadPayload(type, payload, PingLength, out frame),
             RelayFrameType.Restarting => TryReadPayload(type, payload, 2 * sizeof(uint), out frame),
-            RelayFrameType.Status => TryReadPayload(type, payload, 1, out frame),
-            _ => TryReadPayload(type, payload, 0, out frame),
+            RelayFrameType.Status => TryReadPayload(type, payload, minLength: 1, out frame),
+            _ => TryReadPayload(type, payload, minLength: 0, out frame),
         };
     }
 
-    private static bool TryReadPayload(RelayFrameType type, ReadOnlySpan<byte> payload, int length, out RelayFrame frame)
+    private static bool TryReadPayload(RelayFrameType type, ReadOnlySpan<byte> payload, int minLength, out RelayFrame frame)
     {
-        frame = payload.Length < length ? default : new RelayFrame { Type = type, Payload = payload };
-        return payload.Length >= length;
+        frame = payload.Length < minLength ? default : new RelayFrame { Type = type, Payload = payload };
+        return payload.Length >= minLength;
     }
 
     private static bool TryReadAuth(ReadOnlySpan<byte> payload, out RelayFrame frame)
     {
         frame = default;
-        const int SignatureOffset = IdLength + 1;
+        const int SignatureOffset = IdLength + 1; // after the id and the signature's length byte
         if (payload.Length < SignatureOffset + RelayAuthentication.SignatureLength || payload[IdLength] != RelayAuthentication.SignatureLength)
             return false;
         var signature = payload.Slice(SignatureOffset, RelayAuthentication.SignatureLength);

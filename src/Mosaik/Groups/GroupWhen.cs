@@ -5,10 +5,12 @@ namespace Mosaik.Groups;
 
 /// <summary>
 /// The awaitable conditions of a group, as in <c>await group.When.Online()</c>. When the group stops, <see cref="Offline"/> is met and all
-/// other waits fail with <see cref="GroupTerminatedException"/>. This node diverges if it must roll back committed entries and cannot
-/// rebuild its state machine. Waits for conditions that it can then no longer reach, such as being online, fail with
-/// <see cref="GroupDivergedException"/>.
+/// other waits fail with <see cref="GroupTerminatedException"/>.
 /// </summary>
+/// <remarks>
+/// If this node must roll back committed entries but cannot rebuild its state machine, it has diverged, and stays offline. Waits for
+/// conditions that it can no longer reach, such as <see cref="Online"/>, then fail with <see cref="GroupDivergedException"/>.
+/// </remarks>
 public sealed class GroupWhen
 {
     private readonly GroupId _group;

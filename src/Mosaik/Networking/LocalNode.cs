@@ -11,8 +11,10 @@ namespace Mosaik.Networking;
 /// Provides the local node's identity, address and connection state. This class is a lightweight handle that can be
 /// shared.
 /// </summary>
-// A link is a connection with one stream of framed messages. To open one, the node resolves the peer's addresses (AddressBook, then the
-// lookups), waits for the rate limit (DialThrottle), and connects, with parallel retries if the peer is slow to respond (HedgedDial).
+// A link is a connection with one stream of framed messages. The node opens a link in three steps:
+// 1. Find the peer's addresses in the AddressBook, or else through a lookup such as mDNS.
+// 2. Wait for the rate limit on connection attempts (DialThrottle).
+// 3. Connect ("dial"). If the peer is slow to respond, start further attempts in parallel (HedgedDial).
 public sealed partial class LocalNode
 {
     private static readonly TimeSpan ConnectTimeout = TimeSpan.FromSeconds(10);
@@ -23,7 +25,7 @@ public sealed partial class LocalNode
     private readonly TaskSet _tasks;
     private readonly AddressBook _addressBook = new();
     private readonly LiveConnections _connections = new();
-    private readonly ReverseDialer _reverseDialer;
+    private readonly ReverseDialer _reverseDialer; // connects back to a peer for NAT hole punching
     private readonly DialThrottle _dialThrottle;
     private readonly HashSet<HedgedDial> _pendingDials = [];
     private readonly List<IAddressLookup> _lookups = [];
@@ -55,7 +57,7 @@ public sealed partial class LocalNode
         _onlineCondition = new ConditionSource(false, context.Scheduler);
         _epoch = context.TimeProvider.GetTimestamp();
         _isLoopbackOnly = transport.LocalEndPoints.All(static e => IPAddress.IsLoopback(e.Address));
-        Faults = new ContactFaults(() => Now);
+        Faults = new ContactFaults(() => Now); // recent failures to contact peers
         AuthenticatedTransport = key is null ? transport : new KeyedTransport(transport, key, context, _tasks, Faults);
         Router = new ProtocolRouter(
             AuthenticatedTransport,
@@ -66,6 +68,7 @@ public sealed partial class LocalNode
         _reverseDialer = new ReverseDialer(AuthenticatedTransport, context.TimeProvider, context.Scheduler);
         if (transport is QuicTransport quic)
         {
+            // The transport needs the node's knowledge of its peers for NAT traversal, and reports when a connection changes its path.
             quic.KnownAddressProvider = GetKnownAddresses;
             quic.DirectPeerProvider = GetDirectPeers;
             quic.AuthenticatedTransport = AuthenticatedTransport;
@@ -146,8 +149,8 @@ public sealed partial class LocalNode
     public ValueTask OnlineAsync(CancellationToken cancellationToken = default) =>
         _onlineCondition.Condition.WaitAsync(cancellationToken);
 
-    /// <summary>Opens a link for one exchange: connects and opens the stream. The caller must send first.</summary>
-    /// <param name="protocol">The protocol, which is offered under its primary name.</param>
+    /// <summary>Connects and opens a link. The caller must send first, because the peer sees a QUIC stream only when data arrives.</summary>
+    /// <param name="protocol">The protocol. Only its primary ALPN name is offered.</param>
     /// <param name="address">The peer. These addresses are tried in addition to the known ones.</param>
     /// <param name="ownerToken">Closes the link with <see cref="CloseCode.Cancelled"/> when cancelled.</param>
     /// <param name="cancellationToken">Cancels the attempt.</param>
@@ -387,7 +390,7 @@ public sealed partial class LocalNode
             book.OnConnected(connection.RemoteId, remoteAddress, isOutbound, now);
             _connections.Add(connection);
         });
-        RecordOpened(connection);
+        RecordOpened(connection); // for monitoring
         if (!isOutbound)
             _dialThrottle.OnInboundConnection(connection.RemoteId); // after the update, so that woken attempts see the new address
         if (!isOutbound && remoteAddress is TransportAddress.Relay && Endpoint.LocalEndPoints.Count > 0)

@@ -24,6 +24,8 @@ public static class TableMigration
         where TKey : notnull
     {
         ArgumentNullException.ThrowIfNull(convert);
+
+        // Tables have no read-only handle type, so the reader is an ordinary handle that joins the group as an observer.
         var definition = new CollectionDefinition<Table<TKey, TValue>, Table<TKey, TValue>>(
             source, options: null,
             openWriter: static (collections, store, options) => collections.Table<TKey, TValue>(store, options),

@@ -17,9 +17,11 @@ internal enum LimitKind
 
 /// <summary>The definition of a rate limit, and pure functions that apply it to a <see cref="Bucket"/>. Times are in ticks.</summary>
 /// <remarks>
-/// A bucket needs no timer, because it stores the time at which it is full again (<c>End</c>). At 10 tokens per second, a bucket whose End
-/// is 0.5 s away lacks 5 tokens. The deficit is that number multiplied by <see cref="Period"/>, which keeps the arithmetic in integers.
-/// A window stores its newest segment in the bucket's <c>End</c> and <c>Count</c>, and its older segments in <c>Earlier</c>.
+/// <para>A <see cref="Bucket"/> holds the state for both kinds of limit. It needs no timer, because it stores the time at which all permits
+/// are available again (<c>End</c>).</para>
+/// <para>Token bucket: at 10 tokens per second, a bucket whose End is 0.5 s away lacks 5 tokens. The code works with the <i>deficit</i>: the
+/// missing tokens multiplied by <see cref="Period"/>, so that fractions of a token are integers.</para>
+/// <para>Window: the bucket's <c>End</c> and <c>Count</c> are the newest segment, and <c>Earlier</c> has the older segments.</para>
 /// </remarks>
 /// <param name="Kind">How permits are replenished.</param>
 /// <param name="Permits">The maximum number of available permits.</param>
@@ -31,14 +33,18 @@ internal readonly record struct Limit(LimitKind Kind, int Permits, long Period, 
     public const int MaxSegments = 64;
     public const long MaxPeriod = 3660 * TimeSpan.TicksPerDay;
 
-    /// <summary>A time later than any date, to which a period can still be added without overflow.</summary>
-    private const long Never = long.MaxValue / 2;
+    /// <summary>A duration of thousands of years, which can still be added to the current time without overflow.</summary>
+    private const long MaxRefillTicks = long.MaxValue / 4;
+
+    private int TokensPerPeriod => Parts;
+
+    private int SegmentCount => Parts;
 
     /// <summary>Whether the limit is valid and could ever grant this many permits.</summary>
     public bool CanEverGrant(int permits)
     {
         var hasValidRate = Permits >= 1 && Period is >= 1 and <= MaxPeriod && Parts >= 1;
-        var hasValidSegments = Kind == LimitKind.TokenBucket || (Parts <= MaxSegments && Parts <= Period);
+        var hasValidSegments = Kind == LimitKind.TokenBucket || (SegmentCount <= MaxSegments && SegmentCount <= Period);
         return hasValidRate && hasValidSegments && permits >= 0 && permits <= Permits;
     }
 
@@ -58,13 +64,15 @@ internal readonly record struct Limit(LimitKind Kind, int Permits, long Period, 
         return usedCount;
     }
 
-    /// <summary>Returns the deficit. <c>Count</c> corrects for the rounding of <c>End</c> to a whole tick.</summary>
-    private Int128 GetTokenDeficit(in Bucket bucket, long now) => bucket.End > now ? ((Int128)(bucket.End - now) * Parts) - bucket.Count : 0;
+    /// <summary>In a token bucket, <c>Count</c> is the error from rounding <c>End</c> up to a whole tick.</summary>
+    private Int128 GetTokenDeficit(in Bucket bucket, long now) =>
+        bucket.End > now ? ((Int128)(bucket.End - now) * TokensPerPeriod) - bucket.Count : 0;
 
-    private long GetRefillTicks(Int128 deficit) => (long)Int128.Min((deficit + Parts - 1) / Parts, Never / 2);
+    private long GetRefillTicks(Int128 deficit) => (long)Int128.Min((deficit + TokensPerPeriod - 1) / TokensPerPeriod, MaxRefillTicks);
 
     private Decision AcquireTokens(in Bucket bucket, int permits, long now)
     {
+        // The request is denied if the deficit after it would exceed the bucket's capacity.
         var deficit = GetTokenDeficit(bucket, now) + ((Int128)Math.Max(permits, 1) * Period);
         var excess = deficit - ((Int128)Permits * Period);
         if (excess > 0)
@@ -72,7 +80,7 @@ internal readonly record struct Limit(LimitKind Kind, int Permits, long Period, 
         if (permits == 0)
             return new Decision(bucket, now, Wait: 0);
         var refillTicks = GetRefillTicks(deficit);
-        var roundingError = (int)Int128.Max(((Int128)refillTicks * Parts) - deficit, 0);
+        var roundingError = (int)Int128.Max(((Int128)refillTicks * TokensPerPeriod) - deficit, 0);
         return new Decision(new Bucket(now + refillTicks, roundingError, Earlier: null), now, Wait: 0);
     }
 
@@ -98,7 +106,9 @@ internal readonly record struct Limit(LimitKind Kind, int Permits, long Period, 
             return new Decision(bucket, now, Wait: 0);
         if (bucket.End <= now)
             return new Decision(new Bucket(now + Period, permits, Earlier: null), now, Wait: 0);
-        var segmentTicks = (Period + Parts - 1) / Parts;
+
+        // Add the permits to the newest segment if that is still the current one. Otherwise, start a new segment.
+        var segmentTicks = (Period + SegmentCount - 1) / SegmentCount;
         var newestSegmentStart = bucket.End - Period;
         var elapsedSegments = (now - newestSegmentStart) / segmentTicks;
         if (elapsedSegments <= 0)

@@ -8,19 +8,26 @@ namespace Mosaik.Caching.Protocol;
 /// and its known watermark is 7. A node's messages carry a <i>status</i> per writer, which reports the known watermark.
 /// </summary>
 /// <remarks>
-/// The class also keeps removed values from coming back. Suppose A removes a key, B misses the removal, and this node later drops the
-/// tombstone. If B now sends its old value, nothing here shows that the value is outdated. This node therefore remembers each writer's latest
-/// dropped write, and accepts an old value only from a sender that has processed all those writes.
+/// <para>A writer is either connected or disconnected. A disconnected writer may still be running, unless it <i>has left</i>, which means
+/// that it is known to have closed its cache.</para>
+/// <para>This class also keeps outdated values from coming back. A write is <i>dropped</i> when this node stores neither its value nor a
+/// tombstone for it, for example after an eviction. The write itself is not lost, but this node can no longer compare versions with it.</para>
+/// <para>Suppose A removes a key, B misses the removal, and this node evicts the tombstone. If B now sends its old value, nothing here shows
+/// that the value is outdated. This node therefore remembers the number of each writer's latest dropped write, and accepts an old value only
+/// from a sender that has processed all those writes.</para>
 /// </remarks>
 internal sealed class RemoteWriterSet(ulong localWriterId)
 {
     public const int MaxWriters = 1024;
 
     /// <summary>
-    /// How long after a closed writer's last write its status is still included in messages. By then, every node that is not partitioned
-    /// has processed its writes.
+    /// How long after a disconnected writer's last write its status is still included in messages. By then, every node that is not
+    /// partitioned has processed its writes.
     /// </summary>
     private const long StatusRetention = TimeSpan.TicksPerHour;
+
+    /// <summary>How long a disconnected writer is kept: well beyond the time for which any message includes its status.</summary>
+    private const long WriterRetention = 2 * StatusRetention;
 
     private readonly List<RemoteWriter> _writers = [];
     private readonly Dictionary<ulong, RemoteWriter> _byId = [];
@@ -34,7 +41,7 @@ internal sealed class RemoteWriterSet(ulong localWriterId)
 
     public RemoteWriter? Find(ulong id) => _byId.GetValueOrDefault(id);
 
-    /// <summary>Adds a writer. If the set is full, evicts a disconnected writer, or else the writer that has been silent the longest.</summary>
+    /// <summary>Adds a writer. If the set is full, evicts a disconnected writer, or else the writer whose last message is the oldest.</summary>
     public RemoteWriter Add(ulong id)
     {
         if (_writers.Count == MaxWriters)
@@ -48,10 +55,7 @@ internal sealed class RemoteWriterSet(ulong localWriterId)
     // Whether all connected writers understand the message fields that early releases lack.
     public bool AllSupportExtensions => _writers.TrueForAll(static w => w.SupportsExtensions || !IsConnected(w));
 
-    /// <summary>
-    /// Disconnects the selected nodes' writers by clearing <c>LastReceivedTick</c>, and returns whether any was connected.
-    /// <paramref name="hasLeft"/> means that they are known to have closed.
-    /// </summary>
+    /// <summary>Marks the writers on the selected nodes as disconnected, and returns whether any of them was connected.</summary>
     public bool Disconnect(Func<PeerId, bool> isGone, bool hasLeft)
     {
         var wasAnyConnected = false;
@@ -60,28 +64,28 @@ internal sealed class RemoteWriterSet(ulong localWriterId)
             if (writer is not { HasLeft: false, Node: { } node } || !isGone(node))
                 continue;
             wasAnyConnected |= IsConnected(writer);
-            writer.LastReceivedTick = null;
+            MarkDisconnected(writer);
             writer.HasLeft = hasLeft;
         }
 
         return wasAnyConnected;
     }
 
-    /// <summary>Removes the disconnected writers that have been inactive for so long that no message includes their status any more.</summary>
+    /// <summary>Removes the disconnected writers whose <see cref="WriterRetention"/> has elapsed.</summary>
     public void Prune(long nowTimestamp)
     {
         for (var i = _writers.Count - 1; i >= 0; i--)
         {
-            // An unresponsive writer may still be running. Keep it even if it never wrote, so that this node can warn about writes that the
-            // writer has not acknowledged.
+            // The retention starts at the writer's last write. If the writer may still be running, its last message counts too, so that this
+            // node can warn about writes that the writer has not acknowledged.
             var writer = _writers[i];
-            var lastActiveAt = Math.Max(writer.AnnouncedWatermark.Timestamp, writer.HasLeft ? 0 : writer.LastMessageTimestamp);
-            if (!IsConnected(writer) && nowTimestamp - lastActiveAt > 2 * StatusRetention)
+            var retentionStart = Math.Max(writer.AnnouncedWatermark.Timestamp, writer.HasLeft ? 0 : writer.LastMessageTimestamp);
+            if (!IsConnected(writer) && nowTimestamp - retentionStart > WriterRetention)
                 Remove(writer);
         }
     }
 
-    /// <summary>Records that a write was dropped without a tombstone. Earlier writes by the same writer may have been dropped too.</summary>
+    /// <summary>Records that this node stores no value or tombstone for a write. The same may be true of the writer's earlier writes.</summary>
     public void OnWriteDropped(CacheVersion version)
     {
         LatestDroppedTimestamp = Math.Max(LatestDroppedTimestamp, version.Timestamp);
@@ -101,7 +105,7 @@ internal sealed class RemoteWriterSet(ulong localWriterId)
             return false;
         foreach (var writer in _writers)
         {
-            // Only recently active writers are checked, because the message may have no status for the others.
+            // Only writers with a recent write are checked, because the message may have no status for the others.
             var isSender = writer.Id == message.SenderId;
             var senderWatermark = isSender ? message.WatermarkAfterWrites : message.GetStatusOrDefault(writer.Id).KnownWatermark;
             if (senderWatermark.Sequence < writer.HighestDroppedSequence && IsRecent(writer.AnnouncedWatermark.Timestamp, nowTimestamp))
@@ -111,7 +115,7 @@ internal sealed class RemoteWriterSet(ulong localWriterId)
         return true;
     }
 
-    /// <summary>Adds the status of every connected or recently active writer to a message.</summary>
+    /// <summary>Adds the status of every writer that is connected or has a recent write.</summary>
     public void AddStatuses(List<WriterStatus> statuses, long nowTimestamp)
     {
         foreach (var writer in _writers)
@@ -121,7 +125,10 @@ internal sealed class RemoteWriterSet(ulong localWriterId)
         }
     }
 
+    // Only a connected writer has a LastReceivedTick. A disconnected writer's next message sets it again.
     private static bool IsConnected(RemoteWriter writer) => writer.LastReceivedTick is not null;
+
+    private static void MarkDisconnected(RemoteWriter writer) => writer.LastReceivedTick = null;
 
     private void Remove(RemoteWriter writer)
     {

@@ -7,11 +7,11 @@ namespace Mosaik.Caching.Protocol;
 /// <see cref="CacheTable"/> when a write is sent. Rewinding the send position resends writes.
 /// </summary>
 /// <remarks>
-/// Writes are numbered consecutively. A watermark is such a sequence number plus an upper bound on the timestamps of the writes up to it.
-/// The three watermarks are ordered Discarded ≤ Sent ≤ Written, and the ring holds the writes after Discarded.
-/// Writes are discarded only when their count exceeds the limit. When long keys use more than <see cref="MaxLongKeyBytes"/> in total, the
-/// oldest are replaced by digests, which are enough for a receiver to invalidate the right entries. A write that a caller is awaiting is
-/// exempt from both limits until it is acknowledged.
+/// <para>Writes are numbered consecutively. A watermark is such a sequence number, together with the time at which that write was appended.
+/// The three watermarks are ordered Discarded ≤ Sent ≤ Written, and the ring holds the writes after Discarded.</para>
+/// <para>The log has two limits. Above <c>maxWrites</c>, the oldest writes are discarded. Above <see cref="MaxLongKeyBytes"/>, the oldest
+/// long keys (longer than <c>MaxShortKeyBytes</c>) are replaced by digests, with which a receiver can still invalidate the right entries.</para>
+/// <para>A write is <i>awaited</i> while its caller waits for the other nodes' acknowledgements. It does not count toward either limit.</para>
 /// </remarks>
 internal sealed class WriteLog(int maxWrites)
 {
@@ -29,6 +29,7 @@ internal sealed class WriteLog(int maxWrites)
     /// <summary>The position up to which writes have been sent. <see cref="Rewind"/> moves it back.</summary>
     public WriteWatermark SentWatermark { get; private set; }
 
+    /// <summary>The last write that was ever sent. <see cref="Rewind"/> does not change it.</summary>
     public long HighestSentSequence { get; private set; }
 
     public bool HasUnsent => SentWatermark.Sequence < WrittenWatermark.Sequence;
@@ -36,7 +37,7 @@ internal sealed class WriteLog(int maxWrites)
     /// <summary>Whether the next write to send holds a key, a digest or a prefix. <see cref="HasUnsent"/> must be true.</summary>
     public KeyMatch NextKeyMatch => GetSlot(SentWatermark.Sequence + 1).Match;
 
-    /// <summary>Adds a write to a key or a key prefix. <paramref name="nowTimestamp"/> is an upper bound on the timestamps of all writes.</summary>
+    /// <summary>Adds a write to a key or a key prefix. No write's version is later than <paramref name="nowTimestamp"/>.</summary>
     public void Append(byte[] key, CacheVersion version, long nowTimestamp, KeyMatch match = KeyMatch.Exact, bool isAwaited = false)
     {
         if (WrittenWatermark.Sequence - DiscardedWatermark.Sequence == _ring.Length)
@@ -73,10 +74,7 @@ internal sealed class WriteLog(int maxWrites)
             SentWatermark = sequence <= DiscardedWatermark.Sequence ? DiscardedWatermark : GetWatermark(sequence);
     }
 
-    /// <summary>
-    /// Enforces the limits on the write count and the key bytes. The log can also exceed them after <see cref="Release"/>, because released
-    /// writes are no longer exempt.
-    /// </summary>
+    /// <summary>Enforces both limits. The log can also exceed them without a new write, when writes are no longer awaited.</summary>
     public void Trim()
     {
         while (WrittenWatermark.Sequence - DiscardedWatermark.Sequence > maxWrites + _awaitedWriteCount)

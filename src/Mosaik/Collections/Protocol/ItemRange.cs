@@ -9,9 +9,9 @@ namespace Mosaik.Collections.Protocol;
 /// limit.
 /// </summary>
 /// <remarks>
-/// The items come from a tree. A <i>packed</i> leaf of that tree still holds its items serialized in one block, which can be sent as it is.
-/// The range is therefore a list of <i>segments</i>, each either a single item or a whole packed leaf.
-/// One instance is reused for all chunks to avoid allocations, because garbage collections are slow on a node with a large state.
+/// <para>The items come from a tree. A <i>packed</i> leaf of that tree holds its items serialized in one block, which can be sent as it is.
+/// The range is therefore a list of <i>segments</i>. Each is either a single item or such a block (<see cref="PackedItems"/>).</para>
+/// <para>One instance is reused for all chunks, because garbage collections are slow on a node with a large state.</para>
 /// </remarks>
 internal sealed class ItemRange
 {
@@ -57,6 +57,7 @@ internal sealed class ItemRange
                     segments[bufferedCount++] = Unsafe.As<StoredItem>(item)!; // leaves hold only items
             }
 
+            // Collect leaves until the buffer is full or the items run out, and only then check the size limit.
             if (bufferedCount < ReadAheadCount && start < end)
                 continue;
             if (!AddWhileFitting(segments[..bufferedCount], maxBytes))

@@ -5,8 +5,8 @@ using PolyType;
 namespace Mosaik.Jobs.Protocol;
 
 /// <summary>
-/// The single command type of a work queue. One command batches all pending requests and job results (settlements) of one process
-/// (docs/protocol/jobs.md#commands).
+/// The single Raft command type of a work queue (docs/protocol/jobs.md#commands). One command batches everything that a process has to send:
+/// its heartbeat, the results of the jobs that it has run (settlements), new jobs, administrative operations, and expired leases.
 /// </summary>
 /// <remarks>Each command carries the settings that apply to its requests, so releases with different settings can share a queue.</remarks>
 [GenerateShape]
@@ -15,8 +15,8 @@ internal sealed partial record JobCommand(
     Settlement[] Settlements, NewJob[] Jobs, QueueOperation[] Operations, LeaseExpiration[] Expirations)
 {
     /// <summary>
-    /// The fields that feature level 2 (the newer command format) adds, such as the administrative requests called controls. Null in a
-    /// command of level 1. <see cref="JobCommandCodec"/> encodes them.
+    /// The fields that version 2 of the command format (feature level 2) adds, or null at level 1. They include the controls, which are the
+    /// administrative requests that <see cref="QueueOperation"/> cannot express. <see cref="JobCommandCodec"/> encodes these fields.
     /// </summary>
     [PropertyShape(Ignore = true)]
     public CommandExtension? Extension { get; init; }
@@ -24,6 +24,7 @@ internal sealed partial record JobCommand(
     /// <summary>Whether the command is within the bounds that the state machine relies on.</summary>
     public bool IsValid() => HasValidSender() && MatchesFeatureLevel() && HasValidLeaseAndOffers() && HasValidSettings() && HasValidItems();
 
+    // The limit on RenewalTicks leaves room to add a lease duration without overflow.
     private bool HasValidSender() => WorkerHeartbeat
         is { Node.Length: <= JobLimits.MaxNameLength, Offers.Length: <= JobLimits.MaxGroups, RenewalTicks: >= 0 and <= long.MaxValue / 2 };
 
@@ -66,7 +67,10 @@ internal sealed partial record JobCommand(
 /// <param name="Offers">The sender's workers.</param>
 internal sealed record WorkerHeartbeat(string Node, long RenewalTicks, long LeaseMs, WorkerOffer[] Offers);
 
-/// <summary>A worker's offer to run up to <c>Slots</c> jobs of a consumer group concurrently.</summary>
+/// <summary>
+/// A worker's offer to run up to <c>Slots</c> jobs of a consumer group concurrently. A job becomes a dead letter once process crashes have
+/// interrupted it <c>MaxCrashes</c> times.
+/// </summary>
 internal readonly record struct WorkerOffer(string Group, int Slots, int MaxCrashes);
 
 /// <summary>
@@ -75,7 +79,7 @@ internal readonly record struct WorkerOffer(string Group, int Slots, int MaxCras
 /// </summary>
 internal sealed record AdmissionSettings(long MaxBytes, long DeduplicationWindowMs, string[] Groups);
 
-/// <summary>The result of a job attempt. The fencing token identifies the attempt.</summary>
+/// <summary>The result of one attempt to run a job. <c>Token</c> is the attempt's fencing token, and <c>DelayMs</c> delays a retry.</summary>
 internal readonly record struct Settlement(long Token, Outcome Outcome, long DelayMs, string Error);
 
 /// <summary>A job to enqueue. The occurrence is null unless the job is recurring.</summary>
@@ -84,10 +88,14 @@ internal readonly record struct NewJob(byte[] Body, long DelayMs, ScheduleOccurr
 /// <summary>One run of a recurring job, scheduled for <c>Time</c> in Unix milliseconds. <c>Definition</c> is the schedule as a string.</summary>
 internal sealed record ScheduleOccurrence(string Name, string Definition, long Time);
 
-/// <summary>An administrative request. For dead letters, an empty name selects all consumer groups and the number 0 selects all jobs.</summary>
+/// <summary>An administrative request.</summary>
+/// <param name="Verb">The action.</param>
+/// <param name="Name">The consumer group, or the schedule to add. For dead letters, an empty name selects all consumer groups.</param>
+/// <param name="Number">The job number of a dead letter, or 0 for all dead letters.</param>
+/// <param name="Definition">The schedule to add, as a string. Empty for other actions.</param>
 internal sealed record QueueOperation(Verb Verb, string Name, long Number, string Definition);
 
-/// <summary>Expires a session's lease, unless the session has renewed the lease since the given renewal.</summary>
+/// <summary>Expires the lease of the process with the id <c>Session</c>, unless it has renewed the lease after <c>RenewalTicks</c>.</summary>
 [StructLayout(LayoutKind.Auto)]
 internal readonly record struct LeaseExpiration(ulong Session, long RenewalTicks);
 
@@ -100,10 +108,10 @@ internal sealed partial record JobReply(int[] Results)
 
     public const int Accepted = 1, Full = -1, TooManyGroups = -2, GroupInUse = -3;
 
-    /// <summary>Results that the local session, rather than the state machine, reports when a request times out.</summary>
+    /// <summary>Results that the sending process, rather than the state machine, reports when a request times out.</summary>
     public const int NotSubmitted = -4, Unknown = -5;
 
-    /// <summary>The job exceeds the quota of a consumer group. Such a job does not wait, because it would block the jobs of other groups.</summary>
+    /// <summary>The job exceeds a consumer group's quota. It fails immediately, because waiting would block other groups' jobs.</summary>
     public const int GroupFull = -6;
 }
 
@@ -116,7 +124,7 @@ internal enum Outcome : byte
     /// <summary>The job was not started, was canceled or was postponed. The attempt is not counted.</summary>
     Returned,
 
-    /// <summary>The worker's release cannot deserialize the job. The attempt is not counted.</summary>
+    /// <summary>The worker's application version cannot deserialize the job. The attempt is not counted.</summary>
     Declined,
 
     /// <summary>The job has failed permanently, and is deleted instead of becoming a dead letter. Requires feature level 2.</summary>

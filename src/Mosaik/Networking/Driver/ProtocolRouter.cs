@@ -65,7 +65,9 @@ internal sealed class ProtocolRouter(
             if (_routes.ContainsKey(protocol.Alpn))
                 return false;
             _routes = _routes.Concat(CreateRoutes(protocol, handler)).ToFrozenDictionary(StringComparer.Ordinal);
-            _acceptedAlpn.AddRange(protocol.AcceptedAlpn.Reverse()); // a peer that offers several names gets the first in this list
+
+            // A peer that offers several names gets the first match in this list. Reversing puts the primary name last.
+            _acceptedAlpn.AddRange(protocol.AcceptedAlpn.Reverse());
             transport.SetAcceptedAlpn([.. _acceptedAlpn]);
             return true;
         }

@@ -19,6 +19,7 @@ internal sealed class RowCodec<TKey, TValue>(StoreId store, ValueCodec<TValue> v
 
     public byte[] EncodeSortKey(TKey key) => EncodeBound(key).SortKey;
 
+    /// <summary>Encodes a key for use as the start or end of a key range.</summary>
     public KeyBound EncodeBound(TKey key) =>
         key is null ? throw new ArgumentNullException(nameof(key)) : KeyEncoder.EncodeBound(CanonicalCodec<TKey>.Instance.Converter.Encode(in key));
 
@@ -47,6 +48,7 @@ internal sealed class RowCodec<TKey, TValue>(StoreId store, ValueCodec<TValue> v
         return new RowWrite(WriteKind.Set, sortKey, TableItem.EncodeContent(keyBytes, valueBytes), lifetime.Kind, lifetime.Milliseconds);
     }
 
+    /// <summary>Encodes a write without a value: a removal, or a touch, which changes only the row's time to live.</summary>
     public RowWrite EncodeRemoveOrTouch(WriteKind kind, TKey key, RowLifetime lifetime = default)
     {
         var sortKey = EncodeSortKey(key);

@@ -14,8 +14,9 @@ namespace Mosaik.Tables.Protocol;
 /// <remarks>
 /// <para>The key type is flattened into fields, each with a function that reads the postcard form and writes the sortable form. For example,
 /// the key (5, "a") becomes <c>81 05</c> (sign and length, value) followed by <c>61 00 00</c> (bytes, terminator).</para>
-/// <para>Sort keys are persisted and must be the same on all nodes. The fields are therefore derived from the key's layout (schema), which
-/// the nodes verify, instead of from the .NET type as in <see cref="SortKeyEncoders"/>. This also lets the CLI write keys.</para>
+/// <para>Sort keys are persisted and must be the same on all replicas. The fields are therefore derived from the key's layout (schema), which
+/// the replicas verify, instead of from the .NET type. This also lets the CLI write keys. A layout lists its types in <c>Nodes</c>, and its
+/// top-level types in <c>Roles</c>. The first role is the key.</para>
 /// </remarks>
 internal sealed class TableKeyEncoder
 {
@@ -23,7 +24,7 @@ internal sealed class TableKeyEncoder
 
     private readonly Field[] _fields;
     private readonly List<PostcardConverter?>? _converters; // by type index; null if only the layout is known, not the .NET types
-    private int _nodeCount; // the layout nodes (types) that CreateFields has visited
+    private int _nodeCount;
 
     /// <exception cref="NotSupportedException">The type cannot be ordered.</exception>
     public TableKeyEncoder(Layout layout, int typeIndex, List<PostcardConverter?>? converters = null)
@@ -32,12 +33,12 @@ internal sealed class TableKeyEncoder
         _fields = CreateFields(layout, typeIndex);
     }
 
-    /// <summary>Converts one field, and returns false for malformed input. The Write helpers return true so that they can follow a read.</summary>
+    /// <summary>Converts one field. Returns false for malformed input. WriteNumber and WriteBytes return true only to allow chaining.</summary>
     private delegate bool Transcoder(ref PostcardReader reader, ref PostcardWriter writer, List<int>? signedEnumOffsets);
 
     /// <summary>
-    /// Whether the key contains an enum with negative values. Enums are encoded as unsigned numbers, so those values are stored last, and
-    /// readers must correct the order with <see cref="SignedEnumOrder"/>.
+    /// Whether the key contains an enum with negative values. Enums are encoded as unsigned numbers, so those values sort last. Readers
+    /// correct the order with <see cref="SignedEnumOrder"/>, which needs the enums' byte offsets in the sort key (<c>signedEnumOffsets</c>).
     /// </summary>
     public bool HasSignedEnums { get; private set; }
 
@@ -54,9 +55,9 @@ internal sealed class TableKeyEncoder
         return EncoderCache<T>.Instance = new(layout, layout.Roles[0].Type, builder.Converters);
     }
 
-    public static TableKeyEncoder Create(Layout layout) => new(layout, layout.Roles[0].Type); // the layout's first root type is the key
+    public static TableKeyEncoder Create(Layout layout) => new(layout, layout.Roles[0].Type);
 
-    /// <summary>Returns the sort key, together with the byte offsets of its signed enums.</summary>
+    /// <summary>Returns the sort key and the offsets of its signed enums. Together, they can serve as a bound of a key range.</summary>
     /// <exception cref="ArgumentException">The bytes are not a key of the type.</exception>
     public KeyBound EncodeBound(ReadOnlySpan<byte> key)
     {

@@ -7,7 +7,7 @@ namespace Mosaik.Collections.Driver.Migrating;
 
 /// <summary>
 /// The old collection from which a migration copies its items. This class keeps that source <i>sealed</i> (read-only), so that the copy
-/// misses no write, and checks whether the source exists. Only a collection with a quorum (<c>Safety.Digest</c> is not null) can be sealed.
+/// misses no write, and checks whether the source exists.
 /// </summary>
 internal sealed class MigrationSource(CollectionReader source, GroupsContext context)
 {
@@ -15,7 +15,7 @@ internal sealed class MigrationSource(CollectionReader source, GroupsContext con
 
     public bool IsSealed => Instance.Group.IsSealed;
 
-    /// <summary>Whether this node requires the source to stay sealed.</summary>
+    /// <summary>Whether this migration requires the source to stay sealed. The source's Raft group counts such migrations.</summary>
     public bool RequiresSeal
     {
         get;
@@ -27,11 +27,12 @@ internal sealed class MigrationSource(CollectionReader source, GroupsContext con
         }
     }
 
-    /// <summary>Whether the source does not exist: its local log is empty, and no peer reports it as bootstrapped.</summary>
+    /// <summary>Whether the source does not exist: no data is being loaded, its log is empty, and no peer reports it as bootstrapped.</summary>
     public bool IsAbsent => !Instance.Group.Quota.IsLoading && Instance.Group.LogPosition.Index.IsZero && !IsBootstrappedOnAnyPeer;
 
     private CollectionInstance Instance => source.SharedInstance;
 
+    // A definition is a group's name and settings. includeInferred also matches peers that announce only the group's id.
     private bool IsBootstrappedOnAnyPeer => context.Definitions.Peers.Find(Instance.Group.Definition, includeInferred: true)
         .Exists(static peer => peer.HasFlags(GroupStateFlags.Bootstrapped));
 
@@ -42,6 +43,7 @@ internal sealed class MigrationSource(CollectionReader source, GroupsContext con
     public static bool WasWritten(CollectionInstance collection) =>
         collection.Group.When.Status.Current.Core.History is { } history && history.FirstWriteAt < AgreedClock.MaxTimestamp;
 
+    /// <summary>Only a collection with a quorum can be sealed. The safety mode without a quorum is the only one without a digest.</summary>
     public static bool CanBeSealed(CollectionReader source) => source.SharedInstance.Options.Safety.Digest is not null;
 
     /// <summary>
@@ -53,9 +55,9 @@ internal sealed class MigrationSource(CollectionReader source, GroupsContext con
         : await Instance.Group.RequestSealAsync().ConfigureAwait(false);
 
     /// <summary>
-    /// Detects a misspelled source name. If the source was never written, looks for a collection of the same kind and types that this node
-    /// has not opened, which is probably the intended source. Returns a description of that collection, or null if there is none, as in a
-    /// new installation.
+    /// Detects a misspelled source name, which would bootstrap a new, empty source. If the source was never written, looks for a collection of
+    /// the same kind and types that this node has not opened. That is probably the intended source. Returns a description of that collection,
+    /// or null if there is none, as in a new installation.
     /// </summary>
     public async ValueTask<string?> FindIntendedSourceAsync()
     {

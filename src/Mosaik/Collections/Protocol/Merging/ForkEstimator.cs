@@ -11,13 +11,14 @@ namespace Mosaik.Collections.Protocol.Merging;
 /// the other side's log wins, the local entries after the fork point must be merged into that log.
 /// </summary>
 /// <remarks>
-/// Between .NET members, comparing the <i>term histories</i> (the last entry of each term, part of a <see cref="CausalHistory"/>) gives the
-/// exact point. Members that run the Rust implementation (<i>legacy peers</i>) send no term history, and two Rust leaders can use the same
-/// term. This class therefore watches commits and <i>bonds</i> (connections between members) through its <c>On…</c> methods, and tracks the
-/// last local entry that could have reached the members that were lost. <see cref="Estimate"/> uses that entry as a bound.
+/// <para>Between .NET members, the fork point is exact. They exchange <i>term histories</i>, which list the last entry of each term
+/// (<c>CausalHistory.Terms</c>). That works because a term with a .NET leader is <i>unique</i>: no other leader has used it.</para>
+/// <para>Members that run the Rust implementation (<i>legacy peers</i>) send no term history, and two Rust leaders can use the same term.
+/// The <c>On…</c> methods therefore track the last local entry that could have reached the <i>lost peers</i>, which are the members that a
+/// partition has cut off. <see cref="Estimate"/> uses that entry as an upper bound.</para>
 /// <para>For example, a partition starts at index 100, and this node's side continues to 120. Later, a Rust leader from the other side
-/// sends a snapshot. The lost members can have received at most entry 100, so entries 101 to 120 must be merged.</para>
-/// <para><c>host</c> is this node's Raft core. A <see cref="LogCursor"/> is the term and index of an entry.</para>
+/// sends a snapshot. The lost peers can have received at most entry 100, so entries 101 to 120 must be merged.</para>
+/// <para><c>host</c> is this node's Raft core, a <i>bond</i> is the connection to a member, and a cursor is an entry's term and index.</para>
 /// </remarks>
 internal sealed class ForkEstimator
 {
@@ -26,19 +27,16 @@ internal sealed class ForkEstimator
     private static readonly TimeSpan NewBondMaxAge = TimeSpan.FromSeconds(10);
 
     private readonly LogTimeline _timeline = new(); // where the log ended, and who was the leader, at past times
-
-    // The terms that had a .NET leader. Each such term is unique: no other leader has used it.
     private readonly List<Term> _uniqueTerms = [];
 
     // The connected members that replicate the local log: they have requested a catch-up from this node, or connected while the log was
     // empty.
     private readonly HashSet<PeerId> _replicatingPeers = [];
 
-    // The last entry that was replicated to members that are now unreachable. It can be well before the end of the local log, because
-    // detecting a lost member takes seconds.
+    // This entry can be well before the end of the local log, because detecting a lost peer takes seconds.
     private LogCursor _lastEntryOnLostPeers;
 
-    // When the first connection was lost in the latest partition, and the commit index at that time, before the quorum shrank.
+    // When the latest partition broke its first connection, and the commit index at that time. Later commits may involve only this side.
     private (TimeSpan At, LogIndex Committed) _firstDisconnect;
 
     // The end of the log when this node lost its last connection. Reset to null once this node has sent its state to another member.
@@ -51,8 +49,9 @@ internal sealed class ForkEstimator
     public static bool IsNewBond(BondView bond, TimeSpan now) => now < bond.EstablishedAt + NewBondMaxAge;
 
     /// <summary>
-    /// Reconstructs a Rust leader's history from its last known entry, <paramref name="end"/>. All later entries have that leader's term.
-    /// Returns null if the leader runs .NET, or the entry cannot be part of the snapshot that ends at <paramref name="lastIncluded"/>.
+    /// Reconstructs the term history that a Rust leader does not send with its snapshot. <paramref name="end"/> is the leader's upper bound on
+    /// the fork point, and <paramref name="lastIncluded"/> is the snapshot's last entry. The entries in between have that leader's term.
+    /// Returns null if the leader runs .NET, or if <paramref name="end"/> cannot be part of the snapshot.
     /// </summary>
     public static CausalHistory? InferRustLeaderHistory(ISyncHost host, CausalHistory localHistory, LogCursor? end, LogCursor lastIncluded)
     {
@@ -69,32 +68,37 @@ internal sealed class ForkEstimator
         !host.HasHadLegacyPeer || localHistory.Terms.TermEnds.All(end => end.Index < fromIndex || end.Term.IsZero || IsUniqueTerm(end.Term));
 
     /// <summary>
-    /// Estimates the fork point as the earliest of three bounds: the result of comparing the term histories
-    /// (<paramref name="forkFromTerms"/>), the leader's <paramref name="upperBound"/>, and the last entry that this node could have
-    /// replicated.
+    /// Estimates the fork point as the earliest of three bounds. Each bound is null if it is unknown.
+    /// <list type="bullet">
+    /// <item><paramref name="forkFromTerms"/>, the result of comparing the term histories.</item>
+    /// <item><paramref name="upperBound"/>, which the leader has reported.</item>
+    /// <item>The last local entry that can have reached the other side.</item>
+    /// </list>
     /// </summary>
     public (LogCursor? Fork, bool IsExact) Estimate(
         ISyncHost host, CausalHistory localHistory, CausalHistory? remoteHistory, LogCursor? forkFromTerms, LogCursor? upperBound)
     {
-        // If the remote history has no term in common with the local history, it starts at a snapshot that came from Rust members.
-        // Without a remote history, the snapshot is from Rust unless the leader runs .NET.
+        // Comparing the term histories fails in two cases. If the histories share no term, the remote one starts at a snapshot from Rust
+        // members. If there is no remote history, the snapshot is from Rust unless the leader runs .NET.
         var mayBeFromRust = forkFromTerms is null && host.HasHadLegacyPeer;
         var isFromRust = mayBeFromRust && (remoteHistory is not null || !HasDotNetLeader(host));
 
         // Two facts limit what was replicated. First, no entry left this node after the node became isolated. Second, a Rust log from
-        // the other side of a partition contains at most the local entries that the lost members had.
+        // the other side of a partition contains at most the local entries that the lost peers had.
         var lastReplicatedEntry = GetEarlier(
             _logEndAtIsolation,
             isFromRust && IsFromOtherSide(host, upperBound ?? remoteHistory?.Terms.TermEnds[0]) ? _lastEntryOnLostPeers : null);
         if (lastReplicatedEntry == LogCursor.Zero || forkFromTerms == LogCursor.Zero)
             return (LogCursor.Zero, IsExact: true); // the logs share nothing
+
+        // Without a comparison, the logs agree at most up to where this node's last committed term ends in the remote log.
         var boundFromTerms = forkFromTerms ?? remoteHistory?.Terms.FindLastEntry(host.Committed.Term);
         var fork = GetEarlier(boundFromTerms, GetEarlier(upperBound, lastReplicatedEntry));
         var isExact = forkFromTerms is { } sharedEntry && AreEntriesUnique(host, localHistory, sharedEntry.Index);
         return (fork, isExact);
     }
 
-    // Called whenever the group's event loop advances the snapshot provider.
+    // Called regularly by the group's event loop.
     public void OnAdvance(ISyncHost host)
     {
         // After a restart, assume that the whole restored log may have been replicated.
@@ -120,13 +124,15 @@ internal sealed class ForkEstimator
     }
 
     /// <summary>
-    /// Learns from a snapshot offer which other terms had a .NET leader. A term had a .NET leader if it contains a command with a merge tag
-    /// (a trailing byte that Rust leaders strip), or if a member has claimed (started to merge) entries of the term.
+    /// Learns further unique terms from a snapshot offer. Two traces of earlier merges show that a term had a .NET leader.
     /// </summary>
     public void OnSnapshotFetched(SnapshotOffer offer, CausalHistory localHistory, CollectionCore core)
     {
+        // The commands that a merge writes end with a tag byte, which a Rust leader would strip. Suffix has the sender's latest log entries.
         var taggedEntries = offer.Suffix?.Entries.Where(entry => MergeMarker.HasMergeTag(core, entry.Bytes.Span)) ?? [];
         var taggedTerms = taggedEntries.Select(static entry => entry.Term);
+
+        // ClaimedEntries has, per term, the last index that some member has started to merge.
         var localTerms = localHistory.Terms.TermEnds.Select(static end => end.Term);
         var claimedTerms = localTerms.Where(term => offer.CausalHistory is { } remoteHistory && remoteHistory.ClaimedEntries[term.Value] > 0);
 
@@ -203,14 +209,15 @@ internal sealed class ForkEstimator
     /// </summary>
     private bool IsFromOtherSide(ISyncHost host, LogCursor? entry)
     {
-        // The remote log extends the local log within the same term. This does not apply if the two logs were bootstrapped separately.
+        // A remote log that extends the local log within the same term is from this side. The exception is if the lost peers have no local
+        // entry: they may then have bootstrapped their own log, with the same term.
         var extendsLocalLog = entry is { } remoteEntry && remoteEntry.Term == host.Committed.Term && remoteEntry.Index >= host.Committed.Index;
         if (extendsLocalLog && !_lastEntryOnLostPeers.Index.IsZero)
             return false;
 
-        // If this node never saw a leader in the entry's term, the entry may come from a side that this node has not yet reconnected to.
-        var lastLeaderTerm = _lastTwoTermsWithLeader.Last == host.Term ? _lastTwoTermsWithLeader.Previous : _lastTwoTermsWithLeader.Last;
-        var isOtherSide = entry is { Term: var term } && term < host.Term && term > host.Log.Last.Term && term > lastLeaderTerm;
+        // An entry from a past term in which this node saw no leader may come from a side that this node has not yet reconnected to.
+        var lastPastTermWithLeader = _lastTwoTermsWithLeader.Last == host.Term ? _lastTwoTermsWithLeader.Previous : _lastTwoTermsWithLeader.Last;
+        var isOtherSide = entry is { Term: var term } && term < host.Term && term > host.Log.Last.Term && term > lastPastTermWithLeader;
 
         // A newly connected member that does not replicate the local log also suggests that a partition has just healed.
         foreach (var bond in host.Bonds)

@@ -12,11 +12,17 @@ namespace Mosaik.Collections.Protocol.Sync;
 /// <summary>
 /// The messages with which a lagging member of a collection requests and fetches a snapshot. A snapshot is identified by the last log entry
 /// that it includes. The member sends a <see cref="Request"/>, receives an <see cref="Offer"/> from each member that can serve it, and then
-/// sends a <see cref="Fetch"/> for each <see cref="Chunk"/>. .NET members append optional type-length-value (TLV) fields, the extensions,
-/// which Rust members do not support. They carry the voter set, and what is needed to merge two logs after a partition: the <i>lineage</i>
-/// (the id of the bootstrap that started a log), the <i>causal history</i> (a summary of the entries that a state reflects), and the
-/// <i>suffix</i> (the sender's entries since the logs diverged).
+/// sends a <see cref="Fetch"/> for each <see cref="Chunk"/>.
 /// </summary>
+/// <remarks>
+/// .NET members append optional type-length-value (TLV) fields. Rust members do not support these extensions. One field has the voter set.
+/// The others are needed to merge two logs after a network partition:
+/// <list type="bullet">
+/// <item><c>Lineage</c> is the id of the bootstrap that started the sender's log.</item>
+/// <item><c>CausalHistory</c> summarizes which log entries the sender's state reflects.</item>
+/// <item><c>Suffix</c> has the sender's entries since the logs diverged.</item>
+/// </list>
+/// </remarks>
 internal abstract record SnapshotMessage
 {
     private const ulong VotersTlvType = 0x13;
@@ -136,7 +142,9 @@ internal abstract record SnapshotMessage
         if (!supportsExtensions || reader.IsAtEnd)
             return new Request(LastCommitted: null, Lineage: null);
         var lastCommitted = reader.ReadCursor();
-        var historyBytes = TermHistory.FindField(reader); // searches a copy of the reader
+
+        // The TLV fields are read twice: FindField looks for the history in a copy of the reader, and MessageTail then reads the lineage.
+        var historyBytes = TermHistory.FindField(reader);
         var history = historyBytes.IsEmpty ? null : CausalHistory.Read(historyBytes);
         return MessageTail.TryRead(ref reader, supportsExtensions, out var tail) && (historyBytes.IsEmpty || history is not null)
             ? new Request(lastCommitted, tail.Lineage, history)

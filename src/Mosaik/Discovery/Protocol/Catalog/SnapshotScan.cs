@@ -82,6 +82,8 @@ internal sealed class SnapshotScan
         long nowMs)
     {
         var start = reader.Position;
+
+        // Read only as far as the peer id, which starts the address. The layout receives the offsets of the entry's fields.
         if (!PeerEntryLayout.TryReadHead(ref reader, out var layout))
             return false;
         var id = PeerId.FromRawUnchecked(payload.Span.Slice(start + layout.AddressStart, PeerId.Length));
@@ -94,7 +96,7 @@ internal sealed class SnapshotScan
                 SenderNetwork ??= storedEntry.NetworkId;
                 SenderVersion = storedEntry.Version;
             }
-            return reader.TryReadRaw(storedEntry.Bytes.Length - (reader.Position - start), out _);
+            return reader.TryReadRaw(storedEntry.Bytes.Length - (reader.Position - start), out _); // skips the rest of the entry
         }
         if (!PeerEntryLayout.TryReadRest(ref reader, ref layout) || !reader.TryReadRaw(Signature.Length, out _))
             return false;

@@ -12,7 +12,7 @@ internal sealed class BackupException(BackupProblem problem, string message, Exc
 
     public override bool IsTransient => problem == BackupProblem.Unreachable;
 
-    /// <summary>The latest time whose restore does not need the missing or damaged object, or null if there is no such time.</summary>
+    /// <summary>The latest point in time that can be restored without the missing or damaged object, or null if there is none.</summary>
     public DateTimeOffset? LastUsableTime { get; private init; }
 
     /// <summary>Creates the error for a missing or damaged object. <paramref name="lastUsableTime"/> is in Unix milliseconds.</summary>

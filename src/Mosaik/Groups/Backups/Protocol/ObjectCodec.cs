@@ -11,6 +11,7 @@ namespace Mosaik.Groups.Backups.Protocol;
 /// Adds a checksum and optional encryption to an object, a named blob in the backup store (docs/protocol/continuous-backup.md#envelope).
 /// Both cover the object's name, so an object under another name counts as damaged. Thread-safe.
 /// </summary>
+/// <remarks>The format is: magic, format version, cipher, body, checksum. An encrypted body has a salt before it and a tag after it.</remarks>
 internal sealed class ObjectCodec(string? key, string? previousKey)
 {
     public const int MaxOverhead = HeaderBytes + SaltBytes + TagBytes + ChecksumBytes;
@@ -21,7 +22,7 @@ internal sealed class ObjectCodec(string? key, string? previousKey)
     // A constant nonce is safe, because every object has its own derived key.
     private static readonly byte[] Nonce = new byte[12];
 
-    /// <summary>The codec for objects without application data, which must outlive a key rotation.</summary>
+    /// <summary>The codec for objects that hold no application data and must stay readable after a key rotation.</summary>
     public static ObjectCodec Plaintext { get; } = new(null, null);
 
     public bool IsEncrypting => key is not null;

@@ -54,7 +54,7 @@ internal sealed class BondQueue(bool canRepairGaps = true)
         {
             if (_isClosed)
                 return Result.Closed;
-            var exceedsLimit = _bytes > 0 && _bytes + frame.Bytes.Length > MaxBytes;
+            var exceedsLimit = _bytes > 0 && _bytes + frame.Bytes.Length > MaxBytes; // an empty queue accepts a frame of any size
             if (kind.MayBeDropped(canRepairGaps) && (_bytes > SoftLimitBytes || exceedsLimit))
                 return Result.Skipped;
             if (_frames.Count >= MaxMessages || exceedsLimit)

@@ -33,11 +33,12 @@ internal static class CommandEncoder
         var totalBytes = 0L;
         for (var i = 0; i < commands.Length; i++)
         {
-            writer.Write([(byte)EntryKind.Command]); // this one-byte prefix lets the leader use the buffer as a log entry without copying
+            // The returned command excludes this byte. It precedes the command in memory, so that the leader can form a log entry without copying.
+            writer.Write([(byte)EntryKind.Command]);
             var start = writer.WrittenCount;
-            if (options.AgreesOnTime)
+            if (options.AgreesOnTime) // the group has a replicated clock
                 writer.Write(TimestampPlaceholder); // the leader assigns the timestamp
-            if (options.RepeatableCalls)
+            if (options.RepeatableCalls) // the group deduplicates retried calls
                 CallEnvelope.Write(deduplicationId, writer);
             var payloadStart = writer.WrittenCount;
             Encode(codec, commands[i], writer);

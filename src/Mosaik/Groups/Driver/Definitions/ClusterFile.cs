@@ -5,8 +5,9 @@ using Mosaik.Waiting;
 namespace Mosaik.Groups.Driver.Definitions;
 
 /// <summary>
-/// Persists the cluster ids in the data directory. A cluster can have several ids (UUIDs), because several group leaders may create one
-/// concurrently (docs/protocol/definitions.md#cluster-id). Thread-safe.
+/// Persists the cluster ids in the data directory. A cluster id is a UUID that distinguishes an existing cluster from a newly created, empty
+/// one. The leader of a group with a quorum creates an id if it knows of none. Leaders may do so concurrently, which results in several ids
+/// (docs/protocol/definitions.md#cluster-id). Thread-safe.
 /// </summary>
 internal sealed class ClusterFile(GroupsContext context, NodeDataDirectory dataDirectory)
 {

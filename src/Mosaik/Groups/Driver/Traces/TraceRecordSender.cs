@@ -76,6 +76,7 @@ internal sealed class TraceRecordSender(LocalNode node, GroupsContext context) :
         }
     }
 
+    // The queue's sender returns when it is idle or has failed. Run it again if a record has arrived in the meantime.
     private async Task RunAsync(PeerTraceQueue queue)
     {
         bool isFinished;

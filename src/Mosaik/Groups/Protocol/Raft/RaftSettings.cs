@@ -5,8 +5,13 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Groups.Protocol.Raft;
 
-/// <summary>The fixed configuration of a <see cref="RaftCore"/>. The code that creates it must validate it.</summary>
-/// <remarks>The properties with a <c>set</c> accessor depend on the disk's contents. They are set only before the core starts.</remarks>
+/// <summary>The configuration of a <see cref="RaftCore"/>. The code that creates it must validate it.</summary>
+/// <remarks>
+/// <para>A group has one of two safety modes. Majority mode is standard Raft, in which a commit needs a quorum of a replicated voter set.
+/// Available mode has no voter set, and each side of a network partition elects a leader and accepts writes.</para>
+/// <para>Only <see cref="TimeoutExtension"/> changes while the core runs. The other properties with a <c>set</c> accessor depend on the
+/// disk's contents, and are set before the core starts.</para>
+/// </remarks>
 internal sealed record RaftSettings
 {
     private readonly (TimeSpan Normal, TimeSpan Fallback) _configuredTimeouts = (TimeSpan.FromSeconds(2), TimeSpan.Zero);
@@ -34,12 +39,13 @@ internal sealed record RaftSettings
     public IReadOnlyList<VoterRecord> StoredVoters { get; set; } = [];
 
     /// <summary>
-    /// In Majority mode, whether a voter without a replacement delays its shutdown while the remaining members need it for their quorum.
+    /// In Majority mode, whether a voter delays its shutdown if no other member can replace it and the group would lose its quorum.
     /// </summary>
     public bool PreservesQuorumOnShutdown { get; init; }
 
     /// <summary>
-    /// In Majority mode, the maximum number of voters that may be running during bootstrap. 0 means 2 × <see cref="InitialVoterCount"/> − 1.
+    /// In Majority mode, the maximum number of voters that may be running during bootstrap. A bootstrap needs a majority of this number, so
+    /// that two sets of nodes cannot both bootstrap the group. 0 means 2 × <see cref="InitialVoterCount"/> − 1.
     /// </summary>
     public int MaxBootstrapMembers { get; init; }
 
@@ -67,10 +73,13 @@ internal sealed record RaftSettings
     /// <summary>The minimum time without a leader before a node campaigns.</summary>
     public TimeSpan ElectionTimeout { get => _configuredTimeouts.Normal + TimeoutExtension; init => _configuredTimeouts.Normal = value; }
 
-    /// <summary>The election timeout without <see cref="TimeoutExtension"/>. Heartbeats must fit it, because followers may have no extension.</summary>
+    /// <summary>
+    /// The election timeout without <see cref="TimeoutExtension"/>. A leader must send heartbeats within this time, because its followers may
+    /// not have extended their timeouts.
+    /// </summary>
     public TimeSpan BaseElectionTimeout => _configuredTimeouts.Normal;
 
-    /// <summary>A temporary addition to <see cref="ElectionTimeout"/> and <see cref="FallbackElectionTimeout"/>.</summary>
+    /// <summary>A temporary addition to both election timeouts, while many groups start at once or votes are slow to persist.</summary>
     public TimeSpan TimeoutExtension { get; set; }
 
     /// <summary>The election timeout to use when pre-vote is unavailable. The default is <see cref="ElectionTimeout"/>.</summary>
@@ -124,6 +133,7 @@ internal sealed record RaftSettings
     /// <summary>The maximum size of the entries that are buffered during a catch-up, in bytes.</summary>
     public long MaxBufferedBytes { get; init; } = 64L * 1024 * 1024;
 
+    /// <summary>The catch-up limits that depend on the size of the process's heap.</summary>
     public HeapLimits Heap { get; init; } = new();
 
     /// <summary>The number of entries per request when catching up by log replay.</summary>
@@ -135,7 +145,7 @@ internal sealed record RaftSettings
     /// <summary>How long a log replay request waits for its response.</summary>
     public TimeSpan ReplayFetchTimeout { get; init; } = TimeSpan.FromSeconds(25);
 
-    /// <summary>Whether the safety mode is Majority, in which entries have a kind byte and quorums come from a voter set.</summary>
+    /// <summary>Whether the safety mode is Majority rather than Available.</summary>
     public bool IsMajorityMode => InitialVoterCount > 0;
 
     public GroupMember Member => new(LocalId, Incarnation);

@@ -3,13 +3,13 @@ using System.Runtime.InteropServices;
 namespace Mosaik.Groups.Protocol.Traces;
 
 /// <summary>
-/// Matches applied batches with the traces of their callers. Log entries carry no trace context, so the callers' nodes send it in separate
-/// records, which usually arrive shortly after the commands were applied.
+/// Matches the batches of Raft commands that this member has applied with the distributed traces of their callers. Log entries carry no trace
+/// context, so the callers' nodes send it in separate records, which usually arrive shortly after the commands were applied.
 /// </summary>
 /// <remarks>
 /// <para>Batches and records are kept for <see cref="Retention"/>. Each overlap of a batch and a record yields a child span of the call. A
-/// batch that expires or is evicted without a match yields a root span, so no batch is omitted or reported twice.</para> <para>Only the
-/// group's event loop uses this class. The owner emits the <see cref="Spans"/> and clears the list.</para>
+/// batch that expires or is evicted without a match yields a root span, so no batch is omitted or reported twice.</para>
+/// <para>Only the group's event loop uses this class. The owner emits the <see cref="Spans"/> and clears the list.</para>
 /// </remarks>
 internal sealed class TraceCorrelator
 {
@@ -20,7 +20,7 @@ internal sealed class TraceCorrelator
 
     public static readonly TimeSpan Retention = TimeSpan.FromSeconds(10);
 
-    // Ordered by log position and time. The items before the head have been released.
+    // Ordered by log position and time. The items before index _head count as removed.
     private readonly List<RetainedBatch> _batches = [];
     private int _head;
 
@@ -57,7 +57,7 @@ internal sealed class TraceCorrelator
             var isMatch = TryMatch(record, batch);
             isMatched |= isMatch;
             if (record.Range.End > batch.Range.End)
-                continue;
+                continue; // the record also covers later commands
             _records.RemoveAt(i--);
             if (!isMatch)
                 DroppedCount++; // a different entry was committed at the record's position
@@ -116,7 +116,7 @@ internal sealed class TraceCorrelator
         DroppedCount += expiredCount;
     }
 
-    /// <summary>Releases all batches and records when the group stops.</summary>
+    /// <summary>Removes all batches and records when the group stops.</summary>
     public void Flush()
     {
         RemoveOldest(_batches.Count - _head);
@@ -159,6 +159,7 @@ internal sealed class TraceCorrelator
                 Spans.Add(new ApplySpan(default, oldest.Batch));
         }
 
+        // Shifting the list is costly, so wait until all items, or many, count as removed.
         if (_head < _batches.Count && _head < MaxBatches)
             return;
         _batches.RemoveRange(0, _head);

@@ -5,9 +5,12 @@ using Mosaik.Primitives;
 namespace Mosaik.Monitoring.Protocol.Analysis;
 
 // Diagnoses nodes that are down or cannot reach each other, for "mosaik status" and the health checks. The "watcher" is the node that runs
-// this analysis. It polls all nodes, which also probe each other, and collects the results in _overview.
-// Each rule adds at most one Problem(level, summary, cause, impact, fix), whose Subjects are the affected Raft groups and streams.
-// A node or group is "explained" if an earlier rule has reported it. A "degraded" group is missing voters but still has its quorum.
+// this analysis. It polls all nodes, which also probe each other, and collects the results in _overview. A node is "unresponsive" if it
+// answers neither the watcher nor the other nodes.
+//
+// Each rule (a Find method) adds at most one Problem(level, summary, cause, impact, fix), whose Subjects are the affected groups and streams.
+// A rule skips the nodes and groups that an earlier rule has "explained". A "degraded" group is missing voters but still has its quorum.
+//
 // FormatGroupSentence(groups, singular, plural) returns the groups' names followed by the matching ending, or "" if there are no groups.
 internal sealed partial class HealthAnalyzer
 {
@@ -42,8 +45,10 @@ internal sealed partial class HealthAnalyzer
             .Where(group => failingProbes.Any(path => IsMember(group, path.From) && IsMember(group, path.To))).ToList();
         var groupsWithoutQuorum = partitionedGroups.FindAll(LacksQuorum);
 
-        // A group that needs no quorum accepts writes on every side. Quorum is also 0 before the bootstrap, but then voters are missing.
-        var splitBrainGroups = sides.Count == 0 ? [] : partitionedGroups.FindAll(static group => group is { Quorum: 0, MissingVotersText: null });
+        // A group that needs no quorum accepts writes on every side. A group that is still waiting for its first voters also has Quorum 0,
+        // but reports those voters as missing.
+        static bool NeedsNoQuorum(GroupView group) => group is { Quorum: 0, MissingVotersText: null };
+        var splitBrainGroups = sides.Count == 0 ? [] : partitionedGroups.FindAll(NeedsNoQuorum);
         var streams = _overview.Streams
             .Where(stream => stream.Consumers.Any(c => stream.Producers.Any(p => _brokenPaths.IsBrokenBetween(p, c.Node)))).ToList();
 
@@ -86,8 +91,8 @@ internal sealed partial class HealthAnalyzer
     }
 
     /// <summary>
-    /// Returns a summary and the names of the disconnected nodes or sides. <c>IsPartition</c> is false if only a single node is isolated or
-    /// only individual paths are broken.
+    /// <c>Parties</c> names the disconnected nodes or sides, to complete the phrase "between …". <c>IsPartition</c> is false if only a single
+    /// node is isolated or only individual paths are broken.
     /// </summary>
     private (string Summary, string Parties, bool IsPartition) DescribePartition(List<List<PeerId>> sides)
     {
@@ -133,7 +138,7 @@ internal sealed partial class HealthAnalyzer
         var groupsWithoutQuorum = affectedGroups.FindAll(group => LacksQuorum(group) && group.Voters.Any(IsUnresponsive));
         var degradedGroups = affectedGroups.FindAll(IsDegraded);
         var groupsWithoutMembers = affectedGroups.FindAll(group => group.Members.All(member => IsUnresponsive(member.Node)));
-        var singleCopyGroups = affectedGroups
+        var singleCopyGroups = affectedGroups // not stored on disk, and only one member is left
             .FindAll(group => group is { Quorum: 0, IsStored: false } && group.Members.Count(member => !IsUnresponsive(member.Node)) == 1);
         var streamsWithoutProducer = _overview.Streams
             .Where(stream => stream is { Producers.Count: > 0, Consumers.Count: > 0 } && stream.Producers.All(IsUnresponsive)).ToList();
@@ -187,6 +192,7 @@ internal sealed partial class HealthAnalyzer
         + "Resume a process that is paused (SIGSTOP, debugger, frozen container), "
         + $"and restart one that hangs or has exited. If it runs normally, UDP does not reach it: {CheckNetworkHint}.";
 
+    // A process has exited if its port is closed, or if another node now answers at its address.
     private bool HaveExited(IReadOnlyList<PeerId> nodes) =>
         nodes.Count > 0 && nodes.All(node => _nodes[node].Outage?.Why is OutageReason.PortClosed or OutageReason.OtherIdentity);
 

@@ -6,9 +6,12 @@ namespace Mosaik.Monitoring.Protocol.Analysis;
 /// <summary>
 /// Finds the problems in a network, each with its cause, impact and fix (docs/operations/monitoring.md#findings). Rules for root causes run
 /// before rules for symptoms, and each rule skips the nodes and groups that an earlier rule has explained. For example, a crashed node is
-/// reported once, without an additional problem for each group that has lost a voter. The "watcher" is the node that runs this analysis, a
-/// "finding" is a problem that a node reports itself, and "subjects" are the affected groups and streams.
+/// reported once, without an additional problem for each group that has lost a voter.
 /// </summary>
+/// <remarks>
+/// The "watcher" is the node that runs this analysis. Besides the problems that its rules find, the result includes "findings", which the
+/// nodes report about themselves. A problem's <c>Subjects</c> are the affected Raft groups and streams.
+/// </remarks>
 internal sealed partial class HealthAnalyzer(NetworkOverview overview)
 {
     private const string ClockSkewFix = "Synchronize the clocks of all hosts with NTP.";
@@ -59,6 +62,7 @@ internal sealed partial class HealthAnalyzer(NetworkOverview overview)
             analyzer.RunRule("node-unreachable", analyzer.FindUnreachableFromWatcher);
         }
 
+        // A problem with the level Healthy is only informational.
         return new HealthAssessment([.. analyzer._problems.Where(static p => p.Level > Level.Healthy).OrderByDescending(static p => p.Level)])
         {
             Notices = analyzer._problems.FindAll(static problem => problem.Level == Level.Healthy),
@@ -67,6 +71,7 @@ internal sealed partial class HealthAnalyzer(NetworkOverview overview)
 
     private static bool LacksQuorum(GroupView group) => group.PresentVoterCount < group.Quorum;
 
+    // A degraded group has its quorum, but not all of its voters. Quorum is 0 in a group without voters.
     private static bool IsDegraded(GroupView group) => group.Quorum > 0 && !LacksQuorum(group) && group.PresentVoterCount < group.TargetVoterCount;
 
     private static bool IsMember(GroupView group, PeerId node) => group.Members.Any(member => member.Node == node);
@@ -115,9 +120,11 @@ internal sealed partial class HealthAnalyzer(NetworkOverview overview)
 
     private string FormatNames(IEnumerable<PeerId> nodes) => Phrases.FormatList(nodes.Select(_overview.GetNodeName));
 
-    /// <summary>Returns the groups that are missing between 1 and <paramref name="nodes"/> voters, for no other known reason.</summary>
-    private List<GroupView> FindGroupsMissingVotersUpTo(int nodes) =>
-        [.. UnexplainedGroups.Where(group => CountMissingVoters(group) > 0 && CountMissingVoters(group) <= nodes && !HasUnexplainedOutage(group))];
+    /// <summary>Returns the groups whose missing voters could be explained by the absence of <paramref name="nodeCount"/> nodes.</summary>
+    private List<GroupView> FindGroupsMissingVotersUpTo(int nodeCount) =>
+    [
+        .. UnexplainedGroups.Where(group => CountMissingVoters(group) > 0 && CountMissingVoters(group) <= nodeCount && !HasUnexplainedOutage(group)),
+    ];
 
     private bool HasUnexplainedOutage(GroupView group) => group.Voters.Any(voter => IsUnresponsive(voter) && !_explainedNodes.Contains(voter));
 

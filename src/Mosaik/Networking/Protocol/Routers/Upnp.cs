@@ -83,6 +83,7 @@ internal sealed class Upnp(RandomSource random) : MappingProtocol
 
     public override void BeginRelease() => _stage = Stage.DeletingMapping;
 
+    /// <summary>Handles the response to the SSDP search. Returns null for any other datagram.</summary>
     public override MappingStep? HandleResponse(int port, ReadOnlySpan<byte> datagram)
     {
         if (_stage != Stage.Searching || !datagram.StartsWith("HTTP/1.1 200"u8))
@@ -102,7 +103,7 @@ internal sealed class Upnp(RandomSource random) : MappingProtocol
         Stage.QueryingAddress => OnAddress(status == HttpOk ? body : ""),
         Stage.AddingMapping when status == HttpOk => OnAdded(),
         Stage.AddingMapping => OnAddFailed(status, body),
-        _ => new MappingStep.Refused("the mapping was released"),
+        _ => new MappingStep.Refused("the mapping was released"), // not an error: any response completes a release
     };
 
     private static string FormatMappingKeyXml(int port) =>

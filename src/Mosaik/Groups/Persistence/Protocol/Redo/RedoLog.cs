@@ -3,10 +3,14 @@ using Mosaik.FileSystem;
 namespace Mosaik.Groups.Persistence.Protocol.Redo;
 
 /// <summary>
-/// Writes the node's redo log, which makes the batches of many journals (per-group write-ahead logs) durable with one fsync
-/// (docs/protocol/storage.md#redo-log). The file has the format of a journal segment. Each flush writes one outer batch, whose body is a
-/// sequence of <see cref="RedoRecord"/>s that each wrap a journal's batch. Not thread-safe.
+/// Writes the node's redo log, which lets many Raft groups share one fsync (docs/protocol/storage.md#redo-log). Not thread-safe.
 /// </summary>
+/// <remarks>
+/// <para>Each group appends batches to its own write-ahead log (journal), which consists of segment files. Instead of fsyncing those files,
+/// the caller also adds each batch to this log as a <see cref="RedoRecord"/>. The call order is <see cref="Begin"/>, then
+/// <see cref="Add"/> and <see cref="Flush"/> repeatedly, and finally <see cref="End"/>.</para>
+/// <para>The redo file itself has the format of a segment. Each flush writes one <i>outer</i> batch, whose body is the new records.</para>
+/// </remarks>
 internal sealed class RedoLog(IDisk dataDirectory, int fileLength) : IDisposable
 {
     public const string FileName = "redo";
@@ -21,15 +25,16 @@ internal sealed class RedoLog(IDisk dataDirectory, int fileLength) : IDisposable
     /// <summary>The records that were added since <see cref="Begin"/>.</summary>
     public IReadOnlyList<RedoRecord> Records => _records;
 
-    /// <summary>The unused space. The caller serializes a batch at its start, and then calls <see cref="Add"/>.</summary>
+    /// <summary>The unused space. The caller serializes a group's batch at its start, and then calls <see cref="Add"/>.</summary>
     public Memory<byte> FreeSpace => _content.AsMemory(Math.Min(BodyEnd + RedoRecord.HeaderLength, _content.Length));
 
     private int BodyEnd => _position + BatchHeader.Length + _header.BodyLength;
 
     /// <summary>
-    /// Empties the log and marks the data directory as needing it, so that releases that cannot replay the log refuse the directory. This
-    /// mark (the fence) must not be set yet. Every batch carries the salt, so a new salt invalidates the file's old batches.
+    /// Empties the log and sets the fence, which must not be set yet. The fence marks the data directory, so that older releases, which cannot
+    /// replay this log, refuse to open it.
     /// </summary>
+    /// <param name="salt">A value that every outer batch carries. A new salt invalidates the old batches that are still in the file.</param>
     public void Begin(ulong salt)
     {
         if (_file is null)
@@ -52,7 +57,8 @@ internal sealed class RedoLog(IDisk dataDirectory, int fileLength) : IDisposable
     public void Add(RedoRecord record)
     {
         record.WriteHeader(_content.AsSpan(BodyEnd));
-        _header = _header with { BodyLength = _header.BodyLength + RedoRecord.HeaderLength + record.Batch.Length };
+        var bodyLength = _header.BodyLength + RedoRecord.HeaderLength + record.Batch.Length;
+        _header = _header with { BodyLength = bodyLength };
         _records.Add(record);
     }
 
@@ -70,7 +76,7 @@ internal sealed class RedoLog(IDisk dataDirectory, int fileLength) : IDisposable
         _position += bytes.Length;
     }
 
-    /// <summary>Removes the fence. All <see cref="Records"/> must be durable in their segments.</summary>
+    /// <summary>Removes the fence. The groups' own segments must have been fsynced for all <see cref="Records"/>.</summary>
     public void End()
     {
         RedoFence.Remove(dataDirectory);

@@ -13,7 +13,8 @@ namespace Mosaik.Groups.Protocol.Raft.Available;
 /// connection. Instead, each side sends its size and recent terms, and both compute the same result. Nodes send this description only while
 /// they have a recently established bond (connection), so the tie-break cannot block a leader permanently.
 /// </remarks>
-internal sealed class PartitionTieBreak(RaftSettings settings, StepContext step, BondTable bonds, RaftLog log, BootstrapHistory history, SyncProvider provider)
+internal sealed class PartitionTieBreak(
+    RaftSettings settings, StepContext step, BondTable bonds, RaftLog log, BootstrapHistory history, SyncProvider provider)
 {
     /// <summary>How long a bond counts as new. This exceeds the time that the sides need to agree on a leader.</summary>
     private static readonly TimeSpan NewBondPeriod = TimeSpan.FromSeconds(10);
@@ -71,7 +72,8 @@ internal sealed class PartitionTieBreak(RaftSettings settings, StepContext step,
 
     /// <summary>
     /// Whether a log is known to lack <paramref name="entry"/>. <paramref name="termEnds"/> lists the last entry of each recent term in that
-    /// log, newest first. For an entry of an older term, only the log's length is checked.
+    /// log, newest first. The log lacks the entry if the log is too short, or if the entry's term is absent or ends before the entry. The
+    /// term is checked only if the list reaches back that far.
     /// </summary>
     private static bool LacksEntry(IReadOnlyList<LogCursor> termEnds, LogCursor entry) => entry.Index > termEnds[0].Index
         || (entry.Term >= termEnds[^1].Term && !termEnds.Any(end => end.Term == entry.Term && end.Index >= entry.Index));
@@ -86,6 +88,7 @@ internal sealed class PartitionTieBreak(RaftSettings settings, StepContext step,
         List<LogCursor> termEnds = [log.Committed];
         while (termEnds.Count < PartitionSide.MaxTerms && termEnds[^1] is { Term.IsZero: false } oldest)
         {
+            // Find the last entry with a lower term. The result is null if that entry was compacted.
             var upperBound = new LogCursor(new Term(oldest.Term.Value - 1), oldest.Index);
             if (LogDivergence.FindLastCommonEntry(log.Store, upperBound) is not { } previousTermEnd)
                 break;

@@ -11,10 +11,11 @@ internal sealed class UnsealCoordinator
     public TimeSpan NextDeadline { get; private set; } = TimeSpan.MaxValue;
 
     /// <summary>
-    /// Returns whether all other voters are connected and have recently requested unsealing. A disconnected voter prevents unsealing,
-    /// because it may still be running the migration.
+    /// Returns whether all other voters are connected and have recently requested unsealing. Connected standbys (members that are ready to
+    /// become voters) must have requested it too. A disconnected voter prevents unsealing, because it may still be running the migration.
     /// </summary>
     public static bool HaveAllVotersAgreed(VoterSet voters, GroupMember self, BondTable bonds, TimeSpan now) =>
+        // A bond is the connection to a member. The comparison is negated so that it also catches a member without any request (null).
         !bonds.Any(bond => bond.IsVoterOrStandby && !(now - bond.UnsealRequestedAt <= RequestLifetime))
         && voters.Members.All(voter => voter == self || bonds.Contains(voter));
 
@@ -24,8 +25,13 @@ internal sealed class UnsealCoordinator
     /// </summary>
     public bool TryStartRequest(bool isSealed, bool isSealNeededLocally, TimeSpan now)
     {
-        var (wantsUnseal, isDue) = (isSealed && !isSealNeededLocally, now >= NextDeadline);
-        NextDeadline = !wantsUnseal ? TimeSpan.MaxValue : isDue || NextDeadline == TimeSpan.MaxValue ? now + RequestInterval : NextDeadline;
+        var wantsUnseal = isSealed && !isSealNeededLocally;
+        var isDue = now >= NextDeadline;
+        var isTimerStopped = NextDeadline == TimeSpan.MaxValue;
+        if (!wantsUnseal)
+            NextDeadline = TimeSpan.MaxValue;
+        else if (isDue || isTimerStopped)
+            NextDeadline = now + RequestInterval;
         return wantsUnseal && isDue;
     }
 }

@@ -8,7 +8,7 @@ namespace Mosaik.Groups.Protocol.Raft.Messages;
 /// The optional type-length-value fields (TLVs) at the end of a Raft message. They are read only if the peer supports the .NET extensions.
 /// Unknown types are skipped. A truncated field, a repeated type or a malformed value makes the whole message invalid.
 /// </summary>
-/// <param name="Lineage">The id of the bootstrap that wrote the entries of term 1.</param>
+/// <param name="Lineage">The id of the bootstrap that started the sender's log. It distinguishes logs that were created independently.</param>
 /// <param name="Round">The leader's ReadIndex round.</param>
 [StructLayout(LayoutKind.Auto)]
 internal readonly record struct MessageTail(UniqueId? Lineage, ulong? Round)

@@ -38,6 +38,9 @@ internal sealed class FetchSource(FetchLimits limits)
         RespondedAt = now;
         BackoffUntil = TimeSpan.Zero;
         Window = elapsed <= FastResponseTime ? Math.Min(Window + 1, limits.MaxWindow) : Math.Max(Window - 1, MinWindow);
+
+        // Halve the batch if a response has used over half of the timeout. Double it if twice the time would still be within that half,
+        // unless the response is already large. The time of a small response is ignored, because a smaller batch would not shorten it.
         if (elapsed > limits.Timeout / 2 && bytes > SmallResponseBytes)
             BatchSize = Math.Max(1, count / 2);
         else if (count < requestedCount)
