@@ -26,12 +26,12 @@ public sealed class MosaikLockProvider
     // PartitionHazard completes the error message "both sides of a network partition could ...".
     private static readonly DataType LockDataType = new("lock-group") { PartitionHazard = "grant the same lock", UsesLeaderTimestamps = true };
 
-    private readonly ServiceRegistry _services;
+    private readonly ServiceRegistry _services; // the node's open replicated data types, which it shares by reference counting
     private readonly Instance _instance;
     private readonly LockDriver _driver;
     private int _isDisposed;
 
-    /// <summary>Creates the provider and joins the group that stores the locks.</summary>
+    /// <summary>Creates the provider and joins the Raft group that stores the locks.</summary>
     /// <param name="network">The node.</param>
     /// <param name="options">The options, or null for the defaults.</param>
     /// <param name="logger">The logger for events such as lost locks, or null to disable logging.</param>
@@ -46,7 +46,8 @@ public sealed class MosaikLockProvider
             throw CreateOptionError(nameof(options.Name), "must not be empty");
         var replication = options.Replication?.Invoke(options.BaseReplicationOptions) ?? options.BaseReplicationOptions;
         var groupOptions = LockDataType.CreateGroupOptions(options.Name, replication, network.Groups.DefaultSafety);
-        var definition = new ServiceDefinition(LockDataType, (StoreId)UniqueId.From("mosaik.net/locks").Derive(options.Name), [], []);
+        var hashedName = (StoreId)UniqueId.From("mosaik.net/locks").Derive(options.Name);
+        var definition = new ServiceDefinition(LockDataType, Store: hashedName, TypeArguments: [], WireNames: []);
         _services = network.Services;
 
         // The first provider of a name creates the shared instance. Later providers reuse it, and only check that their lease matches.

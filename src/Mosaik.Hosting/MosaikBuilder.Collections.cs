@@ -85,19 +85,20 @@ public sealed partial class MosaikBuilder
         Add(kind, name, starter => open(starter.Network.Collections, StoreId.From(name), ReadCollectionOptions(starter, name, configure)));
 
     /// <summary>Reads a collection's options from the configuration, and then applies <paramref name="configure"/>.</summary>
+    /// <remarks><paramref name="starter"/> starts the host's node, and supplies its configuration section and options.</remarks>
     internal static CollectionOptions ReadCollectionOptions(NodeStarter starter, string name, Func<CollectionOptions, CollectionOptions>? configure)
     {
         var section = starter.Section.GetSection("Collections").GetSection(name);
         var options = new CollectionOptions
         {
             Format = ReadFormat(starter, section),
-            IgnoreLateWrites = section.GetValue("IgnoreLateWrites", SwitchText.Parse, false),
+            IgnoreLateWrites = section.GetValue("IgnoreLateWrites", SwitchText.Parse, false), // writes to a migration's source after the copy
         };
-        options = Bind(starter, section, options, "IgnoreLateWrites");
+        options = Bind(starter, section, options, "IgnoreLateWrites"); // binds the other settings, and does not reject this one as unknown
         options = configure?.Invoke(options) ?? options;
 
-        // AddMosaikCluster sets a strict policy, under which collections default to JSON. But a map that backs the replicated configuration
-        // (live settings) is read in the binary Postcard format, so an application that opens this map must use Postcard too.
+        // Under the strict policy of AddMosaikCluster, collections default to JSON. The exception is a map that holds live settings
+        // (replicated configuration). The configuration provider opens that map in the binary Postcard format, so the application must too.
         var wouldDefaultToJson = options.Format is null && starter.Options is { Policy.IsStrict: true };
         if (wouldDefaultToJson && LiveSettings.FindAll(starter.Services).Any(settings => settings.Name == name))
             options = options with { Format = DatumFormat.Postcard };

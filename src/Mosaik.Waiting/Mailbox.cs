@@ -33,7 +33,7 @@ public sealed partial class Mailbox<T>
     private readonly TaskScheduler _scheduler;
     private readonly ReaderWait<bool> _readinessWait;
     private readonly ReaderWait<T> _itemWait;
-    private T[] _buffer = [];
+    private T[] _buffer = []; // a ring buffer that grows on demand
     private int _head;
     private int _count;
     private IntrusiveList<WaitingWriter> _waitingWriters;
@@ -58,8 +58,8 @@ public sealed partial class Mailbox<T>
     private enum PendingRead
     {
         None,
-        ForReadiness,
-        ForItem,
+        ForReadiness, // WaitToReadAsync
+        ForItem, // ReadAsync
     }
 
     /// <summary>The maximum number of queued items.</summary>
@@ -402,6 +402,7 @@ public sealed partial class Mailbox<T>
         {
             lock (owner._lock)
             {
+                // This object is reused, so a late cancellation may belong to an earlier wait.
                 if (owner._pendingRead != readKind || token != Token)
                     return;
                 owner._pendingRead = PendingRead.None;
@@ -434,6 +435,7 @@ public sealed partial class Mailbox<T>
             Fail(new OperationCanceledException(token));
         }
 
+        // Returns this object to the pool once the caller has consumed the result.
         protected override void OnReleased()
         {
             Item = default!; // a pooled writer must not keep the item alive

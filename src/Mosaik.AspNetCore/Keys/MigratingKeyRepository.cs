@@ -5,7 +5,8 @@ using Microsoft.Extensions.Logging;
 namespace Mosaik.AspNetCore.Keys;
 
 /// <summary>
-/// Reads both the application's previous key repository and the replicated map, and copies the previous repository's elements into the map.
+/// Migrates ASP.NET Core Data Protection keys from the application's previous repository to the replicated repository, which is a map that
+/// all servers share. Reads both, and copies the previous repository's XML elements into the map.
 /// </summary>
 /// <remarks>
 /// New elements are written to both stores, because the application's previous release reads only the previous repository. That release
@@ -40,7 +41,7 @@ internal sealed partial class MigratingKeyRepository(IXmlRepository previousRepo
     public void StoreElement(XElement element, string friendlyName)
     {
         previousRepository.StoreElement(element, friendlyName);
-        replicatedRepository.Import([element], areNew: true);
+        replicatedRepository.Import([element], areNew: true); // a new element is not logged as migrated
         replicatedRepository.NotifyChanged();
     }
 

@@ -6,7 +6,10 @@ using Clients = System.Collections.Concurrent.ConcurrentDictionary<string, Mosai
 namespace Mosaik.AspNetCore.SignalR;
 
 /// <summary>Indexes this server's connections to one hub by id, group and user. Changes take a lock; deliveries are lock-free.</summary>
-/// <param name="broadcast">The broadcast, which is subscribed to the topic of each local connection, group and user.</param>
+/// <param name="broadcast">
+/// The backplane, which carries messages (<see cref="HubDatum"/>) between servers. Each connection, group and user has a topic. Each local
+/// client holds one reference-counted subscription to each of its topics, so that other servers route its messages here.
+/// </param>
 internal sealed class HubClients(Broadcast<HubDatum> broadcast)
 {
     private readonly Lock _lock = new();
@@ -67,12 +70,13 @@ internal sealed class HubClients(Broadcast<HubDatum> broadcast)
             if (!_connections.TryGetValue(connectionId, out var client))
                 return false;
 
-            // Subscribe even if the client is already a member, because the first subscription may not be confirmed yet. The duplicate
-            // subscription is released below.
+            // Subscribe even if the client is already a member, because the caller must wait if the earlier subscription has not reached
+            // all servers yet. Then release the earlier subscription, which is now either a duplicate or no longer needed.
             if (isMember)
                 routingUpdate = SubscribeAsync(HubDatumKind.Groups, group);
             if (client.Groups.Contains(group))
                 Unsubscribe(HubDatumKind.Groups, group);
+
             if (isMember && client.Groups.Add(group))
                 AddToIndex(_groups, group, client);
             else if (!isMember && client.Groups.Remove(group))
@@ -92,7 +96,7 @@ internal sealed class HubClients(Broadcast<HubDatum> broadcast)
             delivery.SendTo(_connections);
         for (var i = 0; i < message.Targets.Count; i++)
         {
-            var target = HubNames.Normalize(message.Targets[i]); // earlier releases do not normalize names
+            var target = HubNames.Normalize(message.Targets[i]); // hashes an overlong or malformed name; earlier releases skip this
             if (message.Kind == HubDatumKind.Connections && _connections.TryGetValue(target, out var client))
                 delivery.SendTo(client);
             else if (message.Kind == HubDatumKind.Groups && _groups.TryGetValue(target, out var members))
@@ -139,7 +143,7 @@ internal sealed class HubClients(Broadcast<HubDatum> broadcast)
                     return;
             }
 
-            client.Post(_serializedMessage ??= ToHubMessage(message.Payloads), message.Payloads);
+            client.Post(_serializedMessage ??= ToHubMessage(message.Payloads), message.Payloads); // the payloads supply the message's size
         }
     }
 }

@@ -141,7 +141,7 @@ internal static class RelayCommand
         QuicAddressPort = parseResult.GetValue(NoQuicAddress) || parseResult.GetValue(LegacyNoQuicAddress)
             ? null
             : parseResult.GetValue(QuicAddressPort) ?? parseResult.GetValue(LegacyQuicAddressPort) ?? Defaults.QuicAddressPort,
-        AddressPort = parseResult.GetValue(NoStun) ? null : parseResult.GetValue(StunPort) ?? Defaults.AddressPort,
+        AddressPort = parseResult.GetValue(NoStun) ? null : parseResult.GetValue(StunPort) ?? Defaults.AddressPort, // the STUN port
         MaxConnections = parseResult.GetValue(MaxConnections) ?? Defaults.MaxConnections,
         MaxConnectionsPerAddress = parseResult.GetValue(MaxPerAddress) ?? Defaults.MaxConnectionsPerAddress,
         MaxBytesPerSecond = parseResult.GetValue(MaxRate),

@@ -5,10 +5,12 @@ using PolyType;
 namespace Mosaik.DistributedLock.Protocol;
 
 /// <summary>
-/// The replicated lock table: the holder and the waiters of each lock. Every request belongs to a session, which represents one process and
-/// has a lease. A request's fencing token is 0 while it waits. The table has no timers: each command renews its session's lease, and a
-/// process that sees a lease lapse submits an Expire command. The observer is the local session.
+/// The replicated state machine of the locks: the holder and the waiters of each lock. Every request belongs to a session, which represents
+/// one process and has a lease. The table has no timers. A process that sees another session's lease lapse submits an Expire command. Every
+/// other command renews its own session's lease.
 /// </summary>
+/// <param name="observer">Notifies the local process of grants, dropped requests and lease changes.</param>
+/// <param name="capacity">The maximum number of requests.</param>
 internal sealed class LockTableCore(ILockObserver observer, int capacity = LockTableCore.Capacity)
 {
     public const int Capacity = 100_000;
@@ -68,6 +70,8 @@ internal sealed class LockTableCore(ILockObserver observer, int capacity = LockT
                 .Select(request => new SavedRequest(request, _sessions[request.Session].RenewedAt, _sessions[request.Session].Lease)),
         ];
         var lastToken = _lastToken;
+
+        // An empty table still needs one chunk, which preserves the last token.
         return requests.Chunk(RequestsPerChunk).DefaultIfEmpty([])
             .Select(chunk => (ReadOnlyMemory<byte>)PostcardSerializer.Default.Encode(new SavedLocks(lastToken, chunk)));
     }
@@ -134,7 +138,7 @@ internal sealed class LockTableCore(ILockObserver observer, int capacity = LockT
 
         foreach (var node in nodes)
             GrantFirst(node.Value.Name);
-        RemoveIfIdle(nodes[0].Value.Session);
+        RemoveIfIdle(nodes[0].Value.Session); // a session exists only while it has a request
     }
 
     private void Add(Request request)

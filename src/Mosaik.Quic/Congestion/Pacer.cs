@@ -2,14 +2,14 @@ namespace Mosaik.Quic.Congestion;
 
 /// <summary>Spreads packets over the round trip (RFC 9002 §7.7).</summary>
 /// <remarks>
-/// <para>The pacer is a token bucket that fills at 1.25 × window / smoothed RTT. The bucket holds 2 ms of tokens (10 to 64 datagrams) and
-/// starts full. The budget is checked once per batch of datagrams, so a batch is never interrupted. When the tokens no longer cover one
-/// datagram, sending pauses until the bucket has refilled to a threshold called the quantum (2 ms of tokens, 1 to 10 datagrams). A fast
-/// path therefore sends a few large batches instead of many small batches. Pacing is disabled below a smoothed RTT of 1 ms, where the timer
-/// overhead would outweigh the benefit.</para> <para>Call <see cref="GetBudget"/> before a batch and <see cref="OnSent"/> after it. If the
-/// budget is zero, wait until <see cref="NextSendTime"/>. ACK-only packets are not paced, because the ACKs for a fast download would exceed
-/// the receiver's pacing rate. Probe packets are sent regardless of the budget, but they consume tokens, so the token count can become
-/// negative.</para>
+/// <para>The pacer is a token bucket, with one token per byte. It fills at 1.25 × window / smoothed RTT, holds 2 ms of tokens (10 to 64
+/// datagrams), and starts full. Pacing is disabled below a smoothed RTT of 1 ms, where the timer overhead would outweigh the benefit.</para>
+/// <para>Call <see cref="GetBudget"/> before a batch of datagrams and <see cref="OnSent"/> after it. If the budget is zero, wait until
+/// <see cref="NextSendTime"/>.</para>
+/// <para>When the tokens no longer cover one datagram, sending pauses until they reach <see cref="Quantum"/> (2 ms of tokens, 1 to 10
+/// datagrams). A fast path therefore sends a few large batches instead of many small batches.</para>
+/// <para>ACK-only packets are not paced, because the ACKs for a fast download would exceed the receiver's pacing rate. Probe packets are sent
+/// regardless of the budget, but they consume tokens, so the token count can become negative.</para>
 /// </remarks>
 internal sealed class Pacer
 {

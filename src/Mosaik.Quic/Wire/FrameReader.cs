@@ -5,11 +5,10 @@ namespace Mosaik.Quic.Wire;
 /// <summary>Reads the frames of one decrypted packet (RFC 9000 §19) without allocating.</summary>
 /// <remarks>
 /// <para>Call <see cref="TryRead"/> until it returns false, then check <see cref="Error"/>: null means that the whole payload was read.
-/// Frames before an error are valid, but the connection still closes.</para> <para>PROTOCOL_VIOLATION is reported for an empty payload, a
-/// frame type that is not minimally encoded, or a frame not allowed for the packet type or the sender's role. FRAME_ENCODING_ERROR is
-/// reported for an unknown type, truncation or an out-of-range field: data beyond offset 2^62 − 1, more than 2^60 streams, an ACK range
-/// below 0, a connection id outside 1 to 20 bytes, Retire Prior To above the sequence number, or an empty token. The caller checks stream
-/// state and limits.</para>
+/// Frames before an error are valid, but the connection still closes. The caller checks stream state and limits.</para>
+/// <para>PROTOCOL_VIOLATION is reported for an empty payload, a frame type that is not minimally encoded, or a frame not allowed for the
+/// packet type or the sender's role. FRAME_ENCODING_ERROR is reported for an unknown type, truncation or an out-of-range field.</para>
+/// <para>A private Read method that returns false without calling <see cref="Fail"/> has found a truncated frame.</para>
 /// </remarks>
 internal ref struct FrameReader
 {
@@ -22,9 +21,9 @@ internal ref struct FrameReader
     private readonly FrameExtensions _extensions;
     private int _position;
 
-    // The frame being read. Frame is a union: the meaning of the integers Field1 to Field3 depends on the frame type. CountOrOffset holds the
-    // number of padding bytes or ACK ranges, or else the offset of Data in the payload. The Read methods fill this field, because ref safety
-    // rules prevent an out parameter. Fail records an error and returns false; returning false without Fail means "truncated".
+    // The frame being read. It is a field, because ref safety rules prevent an out parameter.
+    // Frame is a union: Field1 to Field3, Data and ExtraData depend on the frame type, and callers read them through named properties.
+    // CountOrOffset holds the number of padding bytes or ACK ranges, or else the offset of Data in the payload.
     private Frame _frame;
 
     public FrameReader(ReadOnlySpan<byte> payload, PacketType packetType, bool receiverIsServer, FrameExtensions extensions = default)
@@ -84,7 +83,7 @@ internal ref struct FrameReader
         if (!VarInt.TryRead(_payload, ref _position, out var value))
             return Fail(QuicError.FrameEncodingError, "truncated frame type");
         LastFrameType = value;
-        if (!FrameTypes.IsKnown(value))
+        if (!FrameTypes.IsKnown(value)) // the known types are the standard ones, which all fit into one byte
             return TryReadExtensionType(_position - start, out type);
         if (_position - start != 1)
             return Fail(QuicError.ProtocolViolation, "frame type not in its shortest form");
@@ -110,7 +109,7 @@ internal ref struct FrameReader
             return Fail(QuicError.ProtocolViolation, "frame type not in its shortest form");
         if (_packetType != PacketType.OneRtt)
             return Fail(QuicError.ProtocolViolation, "frame not allowed in this packet");
-        var isClientOnly = type == FrameType.ReachOut;
+        var isClientOnly = type == FrameType.ReachOut; // asks the server to probe a client address, for NAT traversal
         if (_receiverIsServer ? FrameTypes.IsServerOnly(type) : isClientOnly)
             return Fail(QuicError.ProtocolViolation, "frame of the other role");
         if (extension != FrameExtensions.Multipath)
@@ -165,12 +164,12 @@ internal ref struct FrameReader
         _frame.Field1 = largest;
         _frame.Field2 = delay;
         _frame.Field3 = first;
-        _frame.CountOrOffset = (int)count + 1;
-        _frame.ExtraData = _payload[start.._position];
+        _frame.CountOrOffset = (int)count + 1; // the count on the wire excludes the first range
+        _frame.ExtraData = _payload[start.._position]; // the other ranges, still encoded
         if (_frame.Type != FrameType.AckEcn)
             return true;
         start = _position;
-        if (!TryReadVarInt(out _) || !TryReadVarInt(out _) || !TryReadVarInt(out _))
+        if (!TryReadVarInt(out _) || !TryReadVarInt(out _) || !TryReadVarInt(out _)) // the three ECN counts, which Data keeps encoded
             return false;
         _frame.Data = _payload[start.._position];
         return true;
@@ -226,7 +225,7 @@ internal ref struct FrameReader
 
     private bool ReadNewConnectionId()
     {
-        const int TokenLength = 16;
+        const int TokenLength = 16; // the stateless reset token
         if (!TryReadVarInt(out var sequence) || !TryReadVarInt(out var retirePriorTo) || _position >= _payload.Length)
             return false;
         int length = _payload[_position++];

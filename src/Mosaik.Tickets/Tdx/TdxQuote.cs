@@ -7,10 +7,12 @@ namespace Mosaik.Tickets.Tdx;
 /// An Intel TDX attestation quote, version 4 or 5, with a P-256 attestation key. <b>The quote is parsed, but not
 /// verified.</b>
 /// </summary>
+/// <remarks>A quote is a signed statement from the hardware about the software in a confidential virtual machine, the trust domain.</remarks>
 public sealed class TdxQuote
 {
     // A quote is: header, body, 32-bit size of the signature data, signature data (signature, attestation key, certification data).
     // A descriptor, which is a 16-bit type and a 32-bit size, precedes the certification data and, in version 5, the body.
+    // The body has one layout for TDX 1.0 (Tdx10), and a longer one for TDX 1.5 (Tdx15).
     private const int HeaderBytes = 48, BodyBytes = 584, Tdx15BodyBytes = 648, SignatureBytes = 64, KeyBytes = 64, DescriptorBytes = 6;
     private const int VersionOffset = 0, KeyTypeOffset = 2, TeeTypeOffset = 4; // in the header
     private const int AttributesOffset = 120, MrtdOffset = 136, RtmrOffset = 328, ReportDataOffset = 520; // in the body

@@ -9,9 +9,12 @@ namespace Mosaik.Groups;
 /// The options of one group on one node. The record is immutable; use <c>with</c> to create a modified copy.
 /// </summary>
 /// <remarks>
-/// The heartbeat options of <see cref="Consensus"/>, <see cref="Safety"/>, <see cref="RepeatableCalls"/>,
-/// <see cref="AgreesOnTime"/> and <see cref="ReplicationOptions.Tickets"/> are part of the group id, together with the group key and the
-/// state machine, so all members must use the same values. The other options may differ between nodes.
+/// <para>A group is a state machine that is replicated with Raft. Under <see cref="Safety.Majority(int)"/>, a write needs a quorum of voters,
+/// and surplus members wait as standby voters. Under <see cref="Safety.Available"/>, each side of a network partition accepts writes.</para>
+/// <para>The group id is derived from the group key (which a node needs to join), the state machine, and these options: the heartbeat options
+/// of <see cref="Consensus"/>, <see cref="Safety"/>, <see cref="RepeatableCalls"/>, <see cref="AgreesOnTime"/>, <see cref="Format"/> and
+/// <see cref="ReplicationOptions.Tickets"/>. All members must use the same values for them. The other options may differ between nodes.</para>
+/// <para>A Rust node is a node that runs mosaik, the Rust implementation of the same protocol.</para>
 /// </remarks>
 public sealed record GroupOptions : ReplicationOptions
 {
@@ -150,7 +153,8 @@ public sealed record GroupOptions : ReplicationOptions
     public string? Name { get; init; }
 
     /// <summary>
-    /// Set only for a collection: its name (null if this process knows only the id), and whether the name may be shared with other nodes.
+    /// Set only if the group stores a replicated collection. <c>Name</c> is the collection's name, or null if this process knows only its id.
+    /// <c>IsReported</c> says whether the name may be shared with other nodes.
     /// </summary>
     internal (string? Name, bool IsReported)? Collection { get; init; }
 
@@ -172,7 +176,7 @@ public sealed record GroupOptions : ReplicationOptions
     /// </summary>
     internal bool IsIdentifiedByKey { get; init; }
 
-    /// <summary>The name from which the group key is derived. An operator needs both this name and the secret to recompute the key.</summary>
+    /// <summary>The name from which the group key is derived. If the key also depends on a secret, an operator needs both to recompute it.</summary>
     internal StoreId KeyName { get; init; }
 
     /// <summary>
@@ -201,7 +205,7 @@ public sealed record GroupOptions : ReplicationOptions
     /// </summary>
     internal int DeduplicationCapacity { get; init; } = AppliedCalls.DefaultCapacity;
 
-    /// <summary>The role that this node announces to peers, or null if the safety mode has no roles.</summary>
+    /// <summary>The role that this node announces to peers. Null under <see cref="Safety.Available"/>, the only mode without a digest.</summary>
     internal GroupRole? AnnouncedRole => Safety.Digest is null ? null : Role ?? GroupRole.Voter;
 
     /// <summary>Validates the options.</summary>

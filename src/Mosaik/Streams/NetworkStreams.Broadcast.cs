@@ -43,6 +43,8 @@ public sealed partial class NetworkStreams
         ArgumentException.ThrowIfNullOrEmpty(name);
         options ??= new BroadcastOptions();
         options.Validate();
+
+        // Each format has its own stream id. Mismatch holds the id under the likeliest other format, to detect misconfigured peers.
         var format = StreamFormat<T>.Resolve(GetBroadcastId(name), options.Format, _context.DefaultFormat);
         return new Broadcast<T>(this, _context, name, format.Id, StreamContext.GetCodecOrDefault(format.Codec), options, format.Mismatch);
     }
@@ -84,7 +86,7 @@ public sealed partial class NetworkStreams
         }
     }
 
-    /// <summary>Closes a disposed broadcast that is still waiting for peers to connect, so that a new broadcast can use its name.</summary>
+    /// <summary>Closes the sending side of a disposed broadcast that still lingers, so that a new broadcast can use its name.</summary>
     internal void CloseDisposedBroadcast(StreamId stream)
     {
         ILingeringBroadcast? previous;

@@ -9,10 +9,11 @@ namespace Mosaik.AspNetCore.Caching.Hybrid;
 /// (docs/protocol/cache.md#hybridcache). All times are UTC ticks.
 /// </summary>
 /// <remarks>
-/// A tag's mark is a record of the time at which the tag was last removed. An entry is valid only if each of its tags has a mark that is
-/// older than the entry, so evicting a mark causes misses. This class uses the same entry keys and the same mark format as .NET's
-/// HybridCache, so a removal by either implementation applies to both. The entry formats differ, so each implementation treats the other's
-/// entries as misses.
+/// <para>Removing a tag (<c>RemoveByTagAsync</c>) invalidates all entries with that tag. It does so by storing the current time under a special
+/// key, the tag's <i>mark</i>. An entry is valid only if each of its tags has a mark that is older than the entry. A missing mark may have been
+/// evicted, so it causes a miss. Even a tag that was never removed therefore needs a mark.</para>
+/// <para>This class uses the same entry keys and the same mark format as .NET's HybridCache, so a removal by either implementation applies to
+/// both. The entry formats differ, so each implementation treats the other's entries as misses.</para>
 /// </remarks>
 internal sealed class SecondLevelCache(IDistributedCache cache)
 {
@@ -62,7 +63,10 @@ internal sealed class SecondLevelCache(IDistributedCache cache)
 
     public Task RecordTagRemovalAsync(string tag, long now) => WriteMarkAsync(tag, now, MarkOptions);
 
-    /// <summary>Writes a missing mark. Its expiration slides, so that the marks of unused tags do not accumulate.</summary>
+    /// <summary>
+    /// Writes a missing mark. Its expiration slides, so that the marks of unused tags do not accumulate. The exception is the wildcard tag,
+    /// which every entry has.
+    /// </summary>
     public Task RestoreMarkAsync(string tag, long time, TimeSpan entryLifetime) => WriteMarkAsync(
         tag, time, tag == Generations.Wildcard ? MarkOptions : new() { SlidingExpiration = TimeMath.Max(entryLifetime, MinMarkIdleTime) });
 

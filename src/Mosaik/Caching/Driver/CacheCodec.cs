@@ -12,7 +12,7 @@ namespace Mosaik.Caching.Driver;
 /// Encodes and decodes cache messages. Received values are validated here, outside the cache's lock, so that deserializing them on a later
 /// read cannot fail.
 /// </summary>
-/// <param name="keyConverter">The converter of the keys.</param>
+/// <param name="keyConverter">The serializer of the keys. It is used only to describe their schema.</param>
 /// <param name="valueCodec">The value codec, or null to discard all received values.</param>
 /// <param name="onUndecodable">Called when a message contains values that cannot be decoded.</param>
 /// <param name="onIncompatible">
@@ -21,6 +21,10 @@ namespace Mosaik.Caching.Driver;
 internal sealed class CacheCodec(PostcardConverter keyConverter, ValueCodec? valueCodec, Action onUndecodable, Action<string> onIncompatible)
     : IDatumCodec<CacheMessage>, ILayoutFallback<CacheMessage>
 {
+    /// <summary>
+    /// The schema of the key and value types, which peers compare to detect incompatible versions. Null if neither type contains a record,
+    /// enum or union.
+    /// </summary>
     public Layout? Layout { get; } = valueCodec?.Converter is { } converter
         ? Layout.CreateForCompositeTypes([DescribeKeyType(keyConverter), ("value", LayoutUse.Message, converter)])
         : Layout.CreateForCompositeTypes([DescribeKeyType(keyConverter)]);

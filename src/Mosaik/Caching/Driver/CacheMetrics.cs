@@ -6,6 +6,7 @@ using Mosaik.Primitives;
 namespace Mosaik.Caching.Driver;
 
 /// <summary>The <c>mosaik.collections.cache.*</c> metrics of one cache.</summary>
+/// <remarks>A guarded instrument ignores exceptions from metric listeners. The format "S" prints an id in short form.</remarks>
 internal sealed class CacheMetrics
 {
     private readonly GuardedGauge _size, _bytes, _members;
@@ -51,6 +52,7 @@ internal sealed class CacheMetrics
     public void RecordUnconfirmed(int writeCount) => _unconfirmedWrites.Add(writeCount, _labels);
 
     /// <summary>Records the cache's statistics. Called once per timer tick, and not thread-safe.</summary>
+    /// <remarks><paramref name="evictionCount"/> is a running total, whereas <paramref name="invalidatedCount"/> covers only this tick.</remarks>
     public void RecordStatistics(int valueCount, long bytes, int memberCount, long evictionCount, int invalidatedCount)
     {
         _size.Record(valueCount, _labels);

@@ -24,14 +24,18 @@ namespace Mosaik.Groups.Driver;
 /// the group.
 /// </summary>
 /// <remarks>
-/// <para>Each iteration of the loop, called a step, handles a bounded amount of every kind of input: posted work, peer catalog changes,
-/// received messages, and application calls. The step then runs the timers, flushes the Raft core once, passes pending writes to the
-/// on-disk journal, and applies the core's output, called effects (<see cref="ApplyEffects"/>). The loop never waits for a peer, and runs
-/// user code only to apply commands and answer queries.</para>
-/// <para>Each bootstrap or restore of a quorum-based group starts an independent Raft log, called a history. Members name their history in
-/// a message called a claim. The <see cref="Gate"/> sits between the bonds and the core, and hides members with another history.</para>
+/// <para>The core performs no I/O. It collects its output, the <i>effects</i>: messages to send, log writes and completed calls. In each
+/// iteration of the loop, <see cref="Step"/> passes a bounded amount of input to the core and starts the disk writes. Then
+/// <see cref="FinishStep"/> applies the effects. The loop itself is in GroupDriver.Running.cs. It never waits for a peer, and runs user code
+/// only to apply commands and answer queries.</para>
 /// <para><see cref="LocalMemberManager"/> suspends this member (takes it offline), for example when its disk is full. It can also restart the
-/// member, which retires the core and creates a new one. <c>Journal</c>, <c>Gate</c> and <c>Backup</c> are null if unused.</para>
+/// member, which retires (stops) the core and creates a new one. It supplies three components, each of which is null if unused:</para>
+/// <list type="bullet">
+/// <item><c>Journal</c> is the write-ahead log on disk.</item>
+/// <item><c>Backup</c> uploads and restores backups.</item>
+/// <item><see cref="Gate"/> keeps independent Raft logs apart. Each bootstrap or restore starts such a log, a <i>history</i>. Members name their
+/// history in a message, the <i>claim</i>. The gate hides members with another history from the core.</item>
+/// </list>
 /// <para>A failure stops only this group. The loop keeps running until each bond has reported that it is closed.</para>
 /// </remarks>
 internal sealed partial class GroupDriver : IBondObserver
@@ -44,14 +48,14 @@ internal sealed partial class GroupDriver : IBondObserver
     private readonly LocalMemberManager _localMember;
     private readonly RaftEffectsPool _effects = new();
     private readonly BondManager _bonds;
-    private readonly CatalogChanges _catalogChanges = new();
+    private readonly CatalogChanges _catalogChanges = new(); // the catalog is the node's list of peers, with one entry for each
     private readonly GroupCalls _calls;
     private readonly VoterPromotion _promotion = new();
     private readonly StatusPublisher _publisher;
     private readonly RaftEventLog _eventLog;
     private readonly GroupShutdown _shutdown;
     private readonly Action<GroupDriver> _onFailed;
-    private readonly GroupMemory.TailShare _retainedLogBudget;
+    private readonly GroupMemory.TailShare _retainedLogBudget; // this group's share of the node's memory for old log entries
     private RaftCore _core;
     private Task _runTask = Task.CompletedTask;
     private long _lastBytesFromLeaderAt;
@@ -99,6 +103,7 @@ internal sealed partial class GroupDriver : IBondObserver
 
     public ObservedValue<GroupStatus> Status => _publisher.Status;
 
+    /// <summary>Reports rollbacks of entries that conflict with the leader's log.</summary>
     public DivergenceHub<RaftDivergence> Divergences => _publisher.Divergences;
 
     /// <summary>The bonds as the application sees them.</summary>
@@ -122,20 +127,20 @@ internal sealed partial class GroupDriver : IBondObserver
     public IEnumerable<Layout> PeerLayouts => _bonds.All.ToArray().Select(static bond => bond.Extension?.Layouts?.Data).OfType<Layout>();
 
     // The bond manager reads the next five properties to describe this member in handshakes, and to check its peers.
-    BondTraits IBondObserver.Traits => _core.BootstrapTraits;
+    BondTraits IBondObserver.Traits => _core.BootstrapTraits; // flags that describe the Raft state
 
-    MemberProfile IBondObserver.Profile => _core.Profile;
+    MemberProfile IBondObserver.Profile => _core.Profile; // settings such as the zone
 
     HistoryClaim? IBondObserver.History => Gate?.Claim;
 
-    LocalProgress IBondObserver.Progress => DefinitionDriver.GetProgress(_core, _context);
+    LocalProgress IBondObserver.Progress => DefinitionDriver.GetProgress(_core, _context); // whether it has bootstrapped and has entries
 
-    bool IBondObserver.IsResized => _core.IsResized;
+    bool IBondObserver.IsResized => _core.IsResized; // earlier releases cannot read the log after a change of the voter count
 
     public void Start()
     {
         _context.Metrics.RecordJoined();
-        GroupsLog.GroupJoined(_context.Logger, GroupId, GroupId);
+        GroupsLog.GroupJoined(_context.Logger, GroupId, GroupId); // printed once with its name, and once in full
         _runTask = _context.Scheduler.Start(RunAsync);
     }
 
@@ -157,9 +162,9 @@ internal sealed partial class GroupDriver : IBondObserver
     void IBondObserver.OnBondUp(BondConnection bond)
     {
         Invariant.Holds(_loop.IsCurrent);
-        _context.ClockSampler?.OnBondUp(bond);
+        _context.ClockSampler?.OnBondUp(bond); // the sampler compares the members' wall clocks
 
-        // The extension is the part of the peer's handshake that only .NET nodes send. Its traits are capability flags.
+        // The extension is the part of the peer's handshake that the Rust implementation lacks. Its traits include capability flags.
         var extension = bond.Extension;
         var isVoter = extension?.Role == GroupRole.Voter && _context.Options.Safety.AllowsVoter(bond.PeerId);
         if (Gate is { } gate && !gate.Admit(bond.Number, bond.Member, isVoter, extension?.History, _context.Now, _effects.Current))
@@ -188,6 +193,7 @@ internal sealed partial class GroupDriver : IBondObserver
         _core.SetAuthorized(isAuthorized, _context.Now, _effects.Current);
     }
 
+    // A node is excluded if it is suspended, or if all other members are at their connection limits. It must then not become the leader.
     void IBondObserver.OnExclusionChanged(bool isExcluded) => _core.SetIsolatedByConnectionLimit(isExcluded, _context.Now, _effects.Current);
 
     /// <summary>Runs one step and returns its effects, or null if they must wait until the term and the vote have been persisted.</summary>
@@ -201,7 +207,7 @@ internal sealed partial class GroupDriver : IBondObserver
         if (Journal?.Advance() is { } durableState)
             _core.OnDurable(durableState, _context.Now, _effects.Current);
         _localMember.UpdateSuspension(_bonds);
-        _loop.RunItems();
+        _loop.RunItems(); // the work that other threads have posted
         ProcessCatalogChanges();
         if (IsWaitingForDisk)
             _bonds.Advance(); // only maintain the connections; messages and calls stay queued until the disk has caught up
@@ -213,7 +219,7 @@ internal sealed partial class GroupDriver : IBondObserver
         _core.Flush(_context.Now, _effects.Current, hasMoreCommands: CallQueue.HasPendingCommand);
         if (_core.Role == RaftRole.Leader && _core.LogPosition.Index > previousLastIndex)
             _calls.OnBatchAppended(_core.LogPosition.Index);
-        UpdateHistory();
+        UpdateHistory(); // before Persist, so that a history's id reaches the disk before its entries
         _retainedLogBudget.Enforce(_core);
 
         // 3. Start the disk writes. Only Persist can delay the effects.
@@ -245,7 +251,7 @@ internal sealed partial class GroupDriver : IBondObserver
         CallQueue.SetPeerCount(_bonds.All.Length);
         _calls.StartCalls(this, _calls.MustPauseCommands(_core, _promotion), _effects.Current);
 
-        // A data migration makes the group read-only (sealed). Ask to make the group writable again if this node runs no such migration.
+        // A data migration makes the group read-only (sealed). Ask to unseal the group if no migration on this node holds the seal.
         if (SealHolders.UnsealCoordinator.TryStartRequest(_core.IsSealed, SealHolders.HasHolders, _context.Now))
             RequestSeal(isSealed: false);
         PollLeaderActivity();
@@ -281,7 +287,7 @@ internal sealed partial class GroupDriver : IBondObserver
         // 1. Send the messages first, because peers are waiting for them. If this step completes calls, defer the flush: the callers are
         // likely to write again, and their next entries can then share a packet with the new commit index.
         if (Gate?.TakeClaimFrames() is { } claims)
-            _bonds.Enqueue(claims, gate: null);
+            _bonds.Enqueue(claims, gate: null); // claims must also reach the members that the gate hides
         _bonds.Enqueue(effects.Frames, Gate);
         var expectsMore = effects.CommandCompletions.Count > 0;
         if (!expectsMore)
@@ -301,6 +307,8 @@ internal sealed partial class GroupDriver : IBondObserver
             _bonds.Flush(expectsMore: true);
         foreach (var item in effects.Events)
             _eventLog.Write(item, _context.IsSuspended || effects.Status.Suspension is not null);
+
+        // 4. Stop the group if the core demands it. IsStaleRestore means that the data directory was replaced with an outdated copy.
         if (effects.TerminationReason is { } reason)
             throw effects.IsStaleRestore && Journal is not null ? Journal.CreateStaleCopyError(reason) : new InvalidOperationException(reason);
     }
@@ -341,16 +349,16 @@ internal sealed partial class GroupDriver : IBondObserver
         {
             for (var i = 0; i < MaxMessagesPerBondPerStep && bond.TryDequeue(out var message); i++)
                 Receive(bond, message);
-            if (bond.ReadAndResetProgress())
+            if (bond.ReadAndResetProgress()) // part of a large message was transferred
                 _core.OnLargeMessageProgress(bond.PeerId, _context.Now, _effects.Current);
-            if (bond.SharedHeartbeat is { Connection.IsPortClosed: true })
+            if (bond.SharedHeartbeat is { Connection.IsPortClosed: true }) // ICMP "port unreachable" suggests a crash
                 _core.OnPortClosed(bond.PeerId, _context.Now, _effects.Current);
         }
     }
 
     private void Receive(BondConnection bond, in InboundMessage message)
     {
-        if (!_localMember.MustRestart) // a pending restart requires the state machine to stay in its initial state
+        if (!_localMember.MustRestart) // a core that is about to be replaced must not apply entries to the state machine
         {
             if (Gate is { } gate)
                 gate.Receive(bond.PeerId, bond.Number, message.Bytes, _context.Now, _effects.Current);
@@ -385,8 +393,8 @@ internal sealed partial class GroupDriver : IBondObserver
         next = TimeMath.Min(next, _context.ClockSampler?.NextDeadline ?? TimeSpan.MaxValue);
         next = TimeMath.Min(next, SealHolders.UnsealCoordinator.NextDeadline);
 
-        // A quiescence deadline more than one heartbeat interval away needs no timer. The next heartbeat tick wakes the loop if the
-        // deadline still applies.
+        // Quiescence ends at this deadline unless further shared heartbeats arrive. A deadline more than one heartbeat interval away needs
+        // no timer, because the next heartbeat tick wakes the loop if the deadline still applies.
         var quiescence = _core.QuiescenceDeadline;
         if (quiescence < next && quiescence <= _context.Now + _components.Settings.HeartbeatInterval)
             next = quiescence;

@@ -13,10 +13,14 @@ namespace Mosaik.Groups.Driver;
 /// </summary>
 /// <remarks>
 /// The sender calls <see cref="CreateOffer"/>. The receiver passes the offer to <see cref="StartFetch"/>, polls until the fetch is done, and
-/// loads the result like a full snapshot. <paramref name="fullStore"/> saves and loads full snapshots. <paramref name="withGroupState"/>
-/// prepends the state that the group itself maintains (replicated clock and deduplication ids) to a snapshot. Keeping a reference to
-/// <paramref name="machine"/> is safe, because only groups without snapshots ever replace their state machine instance.
+/// loads the result like a full snapshot.
 /// </remarks>
+/// <param name="machine">The state machine. The reference stays valid, because a group with snapshots never replaces the instance.</param>
+/// <param name="withGroupState">Prepends the Raft group's own state (replicated clock and deduplication ids) to a snapshot.</param>
+/// <param name="fullStore">Saves and loads full snapshots.</param>
+/// <param name="linkContext">Supplies the node's scheduler, clock and shutdown token.</param>
+/// <param name="logger">The logger.</param>
+/// <param name="group">The group's id, for logging.</param>
 internal sealed partial class TransferStore(
     IStateTransfer machine, Func<ISnapshotable, ISnapshotable> withGroupState, IStateStore fullStore, LinkContext linkContext, ILogger logger, GroupId group)
     : IFetchingStore
@@ -57,10 +61,12 @@ internal sealed partial class TransferStore(
 
     public ISnapshotReader Save() => fullStore.Save();
 
+    /// <summary>Saves a snapshot in which the offer takes the place of the state machine's data.</summary>
     public ISnapshotReader CreateOffer() => new StateMachineSnapshotStore(() => withGroupState(new OfferSnapshot(machine)), logger, group).Save();
 
     public void Load(IReadOnlyList<ReadOnlyMemory<byte>> chunks) => fullStore.Load(chunks);
 
+    /// <summary>Like <see cref="Load"/>, but dequeues each chunk so that its memory can be freed early.</summary>
     public void Consume(Queue<ReadOnlyMemory<byte>> chunks) => fullStore.Consume(chunks);
 
     public IStateFetch StartFetch(PeerId source, IReadOnlyList<ReadOnlyMemory<byte>> chunks)
@@ -133,7 +139,7 @@ internal sealed partial class TransferStore(
             if (!_isCompleted)
                 return FetchProgress.Running;
             var state = _state;
-            Abandon(); // makes CancelWhenAbandonedAsync release _state and exit
+            Abandon(); // the result has been collected, so _state can be released
             if (state is null)
                 return FetchProgress.Failed;
             chunks = state;
@@ -152,11 +158,11 @@ internal sealed partial class TransferStore(
             _pollSignal.Set();
         }
 
-        /// <summary>Cancels the fetch when it is abandoned or no longer polled, and releases the fetched state.</summary>
+        /// <summary>Cancels the fetch when it is closed or no longer polled, and releases the fetched state.</summary>
         public async Task CancelWhenAbandonedAsync(CancellationTokenSource cancellation)
         {
             while (!_isAbandoned && await _pollSignal.WaitAsync(PollTimeout).ConfigureAwait(false))
-                continue;
+                continue; // each poll restarts the timeout
             _state = null;
             cancellation.Cancel();
         }

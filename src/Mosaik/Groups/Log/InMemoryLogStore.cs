@@ -16,11 +16,13 @@ public sealed class InMemoryLogStore : ILogStore
     private readonly List<LogSegment> _segments = [];
     private readonly List<int> _sharedEntryScratch = [];
 
-    // A slot is an entry's zero-based position across all segments: slot n holds the log index _baseIndex + 1 + n.
+    // A slot is an entry's zero-based position across all segments: slot n holds the log index _baseIndex + 1 + n. _baseIndex advances
+    // only by whole segments, so the first segment may start with pruned slots.
     private ulong _baseIndex;
     private LogCursor _lastPruned;
     private ulong _lastIndex;
 
+    /// <summary>The total length of the retained entries, in bytes.</summary>
     internal long Size { get; private set; }
 
     /// <inheritdoc/>
@@ -37,7 +39,7 @@ public sealed class InMemoryLogStore : ILogStore
         var slot = _lastIndex - _baseIndex;
         var segment = (int)(slot / SegmentLength);
         if (segment == _segments.Count)
-            _segments.Add(new LogSegment(segment == 0 ? null : _segments[segment - 1]));
+            _segments.Add(new LogSegment(segment == 0 ? null : _segments[segment - 1])); // sized after the previous segment
         _segments[segment].Append(term.Value, entry);
         Size += entry.Length;
         return new LogIndex(++_lastIndex);
@@ -128,7 +130,7 @@ public sealed class InMemoryLogStore : ILogStore
 
     /// <summary>
     /// Saves memory by rewriting applied entries to reference <paramref name="values"/>, which the state machine already stores, instead of
-    /// keeping a second copy of those bytes in the log.
+    /// keeping a second copy of those bytes in the log. Each entry consumes its own values from the front of the span.
     /// </summary>
     internal void ShareValues(LogRange entries, ReadOnlySpan<ReadOnlyMemory<byte>> values)
     {

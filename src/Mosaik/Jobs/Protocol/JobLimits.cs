@@ -3,7 +3,7 @@ namespace Mosaik.Jobs.Protocol;
 /// <summary>The limits of a work queue. They affect the state machine's behavior, so all members must use the same values.</summary>
 internal static class JobLimits
 {
-    public const int MaxFeatureLevel = 2;
+    public const int MaxFeatureLevel = 2; // the newest version of the state machine's command set
     public const int MaxPayloadBytes = 1024 * 1024;
     public const int MaxNameLength = 64;
 
@@ -33,11 +33,14 @@ internal static class JobLimits
     public const long MinIdleLeaseMs = 2 * TimeSpan.MillisecondsPerMinute;
 
     /// <summary>
-    /// Returns the size up to which a caller may fill a queue or a consumer group. A handler frees the space of its own job only after it
-    /// has enqueued its follow-up jobs, so a full queue could not drain without a reserve for handlers. A reserve is the job's size, clamped
-    /// to between an eighth of the limit and the limit. The numeric value of <paramref name="origin"/> is the number of reserves: 0 outside
-    /// a handler, 1 in another queue's handler, and 2 in this queue's handler. The result saturates instead of overflowing.
+    /// Returns the size up to which a caller may fill a queue or a consumer group. The result saturates instead of overflowing.
     /// </summary>
+    /// <remarks>
+    /// <para>A handler frees the space of its own job only after it has enqueued its follow-up jobs. A full queue could therefore never drain,
+    /// unless handlers may exceed the limit by a reserve.</para>
+    /// <para>One reserve is an eighth of the limit. It grows to fit a larger job, up to the limit itself. The numeric value of
+    /// <paramref name="origin"/> is the number of reserves: 0 outside a handler, 1 in another queue's handler, and 2 in this queue's handler.</para>
+    /// </remarks>
     public static long GetLimitWithReserve(long maxBytes, JobOrigin origin, long jobBytes) =>
         maxBytes + Math.Min(long.MaxValue - maxBytes, (int)origin * Math.Clamp(jobBytes, maxBytes / 8, maxBytes));
 }

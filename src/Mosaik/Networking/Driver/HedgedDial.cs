@@ -8,15 +8,15 @@ namespace Mosaik.Networking.Driver;
 /// a peer that is just starting, because it retransmits its first message only after 1, 3 and 7 s (RFC 9002 §6.2).
 /// </summary>
 /// <remarks>
-/// The first attempt runs to completion, because the path may be slow. Each additional attempt runs in parallel for <see cref="HedgeTimeout"/>
-/// and sends its first message once. A local address change starts another full attempt, because earlier packets may have been lost
-/// (<see cref="OnLocalAddressChanged"/>). The first result, whether success or refusal, wins and cancels the other attempts. An instance can run only
-/// once.
+/// <para>The first attempt has no timeout here, because the path may be slow. Each hedged attempt runs in parallel for
+/// <see cref="HedgeTimeout"/>, and so sends its first message only once. A change of the local address starts another attempt without a
+/// timeout, because earlier packets may have been lost.</para>
+/// <para>The first result, whether success or refusal, wins and cancels the other attempts. An instance can run only once.</para>
 /// </remarks>
 internal sealed class HedgedDial(
     Func<CancellationToken, ValueTask<ITransportConnection>> connect, TimeProvider timeProvider, TaskScheduler scheduler)
 {
-    /// <summary>The timeout of an additional attempt. It is shorter than the first retransmission delay.</summary>
+    /// <summary>The timeout of a hedged attempt. It is shorter than the first retransmission delay.</summary>
     internal static readonly TimeSpan HedgeTimeout = TimeSpan.FromMilliseconds(900);
 
     private const int MaxAddressChanges = 8;
@@ -26,8 +26,8 @@ internal sealed class HedgedDial(
     private int _addressChangeCount;
 
     /// <summary>Runs attempts until one produces a result.</summary>
-    /// <param name="hedgeDelays">The start times of additional attempts, relative to this call and in ascending order.</param>
-    /// <param name="tryReserveAttempt">Called before each additional attempt. Returning false skips it.</param>
+    /// <param name="hedgeDelays">The start times of the hedged attempts, relative to this call and in ascending order.</param>
+    /// <param name="tryReserveAttempt">Called before each hedged attempt. Returning false skips it.</param>
     /// <param name="cancellationToken">Cancels all attempts.</param>
     /// <exception cref="TransportException">The connection failed.</exception>
     public async ValueTask<ITransportConnection> RunAsync(

@@ -11,7 +11,8 @@ namespace Mosaik.Primitives;
 /// </summary>
 /// <remarks>
 /// For example, in <c>class Cart { int _cents; public string Owner { get; set; } public int Euros => _cents / 100; }</c>, Owner is a stored
-/// member, _cents is a private field, and Euros is a computed property. A difference in Euros reveals that _cents was lost.
+/// member, _cents is a private field, and Euros is a computed property. A difference in Euros reveals that _cents was lost. A framework type is
+/// a type in a System namespace.
 /// </remarks>
 internal sealed class ComparedMembers
 {
@@ -33,7 +34,8 @@ internal sealed class ComparedMembers
         var allMembers = IsOpaque ? [] : MemberStorage.GetMembers(type).ToArray();
         if (isCollection)
         {
-            // For a collection, compare only fields and auto-properties. Other properties, such as Capacity, are implementation details.
+            // The elements are compared separately. Select only the fields and auto-properties that the application's class adds, because
+            // other properties, such as Capacity, are implementation details.
             var addedMembers = allMembers.Where(static member => !MemberStorage.IsFrameworkType(member.DeclaringType) && IsPublicStored(member))
                 .Where(static member => member is not PropertyInfo property || MemberStorage.IsAutoProperty(property));
             StoredMembers = CreateMembers(addedMembers, CollectionAdvice);
@@ -48,6 +50,7 @@ internal sealed class ComparedMembers
     /// <summary>Whether values of the type are compared as a unit instead of member by member.</summary>
     public bool IsOpaque { get; }
 
+    /// <summary>The public or serialized members that hold a value: fields, and properties with a setter or a backing field.</summary>
     public Member[] StoredMembers { get; }
 
     /// <summary>
@@ -70,6 +73,7 @@ internal sealed class ComparedMembers
 
     private (Member[] Stored, Member[] Computed) SelectByReflection(MemberInfo[] allMembers)
     {
+        // Ignoring the backing field of a read-only property also ignores the property.
         var stored = allMembers.Where(IsPublicStored).Where(static member =>
             member is PropertyInfo { CanWrite: true } || !MemberStorage.IsIgnored(MemberStorage.FindBackingField(member) ?? member));
 
@@ -94,8 +98,8 @@ internal sealed class ComparedMembers
             .. CreateMembers(omittedFields, PublicFieldAdvice),
         ];
 
-        // Compare computed properties only if they may expose a private field. Native AOT cannot inspect private fields, so assume there
-        // that they exist, unless the type has ignored members, which could make a computed property differ legitimately.
+        // Compare computed properties only if they may expose a private field. Native AOT cannot list private fields, so assume that some
+        // exist. Do not assume that for a type with ignored members, because its computed properties may differ legitimately.
         var mayHavePrivateFields = PrivateFields.Length > 0 || (!RuntimeFeature.IsDynamicCodeSupported && !properties.Any(contract.IsIgnored));
         if (!mayHavePrivateFields)
             return (stored, []);
@@ -137,11 +141,11 @@ internal sealed class ComparedMembers
                 $"Give the member a public set or init accessor and a type that can be deserialized, {IgnoreAdvice}");
         }
 
-        // If the property has a custom converter or a ShouldSerialize filter, the application omits data on purpose. Do not report that as
-        // a loss.
+        // A custom converter may omit data on purpose, so read null from both objects, which makes them equal.
         return new(GetMemberName(property), property.CustomConverter is null ? getter : static _ => null, property.GetValueContract(),
             $"Make the constructor and the setter keep the value, write it even if it is null or the default, {IgnoreAdvice}")
         {
+            // The application's own filter also omits data on purpose. A [JsonIgnore] condition, such as WhenWritingNull, must not lose data.
             ShouldSerialize = property.GetIgnoreCondition() is null ? property.ShouldSerialize : null,
         };
     }

@@ -4,9 +4,14 @@ using System.Security.Cryptography;
 namespace Mosaik.Collections.Protocol.Migrating;
 
 /// <summary>A migration converts a collection's items and copies them to a target collection. The plan encodes the target's writes.</summary>
-/// <param name="ItemType">The type of the collection's items.</param>
-/// <param name="EncodeItems">Turns an <c>IEnumerable</c> of (item, expiration time) pairs into one command per item.</param>
-/// <param name="EncodeClear">Encodes the command that removes all items; null if this kind of collection cannot be cleared.</param>
+/// <param name="ItemType">The type of the target's items.</param>
+/// <param name="EncodeItems">
+/// Turns an <c>IEnumerable</c> of (item, expiration time) pairs into one Raft command per item. It takes an object, because the plan is not
+/// generic.
+/// </param>
+/// <param name="EncodeClear">
+/// Encodes the command that removes all items; null if this kind of collection cannot be cleared. Its argument is an empty placeholder.
+/// </param>
 internal sealed record MigrationPlan(Type ItemType, Func<object, IEnumerable<byte[]>> EncodeItems, Func<Groups.Unit, byte[]>? EncodeClear)
 {
     /// <summary>Whether duplicate items can be dropped without losing data, as in a set.</summary>
@@ -27,7 +32,7 @@ internal sealed record MigrationPlan(Type ItemType, Func<object, IEnumerable<byt
     }
 
     /// <summary>
-    /// Hashes a collection's items, to detect changes. The revision is unsuitable for that, because a leader election also changes it.
+    /// Hashes a collection's items, to detect changes. The log position is unsuitable for that, because a leader election also changes it.
     /// </summary>
     public static string ComputeDigest(CollectionState state)
     {

@@ -32,7 +32,10 @@ internal sealed class SnapshotVoters(LogIndex index, ReadOnlyMemory<byte> entry)
         return bytes.AsMemory(0, writer.Position);
     }
 
-    /// <summary>Decodes the entry. Returns null if it is invalid for a group with this number of voters.</summary>
+    /// <summary>
+    /// Decodes the entry, or returns null if it is invalid. The entry must fit the group's configured number of voters, unless it records that
+    /// the group was resized.
+    /// </summary>
     public (LogIndex Index, ConfigEntry Entry)? Decode(int initialVoterCount) =>
         ConfigEntry.TryRead(entry.Span, initialVoterCount, out var configEntry) && configEntry is not null ? (index, configEntry) : null;
 

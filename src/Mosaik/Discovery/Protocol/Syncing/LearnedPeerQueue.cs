@@ -4,24 +4,26 @@ using Mosaik.Quic;
 namespace Mosaik.Discovery.Protocol.Syncing;
 
 /// <summary>
-/// Queues catalog syncs (exchanges of all known peer entries) with peers that this node has learned about from other nodes. Peers are
-/// dequeued in random order, and a token bucket limits the rate.
+/// Queues syncs with peers that this node has learned about from other nodes. In a sync, two nodes exchange their catalogs: their lists of
+/// peers, with one entry per peer. Peers are dequeued in random order, and a token bucket limits the rate.
 /// </summary>
 /// <remarks>
-/// <para>Normally gossip distributes peer entries, and syncs only recover what gossip has missed. In that case, only a random sample of
-/// about 32 peers is queued, regardless of the catalog size. A sync costs one token per 32 catalog entries. After three consecutive syncs
-/// that find no new peer ("empty" syncs), the rest of the queue is discarded.</para>
-/// <para>The first sync is delayed so that gossip can deliver most entries first when many nodes start together. The delay is 300 ms from
-/// the time the first peer is queued, or 1 s to 3 s if the catalog has more than 32 entries.</para>
-/// <para>If the catalog has at most 32 entries when the queue is discarded, one peer is kept for a final sync after 2 s. Nodes that start
+/// <para>Normally gossip distributes the entries, and syncs only recover what gossip has missed. The caller then queues only a random sample
+/// of the peers. A sync is <i>empty</i> if it finds no new peer. After three empty syncs in a row, the rest of the queue is discarded.</para>
+/// <para>The first sync is delayed, so that gossip can deliver most entries first when many nodes start together. The delay is 300 ms for a
+/// small catalog, and otherwise 1 s to 3 s. All delays start when the first peer is queued.</para>
+/// <para>If the catalog is small when the queue is discarded, one peer is kept for a final sync, with a delay of 2 s. Nodes that start
 /// together can briefly form separate partitions, and the earlier syncs may have run before those merged.</para>
 /// </remarks>
 internal sealed class LearnedPeerQueue(RandomSource random)
 {
-    /// <summary>The number of catalog entries that one token pays for. Also used as the number of peers to sample.</summary>
+    /// <summary>The number of catalog entries that one token pays for.</summary>
     public const int EntriesPerToken = 32;
 
     public const int EmptySyncsBeforeDrain = 3;
+
+    private const int SampleSize = EntriesPerToken;
+    private const int MaxSmallCatalogSize = EntriesPerToken;
 
     private const int MaxTokens = 16;
     private const double TokensPerSecond = 2;
@@ -36,7 +38,7 @@ internal sealed class LearnedPeerQueue(RandomSource random)
     private readonly List<PeerId> _queue = [];
     private readonly HashSet<PeerId> _queuedIds = [];
     private double _tokens = MaxTokens;
-    private TimeSpan _refilledAt; // also serves as the current time in TryTake
+    private TimeSpan _refilledAt;
     private TimeSpan? _firstQueuedAt;
     private TimeSpan _longDelay;
     private int _emptySyncCount;
@@ -45,14 +47,14 @@ internal sealed class LearnedPeerQueue(RandomSource random)
     /// <summary>The approximate number of entries that a sync transfers.</summary>
     public int CatalogSize { get; set; }
 
-    private TimeSpan InitialDelay => CatalogSize > EntriesPerToken ? _longDelay : ShortDelay;
+    private TimeSpan InitialDelay => CatalogSize > MaxSmallCatalogSize ? _longDelay : ShortDelay;
 
     private TimeSpan DelayedUntil => _firstQueuedAt.GetValueOrDefault() + (_wasDrained ? FinalSyncDelay : InitialDelay);
 
     public bool IsEmpty => _queue.Count == 0;
 
-    /// <summary>Randomly decides whether to include a peer in the sample. The probability is 32 divided by the catalog size.</summary>
-    public bool IsRandomlySelected() => CatalogSize <= EntriesPerToken || random.NextBelow(CatalogSize) < EntriesPerToken;
+    /// <summary>Randomly decides whether to include a peer in the sample, which has about <see cref="SampleSize"/> peers.</summary>
+    public bool IsRandomlySelected() => CatalogSize <= SampleSize || random.NextBelow(CatalogSize) < SampleSize;
 
     public void Add(PeerId id)
     {
@@ -95,7 +97,7 @@ internal sealed class LearnedPeerQueue(RandomSource random)
         return _tokens >= 1 ? now : now + TimeSpan.FromSeconds((1 - _tokens) / TokensPerSecond) + OneTick;
     }
 
-    /// <summary>Refills the token bucket, and starts the initial delay when the first peer has been queued.</summary>
+    /// <summary>Advances the time. Refills the token bucket, and starts the initial delay when the first peer has been queued.</summary>
     public void Refill(TimeSpan now)
     {
         if (_firstQueuedAt is null && !IsEmpty)
@@ -120,9 +122,9 @@ internal sealed class LearnedPeerQueue(RandomSource random)
     /// <summary>Empties the queue and returns the removed peers. With a small catalog, the first call keeps one peer for a final sync.</summary>
     public PeerId[] Drain()
     {
-        PeerId? finalPeer = !_wasDrained && CatalogSize <= EntriesPerToken && !IsEmpty ? _queue[random.NextBelow(_queue.Count)] : null;
+        PeerId? finalPeer = !_wasDrained && CatalogSize <= MaxSmallCatalogSize && !IsEmpty ? _queue[random.NextBelow(_queue.Count)] : null;
         if (finalPeer is not null)
-            _emptySyncCount = 0; // keep the syncs in flight from triggering another drain, which would drop this peer
+            _emptySyncCount = 0; // keep the syncs in flight from discarding the queue again, which would drop this peer
         _wasDrained = true;
         PeerId[] removedPeers = [.. _queue.Where(id => id != finalPeer)];
         _queue.Clear();

@@ -4,7 +4,7 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Groups.Backups.Protocol;
 
-/// <summary>The files in a backup store that restore one Raft group to a point in time: a snapshot, and the log objects after it.</summary>
+/// <summary>The files in a backup store that restore one Raft group to a point in time: a snapshot, and the log files after it.</summary>
 /// <remarks>
 /// Each bootstrap, recovery or restore of a group starts a new <i>history</i>, an independent Raft log. Each history uploads to its own section
 /// of the backup, an <i>epoch</i>. A history numbers its writes with <i>revisions</i>, which count up from its start time in microseconds.
@@ -20,7 +20,7 @@ internal sealed record RestorePoint(BackupIndex Index, BackupEpoch Epoch, long T
     /// <summary>The snapshot, or null if the point precedes the group's first write.</summary>
     public (SnapshotName Name, SnapshotManifest Manifest)? Snapshot { get; init; }
 
-    /// <summary>The log objects after the snapshot. The last object may contain entries after <see cref="Time"/>.</summary>
+    /// <summary>The log files after the snapshot. The last file may contain entries after <see cref="Time"/>.</summary>
     public IReadOnlyList<LogObjectName> Logs { get; init; } = [];
 
     /// <summary>Whether the entries after this point were never uploaded, and may include writes before the requested time.</summary>
@@ -29,7 +29,10 @@ internal sealed record RestorePoint(BackupIndex Index, BackupEpoch Epoch, long T
     /// <summary>The time of the newest entry in the last epoch, in Unix milliseconds, or 0.</summary>
     public long LastWriteTime { get; init; }
 
-    /// <summary>Creates the history of the restored group. It replaces all histories in the backup, and starts in a higher term.</summary>
+    /// <summary>
+    /// Creates the history of the restored group. It replaces all histories in the backup. Its first term exceeds their first terms
+    /// (<c>RecoveryTerm</c>) and <paramref name="lastTerm"/>, the last term of the restored log.
+    /// </summary>
     public GroupHistory CreateHistory(Term lastTerm, UniqueId id, DateTimeOffset now)
     {
         var histories = Index.Epochs.ConvertAll(static epoch => epoch.Record.History);
@@ -41,7 +44,8 @@ internal sealed record RestorePoint(BackupIndex Index, BackupEpoch Epoch, long T
         var lastEpochDuration = Math.Max(0, LastWriteTime - Index.Epochs[^1].Record.CreatedAt);
         var previousEndTime = Math.Max(LastWriteTime, latestStartTime + lastEpochDuration);
 
-        // A history also records the time of its first write. When restoring to an earlier time, copy only the ids and the start times.
+        // Without a snapshot, the group is restored as empty, so it must not inherit the time of the first write. Keep only the ids and
+        // the start times.
         var predecessor = Epoch.Record.History;
         if (Snapshot is null)
             predecessor = new GroupHistory(predecessor.Id, predecessor.Origin, predecessor.CreatedAt, predecessor.StartedAt);

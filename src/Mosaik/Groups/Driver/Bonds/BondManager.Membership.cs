@@ -8,9 +8,15 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Groups.Driver.Bonds;
 
-// Decides to which peers this node opens a bond (a connection between group members), and passes them to _dialTable as targets. A target is
-// a member whose tickets (credentials) are valid. There are two kinds of evidence for membership: the peer's entry (its signed record in
-// the discovery catalog) lists the group, or another member reports the peer as a member (a hint).
+// Decides to which peers this node opens a bond (a connection between the members of a Raft group). These peers are the targets of
+// _dialTable, which schedules the connection attempts. ExecuteDialTableEffects carries out the table's decisions.
+//
+// A target must be a member. There are two kinds of evidence for that:
+// - Listed: the peer's entry (its signed description in the catalog, the node's list of peers) lists the group.
+// - Hinted: another member has reported the peer as a member.
+//
+// A target's entry must also contain valid tickets (credentials), unless the group has no ticket validators (Options.Tickets).
+// SignedPeerEntry.Entry is an entry's content without the signature.
 internal sealed partial class BondManager
 {
     private PeerVersion? _localEntryVersion;
@@ -57,6 +63,7 @@ internal sealed partial class BondManager
         SharedFrame? frame = null;
         foreach (var bond in All)
         {
+            // Several groups may share the connection, and one of them may already have sent this entry.
             if (_context.NodeContext.SentEntries.TryMarkSent(bond.Link, localEntry))
                 bond.Send(frame ??= BondMessage.CreateFrame(BondMessage.PeerEntryUpdate, localEntry.Bytes), FrameKind.Message);
         }
@@ -65,7 +72,10 @@ internal sealed partial class BondManager
         _localTickets.StartValidation();
     }
 
-    /// <summary>Imports an unverified peer entry: the sender's own (an update), or that of a member that the sender has connected to. Thread-safe.</summary>
+    /// <summary>
+    /// Imports an unverified peer entry. With <paramref name="isUpdate"/>, it is the sender's own entry. Otherwise it belongs to a member that
+    /// the sender has connected to, and counts as a hint. Thread-safe.
+    /// </summary>
     public void OnPeerEntry(BondConnection bond, ReadOnlyMemory<byte> entry, bool isUpdate)
     {
         if (ParsedPeerEntry.TryRead(entry, out var parsed))
@@ -80,7 +90,7 @@ internal sealed partial class BondManager
         if (Interlocked.Increment(ref _pendingVerificationCount) > MaxPendingVerifications)
         {
             Interlocked.Decrement(ref _pendingVerificationCount);
-            return;
+            return; // overloaded, so drop the entries
         }
 
         _tasks.Start(async () =>
@@ -112,7 +122,7 @@ internal sealed partial class BondManager
             if (entry.NetworkId != _context.NetworkId || entry.Id == _context.LocalId)
                 continue;
             if (state.SignedEntries.TryGetValue(entry.Id, out var knownEntry) && knownEntry.Bytes.Span.SequenceEqual(entry.Bytes.Span))
-                members.Add(entry.Id);
+                members.Add(entry.Id); // the catalog has already verified these bytes
             else
                 unverifiedEntries.Add(entry);
         }
@@ -218,6 +228,7 @@ internal sealed partial class BondManager
 
     private void UpdateDialTarget(PeerId peer, PeerEvidence evidence, bool entryChanged)
     {
+        // A duplicate identity means that another process uses this node's id. IsPeerAllowed rejects the peers of another cluster.
         var mayDial = !_isStopped && !_isDuplicateIdentity && !_context.IsSuspended;
         var isValidMember = evidence is { IsMember: true, HasValidTickets: true }; // HasValidTickets is null until the first validation
         var isTarget = mayDial && isValidMember && !_context.NodeContext.ExceedsMaxRtt(peer, rtt: null)
@@ -256,7 +267,7 @@ internal sealed partial class BondManager
         {
             if (!evidence.TicketsExpireAt.IsExpired(now))
                 continue;
-            evidence.TicketsExpireAt = Expiration.Never;
+            evidence.TicketsExpireAt = Expiration.Never; // stops the timer until the new validation completes
             EvaluatePeer(peer, evidence, contentChanged: true);
         }
     }

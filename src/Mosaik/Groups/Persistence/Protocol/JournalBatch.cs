@@ -12,7 +12,10 @@ namespace Mosaik.Groups.Persistence.Protocol;
 /// Each record is a <see cref="Kind"/> byte followed by that kind's fields. The term, vote and commit index are in the
 /// <see cref="BatchHeader"/> instead. The group's event loop collects the records, and a disk thread serializes them.
 /// </summary>
-/// <remarks>A marker is a record without fields. Releases that would misread the journal do not know its kind, and so reject the journal.</remarks>
+/// <remarks>
+/// A <i>marker</i> is a record without fields that locks out earlier releases. They do not know its kind, so they reject a journal that they
+/// would otherwise misread.
+/// </remarks>
 internal sealed partial class JournalBatch
 {
     // Upper bounds for serialized sizes: a kind takes 1 byte, an index or a term 10 (varint), and a count or a length prefix 5.
@@ -21,7 +24,9 @@ internal sealed partial class JournalBatch
     private const int MaxMemberBytes = GroupMember.Length + 10 + 10;
 
     private readonly List<Record> _records = [];
-    private readonly List<ReadOnlyMemory<byte>> _entries = [];
+    private readonly List<ReadOnlyMemory<byte>> _entries = []; // the entries of all Entries records, in order
+
+    // Null if unchanged. Only the latest value matters, so each list becomes a single record at the end of the batch.
     private IReadOnlyList<PeerId>? _knownPeers;
     private IReadOnlyList<DurableWatermark>? _watermarks;
 
@@ -31,8 +36,8 @@ internal sealed partial class JournalBatch
         Truncate = 2, // the first index to remove
         Begin = 3, // the index and term of the snapshot after which the log continues
         Lineage = 4, // the id of the bootstrap that started the log, and whether the group has had a legacy (Rust) peer
-        SetKnownPeers = 5, // the peers that this node waits for after a restart in Available mode
-        SetWatermarks = 6, // the durable term and commit index that each member has reported
+        SetKnownPeers = 5, // the peers that this node waits for after a restart, if the group has no fixed voter set
+        SetWatermarks = 6, // the durable term and commit index of each member, to detect a member that was restored from a stale copy
         Resized = 7, // a marker: the group's number of voters was changed
         FeatureLevel = 8, // a marker: the group uses a state machine version (feature level) above 1
     }
@@ -95,7 +100,7 @@ internal sealed partial class JournalBatch
         _entries.Add(bytes);
         EntryBytes += bytes.Length;
 
-        // A configuration entry may use features that earlier releases cannot read, and then needs a marker.
+        // A configuration entry needs a marker if it has a target size (a changed number of voters), or a higher feature level.
         if (HasEntryKinds && ConfigEntry.HasTargetSize(bytes.Span))
             _records.Add(new Record(Kind.Resized));
         if (HasEntryKinds)
@@ -114,7 +119,7 @@ internal sealed partial class JournalBatch
     /// <inheritdoc cref="IJournalReplayTarget.StartAfterSnapshot"/>
     public void StartAfterSnapshot(LogCursor cursor) => _records.Add(new Record(Kind.Begin, cursor.Index, cursor.Term));
 
-    /// <inheritdoc cref="IJournalReplayTarget.SetLineage"/>
+    /// <summary>Adds a <see cref="Kind.Lineage"/> record.</summary>
     public void Lineage(UniqueId? lineage, bool hasHadLegacyPeer) =>
         _records.Add(new Record(Kind.Lineage, Count: hasHadLegacyPeer ? 1 : 0, Lineage: lineage));
 

@@ -16,11 +16,11 @@ namespace Mosaik.Groups.Protocol.Histories;
 /// until an operator chooses one. Methods return the same instance if nothing changes, so callers detect changes by reference.
 /// </remarks>
 /// <param name="Id">The id of this history.</param>
-/// <param name="Origin">The id of the original history from which this history descends through restores and recoveries.</param>
+/// <param name="Origin">The id of the <i>original</i> history: the bootstrapped one from which this history descends.</param>
 /// <param name="CreatedAt">
 /// When the original history was bootstrapped, in Unix milliseconds; 0 if the group was created by a release without history ids.
 /// </param>
-/// <param name="StartedAt">When <paramref name="Id"/> was created, in Unix milliseconds.</param>
+/// <param name="StartedAt">When this history itself started, in Unix milliseconds. Unlike <paramref name="CreatedAt"/>, it is not inherited.</param>
 internal sealed record GroupHistory(UniqueId Id, UniqueId Origin, long CreatedAt, long StartedAt)
 {
     public const int MaxSuperseded = 64;
@@ -90,6 +90,8 @@ internal sealed record GroupHistory(UniqueId Id, UniqueId Origin, long CreatedAt
             FirstWriteAt = predecessor?.FirstWriteAt ?? MaxTime,
             RecoveryTerm = term,
             SkippedRanges = predecessor?.SkippedRanges ?? [],
+
+            // Inherit at most half of the limit, which leaves room for the ids that are superseded later.
             SupersededIds = [.. (predecessor?.SupersededIds ?? []).TakeLast(MaxSuperseded / 2), predecessor?.Id ?? NoId],
         };
 
@@ -158,7 +160,10 @@ internal sealed record GroupHistory(UniqueId Id, UniqueId Origin, long CreatedAt
 
     public GroupHistory WithFirstWrite(DateTimeOffset time) => AwaitsFirstWrite ? this with { FirstWriteAt = ToTimestamp(time) } : this;
 
-    /// <summary>Whether this history replaces <paramref name="other"/>, whose members must then discard their logs.</summary>
+    /// <summary>
+    /// Whether this history replaces <paramref name="other"/>, whose members must then discard their logs. False for an unconfirmed restore
+    /// that <paramref name="other"/> has fenced.
+    /// </summary>
     public bool Supersedes(UniqueId other) => SupersededIds.Contains(other) && FencedBy != other;
 
     /// <summary>Sets <see cref="FencedBy"/>, unless it is already set or this history has definitely replaced the older history.</summary>
@@ -185,9 +190,10 @@ internal sealed record GroupHistory(UniqueId Id, UniqueId Origin, long CreatedAt
     /// <summary>Merges another member's copy of this history's metadata. All members converge on the same value.</summary>
     public GroupHistory Merge(GroupHistory other)
     {
+        // The copies may differ in their timestamps. Every member keeps those of the older copy.
         var (older, younger) = other.IsOlderThan(this) ? (other, this) : (this, other);
 
-        // Supersede also confirms a restore, so call it only if the younger copy is confirmed.
+        // Superseding also confirms a restore, so do it only if the younger copy is confirmed.
         var merged = younger.IsUnconfirmedRestore ? older : older.Supersede(younger.SupersededIds);
         if (younger.SkippedRanges.Length > merged.SkippedRanges.Length) // earlier releases omit the skipped ranges when they forward a history
             merged = merged with { SkippedRanges = younger.SkippedRanges };

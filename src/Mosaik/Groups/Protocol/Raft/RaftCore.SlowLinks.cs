@@ -3,6 +3,7 @@ using Mosaik.Primitives;
 namespace Mosaik.Groups.Protocol.Raft;
 
 // Handles transport events: progress of large messages, and connection limits (docs/protocol/groups.md#slow-links, #connection-limit).
+// As for every input, BeginInput stores the time and the output list (effects), and EndInput checks invariants. A bond is a connection.
 internal sealed partial class RaftCore
 {
     private bool _isIsolatedByConnectionLimit;
@@ -20,7 +21,8 @@ internal sealed partial class RaftCore
     }
 
     /// <summary>
-    /// Reports whether this node is isolated only because its peers are at their connection limit. Such a node must not become the leader.
+    /// Reports whether this node is isolated only because its peers are at their connection limit, or because it is suspended. Such a node
+    /// must not become the leader.
     /// </summary>
     public void SetIsolatedByConnectionLimit(bool isIsolated, TimeSpan now, RaftEffects effects)
     {
@@ -33,9 +35,11 @@ internal sealed partial class RaftCore
 
     private void ExtendTimeouts(BondView bond)
     {
-        _leadership?.OnLargeMessageProgress(bond, _step.Now + _settings.QueryTimeout);
+        _leadership?.OnLargeMessageProgress(bond, _step.Now + _settings.QueryTimeout); // null unless this node is the leader
         if (_acceptedLeader is not { } leader || leader.Member != bond.Member)
             return;
+
+        // The transfer shows that the leader is alive, so treat it as a heartbeat, and cancel any pre-vote against that leader.
         _preVote = null;
         leader.LastContactAt = _step.Now;
         _electionTimer.Restart();

@@ -5,7 +5,11 @@ using Mosaik.Waiting;
 
 namespace Mosaik.Groups.Protocol.Raft;
 
-/// <summary>The context that the Raft core's components share while they process an input: the current time, and the output effects.</summary>
+/// <summary>The context that the Raft core's components share while they process an input: the current time, and the effects.</summary>
+/// <remarks>
+/// The core performs no I/O. It collects its output in the <i>effects</i>, which the event loop executes afterwards. A frame is a
+/// reference-counted encoded message. The Send and Broadcast methods take over the caller's reference.
+/// </remarks>
 internal sealed class StepContext(BondTable bonds)
 {
     public TimeSpan Now { get; private set; }
@@ -33,6 +37,7 @@ internal sealed class StepContext(BondTable bonds)
             frame.Release();
     }
 
+    /// <summary>Sends a frame on all current bonds. Bonds are numbered in ascending order, so the newest number excludes later bonds.</summary>
     public void Broadcast(SharedFrame frame, FrameKind kind = FrameKind.Message)
     {
         if (bonds.Count == 0)
@@ -43,6 +48,7 @@ internal sealed class StepContext(BondTable bonds)
 
     public void RaiseEvent(RaftEvent item) => Effects.Events.Add(item);
 
+    /// <summary>Fails an application's call. The outcome tells the caller whether its commands may still take effect.</summary>
     public void FailCall(object call, OfflineOutcome outcome, OfflineReason reason) =>
         Effects.CommandCompletions.Add(new CommandCompletion(call, new(outcome, reason), null));
 }

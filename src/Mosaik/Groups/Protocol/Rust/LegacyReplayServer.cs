@@ -6,22 +6,27 @@ using Mosaik.Primitives;
 namespace Mosaik.Groups.Protocol.Rust;
 
 /// <summary>
-/// Serves log entries to legacy peers, which are peers without the .NET extensions, such as Rust nodes
+/// Serves Raft log entries to lagging legacy peers: peers without this library's protocol extensions, such as the Rust implementation
 /// (docs/protocol/groups.md#plain-members).
 /// </summary>
 /// <remarks>
-/// A legacy peer can hang after a partial response, so each request is deferred until its whole range is available. It also times out after
-/// about 4 s without a complete message. The server therefore advertises (offers) only as many entries as fit into one response, and offers
-/// more after each response. If the peer does not request the first offered range, it presumably has those entries already, and the whole
-/// log is offered.
+/// <para>The peer asks which entries are available. This server answers with a range, the <i>offer</i>. The peer then fetches entries from it.</para>
+/// <para>A legacy peer can hang after a partial response, so each fetch is deferred until its whole range is available.</para>
+/// <para>The peer also times out after about 4 s without a complete message. The server therefore offers only as many entries as fit into one
+/// response, and offers more after each response. If the peer does not fetch an offer in time, it presumably has those entries already, and
+/// the whole log is offered.</para>
+/// <para>Each message carries the log's lineage: the id of the bootstrap that started the log.</para>
 /// </remarks>
 internal sealed class LegacyReplayServer(ISyncHost host, Func<LogRange> getServableRange)
 {
     private const int EntryOverhead = 20;
     private const long MaxBytes = RaftWire.MaxPayload - RaftWire.Overhead;
+
+    // How long to wait for a fetch after an offer. A later offer follows a response, which the peer must receive first.
     private static readonly TimeSpan OfferTimeout = TimeSpan.FromMilliseconds(500);
     private static readonly TimeSpan ResponseTimeout = TimeSpan.FromSeconds(5);
-    private static readonly TimeSpan RetryInterval = TimeSpan.FromMilliseconds(100);
+
+    private static readonly TimeSpan RetryInterval = TimeSpan.FromMilliseconds(100); // for a deferred fetch
 
     private readonly SortedDictionary<PeerId, PeerState> _peers = [];
 
@@ -49,7 +54,7 @@ internal sealed class LegacyReplayServer(ISyncHost host, Func<LogRange> getServa
             _peers.Add(peer.Peer, state = new PeerState());
         state.PendingRange = null;
         state.ExpiresAt = host.Now + host.Settings.ReplayFetchTimeout;
-        Offer(peer.Peer, state, FindResponseEnd(state.NextIndex));
+        SendOffer(peer.Peer, state, FindResponseEnd(state.NextIndex));
     }
 
     public void OnFetchRequest(BondView peer, LogRange requestedRange)
@@ -85,7 +90,7 @@ internal sealed class LegacyReplayServer(ISyncHost host, Func<LogRange> getServa
             if (state.PendingRange is not null)
                 TryServe(peer, state);
             else if (LastOfferableIndex > state.LastOfferedIndex)
-                Offer(peer, state, LastOfferableIndex);
+                SendOffer(peer, state, LastOfferableIndex);
             else
                 state.NextAttemptAt = now + OfferTimeout;
         }
@@ -100,7 +105,7 @@ internal sealed class LegacyReplayServer(ISyncHost host, Func<LogRange> getServa
         long bytes = 0;
         for (var index = requestedRange.Start.Value; index <= requestedRange.End.Value && host.Log.TryGet(new LogIndex(index), out var entry); index++)
         {
-            // The frame size is a hard limit.
+            // After the whole log was offered, a fetch may exceed MaxReplayResponseBytes. Only the frame size forces a partial response.
             bytes += entry.Bytes.Length + EntryOverhead;
             if (entries.Count > 0 && bytes > MaxBytes)
                 break;
@@ -112,10 +117,10 @@ internal sealed class LegacyReplayServer(ISyncHost host, Func<LogRange> getServa
         state.NextIndex = requestedRange.Start.Value + (ulong)entries.Count;
         host.Send(peer, ReplayMessage.EncodeFetchResponse(LogRange.FromBounds(requestedRange.Start.Value, state.NextIndex - 1), entries, host.LineageToSend));
         if (LastOfferableIndex >= state.NextIndex)
-            Offer(peer, state, FindResponseEnd(state.NextIndex));
+            SendOffer(peer, state, FindResponseEnd(state.NextIndex));
     }
 
-    private void Offer(PeerId peer, PeerState state, ulong end)
+    private void SendOffer(PeerId peer, PeerState state, ulong end)
     {
         state.LastOfferedIndex = end;
         state.NextAttemptAt = host.Now + (state.HasRequested ? ResponseTimeout : OfferTimeout);

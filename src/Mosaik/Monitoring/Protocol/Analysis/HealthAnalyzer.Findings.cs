@@ -16,6 +16,7 @@ internal sealed partial class HealthAnalyzer
 
     private void AddRemainingFindings() => AddFindings(finding => !IsRootCause(finding) && !IsSymptomOfListedOutage(finding));
 
+    // A problem's subjects are the Raft groups and streams that it affects, each with a severity.
     private bool IsSymptomOfListedOutage(Finding finding) =>
         IsSymptom(finding) && finding.Group is { } group && _problems.Exists(problem => problem.Subjects.Contains(((UniqueId)group, Level.Unhealthy)));
 
@@ -39,12 +40,12 @@ internal sealed partial class HealthAnalyzer
     }
 
     /// <summary>
-    /// Whether a migration has stopped on every member of a group. Such members are not ready, which halts the rollout, so no more members
-    /// will start.
+    /// Whether a data migration has failed on every member of a group. Such members fail their readiness checks, which halts the rolling
+    /// update, so no more members will start.
     /// </summary>
     private bool IsHaltedByMigration(GroupView group) => group.Members.All(member => HasFinding(member.Node, "migration-stopped"));
 
-    /// <summary>Whether a group has no data, and a member already reports that the backup settings prevent an empty start.</summary>
+    /// <summary>Whether a group has no data yet, and a member reports that it must be restored from a backup instead of starting empty.</summary>
     private bool RequiresRestore(GroupView group) =>
         group.Voters.Count == 0 && group.Members.Any(member => HasFinding(member.Node, "restore-required"));
 

@@ -10,21 +10,25 @@ using static Mosaik.Monitoring.Protocol.Details.DetailFields;
 namespace Mosaik.Monitoring.Protocol.Details;
 
 /// <summary>
-/// Encodes the optional sections of <see cref="NodeFigures"/>, a node's status report (docs/protocol/figures.md#details). The sections have
-/// a fixed order, and each starts with a tag byte, which lets a reader detect an omitted section. Fields have no tags, so the order of the
-/// arguments and initializers in each Read method is the wire order. A failed read does not throw: it marks the reader as invalid.
-/// If the name, the details or the configuration is missing, all later sections are omitted too.
-/// BeginList and BeginSection write a list's header and return the items to write. A finding is a self-diagnosed health problem.
+/// Encodes the optional sections of <see cref="NodeFigures"/>, a node's status report (docs/protocol/figures.md#details).
 /// </summary>
+/// <remarks>
+/// <para>The sections have a fixed order. Each starts with a tag byte, which lets a reader detect an omitted section. If the name, the details
+/// or the configuration is missing, all later sections are omitted too.</para>
+/// <para><c>BeginList</c> writes a list's length and returns the items to write. <c>BeginSection</c> does the same after a tag byte, and writes
+/// nothing for an empty list.</para>
+/// <para>Fields have no tags, so the order of the arguments and initializers in each Read method is the wire order. A failed read does not
+/// throw: it marks the reader as invalid. <c>ReadPeerUnchecked</c> reads a peer id without validating it as a public key.</para>
+/// </remarks>
 internal static class DetailsCodec
 {
-    /// <summary>The maximum length of lists such as the node's tags (labels), a stream's consumers and the probe results.</summary>
+    /// <summary>The maximum length of most lists. The lists of streams and groups use the limit of the report's main part instead.</summary>
     public const int MaxListLength = 64;
 
     private const byte NameTag = 0xb2, DetailsTag = 0xb3, ConfigurationTag = 0xb4;
     private const byte AbsentVotersTag = 0xb7, ConflictsTag = 0xb8, MissingVotersTextsTag = 0xb9, QuotasTag = 0xba, FindingsTag = 0xbb;
     private const int MaxEventTextLength = 120, MaxLongTextLength = 600;
-    private const int HasPeerFlag = 1, HasOtherPeerFlag = 2, HasSubjectFlag = 4;
+    private const int HasPeerFlag = 1, HasOtherPeerFlag = 2, HasSubjectFlag = 4; // an event's subject is the affected group or stream
 
     public static void Write(ref PostcardWriter writer, NodeFigures report)
     {
@@ -37,7 +41,7 @@ internal static class DetailsCodec
         writer.WriteByte(DetailsTag);
         WriteDuration(ref writer, details.CpuTime);
         writer.WriteUInt64((ulong)details.WorkingSetBytes);
-        foreach (var (id, name) in BeginList(ref writer, details.Tags, MaxListLength))
+        foreach (var (id, name) in BeginList(ref writer, details.Tags, MaxListLength)) // the node's labels, unrelated to section tags
         {
             writer.WriteRaw(id.AsSpan());
             WriteText(ref writer, name);
@@ -212,8 +216,8 @@ internal static class DetailsCodec
     }
 
     /// <summary>
-    /// Writes the full text of long <see cref="GroupFigures.MissingVoters"/> explanations, which <see cref="PersistenceCodec"/> must
-    /// truncate for compatibility with older releases.
+    /// <see cref="GroupFigures.MissingVoters"/> explains a group's absent voters in words. <see cref="PersistenceCodec"/> must truncate that
+    /// text for older releases, so this section repeats long texts in full.
     /// </summary>
     private static void WriteMissingVotersTexts(ref PostcardWriter writer, IEnumerable<GroupFigures> groups)
     {
@@ -225,6 +229,7 @@ internal static class DetailsCodec
         }
     }
 
+    // A finding is a health problem that the node has diagnosed itself.
     private static void Write(ref PostcardWriter writer, Finding finding)
     {
         WriteText(ref writer, finding.Code);

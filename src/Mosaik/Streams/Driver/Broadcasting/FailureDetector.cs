@@ -6,9 +6,12 @@ namespace Mosaik.Streams.Driver.Broadcasting;
 
 /// <summary>
 /// The failure detector that all of a node's broadcast-based components share (docs/protocol/streams.md#failure-detection). It samples the
-/// byte counters of all broadcast connections, so traffic on any connection shows that the peer is alive. Thread-safe.
+/// byte counters of all broadcast links (connections), so traffic on any link shows that the peer is alive. Thread-safe.
 /// </summary>
-/// <remarks>The detector has no timer and sends nothing while no caller waits for a peer.</remarks>
+/// <remarks>
+/// <see cref="PeerHealthCore"/> evaluates one peer's samples. A probe is a message whose only purpose is to make the peer's transport send
+/// an acknowledgement. The detector has no timer and sends nothing while no caller waits for a peer.
+/// </remarks>
 internal sealed class FailureDetector(StreamContext context)
 {
     private readonly Lock _lock = new();

@@ -1,12 +1,13 @@
 namespace Mosaik.Streams.Protocol.Broadcasting;
 
 /// <summary>
-/// Lets a broadcast sender skip a listener that has not subscribed to a message's topics (docs/protocol/streams.md#topics).
+/// A broadcast sender's topic filter for one listener. It lets the sender skip topics that the listener has not subscribed to
+/// (docs/protocol/streams.md#topics).
 /// </summary>
 /// <remarks>
 /// Each topic hashes to one bit. The listener sends its subscriptions as a bitmap, and this class keeps the sender's copy. A stale copy
-/// would lose messages, so the sender filters only while it holds a lease from the listener. During the lease, a new subscription is not
-/// confirmed until the sender has acknowledged the new bitmap. Without a lease, the sender must send every message.
+/// would lose messages, so the sender filters only while it holds a lease from the listener. The lease is a promise: until it expires, the
+/// listener's subscribe calls wait for the sender to acknowledge the new bitmap. Without a lease, the sender must send every message.
 /// </remarks>
 internal sealed class RouteCore
 {
@@ -19,7 +20,7 @@ internal sealed class RouteCore
     private TimeSpan _leaseExpiresAt, _renewAt;
     private bool _isAckPending, _isLeaseRequestPending;
 
-    /// <summary>Whether <see cref="TakeMessage"/> has a message.</summary>
+    /// <summary>Whether an acknowledgement or a lease request is waiting to be sent.</summary>
     public bool HasMessage => _isAckPending || _isLeaseRequestPending;
 
     /// <summary>Whether a message for these topics must be sent on the connection.</summary>

@@ -8,6 +8,10 @@ namespace Mosaik.Groups.Protocol.Raft.Available;
 /// Computes the leader's commit index in Available mode, where a quorum is a majority of the connected members, so that each side of a
 /// partition can commit. A member counts from its first acknowledgement until it abstains or its bond (connection) closes.
 /// </summary>
+/// <remarks>
+/// Replication responses carry a <see cref="Vote"/>, just as election responses do. Granted acknowledges the entries. Abstained asks to be
+/// left out of the quorum, for example while the member catches up.
+/// </remarks>
 /// <param name="leaderId">The leader.</param>
 /// <param name="lastEntryAtElection">The leader's last log position at the time of its election.</param>
 internal sealed class AvailableProgressTracker(PeerId leaderId, LogCursor lastEntryAtElection) : ProgressTracker
@@ -83,6 +87,8 @@ internal sealed class AvailableProgressTracker(PeerId leaderId, LogCursor lastEn
         for (var i = 0; i < count; i++)
             _sortedIndexes[i] = _members[i].Index;
         _sortedIndexes.AsSpan(0, count).Sort();
+
+        // The highest index that a majority, count / 2 + 1 members, has reached.
         _quorumIndex = count == 0 ? 0 : _sortedIndexes[count - ((count / 2) + 1)];
         _minMatchIndex = count == 0 ? 0 : _sortedIndexes[0];
         _isStale = false;
