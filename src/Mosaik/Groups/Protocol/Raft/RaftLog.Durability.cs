@@ -75,9 +75,11 @@ internal sealed partial class RaftLog
 
     private void AppendNextSlice(ILogStore source)
     {
-        const int SliceBytes = 1 << 20;
+        // A collection copies the tree nodes that it changes once per slice, so slices are larger if the heap has room for them.
+        const int MinSliceBytes = 1 << 20, MaxSliceBytes = 32 << 20;
+        var sliceBytes = Math.Clamp(_settings.Heap.MaxBufferBytes / 32, MinSliceBytes, MaxSliceBytes);
         var bytes = 0;
-        for (var count = 0; count < _settings.ReplayBatchSize && bytes < SliceBytes; count++)
+        for (var count = 0; count < _settings.ReplayBatchSize && bytes < sliceBytes; count++)
         {
             if (!source.TryGet(Last.Index.Next, out var entry))
                 return;
