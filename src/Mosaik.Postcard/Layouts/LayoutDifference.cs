@@ -141,7 +141,7 @@ internal sealed class LayoutDifference
             unknownPart &= ~knownTags.Aggregate(0UL, static (mask, bit) => mask | bit);
         else if (knownTags.Contains(value))
             return null;
-        if (unknownPart == 0)
+        if (unknownPart == 0) // every enum accepts 0, even without such a member
             return null;
         var firstUnknownTag = localNode.Kind == NodeKind.Flags ? 1UL << BitOperations.TrailingZeroCount(unknownPart) : value;
         return $"{localNode.Name}.{localNode.Members.FirstOrDefault(member => member.Tag == firstUnknownTag)?.Name ?? LayoutText.FormatTag(value)}";
