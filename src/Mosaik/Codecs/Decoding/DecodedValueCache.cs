@@ -146,4 +146,11 @@ internal abstract class DecodedSlots
         get => isKey ? _key : _value;
         set => (isKey ? ref _key : ref _value) = value;
     }
+
+    /// <summary>Returns the decoded key or value if it is hot, and null otherwise. This does not count as a read.</summary>
+    public object? FindHot(bool isKey)
+    {
+        var slot = this[isKey];
+        return slot is DecodedValueCache.ColdEntry ? null : slot;
+    }
 }

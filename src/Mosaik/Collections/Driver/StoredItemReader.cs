@@ -22,8 +22,7 @@ internal static class StoredItemReader
     {
         if (!RuntimeHelpers.IsReferenceOrContainsReferences<T>())
             return CanonicalCodec<T>.Instance.Decode(item.GetPart(partIndex));
-        var cacheSlot = item[isKey: true]; // null, the hot object itself, or a ColdEntry
-        return cacheSlot is not DecodedValueCache.ColdEntry && cacheSlot is T hotValue ? hotValue : ReadCold(item, partIndex, cache);
+        return item.FindHot(isKey: true) is T hotValue ? hotValue : ReadCold(item, partIndex, cache);
 
         static T ReadCold(StoredItem item, int partIndex, DecodedValueCache? cache)
         {
@@ -41,8 +40,7 @@ internal static class StoredItemReader
     {
         if (!RuntimeHelpers.IsReferenceOrContainsReferences<T>())
             return codec.TryDecode(item.GetPart(partIndex), out value);
-        var cacheSlot = item[isKey: false];
-        if (cacheSlot is not DecodedValueCache.ColdEntry && cacheSlot is T hotValue)
+        if (item.FindHot(isKey: false) is T hotValue)
         {
             value = hotValue;
             return true;
