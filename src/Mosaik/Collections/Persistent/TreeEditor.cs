@@ -139,7 +139,7 @@ internal sealed partial class TreeEditor<T>(Func<T, int>? getWeight = null)
     }
 
     /// <summary>Inserts an item at the probe's position, or replaces the item there. Returns the replaced item, if any.</summary>
-    [MethodImpl(MethodImplOptions.AggressiveOptimization)]
+    [MethodImpl(MethodImplOptions.AggressiveInlining)] // in the caller, the exact type T is known and needs no runtime lookups
     public T? Upsert<TProbe>(scoped in TProbe probe, T item)
         where TProbe : struct, ITreeProbe<T>, allows ref struct
     {

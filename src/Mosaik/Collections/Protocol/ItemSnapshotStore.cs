@@ -45,6 +45,9 @@ internal sealed class ItemSnapshotStore(Replica replica) : ISnapshotStore
 
         // A later merge can replay the log from this state.
         replica.MergeHistory?.Checkpoints.OnRestored(replica.Core.Freeze(cursor.Index.Value));
+
+        // The first read of the size visits every item. That is cheapest now, while the items are in the same order in memory as in the tree.
+        _ = replica.Core.HeapBytes;
     }
 
     private sealed class ItemSnapshotReader(ReadOnlyMemory<byte> history, Tree<StoredItem> items) : ISnapshotReader
