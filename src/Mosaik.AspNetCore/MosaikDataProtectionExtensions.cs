@@ -55,7 +55,7 @@ public static class MosaikDataProtectionExtensions
         services.AddSingleton(provider => new KeyRepository(provider, name, configure));
         services.AddOptions<KeyManagementOptions>().Configure<KeyRepository>(static (options, keys) =>
         {
-            keys.ReplacedRepository = options.XmlRepository; // for ImportExistingKeys
+            keys.PreviousRepository = options.XmlRepository; // for ImportExistingKeys
             options.XmlRepository = keys;
         });
 
@@ -95,7 +95,7 @@ public static class MosaikDataProtectionExtensions
             var keys = provider.GetService<KeyRepository>() ?? throw new InvalidOperationException("ImportExistingKeys requires a call to PersistKeysToMosaik.");
 
             // The previous repository may have been configured before or after PersistKeysToMosaik.
-            var previousRepository = (options.XmlRepository == keys ? keys.ReplacedRepository : options.XmlRepository) ?? throw new InvalidOperationException(
+            var previousRepository = (options.XmlRepository == keys ? keys.PreviousRepository : options.XmlRepository) ?? throw new InvalidOperationException(
                 "ImportExistingKeys found no previous key repository. Keep the call that configures it, such as PersistKeysToFileSystem.");
             options.XmlRepository = previousRepository as MigratingKeyRepository ?? new MigratingKeyRepository(previousRepository, keys, provider.Logger);
         }).ValidateOnStart();

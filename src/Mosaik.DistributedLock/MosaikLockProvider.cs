@@ -27,7 +27,7 @@ public sealed class MosaikLockProvider
     private static readonly DataType LockDataType = new("lock-group") { PartitionHazard = "grant the same lock", UsesLeaderTimestamps = true };
 
     private readonly ServiceRegistry _services; // the node's open replicated data types, which it shares by reference counting
-    private readonly Instance _instance;
+    private readonly SharedInstance _sharedInstance;
     private readonly LockDriver _driver;
     private int _isDisposed;
 
@@ -51,15 +51,15 @@ public sealed class MosaikLockProvider
         _services = network.Services;
 
         // The first provider of a name creates the shared instance. Later providers reuse it, and only check that their lease matches.
-        _instance = _services.Open(definition, groupOptions, Create, existingInstance => OptionCheck.Require(
+        _sharedInstance = _services.Open(definition, groupOptions, Create, existingInstance => OptionCheck.Require(
             existingInstance.Driver.LeaseDuration == options.Lease,
             nameof(options.Lease),
             "must be the same for all lock providers of one name on a node"));
-        _driver = _instance.Driver;
+        _driver = _sharedInstance.Driver;
 
-        Instance Create(GroupOptions group)
+        SharedInstance Create(GroupOptions group)
         {
-            var instance = new Instance(definition);
+            var instance = new SharedInstance(definition);
             group = group with { Name = options.Name, OwningService = instance };
             var driverLogger = logger ?? NullLogger<MosaikLockProvider>.Instance;
             instance.Driver = new LockDriver(network, GroupKey.FromName(definition.Store), group, options.Lease, driverLogger);
@@ -106,7 +106,7 @@ public sealed class MosaikLockProvider
     /// Disposes the provider. When the last provider with this name on the node is disposed, the node leaves the lock group. Locks that are
     /// still held are then lost, and become available to other servers when the lease expires.
     /// </summary>
-    public ValueTask DisposeAsync() => Interlocked.Exchange(ref _isDisposed, 1) == 0 ? _services.ReleaseAsync(_instance) : default;
+    public ValueTask DisposeAsync() => Interlocked.Exchange(ref _isDisposed, 1) == 0 ? _services.ReleaseAsync(_sharedInstance) : default;
 
     /// <summary>Blocks on <see cref="DisposeAsync"/>, for service providers that are disposed synchronously.</summary>
     void IDisposable.Dispose() => NodeWork.Block(() => DisposeAsync().AsTask());
@@ -114,7 +114,7 @@ public sealed class MosaikLockProvider
     private static MosaikConfigurationException CreateOptionError(string property, string problem) =>
         new($"{nameof(MosaikLockOptions)}.{property}", problem);
 
-    private sealed class Instance(ServiceDefinition definition) : ServiceInstance(definition)
+    private sealed class SharedInstance(ServiceDefinition definition) : ServiceInstance(definition)
     {
         public LockDriver Driver { get; set; } = null!; // set before a provider exists
 

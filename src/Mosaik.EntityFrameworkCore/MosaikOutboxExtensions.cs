@@ -58,6 +58,6 @@ public static class MosaikOutboxExtensions
             ?? throw new InvalidOperationException(
                 $"Nothing would forward this job to the work queue \"{queue.Name}\". Call AddOutbox<{context.GetType().Name}>() on the queue's node, "
                 + "and create the context with the DbContextOptions from dependency injection.");
-        writer.Add(context, queue.Driver, queue.EncodeJob(value, options));
+        writer.Add(context, queue.Driver, queue.EncodeOutboxJob(value, options));
     }
 }

@@ -22,7 +22,7 @@ internal sealed class RelayClient : IAsyncDisposable
     private readonly Ed25519SigningKey _key;
     private readonly Lock _lock = new();
     private readonly RelayClientCore _core;
-    private readonly Signal _stateSignal;
+    private readonly Signal _mainLoopSignal;
     private readonly Signal _writerSignal;
     private readonly CancellationTokenSource _shutdown = new();
     private readonly long _startTimestamp;
@@ -43,7 +43,7 @@ internal sealed class RelayClient : IAsyncDisposable
         _startTimestamp = options.TimeProvider.GetTimestamp();
         _core = new RelayClientCore(options.Random, TimeSpan.Zero);
         _state = _core.State;
-        _stateSignal = new Signal(options.Scheduler, options.TimeProvider);
+        _mainLoopSignal = new Signal(options.Scheduler, options.TimeProvider);
         _writerSignal = new Signal(options.Scheduler, options.TimeProvider);
         _loop = options.Scheduler.Start(RunAsync);
     }
@@ -102,7 +102,7 @@ internal sealed class RelayClient : IAsyncDisposable
     public void OnNetworkChanged()
     {
         UpdateCore(core => core.OnNetworkChanged(Now));
-        _stateSignal.Set();
+        _mainLoopSignal.Set();
     }
 
     /// <summary>Disconnects, after flushing the queue for at most one second.</summary>
@@ -120,7 +120,7 @@ internal sealed class RelayClient : IAsyncDisposable
             if (!isOpen)
                 _shutdown.Cancel();
             _writerSignal.Set();
-            _stateSignal.Set();
+            _mainLoopSignal.Set();
         }
 
         await _loop.ConfigureAwait(false);
@@ -171,7 +171,7 @@ internal sealed class RelayClient : IAsyncDisposable
                 nextTimeout = _core.NextTimeout;
             }
 
-            await _stateSignal.WaitAsync(GetDelayUntil(nextTimeout), _shutdown.Token).ConfigureAwait(false);
+            await _mainLoopSignal.WaitAsync(GetDelayUntil(nextTimeout), _shutdown.Token).ConfigureAwait(false);
         }
     }
 
@@ -225,7 +225,7 @@ internal sealed class RelayClient : IAsyncDisposable
         while (UpdateCore(core => core.HandleTimeout(Now)) is { } nextTimeout)
         {
             _writerSignal.Set(); // a ping may have been queued
-            await _stateSignal.WaitAsync(GetDelayUntil(nextTimeout)).ConfigureAwait(false);
+            await _mainLoopSignal.WaitAsync(GetDelayUntil(nextTimeout)).ConfigureAwait(false);
         }
 
         linkedCancellation.Cancel();
@@ -251,7 +251,7 @@ internal sealed class RelayClient : IAsyncDisposable
         }
 
         UpdateCore(core => core.OnConnectionLost(reason, Now));
-        _stateSignal.Set();
+        _mainLoopSignal.Set();
     }
 
     private async ValueTask ReadAsync(WebSocket socket, CancellationToken cancellationToken)
@@ -315,7 +315,7 @@ internal sealed class RelayClient : IAsyncDisposable
         if (!RelayFrame.TryRead(message, out var frame))
         {
             UpdateCore(core => core.ReceiveMalformed(Now));
-            _stateSignal.Set();
+            _mainLoopSignal.Set();
             return;
         }
 

@@ -82,7 +82,7 @@ public sealed class JwtRenewal : IAsyncDisposable
         return (ticket, expiration is { } expiresAt ? Expiration.At(expiresAt) : Expiration.Never);
     }
 
-    private static TimeSpan Clamp(TimeSpan time, TimeSpan max) => TimeSpan.FromTicks(Math.Clamp(time.Ticks, MinDelay.Ticks, max.Ticks));
+    private static TimeSpan ClampDelay(TimeSpan time, TimeSpan max) => TimeSpan.FromTicks(Math.Clamp(time.Ticks, MinDelay.Ticks, max.Ticks));
 
     private async Task RunAsync(Ticket current, Expiration expiration)
     {
@@ -98,7 +98,7 @@ public sealed class JwtRenewal : IAsyncDisposable
                 var renewAt = now + ((expiresAt - now) / 2);
                 do
                 {
-                    await timer.WaitAsync(Clamp(renewAt - _context.TimeProvider.GetUtcNow(), MaxDelay), _stopSource.Token).ConfigureAwait(false);
+                    await timer.WaitAsync(ClampDelay(renewAt - _context.TimeProvider.GetUtcNow(), MaxDelay), _stopSource.Token).ConfigureAwait(false);
                     RemoveTicket(ref previous);
                 }
                 while (_context.TimeProvider.GetUtcNow() < renewAt);
@@ -118,7 +118,7 @@ public sealed class JwtRenewal : IAsyncDisposable
 
     private async Task<(Ticket Ticket, Expiration End)> RenewAsync(Signal timer, DateTimeOffset expiration)
     {
-        for (var retryDelay = MinDelay; ; retryDelay = Clamp(retryDelay * 2, MaxDelay))
+        for (var retryDelay = MinDelay; ; retryDelay = ClampDelay(retryDelay * 2, MaxDelay))
         {
             try
             {
@@ -128,7 +128,7 @@ public sealed class JwtRenewal : IAsyncDisposable
             {
                 // Retry more often as the expiration approaches.
                 if (expiration - _context.TimeProvider.GetUtcNow() is { Ticks: > 0 } remaining)
-                    retryDelay = Clamp(remaining / 2, max: retryDelay);
+                    retryDelay = ClampDelay(remaining / 2, max: retryDelay);
                 TicketsLog.NotRenewed(_context.Logger, e, expiration, retryDelay);
             }
 

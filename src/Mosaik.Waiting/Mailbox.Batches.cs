@@ -18,7 +18,7 @@ public sealed partial class Mailbox<T>
         var postedCount = 1;
         lock (_lock)
         {
-            if (items.IsEmpty || _isClosed || _count >= Capacity || _waitingWriters.First is not null)
+            if (items.IsEmpty || _isWritingCompleted || _count >= Capacity || _waitingWriters.First is not null)
                 return 0;
             pendingRead = StoreOrHandOff(items[0]);
             while (postedCount < items.Length && _count < Capacity)

@@ -40,7 +40,7 @@ public sealed partial class Mailbox<T>
     private WaitingWriter? _firstPooledWriter;
     private int _pooledCount;
     private PendingRead _pendingRead;
-    private bool _isClosed;
+    private bool _isWritingCompleted;
     private Exception? _error;
 
     /// <summary>Creates an empty mailbox.</summary>
@@ -81,7 +81,7 @@ public sealed partial class Mailbox<T>
         get
         {
             lock (_lock)
-                return _isClosed && _count == 0;
+                return _isWritingCompleted && _count == 0;
         }
     }
 
@@ -114,7 +114,7 @@ public sealed partial class Mailbox<T>
         PendingRead pendingRead;
         lock (_lock)
         {
-            if (_isClosed)
+            if (_isWritingCompleted)
                 return false;
             pendingRead = StoreOrHandOff(item);
         }
@@ -135,7 +135,7 @@ public sealed partial class Mailbox<T>
         var pendingRead = PendingRead.None;
         lock (_lock)
         {
-            if (_isClosed)
+            if (_isWritingCompleted)
                 return new ValueTask<bool>(false);
             if (_count < Capacity && _waitingWriters.First is null)
                 pendingRead = StoreOrHandOff(item);
@@ -198,7 +198,7 @@ public sealed partial class Mailbox<T>
         {
             if (_count > 0)
                 return new ValueTask<bool>(true);
-            if (_isClosed)
+            if (_isWritingCompleted)
                 return _error is null ? new ValueTask<bool>(false) : ValueTask.FromException<bool>(_error);
             StartReading(PendingRead.ForReadiness);
             _readinessWait.Token = cancellationToken;
@@ -224,7 +224,7 @@ public sealed partial class Mailbox<T>
         {
             if (_count == 0)
             {
-                if (_isClosed)
+                if (_isWritingCompleted)
                     return ValueTask.FromException<T>(_error ?? new MailboxCompletedException());
                 StartReading(PendingRead.ForItem);
                 _itemWait.Token = cancellationToken;
@@ -270,9 +270,9 @@ public sealed partial class Mailbox<T>
         PendingRead readKind;
         lock (_lock)
         {
-            if (_isClosed)
+            if (_isWritingCompleted)
                 return false;
-            _isClosed = true;
+            _isWritingCompleted = true;
             _error = error;
             writers = _waitingWriters.TakeAll();
             readKind = _pendingRead; // a pending read wait means that the mailbox is empty

@@ -50,7 +50,7 @@ public sealed class Signal
     internal void SetDeferred()
     {
         if (ClaimWaiterOrStoreSignal())
-            _waiter.SucceedDeferred(true);
+            _waiter.SucceedAndQueueLast(true);
     }
 
     /// <summary>

@@ -71,7 +71,7 @@ internal abstract class WaitSource<T>(TaskScheduler scheduler) : IValueTaskSourc
         if (!SetResultAndCheckForAwaiter(result))
             return;
         if (!_isNodeWork || !ContinuationChain.TryHandOff(this))
-            Post();
+            QueueAwaiter();
     }
 
     /// <summary>
@@ -82,29 +82,29 @@ internal abstract class WaitSource<T>(TaskScheduler scheduler) : IValueTaskSourc
         if (!SetResultAndCheckForAwaiter(result))
             return;
         if (!UsesThreadPool || !ContinuationChain.TrySetSuccessor(this))
-            Post();
+            QueueAwaiter();
     }
 
     /// <summary>
     /// Completes the wait. If this is a socket's receive thread (<see cref="ContinuationChain.BeginCollecting"/>), the awaiter may run on
     /// this thread after the received datagrams have been processed. Otherwise the awaiter is queued.
     /// </summary>
-    internal void SucceedAndCollect(T result)
+    internal void SucceedAndRunAfterReceive(T result)
     {
         if (!SetResultAndCheckForAwaiter(result))
             return;
         if (!UsesThreadPool || !ContinuationChain.TryCollect(this))
-            Post();
+            QueueAwaiter();
     }
 
     /// <summary>
     /// Completes the wait, and queues the awaiter at the end of the thread pool's global queue. The work that is already queued runs
     /// first, so the awaiter can process the results of that work in one batch.
     /// </summary>
-    internal void SucceedDeferred(T result)
+    internal void SucceedAndQueueLast(T result)
     {
         if (SetResultAndCheckForAwaiter(result))
-            Post(preferLocal: false);
+            QueueAwaiter(preferLocal: false);
     }
 
     /// <summary>Completes the wait and runs the awaiter inline. With a custom scheduler, the awaiter is queued instead.</summary>
@@ -115,14 +115,14 @@ internal abstract class WaitSource<T>(TaskScheduler scheduler) : IValueTaskSourc
         if (UsesThreadPool)
             Execute();
         else
-            Post();
+            QueueAwaiter();
     }
 
     internal void Fail(Exception error)
     {
         _error = error;
         if (MarkCompleted())
-            Post();
+            QueueAwaiter();
     }
 
     /// <summary>Called when <paramref name="token"/> is cancelled. It must fail the wait only if that wait is still pending.</summary>
@@ -171,14 +171,14 @@ internal abstract class WaitSource<T>(TaskScheduler scheduler) : IValueTaskSourc
         if (!ReferenceEquals(previous, CompletedSentinel))
             throw new InvalidOperationException("The ValueTask can be awaited only once.");
         Volatile.Write(ref _continuation, continuation);
-        Post();
+        QueueAwaiter();
     }
 
     void IThreadPoolWorkItem.Execute() => ContinuationChain.Run(this);
 
     void IChainableContinuation.Run() => Execute();
 
-    void IChainableContinuation.Queue() => Post();
+    void IChainableContinuation.Queue() => QueueAwaiter();
 
     private bool SetResultAndCheckForAwaiter(T result)
     {
@@ -193,7 +193,7 @@ internal abstract class WaitSource<T>(TaskScheduler scheduler) : IValueTaskSourc
         return Interlocked.CompareExchange(ref _continuation, CompletedSentinel, null) is not null;
     }
 
-    private void Post(bool preferLocal = true)
+    private void QueueAwaiter(bool preferLocal = true)
     {
         if (UsesThreadPool)
         {

@@ -117,7 +117,7 @@ public sealed partial class Network
         };
         var driver = new DiscoveryDriver(Local, options, _options.Random, meter, logger, gossip);
         _discovery = new NetworkDiscovery(driver);
-        ExpectUnconfiguredPeers(driver.InitialSync);
+        ConfigureInitialSync(driver.InitialSync);
         driver.Seeds.UsesMdnsOrDht = _options.Mdns || _options.DhtNodes.Count > 0;
 
         // This callback checks whether a seed's host reports the seed's UDP port as closed.
@@ -133,7 +133,7 @@ public sealed partial class Network
     /// A starting node waits for its peers' membership lists (the initial sync) before it assumes that a Raft group does not exist yet.
     /// This method extends the wait to peers whose ids are not configured: those that a search finds, and those that connect to this node.
     /// </summary>
-    private void ExpectUnconfiguredPeers(InitialSyncTracker initialSync)
+    private void ConfigureInitialSync(InitialSyncTracker initialSync)
     {
         initialSync.IsPeerSearchEnabled = _options.Mdns || _options.DhtNodes.Count > 0 || DnsSeeds.Any();
 

@@ -8,7 +8,7 @@ namespace Mosaik;
 public sealed partial class Network
 {
     // When each shutdown phase must have finished, as a fraction of ShutdownTimeout since the start of the shutdown.
-    private const double LingerFraction = 0.4; // deliver the broadcasts that were already sent
+    private const double BroadcastDeliveryFraction = 0.4; // deliver the broadcasts that were already sent
     private const double VoteHandoverFraction = 0.5; // let other members replace this node as a Raft voter (done by the groups subsystem)
     private const double DepartureFraction = 0.8; // drain the queues, and notify the peers
     private const double DisposalFraction = 0.95; // dispose the subsystems; the rest of the time is for the transport
@@ -51,7 +51,7 @@ public sealed partial class Network
             // some time to get the messages that were already sent.
             // LingerAsync times out by itself. The next phase's deadline is only a backstop in case the call blocks.
             using var lingerDeadline = CreatePhaseDeadline(VoteHandoverFraction, _abort.Token);
-            var lingerStep = RunStep("broadcasts", () => streams.LingerAsync(_options.ShutdownTimeout * LingerFraction));
+            var lingerStep = RunStep("broadcasts", () => streams.LingerAsync(_options.ShutdownTimeout * BroadcastDeliveryFraction));
             await WaitOrAbandonAsync(lingerStep, lingerDeadline.Token).ConfigureAwait(false);
         }
 
@@ -123,7 +123,7 @@ public sealed partial class Network
     private Task RunStep(string name, Func<ValueTask> step)
     {
         lock (_lock)
-            _runningSteps.Add(name);
+            _runningShutdownSteps.Add(name);
         return _options.Scheduler.Start(async () =>
         {
             try
@@ -140,14 +140,14 @@ public sealed partial class Network
             }
 
             lock (_lock)
-                _runningSteps.Remove(name);
+                _runningShutdownSteps.Remove(name);
         });
     }
 
     private string FormatRunningSteps()
     {
         lock (_lock)
-            return string.Join(", ", _runningSteps.Distinct(StringComparer.Ordinal));
+            return string.Join(", ", _runningShutdownSteps.Distinct(StringComparer.Ordinal));
     }
 
     private static async ValueTask WaitOrAbandonAsync(Task step, CancellationToken cancellationToken)

@@ -41,7 +41,7 @@ public sealed partial class Network : IAsyncDisposable, IDisposable
     private readonly Completion _completion;
     private readonly TaskSet _tasks;
     private readonly List<ISubsystem> _subsystems = [];
-    private readonly List<string> _runningSteps = [];
+    private readonly List<string> _runningShutdownSteps = [];
     private readonly ITransport _transport;
     private readonly NodeDataDirectory? _dataDirectory;
     private readonly long _boundAt;
@@ -289,10 +289,10 @@ public sealed partial class Network : IAsyncDisposable, IDisposable
             NetworkLog.MetricsPortTaken(_logger, _metricsEndpoint.LocalEndPoint);
         NetworkLog.Started(_logger, NetworkId, Local.Id, string.Join(", ", Local.Address.Addresses));
         if (_options.Scheduler == TaskScheduler.Default)
-            RegisterStarvationLogging(_logger, _termination.Token);
+            RegisterThreadPoolStarvationLogging(_logger, _termination.Token);
     }
 
-    private static void RegisterStarvationLogging(ILogger logger, CancellationToken termination)
+    private static void RegisterThreadPoolStarvationLogging(ILogger logger, CancellationToken termination)
     {
         EventHandler report = (_, _) => NetworkLog.PoolStarved(logger, StarvationMonitor.StallTime);
         StarvationMonitor.Stalled += report;

@@ -43,9 +43,9 @@ internal sealed partial class KeyRepository(IServiceProvider provider, string na
     private CancellationTokenSource _changeSource = new();
     private Task _watchTask = Task.CompletedTask;
     private Task _importTask = Task.CompletedTask;
-    private TimeSpan _timeout;
+    private TimeSpan _keyWaitTimeout;
     private volatile bool _wasEmptyAtLastRead;
-    private bool _hasLoggedAdoption;
+    private bool _hasLoggedPreviousKeys;
 
     /// <summary>A token that is cancelled when the keys next change.</summary>
     public CancellationToken ChangeToken => Volatile.Read(ref _changeSource).Token;
@@ -54,7 +54,7 @@ internal sealed partial class KeyRepository(IServiceProvider provider, string na
     public (CancellationToken, Revision) Version => (ChangeToken, _map?.Revision ?? default);
 
     /// <summary>The repository that the application had configured before it called <c>PersistKeysToMosaik</c>, if any.</summary>
-    public IXmlRepository? ReplacedRepository { get; set; }
+    public IXmlRepository? PreviousRepository { get; set; }
 
     /// <summary>Opened lazily, because opening reads the Data Protection options, which refer to this repository.</summary>
     private Map<string, string> Map
@@ -103,13 +103,13 @@ internal sealed partial class KeyRepository(IServiceProvider provider, string na
         }
         catch (KeysUnavailableException)
         {
-            if (AdoptReplacedKeys() is { } fallbackKeys)
+            if (ImportPreviousKeys() is { } fallbackKeys)
                 return fallbackKeys;
             throw;
         }
 
         var entries = Entries;
-        if (entries.Count == 0 && AdoptReplacedKeys() is { } adoptedKeys)
+        if (entries.Count == 0 && ImportPreviousKeys() is { } adoptedKeys)
             return adoptedKeys;
         _wasEmptyAtLastRead = entries.Count == 0;
         return [.. ParseElements(entries).Select(static e => e.Element)];
@@ -222,26 +222,26 @@ internal sealed partial class KeyRepository(IServiceProvider provider, string na
         var map = network.Collections.Map<string, string>(
             name, options with { Format = options.Format ?? DatumFormat.Postcard, AllowsEarlyReads = true });
         map.SharedInstance.Group.ExcludeFromPointInTimeRestore(); // a point-in-time restore must keep the newest key, which may protect external data
-        _timeout = options.WriteTimeout;
+        _keyWaitTimeout = options.WriteTimeout;
         _watchTask = TaskScheduler.Default.StartApplicationCode(() => WatchAsync(map));
         return map;
     }
 
     /// <summary>
-    /// Initializes an empty map with the keys of <see cref="ReplacedRepository"/>, so that users stay signed in even if the application did
+    /// Initializes an empty map with the keys of <see cref="PreviousRepository"/>, so that users stay signed in even if the application did
     /// not call ImportExistingKeys. The previous repository is never written, and is no longer read once the map has keys.
     /// </summary>
     /// <returns>The previous repository's elements. Null if it has no readable key, or if this is not the active repository.</returns>
-    private IReadOnlyCollection<XElement>? AdoptReplacedKeys()
+    private IReadOnlyCollection<XElement>? ImportPreviousKeys()
     {
-        if (ReplacedRepository is not { } previousRepository || ManagementOptions.XmlRepository != this)
+        if (PreviousRepository is not { } previousRepository || ManagementOptions.XmlRepository != this)
             return null;
         try
         {
             var elements = previousRepository.GetAllElements();
             if (!elements.Any(static element => element.Name == "key"))
                 return null;
-            if (!Interlocked.Exchange(ref _hasLoggedAdoption, true))
+            if (!Interlocked.Exchange(ref _hasLoggedPreviousKeys, true))
                 Adopted(_logger, Describe(previousRepository), name);
             Import(elements, areNew: false);
             return elements;
@@ -262,8 +262,8 @@ internal sealed partial class KeyRepository(IServiceProvider provider, string na
             // waiting would block the host's startup, and afterwards one thread per request.
             if (map.IsAwaitingReplicas)
                 throw new KeysUnavailableException($"The map \"{name}\" has no Data Protection keys, because too few replicas have opened it: {map.MissingVoters}.");
-            if (TimeProvider.System.GetElapsedTime(startedAt) >= _timeout)
-                throw new TimeoutException($"The map \"{name}\" contains no Data Protection keys and has had no leader for {_timeout}. {map.MissingVoters}".TrimEnd());
+            if (TimeProvider.System.GetElapsedTime(startedAt) >= _keyWaitTimeout)
+                throw new TimeoutException($"The map \"{name}\" contains no Data Protection keys and has had no leader for {_keyWaitTimeout}. {map.MissingVoters}".TrimEnd());
             using var pollTimeout = new CancellationTokenSource(PollInterval, TimeProvider.System);
             try
             {

@@ -36,12 +36,12 @@ internal sealed class SharedLimiter(PermitBatcher batcher, BucketKey key, Limit 
         get
         {
             lock (_lock)
-                return _activeCallCount > 0 || (_isLocalDecision && _lastDecision.Bucket.End > Now) ? null : _time.GetElapsedTime(_lastUsedAt);
+                return _activeCallCount > 0 || (_isLocalDecision && _lastDecision.Bucket.End > GroupNow) ? null : _time.GetElapsedTime(_lastUsedAt);
         }
     }
 
     /// <summary>A lower bound on the group's current time, in ticks. The caller must hold the lock.</summary>
-    private long Now => _lastDecision.Time + _time.GetElapsedTime(_decidedAt).Ticks;
+    private long GroupNow => _lastDecision.Time + _time.GetElapsedTime(_decidedAt).Ticks;
 
     public override RateLimiterStatistics GetStatistics()
     {
@@ -49,7 +49,7 @@ internal sealed class SharedLimiter(PermitBatcher batcher, BucketKey key, Limit 
         {
             return new RateLimiterStatistics
             {
-                CurrentAvailablePermits = limit.GetAvailablePermits(_lastDecision.Bucket, Now),
+                CurrentAvailablePermits = limit.GetAvailablePermits(_lastDecision.Bucket, GroupNow),
                 CurrentQueuedCount = _queuedPermits,
                 TotalSuccessfulLeases = _leaseCounts.Granted,
                 TotalFailedLeases = _leaseCounts.Refused,
@@ -131,7 +131,7 @@ internal sealed class SharedLimiter(PermitBatcher batcher, BucketKey key, Limit 
         lock (_lock)
         {
             // A dry run: Acquire computes a decision and does not change the cached bucket.
-            if (limit.Acquire(_lastDecision.Bucket, permits, Now).Wait is > 0 and var waitTicks)
+            if (limit.Acquire(_lastDecision.Bucket, permits, GroupNow).Wait is > 0 and var waitTicks)
                 return waitTicks;
         }
 
@@ -139,7 +139,7 @@ internal sealed class SharedLimiter(PermitBatcher batcher, BucketKey key, Limit 
         var groupDecision = await batcher.TryDecideAsync(new Take(key, limit, permits), cancellationToken).ConfigureAwait(false);
         lock (_lock)
         {
-            _lastDecision = groupDecision ?? limit.Acquire(_lastDecision.Bucket, permits, Now);
+            _lastDecision = groupDecision ?? limit.Acquire(_lastDecision.Bucket, permits, GroupNow);
             _decidedAt = _time.GetTimestamp();
             _isLocalDecision = groupDecision is null;
             return _lastDecision.Wait;
@@ -194,6 +194,6 @@ internal sealed class SharedLimiter(PermitBatcher batcher, BucketKey key, Limit 
     private long EstimateRetryDelay(int permits)
     {
         lock (_lock)
-            return Math.Max(limit.Acquire(_lastDecision.Bucket, permits, Now).Wait, TimeSpan.TicksPerMillisecond);
+            return Math.Max(limit.Acquire(_lastDecision.Bucket, permits, GroupNow).Wait, TimeSpan.TicksPerMillisecond);
     }
 }

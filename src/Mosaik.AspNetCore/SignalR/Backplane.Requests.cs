@@ -81,7 +81,7 @@ internal sealed partial class Backplane
     /// <exception cref="IOException">The client's server has crashed or is unreachable.</exception>
     public async Task<HubPayload?> WaitForResultAsync(RemoteRequest request, string connectionId, CancellationToken cancellationToken)
     {
-        _resultPending.Set();
+        _wakeFailureDetection.Set();
         var result = await request.Result.WaitAsync(cancellationToken).ConfigureAwait(false);
         if (!request.IsOwnerLost)
             return result;
@@ -98,7 +98,7 @@ internal sealed partial class Backplane
         while (!Requests.IsClosed)
         {
             if (!hasPending)
-                await _resultPending.WaitAsync(CancellationToken.None).ConfigureAwait(false);
+                await _wakeFailureDetection.WaitAsync(CancellationToken.None).ConfigureAwait(false);
             // Sleep for one interval, or until the receive loop exits.
             await _receiveLoop.WaitAsync(CheckInterval, TimeProvider.System, CancellationToken.None).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             hasPending = CheckOwners();

@@ -33,7 +33,7 @@ internal sealed partial class Backplane : IAsyncDisposable
     private readonly ILogger _logger;
     private readonly TimeSpan _responseTimeout, _maxExitDelay;
     private readonly SignalRMetrics _metrics;
-    private readonly Signal _resultPending = new(); // set when a request starts to await a result from another server's client
+    private readonly Signal _wakeFailureDetection = new(); // set when a request starts to await a result from another server's client
     private readonly Task _receiveLoop, _failureDetectionLoop;
 
     public Backplane(Network network, string hub, PendingInvocations invocations, MosaikSignalROptions options, ILogger logger)
@@ -139,7 +139,7 @@ internal sealed partial class Backplane : IAsyncDisposable
         finally
         {
             Requests.Close();
-            _resultPending.Set(); // lets the failure detection loop exit
+            _wakeFailureDetection.Set(); // lets the failure detection loop exit
         }
     }
 

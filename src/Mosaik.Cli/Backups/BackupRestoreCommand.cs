@@ -57,7 +57,7 @@ internal static class BackupRestoreCommand
         List<RestoreStep> steps = [];
         foreach (var members in await session.QueryMembersAsync(parseResult.GetValue(GroupArgument), cancellation))
             steps.Add(await PlanAsync(session, members, time, cancellation));
-        var rows = steps.ConvertAll(static step => (string[])[step.Member.DisplayName, $"{step.Member.Group:S}", step.Action]);
+        var rows = steps.ConvertAll(static step => (string[])[step.Member.DisplayName, $"{step.Member.Group:S}", step.ActionText]);
         ClusterCommands.PrintTable(parseResult, ["group", "id", "action"], rows);
 
         // A group whose plan has an exclusion reason is skipped. A group without a plan fails the whole command.
@@ -137,7 +137,7 @@ internal static class BackupRestoreCommand
     /// <summary>The result of planning one group's restore: either the leader's plan, or the reason why there is no plan.</summary>
     private sealed record RestoreStep(MemberReport Member, ClusterReply.RestorePlan? Plan, string? RejectionReason)
     {
-        public string Action => Plan switch
+        public string ActionText => Plan switch
         {
             null => $"impossible: {RejectionReason}",
             { ExclusionReason: { } reason } => $"none: {reason}",

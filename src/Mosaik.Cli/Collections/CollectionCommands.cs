@@ -44,25 +44,25 @@ internal static class CollectionCommands
         CustomParser = static result => NodeOptions.ParseValue(result, result.Tokens[0].Value, SafetyText.Parse),
     };
 
-    private static readonly Option<ulong?> Capacity = StreamOptions.CreateIntegerOption<ulong>(
+    private static readonly Option<ulong?> CapacityOption = StreamOptions.CreateIntegerOption<ulong>(
         "--capacity",
         "The maximum number of entries in the queue, which must match the members' setting. Default: unlimited.", 1);
 
-    private static readonly Option<TimeSpan?> Wait = NodeOptions.CreateTimeoutOption(
+    private static readonly Option<TimeSpan?> WaitOption = NodeOptions.CreateTimeoutOption(
         "--wait", "The longest time to wait for a member of the collection and its data. Default: 15s.");
 
-    private static readonly Option<bool> Member = new("--member", "-m")
+    private static readonly Option<bool> MemberOption = new("--member", "-m")
     {
         Description = "Joins as a full member, which votes and can create and hold the collection. "
             + "Without this option, the command needs an existing member.",
     };
 
-    private static readonly Option<string> Prefix = new("--prefix")
+    private static readonly Option<string> PrefixOption = new("--prefix")
     {
         Description = "Selects the string keys that start with this text, or the tuple and record keys whose first member is this text. Default: all keys.",
     };
 
-    private static readonly Option<TimeSpan?> Ttl = NodeOptions.CreateDurationOption("--ttl", "The time to live of the row. Default: the row never expires.");
+    private static readonly Option<TimeSpan?> TtlOption = NodeOptions.CreateDurationOption("--ttl", "The time to live of the row. Default: the row never expires.");
 
     private static readonly Argument<string> Name = new("NAME") { Description = "The name of the collection." };
 
@@ -103,7 +103,7 @@ internal static class CollectionCommands
         yield return Create("once", "Reads or sets a replicated write-once value.", [ValueTypeOption],
             new("get", "Prints the value.", []),
             new("set", "Sets the value, unless it is already set.", ["VALUE"]) { IsWrite = true }, Watch);
-        yield return Create("queue", "Reads or changes a replicated priority queue.", [PriorityTypeOption, KeyTypeOption, ValueTypeOption, Capacity],
+        yield return Create("queue", "Reads or changes a replicated priority queue.", [PriorityTypeOption, KeyTypeOption, ValueTypeOption, CapacityOption],
             new("get", "Prints the value of a key, or the whole entry with --json.", ["KEY"]),
             new("set", "Sets the priority and value of a key.", ["PRIORITY", "KEY", "VALUE"]) { IsWrite = true },
             new("remove", "Removes a key.", ["KEY"]) { IsWrite = true }, Dump, Watch);
@@ -125,10 +125,10 @@ internal static class CollectionCommands
             command.Arguments.Add(argument);
         if (verb.FileArgument is { } file)
             command.Arguments.Add(file);
-        foreach (var option in (Option[])[NodeOptions.Network, .. kindOptions, SafetyOption, Wait, Member])
+        foreach (var option in (Option[])[NodeOptions.Network, .. kindOptions, SafetyOption, WaitOption, MemberOption])
             command.Options.Add(option);
         if (kind == "table" && verb.Name is "set" or "dump" or "export")
-            command.Options.Add(verb.IsWrite ? Ttl : Prefix);
+            command.Options.Add(verb.IsWrite ? TtlOption : PrefixOption);
         if (verb == Export)
             command.Options.Add(StaleExport.From);
         Secret.AddTo(command);
@@ -139,7 +139,7 @@ internal static class CollectionCommands
             var isStaleExport = parseResult.GetValue(StaleExport.From) is not null;
             var settings = (isStaleExport ? NodeSettings.CreateForObserver(parseResult) : NodeSettings.FromCommandLine(parseResult)) with
             {
-                ShowsAddress = parseResult.GetValue(Member) || verb == Watch,
+                ShowsAddress = parseResult.GetValue(MemberOption) || verb == Watch,
                 InterruptedBeforeText = verb switch
                 {
                     { Name: "watch" } => null, // Ctrl+C is the normal way to stop watching
@@ -156,7 +156,7 @@ internal static class CollectionCommands
     private static void Validate(CommandResult result, string kind, Argument<string>[] arguments)
     {
         var isStaleExport = result.GetResult(StaleExport.From) is not null;
-        if (isStaleExport && (result.GetResult(Prefix) is not null || result.GetResult(Member) is { Implicit: false }))
+        if (isStaleExport && (result.GetResult(PrefixOption) is not null || result.GetResult(MemberOption) is { Implicit: false }))
             result.AddError("--from cannot be used with --prefix or --member");
         if (kind == "set" && GetArgumentType(result, "ELEMENT")?.Name == FloatType)
             result.AddError($"--value {FloatType} is not supported for the elements of a set; use an integer type or string");
@@ -178,7 +178,7 @@ internal static class CollectionCommands
             : null;
         var import = file is null ? null : new ItemImport(file, stderr);
         var title = $"{kind} '{parseResult.GetRequiredValue(Name)}'";
-        var maxWait = parseResult.GetValue(Wait) ?? TimeSpan.FromSeconds(15);
+        var maxWait = parseResult.GetValue(WaitOption) ?? TimeSpan.FromSeconds(15);
         var secret = GetSecret(parseResult);
         // With --from, export that member's possibly stale copy, which needs no leader.
         if (parseResult.GetValue(StaleExport.From) is not null && await TryStaleExportAsync().ConfigureAwait(false))
@@ -202,7 +202,7 @@ internal static class CollectionCommands
         catch (OperationCanceledException) when (!cancellation.IsCancellationRequested)
         {
             // A collection that needs a quorum may have lost it. An export then falls back to the most complete copy on any member.
-            var canExportWithoutLeader = verb == Export && safety != Safety.Available && parseResult.GetValue(Prefix) is null;
+            var canExportWithoutLeader = verb == Export && safety != Safety.Available && parseResult.GetValue(PrefixOption) is null;
             if (canExportWithoutLeader && await TryStaleExportAsync().ConfigureAwait(false))
                 return ExitCode.Success;
             throw new ToolException(
@@ -258,9 +258,9 @@ internal static class CollectionCommands
         if (kind == "table" && parseResult.GetResult(ValueTypeOption) is not { Implicit: false })
             assumedShape.Types[^1] = new RawType(DatumFormat.Json().WireName!); // WireName is null only for the postcard format
         var usesQuorum = parseResult.GetValue(SafetyOption)?.Digest is not null; // only the modes with a quorum have a digest
-        if (kind == "table" && parseResult.GetValue(Member) && !usesQuorum)
+        if (kind == "table" && parseResult.GetValue(MemberOption) && !usesQuorum)
             throw new UsageException("a table needs a quorum; with --member, pass --safety majority:N, where N is the number of replicas");
-        if (parseResult.GetValue(Member))
+        if (parseResult.GetValue(MemberOption))
             return (assumedShape, parseResult.GetValue(SafetyOption) ?? Safety.Available);
 
         // Types that the user has specified must match. The search takes the other types from the members.
@@ -269,7 +269,7 @@ internal static class CollectionCommands
         {
             Safety = parseResult.GetValue(SafetyOption),
             Secret = secret,
-            QueueCapacity = parseResult.GetValue(Capacity) ?? ulong.MaxValue,
+            QueueCapacity = parseResult.GetValue(CapacityOption) ?? ulong.MaxValue,
         };
         try
         {
@@ -302,12 +302,12 @@ internal static class CollectionCommands
             Format = JsonTranscoder.IsFormatName(shape.WireNames[^1]) ? RawBytes.Format : DatumFormat.Postcard,
             MaxCommandBytes = RaftWire.MaxCommandBytes,
             // If a temporary client became the leader, it could bootstrap a second, empty collection.
-            Preference = parseResult.GetValue(Member) ? LeadershipPreference.Normal : LeadershipPreference.Observer,
+            Preference = parseResult.GetValue(MemberOption) ? LeadershipPreference.Normal : LeadershipPreference.Observer,
         };
-        return new CollectionOpener(context.Network.Collections, parseResult.GetRequiredValue(Name), options, parseResult.GetValue(Capacity) ?? ulong.MaxValue)
+        return new CollectionOpener(context.Network.Collections, parseResult.GetRequiredValue(Name), options, parseResult.GetValue(CapacityOption) ?? ulong.MaxValue)
         {
-            Prefix = parseResult.GetValue(Prefix),
-            Lifetime = parseResult.GetValue(Ttl) ?? RowLifetime.Unlimited,
+            Prefix = parseResult.GetValue(PrefixOption),
+            Lifetime = parseResult.GetValue(TtlOption) ?? RowLifetime.Unlimited,
         }.Open(shape);
     }
 

@@ -18,8 +18,8 @@ namespace Mosaik.Cli.Collections;
 /// <param name="commandContext">The running command and its node.</param>
 /// <param name="name">The name of the collection.</param>
 /// <param name="assumedShape">The types on the command line, or their defaults. They are used to find members that announce no types.</param>
-/// <param name="isExplicit">For each type, whether the command line specifies it, in which case it must match the announced type.</param>
-internal sealed class CollectionSearch(CommandContext commandContext, string name, CollectionShape assumedShape, bool[] isExplicit)
+/// <param name="isTypeSpecified">For each type, whether the command line specifies it, in which case it must match the announced type.</param>
+internal sealed class CollectionSearch(CommandContext commandContext, string name, CollectionShape assumedShape, bool[] isTypeSpecified)
 {
     /// <summary>The value of <c>--safety</c>, or null if the option is absent.</summary>
     public Safety? Safety { get; init; }
@@ -57,9 +57,9 @@ internal sealed class CollectionSearch(CommandContext commandContext, string nam
             return (assumedShape, definition.Safety);
 
         // No peer is in that group, so check the other groups with this name. Inferred groups are those of which peers list only the id.
-        collectionsContext.Definitions.Peers.Refresh(() => collectionsContext.Discovery.Driver.State);
+        collectionsContext.Definitions.PeerDefinitionCache.Refresh(() => collectionsContext.Discovery.Driver.State);
         List<(GroupId Id, CollectionShape Shape, Safety Safety)> found = [];
-        var groupsWithSameName = collectionsContext.Definitions.Peers.Find(definition, includeInferred: true);
+        var groupsWithSameName = collectionsContext.Definitions.PeerDefinitionCache.Find(definition, includeInferred: true);
         foreach (var group in groupsWithSameName.DistinctBy(static group => (group.Id, group.Flags, group.Description)))
         {
             if (!group.HasFlags(GroupStateFlags.Bootstrapped) || group.HasFlags(GroupStateFlags.Suspended))
@@ -89,7 +89,7 @@ internal sealed class CollectionSearch(CommandContext commandContext, string nam
     // bootstrapped.
     private bool MatchesOptions(CollectionShape shape, Safety safety) =>
         shape.Kind == assumedShape.Kind && (Safety is null || Safety.GetType() == safety.GetType())
-        && Enumerable.Range(0, isExplicit.Length).All(i => !isExplicit[i] || shape.Types[i] == assumedShape.Types[i]);
+        && Enumerable.Range(0, isTypeSpecified.Length).All(i => !isTypeSpecified[i] || shape.Types[i] == assumedShape.Types[i]);
 
     private CollectionShape EnsureSupported(CollectionShape shape, Catalog catalog, GroupId id)
     {

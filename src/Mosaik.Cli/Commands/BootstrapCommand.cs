@@ -48,7 +48,7 @@ internal static class BootstrapCommand
         NodeOptions.Secret.AddTo(command);
         NodeOptions.PreviousKey.AddTo(command);
         Verbosity.AddTo(command);
-        NodeOptions.AddDiscoveryTo(command);
+        NodeOptions.AddConnectivityOptionsTo(command);
         command.Validators.Add(static result =>
         {
             if (result.GetResult(NodeOptions.DataDirectory) is not null && result.GetResult(Network) is null)

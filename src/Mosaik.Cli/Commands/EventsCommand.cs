@@ -14,7 +14,7 @@ namespace Mosaik.Cli.Commands;
 internal static class EventsCommand
 {
     /// <summary>Printing lags by this many overviews, because a node's name arrives later than the event of its join.</summary>
-    private const int DelayUpdateCount = 3;
+    private const int PrintDelayInOverviews = 3;
 
     private static readonly TimeSpan DefaultWait = TimeSpan.FromSeconds(5);
 
@@ -56,7 +56,7 @@ internal static class EventsCommand
         {
             overview = await watcher.WaitForNextAsync(cancellation);
             delayedNumbers.Enqueue(GetLastEventNumber(overview));
-            if (delayedNumbers.Count < DelayUpdateCount)
+            if (delayedNumbers.Count < PrintDelayInOverviews)
                 continue;
             var lastPrintableNumber = Math.Max(lastPrintedNumber, delayedNumbers.Dequeue());
             await PrintAsync(context, overview, lastPrintedNumber, lastPrintableNumber);

@@ -164,10 +164,10 @@ internal static class NodeOptions
         if (hasDataOption)
             command.Options.Add(DataDirectory);
         Secret.AddTo(command);
-        AddDiscoveryTo(command);
+        AddConnectivityOptionsTo(command);
     }
 
-    public static void AddDiscoveryTo(Command command)
+    public static void AddConnectivityOptionsTo(Command command)
     {
         NetworkKeyOption.AddTo(command);
         command.Options.Add(Mdns);

@@ -30,7 +30,7 @@ internal sealed record BackupFile(GroupId Group, NetworkId Network, bool NeedsCo
         {
             long length = HeaderBytes;
             foreach (var (name, file) in files)
-                length = Append(target, length, name, name == StoredGroup.MetadataFileName ? WithClusterId(file, nodeDirectory) : file, cancellation);
+                length = Append(target, length, name, name == StoredGroup.MetadataFileName ? WithClusterIds(file, nodeDirectory) : file, cancellation);
             target.Write(0, CreateHeader(nodeDirectory, group, length));
             return length;
         });
@@ -75,7 +75,7 @@ internal sealed record BackupFile(GroupId Group, NetworkId Network, bool NeedsCo
     /// Appends the cluster's ids to the group's metadata file. (There are several if several leaders created one concurrently.) The ids are
     /// not archived as a separate file, because earlier Mosaik versions reject a backup that contains an unknown file.
     /// </summary>
-    private static FrozenFile WithClusterId(FrozenFile metadata, NodeDirectory nodeDirectory)
+    private static FrozenFile WithClusterIds(FrozenFile metadata, NodeDirectory nodeDirectory)
     {
         using var root = FrozenDirectory.CaptureTextFile(nodeDirectory.Path, ClusterFile.Name);
         var ids = string.Join(' ', ClusterFile.Parse(TextFile.ReadText(root, ClusterFile.Name)));

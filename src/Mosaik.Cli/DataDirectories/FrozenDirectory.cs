@@ -54,7 +54,7 @@ internal sealed class FrozenDirectory(string path, IReadOnlyDictionary<string, F
     /// an open handle would prevent the node from replacing the file.
     /// </summary>
     public static FrozenDirectory CaptureTextFile(string path, string name) =>
-        new(path, ReadText(path, name) is { } file ? new Dictionary<string, FrozenFile>(StringComparer.Ordinal) { [name] = file } : [], []);
+        new(path, CopyTextFile(path, name) is { } file ? new Dictionary<string, FrozenFile>(StringComparer.Ordinal) { [name] = file } : [], []);
 
     /// <summary>Whether the name identifies a log segment or a snapshot: 16 hexadecimal digits and an extension.</summary>
     public static bool IsJournalFile(string name) =>
@@ -104,7 +104,7 @@ internal sealed class FrozenDirectory(string path, IReadOnlyDictionary<string, F
     {
         // Read the metadata before listing the segments. The node creates the first segment before the metadata, so this order ensures that
         // a view with metadata also has a segment.
-        var metadata = ReadText(path, StoredGroup.MetadataFileName);
+        var metadata = CopyTextFile(path, StoredGroup.MetadataFileName);
         var names = ListStartupFiles(path);
         var files = new Dictionary<string, FrozenFile>(StringComparer.Ordinal);
         foreach (var name in names)
@@ -152,13 +152,13 @@ internal sealed class FrozenDirectory(string path, IReadOnlyDictionary<string, F
     /// Whether a node reads this file at startup. Besides segments and snapshots, the node uses an empty marker file named after the newest
     /// segment, and the preallocated next segment, to detect a missing or truncated last segment.
     /// </summary>
-    private static bool IsReadAtStart(string name) =>
+    private static bool IsStartupFile(string name) =>
         IsJournalFile(name) || name == JournalFiles.PreallocatedName || name.EndsWith(JournalFiles.MarkerExtension, StringComparison.Ordinal);
 
     private static string[] ListStartupFiles(string path) =>
-        [.. Directory.EnumerateFiles(path).Select(System.IO.Path.GetFileName).OfType<string>().Where(IsReadAtStart).Order(StringComparer.Ordinal)];
+        [.. Directory.EnumerateFiles(path).Select(System.IO.Path.GetFileName).OfType<string>().Where(IsStartupFile).Order(StringComparer.Ordinal)];
 
-    private static FrozenFile? ReadText(string path, string name)
+    private static FrozenFile? CopyTextFile(string path, string name)
     {
         var filePath = System.IO.Path.Combine(path, name);
         if (!File.Exists(filePath))

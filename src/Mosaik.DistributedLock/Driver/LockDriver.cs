@@ -16,7 +16,7 @@ namespace Mosaik.DistributedLock.Driver;
 internal sealed class LockDriver : SessionDriver<LockCommand, int>, IAsyncDisposable
 {
     private readonly LockSessionCore _session;
-    private List<LockCommand> _batch = [];
+    private List<LockCommand> _batchInFlight = [];
 
     public LockDriver(Network network, GroupKey key, GroupOptions options, TimeSpan lease, ILogger logger)
         : base(network.Groups.Context)
@@ -51,7 +51,7 @@ internal sealed class LockDriver : SessionDriver<LockCommand, int>, IAsyncDispos
         {
             if (IsClosed)
                 throw CreateStoppedError();
-            if (_session.Count >= LockTableCore.Capacity)
+            if (_session.Count >= LockTableCore.DefaultCapacity)
                 throw CreateTableFullError();
             claim = _session.Open(key, canWait, caller, access);
         }
@@ -78,7 +78,7 @@ internal sealed class LockDriver : SessionDriver<LockCommand, int>, IAsyncDispos
     }
 
     public static InvalidOperationException CreateTableFullError() =>
-        new($"The limit of {LockTableCore.Capacity} held or awaited locks was reached. "
+        new($"The limit of {LockTableCore.DefaultCapacity} held or awaited locks was reached. "
             + "Make sure that every lock handle is disposed.");
 
     public async ValueTask DisposeAsync()
@@ -104,19 +104,19 @@ internal sealed class LockDriver : SessionDriver<LockCommand, int>, IAsyncDispos
         lock (SyncRoot)
         {
             _session.Now = Context.Now;
-            _batch = _session.TakeCommands();
+            _batchInFlight = _session.TakeCommands();
             NotifyCallers(LossReason.LeaseExpired); // report rejected requests now, without waiting for the batch to commit
         }
 
-        if (_batch.Count > 0)
-            await Group.ExecuteManyAsync(_batch, RetryUntilAppliedOptions).ConfigureAwait(false);
+        if (_batchInFlight.Count > 0)
+            await Group.ExecuteManyAsync(_batchInFlight, RetryUntilAppliedOptions).ConfigureAwait(false);
     }
 
     /// <summary>Prepares the batch for a retry, so that it acquires no lock whose caller has stopped waiting.</summary>
     protected override LockCommand[] RebuildBatch()
     {
         lock (SyncRoot)
-            return [.. _batch.Select(_session.RebuildForRetry)];
+            return [.. _batchInFlight.Select(_session.RebuildForRetry)];
     }
 
     protected override void OnClosed()

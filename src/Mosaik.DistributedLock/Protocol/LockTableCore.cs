@@ -11,9 +11,9 @@ namespace Mosaik.DistributedLock.Protocol;
 /// </summary>
 /// <param name="observer">Notifies the local process of grants, dropped requests and lease changes.</param>
 /// <param name="capacity">The maximum number of requests.</param>
-internal sealed class LockTableCore(ILockObserver observer, int capacity = LockTableCore.Capacity)
+internal sealed class LockTableCore(ILockObserver observer, int capacity = LockTableCore.DefaultCapacity)
 {
-    public const int Capacity = 100_000;
+    public const int DefaultCapacity = 100_000;
     public const int MaxNameLength = 512;
 
     private const int RequestsPerChunk = 1024;
@@ -21,7 +21,7 @@ internal sealed class LockTableCore(ILockObserver observer, int capacity = LockT
     // The first request in each queue holds the lock.
     private readonly Dictionary<string, LinkedList<Request>> _queues = new(StringComparer.Ordinal);
     private readonly Dictionary<ulong, Session> _sessions = [];
-    private long _lastToken;
+    private long _lastFencingToken;
 
     /// <summary>The number of requests that hold or wait for a lock.</summary>
     public int Count { get; private set; }
@@ -38,7 +38,7 @@ internal sealed class LockTableCore(ILockObserver observer, int capacity = LockT
     /// </param>
     public void Apply(in LockCommand command, long nowMicroseconds)
     {
-        _lastToken = Math.Max(_lastToken, nowMicroseconds);
+        _lastFencingToken = Math.Max(_lastFencingToken, nowMicroseconds);
         var session = _sessions.GetValueOrDefault(command.Session);
         if (command.Verb == LockVerb.Expire)
         {
@@ -69,7 +69,7 @@ internal sealed class LockTableCore(ILockObserver observer, int capacity = LockT
             .. _queues.OrderBy(static queue => queue.Key, StringComparer.Ordinal).SelectMany(static queue => queue.Value)
                 .Select(request => new SavedRequest(request, _sessions[request.Session].RenewedAt, _sessions[request.Session].Lease)),
         ];
-        var lastToken = _lastToken;
+        var lastToken = _lastFencingToken;
 
         // An empty table still needs one chunk, which preserves the last token.
         return requests.Chunk(RequestsPerChunk).DefaultIfEmpty([])
@@ -80,10 +80,10 @@ internal sealed class LockTableCore(ILockObserver observer, int capacity = LockT
     {
         _queues.Clear();
         _sessions.Clear();
-        (Count, _lastToken) = (0, 0);
+        (Count, _lastFencingToken) = (0, 0);
         foreach (var chunk in chunks)
         {
-            (_lastToken, var requests) = PostcardSerializer.Default.Decode<SavedLocks>(chunk.Span, PostcardForm.Canonical);
+            (_lastFencingToken, var requests) = PostcardSerializer.Default.Decode<SavedLocks>(chunk.Span, PostcardForm.Canonical);
             foreach (var (request, renewedAt, lease) in requests)
             {
                 _sessions.TryAdd(request.Session, new Session { RenewedAt = renewedAt, Lease = lease });
@@ -164,8 +164,8 @@ internal sealed class LockTableCore(ILockObserver observer, int capacity = LockT
         if (_queues.GetValueOrDefault(name)?.First is not { Value.Token: 0 } head)
             return;
         Invariant.Always(head.Next is not { Value.Token: > 0 }, "only the first request of a queue holds the lock");
-        head.Value = head.Value with { Token = ++_lastToken };
-        observer.OnLockGranted(head.Value.Session, head.Value.Number, name, _lastToken);
+        head.Value = head.Value with { Token = ++_lastFencingToken };
+        observer.OnLockGranted(head.Value.Session, head.Value.Number, name, _lastFencingToken);
     }
 
     private void RemoveIfIdle(ulong session)

@@ -24,7 +24,7 @@ internal sealed class MdnsDriver(MdnsOptions options, IMulticastTransport multic
     private readonly long _startTimestamp = options.TimeProvider.GetTimestamp();
     private Task _loop = Task.CompletedTask;
     private TimeSpan _joinAt = TimeSpan.Zero; // when to join the multicast groups; MaxValue if no join is scheduled
-    private bool? _isAvailable;
+    private bool? _lastReportedAvailability;
     private int _interfacesChanged;
     private int _boostRequested;
     private volatile bool _isStopping;
@@ -131,9 +131,9 @@ internal sealed class MdnsDriver(MdnsOptions options, IMulticastTransport multic
 
     private void ReportAvailability(Exception? error)
     {
-        if (_isAvailable == (error is null))
+        if (_lastReportedAvailability == (error is null))
             return;
-        _isAvailable = error is null;
+        _lastReportedAvailability = error is null;
         options.OnAvailabilityChanged(error);
     }
 

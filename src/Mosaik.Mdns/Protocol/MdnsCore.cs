@@ -12,7 +12,7 @@ namespace Mosaik.Mdns.Protocol;
 internal sealed class MdnsCore
 {
     private const int ResponsesPerQuery = 2; // the target rate (2.5 responses/s) times the 0.7 s query interval, rounded up
-    private const int MaxBackoffSteps = 10;
+    private const int MaxBackoffSlots = 10;
 
     private static readonly TimeSpan ActiveInterval = TimeSpan.FromSeconds(0.7);
     private static readonly TimeSpan ActiveJitter = ActiveInterval / 10;
@@ -21,8 +21,8 @@ internal sealed class MdnsCore
     private static readonly TimeSpan ResponseSlot = TimeSpan.FromMilliseconds(100);
     private static readonly TimeSpan ActiveDuration = TimeSpan.FromSeconds(10);
     private static readonly TimeSpan IsolatedActiveDuration = TimeSpan.FromSeconds(60);
-    private static readonly TimeSpan MinLifetime = TimeSpan.FromSeconds(30);
-    private static readonly TimeSpan MaxLifetime = TimeSpan.FromMinutes(5);
+    private static readonly TimeSpan MinAnnouncementLifetime = TimeSpan.FromSeconds(30);
+    private static readonly TimeSpan MaxAnnouncementLifetime = TimeSpan.FromMinutes(5);
 
     // The query intervals plus half of their jitter.
     private static readonly TimeSpan MeanActiveInterval = TimeSpan.FromSeconds(0.735);
@@ -35,7 +35,7 @@ internal sealed class MdnsCore
     private bool _isResponsePending;
     private bool _overIpv6; // a response uses the IP version of its query
     private bool _isIsolated = true;
-    private int _backoffSteps; // extra response slots to wait, because this node has responded recently
+    private int _backoffSlots; // extra response slots to wait, because this node has responded recently
     private TimeSpan _activatedAt;
 
     /// <summary>Schedules the first query.</summary>
@@ -66,7 +66,7 @@ internal sealed class MdnsCore
     public TimeSpan GetAnnouncementLifetime(TimeSpan now)
     {
         var lifetime = (IsActive(now) ? MeanActiveInterval : MeanIdleInterval) * (1.5 * NodeCount);
-        return TimeSpan.FromTicks(Math.Clamp(lifetime.Ticks, MinLifetime.Ticks, MaxLifetime.Ticks));
+        return TimeSpan.FromTicks(Math.Clamp(lifetime.Ticks, MinAnnouncementLifetime.Ticks, MaxAnnouncementLifetime.Ticks));
     }
 
     /// <summary>Makes the node active, so that it uses the short query interval.</summary>
@@ -92,7 +92,7 @@ internal sealed class MdnsCore
         var isNewOrMoved = _knownNodes.AddOrUpdate(announcement, now + GetAnnouncementLifetime(now));
         if (_isResponsePending && _responders.Add(announcement.Instance) && _responders.Count >= ResponsesPerQuery)
         {
-            _backoffSteps = Math.Max(0, _backoffSteps - 1);
+            _backoffSlots = Math.Max(0, _backoffSlots - 1);
             ScheduleQuery(now); // replaces the pending response, because enough other nodes have responded
         }
 
@@ -112,7 +112,7 @@ internal sealed class MdnsCore
         _knownNodes.Expire(now);
         if (_isResponsePending)
         {
-            _backoffSteps = Math.Min(MaxBackoffSteps, NodeCount / ResponsesPerQuery); // gives the other nodes their turn
+            _backoffSlots = Math.Min(MaxBackoffSlots, NodeCount / ResponsesPerQuery); // gives the other nodes their turn
             ScheduleQuery(now);
             return new MdnsSendRequest(IsQuery: false, _overIpv6);
         }
@@ -136,6 +136,6 @@ internal sealed class MdnsCore
         _responders.Clear();
 
         // Spread the nodes over enough time slots that about ResponsesPerQuery of them fall into the first slot.
-        NextTimeout = now + (ResponseSlot * ((_random() * NodeCount / ResponsesPerQuery) + _backoffSteps));
+        NextTimeout = now + (ResponseSlot * ((_random() * NodeCount / ResponsesPerQuery) + _backoffSlots));
     }
 }

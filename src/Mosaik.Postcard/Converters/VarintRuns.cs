@@ -29,8 +29,8 @@ internal static partial class VarintRuns
     private const int PatternSize = 16;
     private const ushort TwoByteLimit = 1 << 14;
 
-    private static readonly byte[] PackPatterns = CreatePatterns(packsBytes: true);
-    private static readonly byte[] GatherPatterns = CreatePatterns(packsBytes: false);
+    private static readonly byte[] WritePatterns = CreatePatterns(packsBytes: true);
+    private static readonly byte[] ReadPatterns = CreatePatterns(packsBytes: false);
 
     public static bool IsSupported => Vector128.IsHardwareAccelerated && BitConverter.IsLittleEndian;
 
@@ -91,9 +91,9 @@ internal static partial class VarintRuns
             | (needsTwoBytes & Vector256.Create((ushort)0x80));
         var lowerMask = twoByteMask & 0xFF;
         var upperMask = twoByteMask >> 8;
-        Shuffle(pairs.GetLower(), PackPatterns, lowerMask).StoreUnsafe(ref destination);
+        Shuffle(pairs.GetLower(), WritePatterns, lowerMask).StoreUnsafe(ref destination);
         var length = HalfBlockSize + BitOperations.PopCount(lowerMask);
-        Shuffle(pairs.GetUpper(), PackPatterns, upperMask).StoreUnsafe(ref destination, (nuint)length);
+        Shuffle(pairs.GetUpper(), WritePatterns, upperMask).StoreUnsafe(ref destination, (nuint)length);
         return length + HalfBlockSize + BitOperations.PopCount(upperMask);
     }
 
@@ -150,9 +150,9 @@ internal static partial class VarintRuns
                 finalBytes));
             var lowerMask = ~continuationBits & 0xFF;
             var upperMask = (~continuationBits >> 8) & 0xFF;
-            Store(Shuffle(lanes.GetLower(), GatherPatterns, lowerMask).AsUInt16(), ref Unsafe.Add(ref destination, count));
+            Store(Shuffle(lanes.GetLower(), ReadPatterns, lowerMask).AsUInt16(), ref Unsafe.Add(ref destination, count));
             count += (uint)BitOperations.PopCount(lowerMask);
-            Store(Shuffle(lanes.GetUpper(), GatherPatterns, upperMask).AsUInt16(), ref Unsafe.Add(ref destination, count));
+            Store(Shuffle(lanes.GetUpper(), ReadPatterns, upperMask).AsUInt16(), ref Unsafe.Add(ref destination, count));
             count += (uint)BitOperations.PopCount(upperMask);
             offset += BlockSize;
         }

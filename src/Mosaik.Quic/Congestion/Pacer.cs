@@ -6,7 +6,7 @@ namespace Mosaik.Quic.Congestion;
 /// datagrams), and starts full. Pacing is disabled below a smoothed RTT of 1 ms, where the timer overhead would outweigh the benefit.</para>
 /// <para>Call <see cref="GetBudget"/> before a batch of datagrams and <see cref="OnSent"/> after it. If the budget is zero, wait until
 /// <see cref="NextSendTime"/>.</para>
-/// <para>When the tokens no longer cover one datagram, sending pauses until they reach <see cref="Quantum"/> (2 ms of tokens, 1 to 10
+/// <para>When the tokens no longer cover one datagram, sending pauses until they reach <see cref="ResumeThreshold"/> (2 ms of tokens, 1 to 10
 /// datagrams). A fast path therefore sends a few large batches instead of many small batches.</para>
 /// <para>ACK-only packets are not paced, because the ACKs for a fast download would exceed the receiver's pacing rate. Probe packets are sent
 /// regardless of the budget, but they consume tokens, so the token count can become negative.</para>
@@ -37,7 +37,7 @@ internal sealed class Pacer
     private double _capacity;
     private int _maxDatagramSize;
     private TimeSpan _filledAt;
-    private bool _isRefilling;
+    private bool _isPaused;
     private bool _isPaced;
 
     public long Capacity => (long)_capacity;
@@ -56,10 +56,10 @@ internal sealed class Pacer
         Refill(now, smoothedRtt, window, maxDatagramSize, explicitRate);
         if (!_isPaced)
             return long.MaxValue;
-        if (_isRefilling && _tokens < Quantum)
+        if (_isPaused && _tokens < ResumeThreshold)
             return 0;
-        _isRefilling = _tokens < maxDatagramSize;
-        return _isRefilling ? 0 : (long)_tokens / maxDatagramSize * maxDatagramSize;
+        _isPaused = _tokens < maxDatagramSize;
+        return _isPaused ? 0 : (long)_tokens / maxDatagramSize * maxDatagramSize;
     }
 
     /// <summary>Deducts the in-flight bytes of a sent batch.</summary>
@@ -69,7 +69,7 @@ internal sealed class Pacer
             return;
         _tokens -= bytes;
         if (_tokens < _maxDatagramSize)
-            _isRefilling = true;
+            _isPaused = true;
     }
 
     /// <summary>When the budget becomes nonzero. Valid after a call to <see cref="GetBudget"/>.</summary>
@@ -77,14 +77,14 @@ internal sealed class Pacer
     {
         get
         {
-            if (!_isPaced || !_isRefilling)
+            if (!_isPaced || !_isPaused)
                 return _filledAt;
-            var missingTokens = Quantum - _tokens;
+            var missingTokens = ResumeThreshold - _tokens;
             return missingTokens <= 0 ? _filledAt : _filledAt + TimeSpan.FromTicks((long)Math.Ceiling(missingTokens / _bytesPerTick));
         }
     }
 
-    private double Quantum =>
+    private double ResumeThreshold =>
         Math.Clamp(_bytesPerTick * BurstTime.Ticks, _maxDatagramSize, (double)MinBurstDatagrams * _maxDatagramSize);
 
     private void Refill(TimeSpan now, TimeSpan smoothedRtt, long window, int maxDatagramSize, double explicitRate)
@@ -103,7 +103,7 @@ internal sealed class Pacer
             (double)MinBurstDatagrams * maxDatagramSize, (double)MaxBurstDatagrams * maxDatagramSize);
         if (!wasPaced)
         {
-            _isRefilling = false;
+            _isPaused = false;
             _tokens = _capacity;
         }
         else if (now > _filledAt)

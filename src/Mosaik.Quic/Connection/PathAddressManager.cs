@@ -31,9 +31,9 @@ internal sealed class PathAddressManager(
     public const int MaxFrameBytes = 19;
 
     /// <summary>Limits the decryption attempts for packets from unknown addresses.</summary>
-    private const int MaxStrayPacketsPerSecond = 100;
+    private const int MaxUnknownAddressPacketsPerSecond = 100;
 
-    private RateWindow _strayPacketLimiter = new(MaxStrayPacketsPerSecond, TimeSpan.FromSeconds(1));
+    private RateWindow _unknownAddressLimiter = new(MaxUnknownAddressPacketsPerSecond, TimeSpan.FromSeconds(1));
     private ConnectionId _lastDestinationId;   // the local id that the peer used last
     private ulong? _pendingResponseData; // the PATH_CHALLENGE data to echo on the current path
     private (PathAddress To, ulong Data, int MaxSize, bool HasNewId)? _offPathResponse; // HasNewId: the challenge used a new connection id
@@ -98,7 +98,7 @@ internal sealed class PathAddressManager(
         // A server processes the packet, because a client that uses the Rust library iroh sends copies of its first packets from several
         // addresses. The server does not count these copies toward the allowance or reply to their source.
         packet.IsFromUnknownAddress = isClient;
-        return (!isClient || _isMigrationAllowed) && _strayPacketLimiter.TryAcquire(now);
+        return (!isClient || _isMigrationAllowed) && _unknownAddressLimiter.TryAcquire(now);
     }
 
     /// <summary>Returns whether to process an authenticated packet.</summary>

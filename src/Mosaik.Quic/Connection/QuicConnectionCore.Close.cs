@@ -88,7 +88,7 @@ internal sealed partial class QuicConnectionCore
         if (CloseInfo is not null)
             return;
         CloseInfo = info;
-        _earlyPackets = null;
+        _packetsAwaitingKeys = null;
         _events.Raise(ConnectionEventKind.Closed);
     }
 

@@ -14,12 +14,12 @@ internal sealed partial class QuicConnectionCore
     private const int MaxUnconfirmedAcks = 32_768;
 
     /// <summary>The limit on buffered packets that arrived before their keys (RFC 9001 §5.7).</summary>
-    private const int MaxEarlyPackets = 8;
+    private const int MaxPacketsAwaitingKeys = 8;
 
-    private List<(PathAddress Path, Ecn Ecn, byte[] Bytes, int DatagramLength)>? _earlyPackets;       // created on demand during the handshake
+    private List<(PathAddress Path, Ecn Ecn, byte[] Bytes, int DatagramLength)>? _packetsAwaitingKeys;       // created on demand during the handshake
 
     /// <summary>The number of packets that are buffered until their keys are available. For tests.</summary>
-    public int EarlyPacketCount => _earlyPackets?.Count ?? 0;
+    public int AwaitingKeysCount => _packetsAwaitingKeys?.Count ?? 0;
 
     /// <summary>
     /// Processes a datagram and overwrites its bytes. <see cref="PollTransmit"/> later produces the responses for all processed datagrams
@@ -128,7 +128,7 @@ internal sealed partial class QuicConnectionCore
                 CloseWithError(packet.Now, QuicError.KeyUpdateError, frameType: 0, OneRttKeys.ViolationReason);
                 return true;
             case DecryptionResult.NoKeys:
-                BufferEarlyPacket(packet);
+                BufferUntilKeysArrive(packet);
                 return false;
             case DecryptionResult.HeaderInvalid:
                 Drop(packet, PacketDropReason.HeaderInvalid);
@@ -193,21 +193,21 @@ internal sealed partial class QuicConnectionCore
         _levels.Discard(packet.Now, EncryptionLevel.Initial);
     }
 
-    private void BufferEarlyPacket(in IncomingPacket packet)
+    private void BufferUntilKeysArrive(in IncomingPacket packet)
     {
         if (_levels[packet.Level].IsDiscarded)
             Drop(packet, PacketDropReason.KeysDiscarded);
-        else if (State != ConnectionState.Handshaking || EarlyPacketCount == MaxEarlyPackets || (ulong)packet.Size > _settings.MaxUdpPayloadSize)
+        else if (State != ConnectionState.Handshaking || AwaitingKeysCount == MaxPacketsAwaitingKeys || (ulong)packet.Size > _settings.MaxUdpPayloadSize)
             Drop(packet, PacketDropReason.KeysUnavailable);
         else
-            (_earlyPackets ??= []).Add((packet.Address, packet.Ecn, packet.Bytes.ToArray(), packet.DatagramLength));
+            (_packetsAwaitingKeys ??= []).Add((packet.Address, packet.Ecn, packet.Bytes.ToArray(), packet.DatagramLength));
     }
 
     /// <summary>Retries the buffered packets after keys were installed.</summary>
     private void RetryPacketsAwaitingKeys(TimeSpan now)
     {
-        var bufferedPackets = _earlyPackets;
-        _earlyPackets = null;   // a packet that still has no keys is buffered again
+        var bufferedPackets = _packetsAwaitingKeys;
+        _packetsAwaitingKeys = null;   // a packet that still has no keys is buffered again
         foreach (var buffered in bufferedPackets ?? [])
         {
             // The amplification allowance must come from the packet's own datagram, not from the datagram that delivered the keys.

@@ -240,7 +240,7 @@ internal sealed partial class QuicConnectionCore : ISentFrameHandler, IDisposabl
             !IsHandshakeConfirmed
                 || (IsHandshakeComplete && _levels[EncryptionLevel.Initial].IsDiscarded && _levels[EncryptionLevel.Handshake].IsDiscarded),
             "a confirmed handshake is complete, and its keys are discarded");
-        Invariant.Holds(State == ConnectionState.Handshaking || EarlyPacketCount == 0, "packets wait for keys during the handshake only");
+        Invariant.Holds(State == ConnectionState.Handshaking || AwaitingKeysCount == 0, "packets wait for keys during the handshake only");
         Invariant.Holds(State != ConnectionState.Drained || !(OneRttKeys.CanRead || OneRttKeys.CanWrite), "no key outlives its connection");
         Invariant.Holds(
             ReferenceEquals(_addresses.Current.Congestion, _loss.Congestion) && ReferenceEquals(_addresses.Current.Rtt, _loss.Rtt),

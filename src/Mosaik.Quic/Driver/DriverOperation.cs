@@ -47,7 +47,7 @@ internal abstract class DriverOperation<T>(QuicEndpointDriver driver) : WaitSour
         IsWaiting = false;
         _isPendingReader = true;
         driver.EventLoop.OnReaderNotified();
-        SucceedAndCollect(result);
+        SucceedAndRunAfterReceive(result);
     }
 
     public void SetException(Exception error)

@@ -35,7 +35,7 @@ internal sealed class EndpointEventLoop : IChainableContinuation, IDisposable
     {
         _steps = work;
         Scheduler = scheduler;
-        _lock = new DriverLock(RunPostedWork, ScheduleTurn);
+        _lock = new DriverLock(RunQueueAndRequestedTurn, ScheduleTurn);
         _timer = new EventLoopTimer(clock, _lock.RequestTurn);
         TimerResolution = new TimerResolutionRequest(clock);
     }
@@ -247,7 +247,7 @@ internal sealed class EndpointEventLoop : IChainableContinuation, IDisposable
     }
 
     /// <summary>Runs posted work, and a turn if one was requested. Requires the lock.</summary>
-    private void RunPostedWork(EventLoopBudget budget)
+    private void RunQueueAndRequestedTurn(EventLoopBudget budget)
     {
         try
         {

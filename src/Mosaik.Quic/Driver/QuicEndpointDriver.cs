@@ -31,7 +31,7 @@ internal sealed class QuicEndpointDriver : IEventLoopSteps
     private readonly QuicEndpointCore _core;
     private readonly EndpointSockets _sockets;
     private readonly BatchSender _sender;
-    private readonly OperationQueue<bool> _pendingCloses = new();
+    private readonly OperationQueue<bool> _pendingEndpointCloses = new();
     private TimeSpan _closeDeadline;
     private bool _isStopped;
 
@@ -256,7 +256,7 @@ internal sealed class QuicEndpointDriver : IEventLoopSteps
             Connections.CompletePendingCloses();
         // A closing endpoint stops when its close packets are sent, or when a blocked socket has delayed them for too long.
         var isDoneSending = result == BatchSendResult.Completed || (result == BatchSendResult.WouldBlock && Now >= _closeDeadline);
-        if (!_pendingCloses.IsEmpty && isDoneSending)
+        if (!_pendingEndpointCloses.IsEmpty && isDoneSending)
             Stop();
         return result == BatchSendResult.LimitReached; // true if more batches may be waiting
     }
@@ -364,7 +364,7 @@ internal sealed class QuicEndpointDriver : IEventLoopSteps
             core.Abort(Now);
         _identity.Dispose();
         _keyLogFile?.Dispose();
-        while (_pendingCloses.TryDequeue(out var operation))
+        while (_pendingEndpointCloses.TryDequeue(out var operation))
             operation.SetResult(true);
     }
 
@@ -378,11 +378,11 @@ internal sealed class QuicEndpointDriver : IEventLoopSteps
                 return;
             }
 
-            Driver._pendingCloses.Add(this);
+            Driver._pendingEndpointCloses.Add(this);
             if (Driver.ClosedError is null)
                 Driver.BeginClosing();
         }
 
-        protected override void RemoveFromWaitQueue() => Driver._pendingCloses.Remove(this);
+        protected override void RemoveFromWaitQueue() => Driver._pendingEndpointCloses.Remove(this);
     }
 }

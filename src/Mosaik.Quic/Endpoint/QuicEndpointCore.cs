@@ -31,8 +31,8 @@ internal sealed partial class QuicEndpointCore : IConnectionOwner
     private readonly Dictionary<SourceKey, int> _handshakeCountBySource = []; // for the limit per IPv4 address or IPv6 /64
     private readonly SortedDictionary<ulong, QuicConnectionCore> _connectionsByNumber = []; // by connection.Id, a local serial number
     private readonly TimerHeap _timers = new();
-    private readonly Queue<QuicConnectionCore> _establishedQueue = new();
-    private readonly Queue<QuicConnectionCore> _handshakeQueue = new();
+    private readonly Queue<QuicConnectionCore> _establishedSendQueue = new();
+    private readonly Queue<QuicConnectionCore> _handshakeSendQueue = new();
     private readonly Queue<QuicConnectionCore> _connectionsWithEvents = new();
     private readonly List<QuicConnectionCore> _creditWithholdingConnections = [];
 
@@ -74,7 +74,7 @@ internal sealed partial class QuicEndpointCore : IConnectionOwner
     public EndpointStatistics Statistics { get; } = new();
 
     /// <summary>Whether there may be datagrams to send or events to poll.</summary>
-    public bool HasWork => _establishedQueue.Count > 0 || _handshakeQueue.Count > 0 || _connectionsWithEvents.Count > 0 || _replies.Count > 0;
+    public bool HasWork => _establishedSendQueue.Count > 0 || _handshakeSendQueue.Count > 0 || _connectionsWithEvents.Count > 0 || _replies.Count > 0;
 
     /// <summary>
     /// When <see cref="HandleTimeouts"/> must be called; valid when <see cref="PollTransmit"/> has returned false.
@@ -134,12 +134,12 @@ internal sealed partial class QuicEndpointCore : IConnectionOwner
         _lastSender = null;
         if (TryTakeReply(buffer, out transmit)) // stateless replies, such as Retry packets, belong to no connection and go first
             return true;
-        while (TryTakeWork(out var connection))
+        while (TryTakeNextSender(out var connection))
         {
             if (connection.PollTransmit(now, buffer, out transmit))
             {
                 // Round robin: other connections send before this connection's next batch.
-                Requeue(connection);
+                EnqueueSender(connection);
                 _preferHandshake = connection.IsHandshakeComplete; // established connections and handshakes take turns
                 _lastSender = connection;
                 return true;
@@ -190,7 +190,7 @@ internal sealed partial class QuicEndpointCore : IConnectionOwner
     void IConnectionOwner.OnWorkAvailable(QuicConnectionCore connection)
     {
         if (!connection.Bookkeeping.IsQueued)
-            Requeue(connection);
+            EnqueueSender(connection);
         if (connection.Bookkeeping.IsEventQueued)
             return;
         connection.Bookkeeping.IsEventQueued = true;
@@ -236,15 +236,15 @@ internal sealed partial class QuicEndpointCore : IConnectionOwner
     }
 
     /// <summary>Alternates between established connections and handshakes, so that neither can starve the other.</summary>
-    private bool TryTakeWork([System.Diagnostics.CodeAnalysis.NotNullWhen(true)] out QuicConnectionCore? connection) =>
+    private bool TryTakeNextSender([System.Diagnostics.CodeAnalysis.NotNullWhen(true)] out QuicConnectionCore? connection) =>
         _preferHandshake
-            ? _handshakeQueue.TryDequeue(out connection) || _establishedQueue.TryDequeue(out connection)
-            : _establishedQueue.TryDequeue(out connection) || _handshakeQueue.TryDequeue(out connection);
+            ? _handshakeSendQueue.TryDequeue(out connection) || _establishedSendQueue.TryDequeue(out connection)
+            : _establishedSendQueue.TryDequeue(out connection) || _handshakeSendQueue.TryDequeue(out connection);
 
-    private void Requeue(QuicConnectionCore connection)
+    private void EnqueueSender(QuicConnectionCore connection)
     {
         connection.Bookkeeping.IsQueued = true;
-        (connection.IsHandshakeComplete ? _establishedQueue : _handshakeQueue).Enqueue(connection);
+        (connection.IsHandshakeComplete ? _establishedSendQueue : _handshakeSendQueue).Enqueue(connection);
     }
 
     /// <summary>Updates the counters and the timer of a connection that has no more work.</summary>

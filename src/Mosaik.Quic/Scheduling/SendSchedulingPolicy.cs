@@ -25,13 +25,13 @@ internal sealed class SendSchedulingPolicy
     private const int MaxConsecutiveWrites = 8;
 
     /// <summary>The number of pending readers at which responses are held back.</summary>
-    private const int BatchingThreshold = 4;
+    private const int MinReadersToHoldResponses = 4;
 
     /// <summary>
     /// Responses are held back for at most this long after the most recent read completed, because the remaining readers may still be
     /// waiting for a thread.
     /// </summary>
-    private static readonly TimeSpan BatchingTimeout = TimeSpan.FromMilliseconds(5);
+    private static readonly TimeSpan MaxResponseHoldTime = TimeSpan.FromMilliseconds(5);
 
     /// <summary>The delay before a batch is retried on a blocked socket.</summary>
     public static readonly TimeSpan SendRetryDelay = TimeSpan.FromMilliseconds(1);
@@ -50,13 +50,13 @@ internal sealed class SendSchedulingPolicy
     private long _lastWriteEndTicks = -MinIdleGap.Ticks - 1;
     private int _consecutiveWrites;
     private TimeSpan _lastReaderNotifiedAt;
-    private bool _isBatching;
+    private bool _isHoldingResponses;
 
     /// <summary>Whether a writer should spin briefly for the lock instead of queuing its write.</summary>
     public static bool ShouldSpinToWrite(int byteCount) => byteCount <= MaxInlineBytes;
 
     /// <summary>Whether a scheduled turn is queued after the pending readers instead of before them.</summary>
-    public static bool ShouldQueueAfterReaders(int pendingReaders) => pendingReaders >= BatchingThreshold;
+    public static bool ShouldQueueAfterReaders(int pendingReaders) => pendingReaders >= MinReadersToHoldResponses;
 
     public void OnReaderNotified(TimeSpan now) => _lastReaderNotifiedAt = now;
 
@@ -76,8 +76,8 @@ internal sealed class SendSchedulingPolicy
         var action = SendAction.Schedule;
         if (isIsolated && byteCount <= MaxInlineBytes)
         {
-            _isBatching = AreMoreResponsesExpected(now, pendingReaders);
-            if (!_isBatching)
+            _isHoldingResponses = AreMoreResponsesExpected(now, pendingReaders);
+            if (!_isHoldingResponses)
                 action = SendAction.SendInline;
         }
         return hasDataToSend ? action : SendAction.None;
@@ -106,7 +106,7 @@ internal sealed class SendSchedulingPolicy
     private bool AreMoreResponsesExpected(TimeSpan now, int pendingReaders)
     {
         // Once responses are held back, they stay so until the last reader has run.
-        var requiredReaders = _isBatching ? 1 : BatchingThreshold;
-        return pendingReaders >= requiredReaders && now < _lastReaderNotifiedAt + BatchingTimeout;
+        var requiredReaders = _isHoldingResponses ? 1 : MinReadersToHoldResponses;
+        return pendingReaders >= requiredReaders && now < _lastReaderNotifiedAt + MaxResponseHoldTime;
     }
 }

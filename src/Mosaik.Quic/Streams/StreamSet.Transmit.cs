@@ -59,7 +59,7 @@ internal sealed partial class StreamSet
             if (!TryWriteStream(node.Value, ref writer, ref sentFrames))
                 break;
         }
-        ReportBlocked();
+        QueueDataBlockedIfDue();
     }
 
     /// <summary>Handles the acknowledgement of a frame from <see cref="WriteFrames"/>. Other frame kinds are ignored.</summary>
@@ -261,7 +261,7 @@ internal sealed partial class StreamSet
         if (sendStream.HasNewData)
         {
             Link(_newDataStreams, stream.NewDataNode);
-            ReportBlocked();
+            QueueDataBlockedIfDue();
         }
         else
         {
@@ -275,7 +275,7 @@ internal sealed partial class StreamSet
     /// Queues a DATA_BLOCKED frame if a stream has data and stream credit but the connection has no credit. The frame is queued once per
     /// limit value.
     /// </summary>
-    private void ReportBlocked()
+    private void QueueDataBlockedIfDue()
     {
         if (_newDataStreams.Count > 0 && _sendCredit.TryReportBlocked())
             _dataBlockedPending = _connectionFramesMayBeDue = true;

@@ -64,8 +64,8 @@ internal ref struct FrameReader
             FrameType.Datagram => ReadDatagram(),
             FrameType.NewConnectionId => ReadNewConnectionId(),
             FrameType.ConnectionClose or FrameType.ApplicationClose => ReadClose(),
-            FrameType.NewToken => ReadToken(),
-            FrameType.PathChallenge or FrameType.PathResponse => ReadPathData(),
+            FrameType.NewToken => ReadNewToken(),
+            FrameType.PathChallenge or FrameType.PathResponse => ReadPathChallengeOrResponse(),
             >= FrameType.PathAbandon => ReadExtension(), // multipath, NAT traversal and address discovery frames
             _ => ReadVarIntFields(),
         };
@@ -214,7 +214,7 @@ internal ref struct FrameReader
         return TryReadData(length);
     }
 
-    private bool ReadToken()
+    private bool ReadNewToken()
     {
         if (!TryReadVarInt(out var length))
             return false;
@@ -243,7 +243,7 @@ internal ref struct FrameReader
         return true;
     }
 
-    private bool ReadPathData()
+    private bool ReadPathChallengeOrResponse()
     {
         if (_payload.Length - _position < 8)
             return false;

@@ -58,7 +58,7 @@ public sealed partial class NetworkCollections
         {
             if (!_caches.TryGetValue(channel, out var driver))
             {
-                var postcardChannel = FindPostcardVariant(name, typeof(TKey), valueCodec, usesNodeFormat: options.Format is null);
+                var postcardChannel = GetPostcardChannel(name, typeof(TKey), valueCodec, usesNodeFormat: options.Format is null);
                 driver = new CacheDriver(
                     name, channel, options, CanonicalCodec<TKey>.Instance.Converter, valueCodec, postcardChannel, _streams, _context, _logger);
                 _caches.Add(channel, driver);
@@ -97,7 +97,7 @@ public sealed partial class NetworkCollections
     /// Identifies the channel that this cache would have with postcard, the default serialization format. If a peer uses that channel, a
     /// format mismatch is reported. Returns null if the cache itself uses postcard.
     /// </summary>
-    private static FormatMismatch? FindPostcardVariant(string name, Type keyType, ValueCodec valueCodec, bool usesNodeFormat)
+    private static FormatMismatch? GetPostcardChannel(string name, Type keyType, ValueCodec valueCodec, bool usesNodeFormat)
     {
         if (valueCodec.Format.IsPostcard)
             return null;

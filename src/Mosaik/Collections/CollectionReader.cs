@@ -107,7 +107,7 @@ public abstract partial class CollectionReader : IAsyncDisposable, IDisposable
     /// The collection was closed or has failed, or the node is shutting down.
     /// </exception>
     public async ValueTask<Revision> CatchUpAsync(CancellationToken cancellationToken = default) =>
-        new((await GetCurrentStateAsync(cancellationToken).ConfigureAwait(false)).Revision);
+        new((await CatchUpAndGetStateAsync(cancellationToken).ConfigureAwait(false)).Revision);
 
     /// <summary>Closes this handle. Other handles to the same collection stay open.</summary>
     /// <returns>
@@ -135,7 +135,7 @@ public abstract partial class CollectionReader : IAsyncDisposable, IDisposable
 
     /// <summary>Waits for and returns a state that contains every write acknowledged before the call.</summary>
     [AsyncMethodBuilder(typeof(PoolingAsyncValueTaskMethodBuilder<>))]
-    private protected async ValueTask<CollectionState> GetCurrentStateAsync(CancellationToken cancellationToken)
+    private protected async ValueTask<CollectionState> CatchUpAndGetStateAsync(CancellationToken cancellationToken)
     {
         ThrowIfDisposed();
         cancellationToken.ThrowIfCancellationRequested();

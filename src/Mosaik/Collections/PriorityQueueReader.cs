@@ -66,7 +66,7 @@ public class PriorityQueueReader<TPriority, TKey, TValue> : CollectionReader, IR
     {
         if (key is null)
             throw new ArgumentNullException(nameof(key));
-        var state = await GetCurrentStateAsync(cancellationToken).ConfigureAwait(false);
+        var state = await CatchUpAndGetStateAsync(cancellationToken).ConfigureAwait(false);
         return StoredItemReader.TryFind(state.Items, key, out var item)
             ? new Optional<PriorityEntry<TPriority, TKey, TValue>>(new(DecodePriority(item), key, Codec.Decode(item.GetPart(2), key))) // part 2 is the value
             : default;

@@ -37,7 +37,7 @@ public class SetReader<T> : CollectionReader, IReadOnlySet<T>
     {
         if (item is null)
             throw new ArgumentNullException(nameof(item));
-        return GetSnapshot(await GetCurrentStateAsync(cancellationToken).ConfigureAwait(false)).Contains(item);
+        return GetSnapshot(await CatchUpAndGetStateAsync(cancellationToken).ConfigureAwait(false)).Contains(item);
     }
 
     /// <inheritdoc/>

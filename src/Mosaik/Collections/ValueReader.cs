@@ -42,7 +42,7 @@ public abstract class ValueReader<T> : CollectionReader
     /// <inheritdoc cref="CollectionReader.CatchUpAsync" path="/remarks|/exception"/>
     public async ValueTask<Optional<T>> GetAsync(CancellationToken cancellationToken = default)
     {
-        var items = (await GetCurrentStateAsync(cancellationToken).ConfigureAwait(false)).Items;
+        var items = (await CatchUpAndGetStateAsync(cancellationToken).ConfigureAwait(false)).Items;
         return items.Count > 0 ? new Optional<T>(Codec.Decode(items[0].GetPart(0))) : default;
     }
 

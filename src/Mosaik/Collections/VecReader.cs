@@ -60,7 +60,7 @@ public class VecReader<T> : CollectionReader, IReadOnlyList<T>
     /// <inheritdoc cref="CollectionReader.CatchUpAsync" path="/remarks|/exception"/>
     public async ValueTask<Optional<T>> GetAsync(long index, CancellationToken cancellationToken = default)
     {
-        var items = (await GetCurrentStateAsync(cancellationToken).ConfigureAwait(false)).Items;
+        var items = (await CatchUpAndGetStateAsync(cancellationToken).ConfigureAwait(false)).Items;
         return index >= 0 && index < items.Count ? new Optional<T>(Codec.Decode(items[(int)index].GetPart(0), (int)index)) : default;
     }
 

@@ -147,7 +147,7 @@ public sealed partial class WorkQueue<T> : IAsyncDisposable, IDisposable
     void IDisposable.Dispose() => NodeWork.Block(() => DisposeAsync().AsTask());
 
     /// <summary>Serializes a job for a transactional outbox. Throws if it could never fit into the queue, and so would block the outbox.</summary>
-    internal byte[] EncodeJob(T value, JobOptions? options)
+    internal byte[] EncodeOutboxJob(T value, JobOptions? options)
     {
         var job = PrepareJob(value, AddAmbientHeaders(options), Activity.Current);
 
@@ -176,7 +176,7 @@ public sealed partial class WorkQueue<T> : IAsyncDisposable, IDisposable
             throw new ArgumentException("IfExists has no effect without an Id. Set the Id of the job that should be replaced.", nameof(options));
         var trace = span is { IdFormat: ActivityIdFormat.W3C } ? span : null;
         var type = options?.Type ?? JobOptions.ValidateText(JobTypeNames<T>.GetName(value?.GetType() ?? typeof(T)), nameof(JobOptions.Type));
-        var payload = Encode(value);
+        var payload = EncodePayload(value);
         var baggage = trace is null ? null : JobBaggage.CreateHeader(trace);
         var body = JobBody.Encode(payload, options?.Id, options?.Key, trace?.Id, baggage, options?.Headers);
         var delayMs = (long)Math.Ceiling(options?.Delay.TotalMilliseconds ?? 0);
@@ -192,7 +192,7 @@ public sealed partial class WorkQueue<T> : IAsyncDisposable, IDisposable
         return await DriverOrThrow.ExecuteOperationAsync(operation, cancellationToken).ConfigureAwait(false) > 0;
     }
 
-    private byte[] Encode(T value)
+    private byte[] EncodePayload(T value)
     {
         byte[] payload;
         try

@@ -61,7 +61,7 @@ public sealed record WorkQueueOptions : ReplicationOptions
     {
         OptionCheck.RequireAtLeast(MaxBytes, 1024);
         OptionCheck.RequireNoNulls(ConsumerGroups);
-        OptionCheck.Require(ConsumerGroups.Count <= JobLimits.MaxGroups, nameof(ConsumerGroups), $"must have at most {JobLimits.MaxGroups} names");
+        OptionCheck.Require(ConsumerGroups.Count <= JobLimits.MaxConsumerGroups, nameof(ConsumerGroups), $"must have at most {JobLimits.MaxConsumerGroups} names");
         foreach (var group in ConsumerGroups)
             OptionCheck.RequireValidName(group, nameof(ConsumerGroups));
         OptionCheck.Require(DeduplicationWindow.TotalDays is >= 0 and <= 365, nameof(DeduplicationWindow), "must be between zero and a year");

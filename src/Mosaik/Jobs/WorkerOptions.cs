@@ -81,8 +81,8 @@ public sealed record WorkerOptions
         OptionCheck.RequireValidName(ConsumerGroup, nameof(ConsumerGroup));
         OptionCheck.RequireNoNulls(Types);
         OptionCheck.Require(
-            Types.Count <= JobLimits.MaxTypes && Types.All(static type => JobText.IsValid(type, JobLimits.MaxTextLength)),
-            nameof(Types), $"must have at most {JobLimits.MaxTypes} names of 1 to {JobLimits.MaxTextLength} characters");
+            Types.Count <= JobLimits.MaxJobTypes && Types.All(static type => JobText.IsValid(type, JobLimits.MaxTextLength)),
+            nameof(Types), $"must have at most {JobLimits.MaxJobTypes} names of 1 to {JobLimits.MaxTextLength} characters");
         OptionCheck.Require(MaxBytes is null or >= 1024, nameof(MaxBytes), "must be null or at least 1024");
         OptionCheck.Require(
             DeadLetterRetention?.TotalMilliseconds is null or (>= 1 and <= JobLimits.MaxDelayMs),

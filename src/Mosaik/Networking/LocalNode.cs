@@ -28,10 +28,10 @@ public sealed partial class LocalNode
     private readonly ReverseDialer _reverseDialer; // connects back to a peer for NAT hole punching
     private readonly DialThrottle _dialThrottle;
     private readonly HashSet<HedgedDial> _pendingDials = [];
-    private readonly List<IAddressLookup> _lookups = [];
+    private readonly List<IAddressLookup> _addressLookups = [];
     private readonly ConditionSource _onlineCondition;
     private readonly Action<string, Exception> _onFailed;
-    private readonly long _epoch;
+    private readonly long _createdAtTimestamp;
     private readonly bool _isLoopbackOnly;
     private EndpointAddress _address;
     private bool _areProtocolsRegistered;
@@ -55,15 +55,15 @@ public sealed partial class LocalNode
         _tasks = new TaskSet(context.Scheduler);
         _dialThrottle = new DialThrottle(context.TimeProvider, context.Scheduler);
         _onlineCondition = new ConditionSource(false, context.Scheduler);
-        _epoch = context.TimeProvider.GetTimestamp();
+        _createdAtTimestamp = context.TimeProvider.GetTimestamp();
         _isLoopbackOnly = transport.LocalEndPoints.All(static e => IPAddress.IsLoopback(e.Address));
         Faults = new ContactFaults(() => Now); // recent failures to contact peers
         AuthenticatedTransport = key is null ? transport : new KeyedTransport(transport, key, context, _tasks, Faults);
         Router = new ProtocolRouter(
             AuthenticatedTransport,
             context,
-            (connection, remoteAddress) => OnOpened(connection, remoteAddress, isOutbound: false),
-            (connection, remoteAddress) => OnClosed(connection, remoteAddress, isOutbound: false),
+            (connection, remoteAddress) => OnConnectionOpened(connection, remoteAddress, isOutbound: false),
+            (connection, remoteAddress) => OnConnectionClosed(connection, remoteAddress, isOutbound: false),
             e => Fail("accepting connections", e));
         _reverseDialer = new ReverseDialer(AuthenticatedTransport, context.TimeProvider, context.Scheduler);
         if (transport is QuicTransport quic)
@@ -140,7 +140,7 @@ public sealed partial class LocalNode
     internal Func<PeerId, IReadOnlyList<TimeSpan>> HedgeDelayProvider { get; set; } = static _ => [];
 
     /// <summary>The monotonic time since the node was created. The address book uses this clock.</summary>
-    internal TimeSpan Now => _context.TimeProvider.GetElapsedTime(_epoch);
+    internal TimeSpan Now => _context.TimeProvider.GetElapsedTime(_createdAtTimestamp);
 
     /// <summary>Waits until the node is online. Completes immediately if it already is.</summary>
     /// <param name="cancellationToken">A token that cancels the wait.</param>
@@ -268,7 +268,7 @@ public sealed partial class LocalNode
     }
 
     /// <summary>Adds an address lookup. Must be called before the node accepts connections.</summary>
-    internal void AddLookup(IAddressLookup lookup) => _lookups.Add(lookup);
+    internal void AddLookup(IAddressLookup lookup) => _addressLookups.Add(lookup);
 
     /// <summary>Stops the whole node because of a fatal error in one component.</summary>
     internal void Fail(string component, Exception cause) => _onFailed(component, cause);
@@ -326,9 +326,9 @@ public sealed partial class LocalNode
         var candidates = MergeWithKnownAddresses(address.Id, address.Addresses);
         if (candidates.Length > 0)
             return candidates;
-        if (_lookups.Count == 0)
+        if (_addressLookups.Count == 0)
             throw CreateOpenException(address.Id, "no address is known");
-        foreach (var lookup in _lookups) // fast lookups come first, because searching for an absent peer takes seconds
+        foreach (var lookup in _addressLookups) // fast lookups come first, because searching for an absent peer takes seconds
         {
             candidates = [.. (await TryLookupAsync(lookup, address.Id, token).ConfigureAwait(false)).Distinct().Take(AddressBook.MaxResolvedAddresses)];
             if (candidates.Length > 0)
@@ -375,15 +375,15 @@ public sealed partial class LocalNode
     private void TrackOutbound(ITransportConnection connection)
     {
         var remoteAddress = connection.RemoteAddress;
-        OnOpened(connection, remoteAddress, isOutbound: true);
+        OnConnectionOpened(connection, remoteAddress, isOutbound: true);
         _tasks.Start(async () =>
         {
             await connection.WaitClosedAsync().ConfigureAwait(false);
-            OnClosed(connection, remoteAddress, isOutbound: true);
+            OnConnectionClosed(connection, remoteAddress, isOutbound: true);
         });
     }
 
-    private void OnOpened(ITransportConnection connection, TransportAddress remoteAddress, bool isOutbound)
+    private void OnConnectionOpened(ITransportConnection connection, TransportAddress remoteAddress, bool isOutbound)
     {
         UpdateAddresses((book, now) =>
         {
@@ -398,7 +398,7 @@ public sealed partial class LocalNode
     }
 
     // remoteAddress is the address that the peer had when the connection opened.
-    private void OnClosed(ITransportConnection connection, TransportAddress remoteAddress, bool isOutbound)
+    private void OnConnectionClosed(ITransportConnection connection, TransportAddress remoteAddress, bool isOutbound)
     {
         UpdateAddresses((book, now) =>
         {

@@ -21,7 +21,7 @@ namespace Mosaik.Streams;
 public sealed partial class Broadcast<T> : IAsyncEnumerable<BroadcastMessage<T>>, IAsyncDisposable
 {
     private readonly BroadcastSender<T> _sender;
-    private readonly BroadcastListener<T> _listener;
+    private readonly BroadcastListener<T> _receiver;
     private readonly StreamContext _context;
     private readonly JoiningComponent _readiness;
     private readonly NetworkStreams _streams;
@@ -43,7 +43,7 @@ public sealed partial class Broadcast<T> : IAsyncEnumerable<BroadcastMessage<T>>
         try
             // The mismatch identifies this stream in another serialization format, so that nodes that use the wrong format are reported.
         {
-            _listener = new BroadcastListener<T>(streams, context, stream, codec, options, mismatch, _router, _participants);
+            _receiver = new BroadcastListener<T>(streams, context, stream, codec, options, mismatch, _router, _participants);
         }
         catch
         {
@@ -75,7 +75,7 @@ public sealed partial class Broadcast<T> : IAsyncEnumerable<BroadcastMessage<T>>
 
     /// <summary>Whether some peer that advertises the broadcast is not yet connected in both directions.</summary>
     internal bool IsJoining => _context.Discovery.Catalog.PeersOf(StreamId).Select(static peer => peer.Id)
-        .Except(Listeners.Intersect(_listener.Senders)).Any(peer => peer != _context.LocalId);
+        .Except(Listeners.Intersect(_receiver.Senders)).Any(peer => peer != _context.LocalId);
 
     /// <summary>Waits until at least the given number of other nodes receive this node's messages.</summary>
     /// <param name="count">The minimum number of listeners.</param>
@@ -108,10 +108,10 @@ public sealed partial class Broadcast<T> : IAsyncEnumerable<BroadcastMessage<T>>
     {
         do
         {
-            while (!cancellationToken.IsCancellationRequested && _listener.TryRead(out var message))
+            while (!cancellationToken.IsCancellationRequested && _receiver.TryRead(out var message))
                 yield return message;
         }
-        while (await _listener.WaitToReadAsync(cancellationToken).ConfigureAwait(false));
+        while (await _receiver.WaitToReadAsync(cancellationToken).ConfigureAwait(false));
     }
 
     /// <summary>
@@ -126,7 +126,7 @@ public sealed partial class Broadcast<T> : IAsyncEnumerable<BroadcastMessage<T>>
         await LingerAsync(MaxLingerTime).ConfigureAwait(false); // waits for the nodes that are still connecting
         ((ILingeringBroadcast)this).CloseProducer();
         _streams.RemoveBroadcast(StreamId, this);
-        await _listener.DisposeAsync().ConfigureAwait(false);
+        await _receiver.DisposeAsync().ConfigureAwait(false);
         await _sender.Producer.DisposeAsync().ConfigureAwait(false);
     }
 }

@@ -137,7 +137,7 @@ public sealed partial class NetworkStreams
             var driver = new ProducerDriver<T>(_context, id, GetRustAlias<T>(id), options);
             Advertise(driver);
             if (_producers.TryGetValue(id, out var closingDriver))
-                CloseUnderLock(closingDriver);
+                RemoveAndCloseProducer(closingDriver);
             _producers[id] = driver;
             _context.Metrics.OnProducerOpened();
             producer = new Producer<T>(this, driver);
@@ -262,7 +262,7 @@ public sealed partial class NetworkStreams
         if (!driver.CloseHandle())
             return;
         lock (_lock)
-            CloseUnderLock(driver);
+            RemoveAndCloseProducer(driver);
     }
 
     /// <summary>
@@ -280,7 +280,7 @@ public sealed partial class NetworkStreams
         {
             _context.IsStopping = true;
             foreach (var driver in _producers.Values.ToArray())
-                CloseUnderLock(driver);
+                RemoveAndCloseProducer(driver);
             closing = [.. _closeTasks];
             consumers = [.. _consumers];
         }
@@ -343,7 +343,7 @@ public sealed partial class NetworkStreams
     }
 
     /// <summary>Removes a driver from the table and starts draining it, unless it was already removed. The caller must hold the lock.</summary>
-    private void CloseUnderLock(ProducerDriver driver)
+    private void RemoveAndCloseProducer(ProducerDriver driver)
     {
         if (!_producers.TryGetValue(driver.StreamId, out var current) || current != driver)
             return;

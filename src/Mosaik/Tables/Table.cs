@@ -86,7 +86,7 @@ public sealed partial class Table<TKey, TValue> : CollectionReader, IReadOnlyCol
     public async ValueTask<TableRow<TKey, TValue>?> GetAsync(TKey key, CancellationToken cancellationToken = default)
     {
         var sortKey = Codec.EncodeSortKey(key);
-        var item = (await GetCurrentStateAsync(cancellationToken).ConfigureAwait(false)).Items.Find(sortKey);
+        var item = (await CatchUpAndGetStateAsync(cancellationToken).ConfigureAwait(false)).Items.Find(sortKey);
         if (item is null)
             return null;
         if (item.IsOverdue(QuorumTimeMs)) // the row looks expired, but the leader's clock decides, which takes a transaction
@@ -159,7 +159,7 @@ public sealed partial class Table<TKey, TValue> : CollectionReader, IReadOnlyCol
         // Unknown fields are copied from the expected row. The caller may have read that row on another node, so catch up first if
         // necessary.
         var sortKey = Codec.EncodeSortKey(key);
-        var state = expected > Revision ? await GetCurrentStateAsync(cancellationToken).ConfigureAwait(false) : Instance.State;
+        var state = expected > Revision ? await CatchUpAndGetStateAsync(cancellationToken).ConfigureAwait(false) : Instance.State;
         var originalRow = state.Items.Find(sortKey) is { } row && row.Revision == expected.Value ? row : null;
         var write = Codec.EncodeSet(sortKey, key, value, lifetime, originalRow);
         var revision = await WriteAsync(write, expected, cancellationToken).ConfigureAwait(false);

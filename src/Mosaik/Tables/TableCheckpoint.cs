@@ -26,8 +26,8 @@ public readonly record struct TableCheckpoint
     // The extended format, from high to low bits:
     //   table revision:      1 | low part of scan lag (19) | revision (44)
     //   delivered revision:  0 | high part of scan lag (5) | remaining (14) | revision (44)
-    private const int RevisionBits = 44, LowLagBits = 19;
-    private const ulong ExtendedFlag = 1UL << 63, MaxExtendedRevision = (1UL << RevisionBits) - 1, LowLagMask = (1 << LowLagBits) - 1;
+    private const int ExtendedRevisionBits = 44, LowLagBits = 19;
+    private const ulong ExtendedFlag = 1UL << 63, MaxExtendedRevision = (1UL << ExtendedRevisionBits) - 1, LowLagMask = (1 << LowLagBits) - 1;
 
     // The wide format is for a table restored from a backup, whose revisions need 53 bits. "Progress" is the scan lag followed by remaining:
     //   epoch:               high part of progress (20) | timestamp part of the epoch id (44)
@@ -54,8 +54,8 @@ public readonly record struct TableCheckpoint
         {
             var lowLag = scanLag & LowLagMask;
             var highLag = scanLag >> LowLagBits;
-            _packedTableRevision |= ExtendedFlag | (lowLag << RevisionBits);
-            _packedDeliveredRevision |= ((highLag << RemainingBits) | (uint)remainingCount) << RevisionBits;
+            _packedTableRevision |= ExtendedFlag | (lowLag << ExtendedRevisionBits);
+            _packedDeliveredRevision |= ((highLag << RemainingBits) | (uint)remainingCount) << ExtendedRevisionBits;
         }
         else if (tableRevision <= MaxWideRevision)
         {
@@ -93,7 +93,7 @@ public readonly record struct TableCheckpoint
     /// <summary>How many changes of the next revision have yet to be delivered. Zero means that the whole revision must be delivered.</summary>
     internal int RemainingCount => HasPackedProgress ? (int)PackedRemaining : 0;
 
-    private ulong PackedRemaining => (IsWide ? WideProgress : _packedDeliveredRevision >> RevisionBits) & MaxRemaining;
+    private ulong PackedRemaining => (IsWide ? WideProgress : _packedDeliveredRevision >> ExtendedRevisionBits) & MaxRemaining;
 
     private bool HasPackedProgress => (_packedTableRevision & (ExtendedFlag | WideFlag)) != 0;
 
@@ -107,8 +107,8 @@ public readonly record struct TableCheckpoint
 
     private ulong ScanLag => IsWide
         ? WideProgress >> RemainingBits
-        : ((_packedTableRevision >> RevisionBits) & LowLagMask)
-            | ((_packedDeliveredRevision >> (RevisionBits + RemainingBits)) << LowLagBits);
+        : ((_packedTableRevision >> ExtendedRevisionBits) & LowLagMask)
+            | ((_packedDeliveredRevision >> (ExtendedRevisionBits + RemainingBits)) << LowLagBits);
 
     /// <summary>Parses a <see cref="Token"/>.</summary>
     /// <param name="token">The text.</param>

@@ -409,7 +409,7 @@ public sealed class HandshakeTests
             core.InitialLocalId.CopyTo(early.AsSpan(1));
             server.Receive(new Datagram(client.Address, server.Address, early));
         }
-        Assert.Equal(8, core.EarlyPacketCount);
+        Assert.Equal(8, core.AwaitingKeysCount);
         Assert.Equal(0UL, core.Statistics.DecryptionFailures);
     }
 

@@ -62,7 +62,7 @@ internal sealed class ControlProcess : SessionProcess
         if (!Handlers.Remove(attempt.Assignment.FencingToken))
             return;
         Session.Settle(attempt, outcome, _world.Random.Milliseconds(1, 1500), outcome is Outcome.Completed or Outcome.Returned ? "" : "a planned failure");
-        Session.OnHandlerReturned(attempt);
+        Session.OnHandlerExited(attempt);
     }
 
     private sealed class Subscriber(WorkerOffer offer, Subscription subscription) : LocalWorker(offer)

@@ -69,7 +69,7 @@ internal sealed class CoreProcess : SessionProcess, IJobProcess
             return;
         _world.Ledger.OnEnded(run, outcome == Outcome.Completed);
         Session.Settle(attempt, outcome, outcome == Outcome.Returned ? default : _world.Random.Milliseconds(0, 300));
-        Session.OnHandlerReturned(attempt);
+        Session.OnHandlerExited(attempt);
     }
 
     private sealed class Call(PlannedJob planned) : JobRequest

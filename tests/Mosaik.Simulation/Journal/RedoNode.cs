@@ -65,7 +65,7 @@ internal sealed class RedoNode
             RunJob();
         if (_members.Any(static member => member.IsWriting))
             throw new InvariantViolationException("every batch completes", "a batch is pending, but no job is");
-        _flusher.Stop();
+        _flusher.StopSharing();
         while (_jobs.Count > 0)
             RunJob();
     }
@@ -143,7 +143,7 @@ internal sealed class RedoNode
         }
 
         member.IsWriting = true;
-        _flusher.Start(new BatchRequest(member.Id, writer, batch, new Lock(), job =>
+        _flusher.StartBatch(new BatchRequest(member.Id, writer, batch, new Lock(), job =>
         {
             member.IsWriting = false;
             if (job.Error is not null)

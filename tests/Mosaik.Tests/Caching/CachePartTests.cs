@@ -86,7 +86,7 @@ public sealed class CachePartTests
         for (var number = 1; number <= 300; number++)
             log.Append(key, new CacheVersion(number, Self, number), number, isAwaited: true);
         Assert.Equal((0, KeyMatch.Exact), (log.DiscardedWatermark.Sequence, log.NextKeyMatch));
-        log.Release(300);
+        log.StopAwaitingUpTo(300);
         log.Trim();
         Assert.Equal(290, log.DiscardedWatermark.Sequence);
     }

@@ -422,7 +422,7 @@ public sealed class SyncTableTests
             foreach (var start in starts)
                 Finish(start, SyncOutcome.Succeeded, 0);
         }
-        Assert.InRange(started, LearnedPeerQueue.EmptySyncsBeforeDrain, LearnedPeerQueue.EmptySyncsBeforeDrain + SyncTable.MaxLearnedPeerSyncs);
+        Assert.InRange(started, LearnedPeerQueue.EmptySyncsBeforeDiscard, LearnedPeerQueue.EmptySyncsBeforeDiscard + SyncTable.MaxLearnedPeerSyncs);
         Assert.Empty(Due(1000));
         Observe(10, SyncReason.Learned, 1000);
         Observe(11, SyncReason.Learned, 1000);

@@ -112,7 +112,7 @@ public sealed class ScheduleCoreTests
         cluster.Pass(10);
 
         Assert.Equal(20, Assert.Single(cluster.GetRuns()).Scheduled);
-        Assert.Equal("UTC 20 * * * * *", cluster.Table.FindScheduleProgress("tick")?.Definition);
+        Assert.Equal("UTC 20 * * * * *", cluster.Table.FindLevelOneProgress("tick")?.Definition);
         Assert.Equal(JobReply.Ignored, cluster.Apply(job: new(JobBody.Encode([]), 0, new("tick", "UTC 20 * * * * *", Epoch + 20_000))));
     }
 

@@ -181,7 +181,7 @@ public sealed class DetailsTests
         samples.Add(At(seconds: 13, committed: 90), 7 * Second); // a rollback or a counter reset
         Assert.Null(samples.GetRate(Committed));
 
-        static double? Committed(StatusSample sample) => sample.Status.Groups[0].Committed.Value;
+        static double? Committed(StatusSample sample) => sample.Report.Groups[0].Committed.Value;
     }
 
     [Fact]

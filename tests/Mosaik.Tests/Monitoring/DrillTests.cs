@@ -34,7 +34,7 @@ public sealed class DrillTests
         PresentVoterCount = 3,
         Quorum = 2,
         CommitIndex = 7,
-        IsStored = true,
+        IsPersisted = true,
     };
 
     private static readonly GroupView WithoutThird = Stock with { Members = [Member(1), Member(2)], PresentVoterCount = 2 };

@@ -49,7 +49,7 @@ public sealed class HealthAnalyzerTests
     [InlineData("abcdef", 0, false, 1, "No node answers.", "is unknown", "Check the network connection of this host")]
     public void Silent_nodes_are_one_problem(string silent, int present, bool isStored, int level, string sentence, string impact, string fix)
     {
-        var verdict = HealthAnalyzer.Analyze(WithSilent(silent) with { Groups = [Without(silent) with { PresentVoterCount = present, IsStored = isStored }] });
+        var verdict = HealthAnalyzer.Analyze(WithSilent(silent) with { Groups = [Without(silent) with { PresentVoterCount = present, IsPersisted = isStored }] });
         Assert.Equal(((Level)level, sentence, level > 0 ? 1 : 0), (verdict.Level, verdict.Headline, verdict.Problems.Count));
         Assert.All(verdict.Problems, problem => Assert.Contains(impact, problem.Impact, StringComparison.Ordinal));
         Assert.All(verdict.Problems, problem => Assert.Contains(fix, problem.Fix, StringComparison.Ordinal));

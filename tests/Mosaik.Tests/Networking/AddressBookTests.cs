@@ -148,11 +148,11 @@ public sealed class AddressBookTests
     {
         _book.Add(Peer(-1), AddressSource.Explicit, [Ip(1)], At(0));
         _catalog[Peer(-2)] = [Ip(1)];
-        for (var i = 0; i < AddressBook.MaxHintPeers; i++)
+        for (var i = 0; i < AddressBook.MaxEvictablePeers; i++)
             _book.Add(Peer(i), AddressSource.Gossip, [Ip(1)], At(1));
         _book.Add(Peer(0), AddressSource.Gossip, [Ip(1)], At(2)); // no longer the oldest
         _book.Add(Peer(20_000), AddressSource.Dht, [Ip(1)], At(2));
-        Assert.Equal(AddressBook.MaxHintPeers + 1, _book.Count);
+        Assert.Equal(AddressBook.MaxEvictablePeers + 1, _book.Count);
         Assert.NotEmpty(_book.Resolve(Peer(0), At(2)));
         Assert.Empty(_book.Resolve(Peer(1), At(2)));
         Assert.NotEmpty(_book.Resolve(Peer(-1), At(2)));
@@ -163,7 +163,7 @@ public sealed class AddressBookTests
     public void A_peer_with_an_open_connection_is_not_dropped_for_hints()
     {
         _book.OnConnected(Peer(-1), Ip(1), isOutbound: false, At(0));
-        for (var i = 0; i <= AddressBook.MaxHintPeers; i++)
+        for (var i = 0; i <= AddressBook.MaxEvictablePeers; i++)
             _book.Add(Peer(i), AddressSource.Gossip, [Ip(1)], At(1));
         Assert.NotEmpty(_book.Resolve(Peer(-1), At(1)));
     }

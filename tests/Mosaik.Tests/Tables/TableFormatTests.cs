@@ -72,7 +72,7 @@ public sealed class TableFormatTests
     [Fact]
     public void The_batch_reader_accepts_the_same_bytes_as_the_serializer()
     {
-        var job = new RowWrite(WriteKind.Enqueue, [1], new byte[TableOutbox.IdBytes + 1]);
+        var job = new RowWrite(WriteKind.Enqueue, [1], new byte[TableOutbox.RowIdBytes + 1]);
         var withJob = new TableCommand.BatchWithJobs(new(7, 1, 0), [new([new([1], [2], TableLimits.MaxTransactionRows, 0)], [job]), new([], [], 300)]);
         foreach (var batch in (byte[][])[Log[2].Encode(), Log[3].Encode(), withJob.Encode()])
         {

@@ -49,7 +49,7 @@ internal sealed class Generations(Cache<ulong, ulong> cache, ulong seed) : IAsyn
 
     public static ulong WildcardId { get; } = GetTagId(Wildcard);
 
-    private IEnumerable<KeyValuePair<ulong, ulong>> FinalEntries => cache.GetFinalEntries();
+    private IEnumerable<KeyValuePair<ulong, ulong>> EntriesAtDisposal => cache.GetFinalEntries();
 
     public static ulong GetKeyId(string key) => CacheText.ComputeDigest(key) << KindBits;
 
@@ -117,7 +117,7 @@ internal sealed class Generations(Cache<ulong, ulong> cache, ulong seed) : IAsyn
     /// Chooses the time (UTC ticks) with which to recreate a removal mark that the L2 cache lacks. The first server's proposal wins. Servers
     /// that recreated the mark with different times would invalidate each other's entries.
     /// </summary>
-    public async Task<long> AgreeOnTimeAsync(Dependency tag, long utcTicks)
+    public async Task<long> AgreeOnRemovalTimeAsync(Dependency tag, long utcTicks)
     {
         // Each removal of the tag changes its generation, and thus this id. A time proposed before a removal is therefore never reused.
         var proposalId = (tag.Generation << KindBits) | TimestampKind;
@@ -143,7 +143,7 @@ internal sealed class Generations(Cache<ulong, ulong> cache, ulong seed) : IAsyn
     /// <summary>Adopts the generations of a disposed instance that used the same memory cache, so that the values there stay valid.</summary>
     public void CopyFrom(Generations previous)
     {
-        foreach (var (id, generation) in previous.FinalEntries)
+        foreach (var (id, generation) in previous.EntriesAtDisposal)
             cache.Set(id, generation, lifetime: null, MinIdleLifetime);
     }
 

@@ -91,7 +91,7 @@ internal sealed partial class MosaikHybridCache
 
             // SetAsync or another load may have stored a value since the caller's lookup.
             await WaitForPendingSetAsync(request.Key).ConfigureAwait(false);
-            var existing = FindLocal<T>(request.Key, settings) ?? await FindRemoteAsync(load, request).ConfigureAwait(false);
+            var existing = FindInMemory<T>(request.Key, settings) ?? await FindRemoteAsync(load, request).ConfigureAwait(false);
             if (existing is not null)
                 return existing;
             if (attempt == MaxAttempts || !WasSetSince(keyGeneration: load.Dependencies[0]))
@@ -118,7 +118,7 @@ internal sealed partial class MosaikHybridCache
 
         // Store the value in memory and in L2.
         var payload = Serialize(value, out var bytes);
-        StoreLocal(request, new LocalEntry<T>(payload, dependencies), bytes, settings.LocalExpiration);
+        StoreInMemory(request, new MemoryEntry<T>(payload, dependencies), bytes, settings.LocalExpiration);
         if (request.WritableL2 is { } secondLevel && FitsSecondLevel(bytes) && _generations.AreCurrent(dependencies))
         {
             var entry = new StoredEntry(createdAt, NowTicks + settings.Expiration.Ticks, request.Tags, bytes);
@@ -170,7 +170,7 @@ internal sealed partial class MosaikHybridCache
             }
 
             var lifetime = TimeSpan.FromTicks(entry.ExpiresAt - NowTicks);
-            StoreLocal(request, new LocalEntry<T>(payload, load.Dependencies), entry.Value, TimeMath.Min(request.Settings.LocalExpiration, lifetime));
+            StoreInMemory(request, new MemoryEntry<T>(payload, load.Dependencies), entry.Value, TimeMath.Min(request.Settings.LocalExpiration, lifetime));
             return payload;
         }
         catch (Exception e)

@@ -69,7 +69,7 @@ internal sealed partial class MosaikHybridCache
     private async Task<Task> StartRestoringMarksAsync(SecondLevelCache secondLevel, Request request, Dependency[] tagGenerations)
     {
         // Servers that restored a mark with different times would invalidate each other's entries.
-        var times = await Task.WhenAll(tagGenerations.Select(tag => _generations.AgreeOnTimeAsync(tag, GetNextTimestamp()))).ConfigureAwait(false);
+        var times = await Task.WhenAll(tagGenerations.Select(tag => _generations.AgreeOnRemovalTimeAsync(tag, GetNextTimestamp()))).ConfigureAwait(false);
         var now = GetNextTimestamp(); // caps the agreed times, because another server's clock may be ahead
         return RunBackgroundWriteAsync(() => Task.WhenAll(request.Tags.Append(Generations.Wildcard).Select(RestoreIfMissingAsync)));
 
@@ -79,7 +79,7 @@ internal sealed partial class MosaikHybridCache
             var existingMark = await secondLevel.ReadMarkAsync(tag, CancellationToken.None).ConfigureAwait(false);
             if (existingMark is not null || !_generations.IsCurrent(tagGenerations[i]))
                 return;
-            await AwaitAndLogFailureAsync(secondLevel.RestoreMarkAsync(tag, Math.Min(times[i], now), request.Settings.Expiration)).ConfigureAwait(false);
+            await AwaitAndLogFailureAsync(secondLevel.WriteMissingMarkAsync(tag, Math.Min(times[i], now), request.Settings.Expiration)).ConfigureAwait(false);
 
             // The write may have overwritten the mark of a concurrent removal.
             if (!_generations.IsCurrent(tagGenerations[i]))
@@ -110,7 +110,7 @@ internal sealed partial class MosaikHybridCache
         {
             // Check the generation even if the write fails, because the L2 cache may still have applied it.
             await AwaitAndLogFailureAsync(secondLevel.WriteAsync(key, IsOversized(entry?.Value) ? null : entry, NowTicks)).ConfigureAwait(false);
-            if (entry is not null && _memory.TryGetValue(GetLocalKey(key), out var cacheItem) && cacheItem is LocalEntry localEntry)
+            if (entry is not null && _memory.TryGetValue(GetMemoryKey(key), out var cacheItem) && cacheItem is MemoryEntry localEntry)
                 localEntry.WrittenToL2At = _time.GetTimestamp();
             var currentGeneration = _generations.Find(generation.Id);
             if (attempt == MaxAttempts)
@@ -174,13 +174,13 @@ internal sealed partial class MosaikHybridCache
         // A recent L2 write by this server may have landed after the legacy server's removal, so remove the key again.
         if (kind == InvalidationKind.Key && _secondLevel is { } secondLevel && WasRecentlyWrittenToL2(name))
         {
-            _memory.Remove(GetLocalKey(name));
+            _memory.Remove(GetMemoryKey(name));
             _ = RunBackgroundWriteAsync(() => RemoveSecondLevelAsync(secondLevel, name, InvalidationKind.Replaced));
         }
     }
 
-    private bool WasRecentlyWrittenToL2(string key) => _memory.TryGetValue(GetLocalKey(key), out var cacheItem)
-        && cacheItem is LocalEntry { WrittenToL2At: not 0 and var writtenAt } && _time.GetElapsedTime(writtenAt) < MaxLegacyDelay;
+    private bool WasRecentlyWrittenToL2(string key) => _memory.TryGetValue(GetMemoryKey(key), out var cacheItem)
+        && cacheItem is MemoryEntry { WrittenToL2At: not 0 and var writtenAt } && _time.GetElapsedTime(writtenAt) < MaxLegacyDelay;
 
     private bool IsOversized(byte[]? bytes) => bytes is not null && bytes.Length > _options.MaximumPayloadBytes;
 

@@ -42,11 +42,11 @@ internal sealed partial class MosaikHybridCache
             WarnNotCached("its value cannot be serialized", e);
         }
 
-        if (request.IsShareable && !_sharedValues.IsEnabled && !Interlocked.Exchange(ref _hasWarnedOfOpenNetwork, true))
+        if (request.CanWriteSharedValues && !_sharedValues.IsEnabled && !Interlocked.Exchange(ref _hasWarnedOfOpenNetwork, true))
             HybridLog.OpenNetwork(_logger); // values are not replicated in a network that accepts unknown peers
 
         // IsShareable says whether the call lets the value leave this server, either to L2 or to the shared values.
-        var isSharingAllowed = payload is not null && request.IsShareable;
+        var isSharingAllowed = payload is not null && request.CanWriteSharedValues;
         var shouldStoreInL2 = isSharingAllowed && request.L2 is not null && FitsSecondLevel(bytes);
         var willShareValue = shouldStoreInL2 || (isSharingAllowed && _sharedValues.IsEnabled && SurvivesSerialization(value, bytes));
         var generation = _generations.Create(request.KeyId, willShareValue);
@@ -85,7 +85,7 @@ internal sealed partial class MosaikHybridCache
             publishTask = ChangeGenerationAsync(
                 key, InvalidationKind.Replaced, () => Task.WhenAll(shareTask, _generations.ReplaceAsync(generation, request.Settings.LocalExpiration)));
             if (payload is not null)
-                StoreLocal(request, new LocalEntry<T>(payload, [generation, .. tagGenerations]), bytes, request.Settings.LocalExpiration);
+                StoreInMemory(request, new MemoryEntry<T>(payload, [generation, .. tagGenerations]), bytes, request.Settings.LocalExpiration);
         }
         finally
         {

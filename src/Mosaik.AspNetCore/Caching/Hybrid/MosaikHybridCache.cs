@@ -115,7 +115,7 @@ internal sealed partial class MosaikHybridCache : HybridCache, IAsyncDisposable,
             return settings.IsFlagClear(DisableUnderlyingData) ? factory(state, cancellationToken) : default;
 
         // While a SetAsync call for this key is pending, the memory cache may still hold the old value.
-        if (!_pendingSets.ContainsKey(key) && FindLocal<T>(key, settings) is { } payload)
+        if (!_pendingSets.ContainsKey(key) && FindInMemory<T>(key, settings) is { } payload)
             return new(payload.Read());
         return GetAfterMissAsync(CreateRequest(key, settings, tags), state, factory, cancellationToken);
     }
@@ -127,7 +127,7 @@ internal sealed partial class MosaikHybridCache : HybridCache, IAsyncDisposable,
             return;
         var secondLevel = SecondLevelCache.AcceptsKey(key) ? _secondLevel : null;
         await WaitForPendingSetAsync(key).ConfigureAwait(false);
-        _memory.Remove(GetLocalKey(key));
+        _memory.Remove(GetMemoryKey(key));
 
         // Legacy servers react to Replaced by dropping their copy in memory, and to Key by also undoing a recent write to the L2 cache.
         // With an L2 cache, they get Replaced now and Key after the L2 removal. Without one, they get Key now.
@@ -202,23 +202,23 @@ internal sealed partial class MosaikHybridCache : HybridCache, IAsyncDisposable,
 
     // Keyed hybrid caches share the memory cache but have separate generations. Qualify the key with this instance, or their entries for
     // the same key would keep overwriting each other.
-    private object GetLocalKey(string key)
+    private object GetMemoryKey(string key)
     {
         if (IsKeyed)
             return Tuple.Create(this, key);
         return key;
     }
 
-    private Payload<T>? FindLocal<T>(string key, EntrySettings settings)
+    private Payload<T>? FindInMemory<T>(string key, EntrySettings settings)
     {
-        if (!settings.IsFlagClear(DisableLocalCacheRead) || !_memory.TryGetValue(GetLocalKey(key), out var cacheItem))
+        if (!settings.IsFlagClear(DisableLocalCacheRead) || !_memory.TryGetValue(GetMemoryKey(key), out var cacheItem))
             return null;
-        if (cacheItem is not LocalEntry<T> entry || !_generations.AreCurrent(entry.Dependencies))
+        if (cacheItem is not MemoryEntry<T> entry || !_generations.AreCurrent(entry.Dependencies))
             return null;
         return _handover is null || _handover.CanServe(entry.Epoch) ? entry.Payload : null;
     }
 
-    private void StoreLocal(Request request, LocalEntry entry, byte[]? bytes, TimeSpan lifetime)
+    private void StoreInMemory(Request request, MemoryEntry entry, byte[]? bytes, TimeSpan lifetime)
     {
         entry.Epoch = _handover?.Epoch ?? 0;
 
@@ -228,7 +228,7 @@ internal sealed partial class MosaikHybridCache : HybridCache, IAsyncDisposable,
             if (!request.Settings.IsFlagClear(DisableLocalCacheWrite) || lifetime <= TimeSpan.Zero || !_generations.AreCurrent(entry.Dependencies))
                 return;
             var entryOptions = new MemoryCacheEntryOptions { AbsoluteExpirationRelativeToNow = lifetime, Size = bytes?.Length ?? 0 };
-            _memory.Set(GetLocalKey(request.Key), entry, entryOptions);
+            _memory.Set(GetMemoryKey(request.Key), entry, entryOptions);
         }
     }
 
@@ -311,12 +311,12 @@ internal sealed partial class MosaikHybridCache : HybridCache, IAsyncDisposable,
         /// <summary>
         /// Whether the call may write <see cref="SharedValues"/>. L2 writes must be allowed. Without an L2 cache, so must local writes.
         /// </summary>
-        public bool IsShareable =>
+        public bool CanWriteSharedValues =>
             IsEncodable && Settings.IsFlagClear(DisableDistributedCacheWrite) && (L2 is not null || Settings.IsFlagClear(DisableLocalCacheWrite));
     }
 
     /// <summary>An entry of the memory cache. Its dependencies are the generations that its key and tags had when it was loaded.</summary>
-    private abstract class LocalEntry(Dependency[] dependencies)
+    private abstract class MemoryEntry(Dependency[] dependencies)
     {
         public Dependency[] Dependencies => dependencies;
 
@@ -331,7 +331,7 @@ internal sealed partial class MosaikHybridCache : HybridCache, IAsyncDisposable,
         public long WrittenToL2At { get; set; }
     }
 
-    private sealed class LocalEntry<T>(Payload<T> payload, Dependency[] dependencies) : LocalEntry(dependencies)
+    private sealed class MemoryEntry<T>(Payload<T> payload, Dependency[] dependencies) : MemoryEntry(dependencies)
     {
         public Payload<T> Payload => payload;
     }

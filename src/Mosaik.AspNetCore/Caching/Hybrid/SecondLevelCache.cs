@@ -23,7 +23,7 @@ internal sealed class SecondLevelCache(IDistributedCache cache)
     private const string MarkPrefix = "__MSFT_HCT__";
 
     private static readonly TimeSpan MinMarkIdleTime = TimeSpan.FromDays(1);
-    private static readonly DistributedCacheEntryOptions MarkOptions = new() { AbsoluteExpirationRelativeToNow = TimeSpan.FromDays(1000) };
+    private static readonly DistributedCacheEntryOptions LongLivedMarkOptions = new() { AbsoluteExpirationRelativeToNow = TimeSpan.FromDays(1000) };
 
     /// <summary>
     /// Whether a key can be stored in the L2 cache. A key with the mark prefix could overwrite a mark, and a key with invalid UTF-16 could
@@ -61,14 +61,14 @@ internal sealed class SecondLevelCache(IDistributedCache cache)
             ? BinaryPrimitives.ReadInt64LittleEndian(mark)
             : null;
 
-    public Task RecordTagRemovalAsync(string tag, long now) => WriteMarkAsync(tag, now, MarkOptions);
+    public Task RecordTagRemovalAsync(string tag, long now) => WriteMarkAsync(tag, now, LongLivedMarkOptions);
 
     /// <summary>
     /// Writes a missing mark. Its expiration slides, so that the marks of unused tags do not accumulate. The exception is the wildcard tag,
     /// which every entry has.
     /// </summary>
-    public Task RestoreMarkAsync(string tag, long time, TimeSpan entryLifetime) => WriteMarkAsync(
-        tag, time, tag == Generations.Wildcard ? MarkOptions : new() { SlidingExpiration = TimeMath.Max(entryLifetime, MinMarkIdleTime) });
+    public Task WriteMissingMarkAsync(string tag, long time, TimeSpan entryLifetime) => WriteMarkAsync(
+        tag, time, tag == Generations.Wildcard ? LongLivedMarkOptions : new() { SlidingExpiration = TimeMath.Max(entryLifetime, MinMarkIdleTime) });
 
     /// <summary>Rounds up, because Redis would round down. Readers check the exact expiration.</summary>
     private static TimeSpan RoundUpToSeconds(long ticks) => TimeSpan.FromSeconds(Math.Ceiling(TimeSpan.FromTicks(ticks).TotalSeconds));

@@ -19,7 +19,7 @@ internal sealed class PathTable
     private const ulong ConnectionIdsPerPath = 2;
 
     private readonly List<PathSlot> _slots = new((int)MaxPaths);    // sorted by path id
-    private readonly ConnectionIds _firstPathIds;
+    private readonly ConnectionIds _firstPathConnectionIds;
     private uint _localMaxPathId = MaxPaths - 1;
     private uint _peerMaxPathId;
     private bool _mustSendMaxPathId;
@@ -27,11 +27,11 @@ internal sealed class PathTable
     /// <summary>Starts with the handshake's path and issues connection ids for the other paths.</summary>
     public PathTable(ConnectionPath firstPath, uint peerMaxPathId)
     {
-        _firstPathIds = firstPath.Ids;
+        _firstPathConnectionIds = firstPath.Ids;
         _peerMaxPathId = peerMaxPathId;
         _slots.Add(new PathSlot(0, firstPath.Ids) { Path = firstPath });
         for (var id = 1u; id <= _localMaxPathId; id++)
-            _slots.Add(new PathSlot(id, _firstPathIds.CreateForPath(id)));
+            _slots.Add(new PathSlot(id, _firstPathConnectionIds.CreateForPath(id)));
         IssueConnectionIds();
     }
 
@@ -91,7 +91,7 @@ internal sealed class PathTable
             if (_localMaxPathId == uint.MaxValue)
                 continue;
             _localMaxPathId++;
-            _slots.Add(new PathSlot(_localMaxPathId, _firstPathIds.CreateForPath(_localMaxPathId)));
+            _slots.Add(new PathSlot(_localMaxPathId, _firstPathConnectionIds.CreateForPath(_localMaxPathId)));
             _mustSendMaxPathId = true;
             IssueConnectionIds();
         }

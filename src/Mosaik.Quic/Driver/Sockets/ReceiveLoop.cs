@@ -23,8 +23,8 @@ internal sealed class ReceiveLoop : IDisposable
     private readonly IDatagramReceiver _receiver;
     private readonly TimeSpan _busyPollDuration;
     private readonly DatagramPool _pool = new(PoolCapacity);
-    private readonly ReceivedDatagrams[] _buffers = new ReceivedDatagrams[BuffersPerCall];
-    private readonly ReceivedDatagrams[] _batch = new ReceivedDatagrams[BuffersPerCall];
+    private readonly ReceivedDatagrams[] _rentedBuffers = new ReceivedDatagrams[BuffersPerCall];
+    private readonly ReceivedDatagrams[] _filledBuffers = new ReceivedDatagrams[BuffersPerCall];
     private readonly ReceiveSupervisor _supervisor;
     private int _rentedCount;
     private volatile bool _isClosing;
@@ -101,7 +101,7 @@ internal sealed class ReceiveLoop : IDisposable
         }
 
         while (_rentedCount > 0)
-            _buffers[--_rentedCount].Release();
+            _rentedBuffers[--_rentedCount].Release();
     }
 
     /// <summary>Makes one receive call and delivers its datagrams. Returns false if the loop must exit.</summary>
@@ -113,7 +113,7 @@ internal sealed class ReceiveLoop : IDisposable
         int filledCount;
         try
         {
-            filledCount = _socket.Receive(_buffers.AsSpan(0, _rentedCount), canBlock);
+            filledCount = _socket.Receive(_rentedBuffers.AsSpan(0, _rentedCount), canBlock);
         }
         catch (Exception e) // the endpoint must learn of any error that stops receiving
         {
@@ -133,7 +133,7 @@ internal sealed class ReceiveLoop : IDisposable
         // Collect the continuations of the reads that this batch completes, so that Run can execute them on this thread.
         if (_supervisor.CanRunInline)
             ContinuationChain.BeginCollecting(_supervisor.Batch);
-        _receiver.OnReceivedBatch(_batch.AsSpan(0, batchLength));
+        _receiver.OnReceivedBatch(_filledBuffers.AsSpan(0, batchLength));
         return true;
     }
 
@@ -144,11 +144,11 @@ internal sealed class ReceiveLoop : IDisposable
         {
             if (_pool.Rent() is not { } first)
                 return false;
-            _buffers[_rentedCount++] = first;
+            _rentedBuffers[_rentedCount++] = first;
         }
 
         while (_rentedCount < BuffersPerCall && _pool.TryRent() is { } next)
-            _buffers[_rentedCount++] = next;
+            _rentedBuffers[_rentedCount++] = next;
         return true;
     }
 
@@ -161,18 +161,18 @@ internal sealed class ReceiveLoop : IDisposable
         var (count, unusedCount) = (0, 0);
         for (var i = 0; i < _rentedCount; i++)
         {
-            var buffer = _buffers[i];
+            var buffer = _rentedBuffers[i];
             if (i >= filledCount || buffer.Length <= 0)
             {
                 if (i < filledCount && buffer.Length == 0)
                     datagramCount++; // an empty datagram is counted but not delivered
-                _buffers[unusedCount++] = buffer;
+                _rentedBuffers[unusedCount++] = buffer;
                 continue;
             }
 
             // The OS may coalesce several datagrams of SegmentSize bytes into one buffer. The last one may be shorter.
             datagramCount += (buffer.Length + buffer.SegmentSize - 1) / buffer.SegmentSize;
-            _batch[count++] = buffer;
+            _filledBuffers[count++] = buffer;
         }
 
         _rentedCount = unusedCount;

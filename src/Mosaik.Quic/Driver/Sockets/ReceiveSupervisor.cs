@@ -27,7 +27,7 @@ internal sealed class ReceiveSupervisor(Func<long, Thread> startThread, string w
     private Thread? _receiveThread;
     private Thread? _watchdog;
     private bool _isClosed;
-    private bool _isWatching;
+    private bool _isWatchdogAwake;
     private long _state;
     private long _runCount;
     private long _cooldownEndTicks;
@@ -71,7 +71,7 @@ internal sealed class ReceiveSupervisor(Func<long, Thread> startThread, string w
         }
 
         // Likewise, either the watchdog sees this run, or this thread sees that the watchdog is asleep.
-        if (!Volatile.Read(ref _isWatching))
+        if (!Volatile.Read(ref _isWatchdogAwake))
             WakeWatchdog();
         RunBatch(work);
         return TryResumeReceiving(runningState, idleState);
@@ -157,7 +157,7 @@ internal sealed class ReceiveSupervisor(Func<long, Thread> startThread, string w
         {
             while (!_isClosed)
             {
-                Volatile.Write(ref _isWatching, true);
+                Volatile.Write(ref _isWatchdogAwake, true);
                 if (Monitor.Wait(_lock, watchInterval))
                     continue; // signaled early: wait for a full interval again
                 var runCount = Volatile.Read(ref _runCount);
@@ -171,7 +171,7 @@ internal sealed class ReceiveSupervisor(Func<long, Thread> startThread, string w
                 var state = Volatile.Read(ref _state);
                 if (IsRunning(state) && Volatile.Read(ref _runCount) == runsAtLastCheck)
                     ReplaceThread(state);
-                Volatile.Write(ref _isWatching, false);
+                Volatile.Write(ref _isWatchdogAwake, false);
                 Interlocked.MemoryBarrier();
 
                 // RunInline increments _runCount before it sets _state. Check both, because a continuation that was already counted may

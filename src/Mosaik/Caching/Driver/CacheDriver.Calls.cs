@@ -25,7 +25,7 @@ internal sealed partial class CacheDriver
         if (_core.Table.Find(key) is not { } entry || !entry.IsLiveAt(now) || _isClosed)
             return null;
         Metrics.RecordHit();
-        return RecordRead(entry, now);
+        return ReadValue(entry, now);
     }
 
     /// <summary>Sets a key, or removes it if the value is null, without waiting for the other nodes.</summary>
@@ -81,7 +81,7 @@ internal sealed partial class CacheDriver
         try
         {
             if (await waiters.Result.WaitAsync(cancellationToken).ConfigureAwait(false) is { } entry)
-                return RecordFetch(entry);
+                return ReadFetchedValue(entry);
             Metrics.RecordMiss();
             return null;
         }
@@ -100,7 +100,7 @@ internal sealed partial class CacheDriver
             try
             {
                 if (await waiters.Result.WaitAsync(cancellationToken).ConfigureAwait(false) is { } entry)
-                    return RecordFetch(entry);
+                    return ReadFetchedValue(entry);
                 if (waiters.TryClaimFactory())
                     return await ComputeAsync(waiters, factory, expiry, cancellationToken).ConfigureAwait(false);
                 if (await waiters.FactoryResult.WaitAsync(cancellationToken).ConfigureAwait(false) is not { } value)
@@ -180,13 +180,13 @@ internal sealed partial class CacheDriver
         }
     }
 
-    private byte[] RecordFetch(CacheEntry entry)
+    private byte[] ReadFetchedValue(CacheEntry entry)
     {
         Metrics.RecordFetch();
-        return RecordRead(entry, _context.ApplicationNow);
+        return ReadValue(entry, _context.ApplicationNow);
     }
 
-    private byte[] RecordRead(CacheEntry entry, TimeSpan now)
+    private byte[] ReadValue(CacheEntry entry, TimeSpan now)
     {
         if (entry.RecordRead(now)) // true if the other nodes must renew the entry's sliding expiration
         {

@@ -79,7 +79,7 @@ internal sealed partial class CacheDriver : IAsyncDisposable
         _broadcast.HasDataToDeliver = HasWritten; // shutdown waits for the delivery of writes, but not of heartbeats
         SyncWithCatalog();
         ProcessOutputs();
-        foreach (var loop in (Func<Task>[])[ReceiveAsync, SendAsync, TickLoopAsync])
+        foreach (var loop in (Func<Task>[])[ReceiveLoopAsync, SendAsync, TickLoopAsync])
             _loops.Start(() => RunLoopThenCloseAsync(loop));
         _readiness = new JoiningComponent(context.TimeProvider, IsJoining)
         {
@@ -192,7 +192,7 @@ internal sealed partial class CacheDriver : IAsyncDisposable
         }
     }
 
-    private async Task ReceiveAsync()
+    private async Task ReceiveLoopAsync()
     {
         await foreach (var message in _broadcast.WithCancellation(CancellationToken.None).ConfigureAwait(false))
         {

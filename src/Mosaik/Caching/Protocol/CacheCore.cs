@@ -226,7 +226,7 @@ internal sealed partial class CacheCore
         if (!AreKnownPeersConnected)
             return;
         _acks.UpdateAckedWriteCount();
-        _log.Release(_acks.AckedWriteCount);
+        _log.StopAwaitingUpTo(_acks.AckedWriteCount);
     }
 
     /// <summary>

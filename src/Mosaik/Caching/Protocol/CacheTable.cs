@@ -23,7 +23,7 @@ internal sealed class CacheTable
 
     private readonly ConcurrentDictionary<byte[], CacheEntry> _entries = new(concurrencyLevel: 1, capacity: 31, EncodedKeyComparer.Instance);
     private readonly ConcurrentDictionary<byte[], CacheEntry>.AlternateLookup<ReadOnlySpan<byte>> _spanLookup;
-    private readonly long _maxBytes;
+    private readonly long _configuredMaxBytes;
     private readonly Action<CacheVersion> _onDropped;
     private IntrusiveList<CacheEntry> _values, _tombstones;
     private CacheEntry? _sweepCursor;
@@ -36,7 +36,7 @@ internal sealed class CacheTable
     public CacheTable(long maxBytes, Action<CacheVersion> onDropped)
     {
         _spanLookup = _entries.GetAlternateLookup<ReadOnlySpan<byte>>();
-        _maxBytes = _currentMaxBytes = maxBytes;
+        _configuredMaxBytes = _currentMaxBytes = maxBytes;
         _onDropped = onDropped;
     }
 
@@ -62,7 +62,7 @@ internal sealed class CacheTable
     /// <summary>Sets how much memory the node can spare for this cache, and evicts entries until the table fits.</summary>
     public void SetMemoryLimit(long bytes, TimeSpan now)
     {
-        _currentMaxBytes = Math.Min(bytes, _maxBytes);
+        _currentMaxBytes = Math.Min(bytes, _configuredMaxBytes);
         EvictToFit(0, isTombstone: false, now);
     }
 

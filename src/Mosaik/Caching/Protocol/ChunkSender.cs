@@ -12,7 +12,7 @@ internal sealed class ChunkSender(CacheSettings settings, CacheTable table, Remo
 {
     private const int MaxChunksInFlight = 8;
 
-    private readonly Queue<Transfer> _queue = [];
+    private readonly Queue<Transfer> _transfers = [];
     private readonly HashSet<(RemoteWriter? To, CacheVersion Version)> _queuedVersions = [];
     private readonly Queue<long> _writeSequences = []; // the nonzero WriteSequence values of the queued transfers, oldest first
 
@@ -20,7 +20,7 @@ internal sealed class ChunkSender(CacheSettings settings, CacheTable table, Remo
     private readonly Queue<(RemoteWriter? To, long Timestamp, long Tick)> _inFlightChunks = [];
     private int _offset; // how many bytes of the first queued value have been sent
 
-    public bool IsIdle => _queue.Count == 0;
+    public bool IsIdle => _transfers.Count == 0;
 
     /// <summary>
     /// The sequence number of the oldest local write whose value is still queued or in transit, or <c>long.MaxValue</c> if there is none.
@@ -28,9 +28,9 @@ internal sealed class ChunkSender(CacheSettings settings, CacheTable table, Remo
     public long OldestWriteSequence => _writeSequences.TryPeek(out var number) ? number : long.MaxValue;
 
     /// <summary>The recipient of the next chunk, or null if it is for all nodes.</summary>
-    public RemoteWriter? Recipient => _queue.Peek().Recipient;
+    public RemoteWriter? Recipient => _transfers.Peek().Recipient;
 
-    public bool HasChunkToSend => _inFlightChunks.Count < MaxChunksInFlight && _queue.TryPeek(out var transfer) && _offset < transfer.Length;
+    public bool HasChunkToSend => _inFlightChunks.Count < MaxChunksInFlight && _transfers.TryPeek(out var transfer) && _offset < transfer.Length;
 
     /// <summary>Whether a value is already queued for a recipient, either individually or as a broadcast.</summary>
     public bool Contains(RemoteWriter recipient, CacheVersion version) =>
@@ -43,12 +43,12 @@ internal sealed class ChunkSender(CacheSettings settings, CacheTable table, Remo
     /// <returns>False if the queue is full.</returns>
     public bool TryAdd(RemoteWriter? recipient, CacheEntry entry, long writeSequence = 0, long lookupId = 0)
     {
-        if (_queue.Count >= CacheSettings.MaxPendingCount)
+        if (_transfers.Count >= CacheSettings.MaxPendingCount)
             return false;
         if (!_queuedVersions.Add((recipient, entry.Version)))
             return true;
         var length = entry.Value!.Length; // callers pass only entries with a value
-        _queue.Enqueue(new Transfer(recipient, entry.Key, entry.Version, length, writeSequence, lookupId));
+        _transfers.Enqueue(new Transfer(recipient, entry.Key, entry.Version, length, writeSequence, lookupId));
         if (writeSequence != 0)
             _writeSequences.Enqueue(writeSequence);
         recipient?.QueuedTransferCount += 1;
@@ -60,7 +60,7 @@ internal sealed class ChunkSender(CacheSettings settings, CacheTable table, Remo
     /// </summary>
     public void AddChunk(CacheMessage message, long tick, TimeSpan now)
     {
-        var transfer = _queue.Peek();
+        var transfer = _transfers.Peek();
         var isRecipientConnected = transfer.Recipient is null or { IsMember: true };
         var entry = isRecipientConnected ? table.Find(transfer.Key) : null;
         if (entry is not null && entry.Version == transfer.Version && table.CanServe(entry, now))
@@ -86,11 +86,11 @@ internal sealed class ChunkSender(CacheSettings settings, CacheTable table, Remo
     /// <summary>Removes acknowledged chunks from the window, and starts the next value once the current value is fully acknowledged.</summary>
     public void AdvanceWindow()
     {
-        while (_inFlightChunks.TryPeek(out var chunk) && !GetMembersWithoutAck(chunk.To, chunk.Timestamp).Any())
+        while (_inFlightChunks.TryPeek(out var chunk) && !GetRecipientsWithoutAck(chunk.To, chunk.Timestamp).Any())
             _inFlightChunks.Dequeue();
-        if (_inFlightChunks.Count > 0 || !_queue.TryPeek(out var transfer) || _offset < transfer.Length)
+        if (_inFlightChunks.Count > 0 || !_transfers.TryPeek(out var transfer) || _offset < transfer.Length)
             return;
-        _queue.Dequeue();
+        _transfers.Dequeue();
         _queuedVersions.Remove((transfer.Recipient, transfer.Version));
         if (transfer.WriteSequence != 0)
             _writeSequences.Dequeue();
@@ -103,11 +103,11 @@ internal sealed class ChunkSender(CacheSettings settings, CacheTable table, Remo
     {
         if (!_inFlightChunks.TryPeek(out var chunk) || tick - chunk.Tick <= settings.ResponseTimeoutTicks)
             return;
-        foreach (var writer in GetMembersWithoutAck(chunk.To, chunk.Timestamp))
+        foreach (var writer in GetRecipientsWithoutAck(chunk.To, chunk.Timestamp))
             writer.DisconnectIfStalled(tick, settings.ResponseTimeoutTicks);
     }
 
-    private IEnumerable<RemoteWriter> GetMembersWithoutAck(RemoteWriter? recipient, long sentTimestamp) =>
+    private IEnumerable<RemoteWriter> GetRecipientsWithoutAck(RemoteWriter? recipient, long sentTimestamp) =>
         writers.All.Where(writer => writer is { IsMember: true, SupportsExtensions: true }
             && (recipient is null || recipient == writer)
             && writer.AckedTimestamp < sentTimestamp);

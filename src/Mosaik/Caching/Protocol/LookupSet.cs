@@ -11,7 +11,7 @@ namespace Mosaik.Caching.Protocol;
 /// is a miss, and a claim starts computing. A computation is <i>superseded</i> if its key may have been written in the meantime.</para>
 /// </summary>
 /// <remarks>Enumeration is deterministic, because dictionaries enumerate in slot order, which does not depend on hash codes.</remarks>
-internal sealed class LookupSet(ulong localWriterId, CacheSettings settings, RemoteWriterSet remoteCaches, CacheClock clock)
+internal sealed class LookupSet(ulong localWriterId, CacheSettings settings, RemoteWriterSet remoteWriters, CacheClock clock)
 {
     private const long NoClaim = 0; // the claim timestamp of a plain read
 
@@ -78,7 +78,7 @@ internal sealed class LookupSet(ulong localWriterId, CacheSettings settings, Rem
         if (_claimsByKey.Count == 0 || !_claimsByKey.TryGetValue(entry.Key, out var claim))
             return;
         if (claim.State == LookupState.Computing)
-            SupersedeIfStartedBy(claim, entry.Version.Timestamp);
+            SupersedeUnlessWriteIsOlder(claim, entry.Version.Timestamp);
         else if (entry.IsLiveAt(now))
             CompleteWithEntry(claim, entry);
     }
@@ -92,7 +92,7 @@ internal sealed class LookupSet(ulong localWriterId, CacheSettings settings, Rem
         foreach (var claim in _claimsByKey.Values)
         {
             if (claim.State == LookupState.Computing)
-                SupersedeIfStartedBy(claim, timestamp);
+                SupersedeUnlessWriteIsOlder(claim, timestamp);
         }
     }
 
@@ -158,7 +158,7 @@ internal sealed class LookupSet(ulong localWriterId, CacheSettings settings, Rem
 
     private void EndResponseRound(Lookup lookup, long tick)
     {
-        foreach (var writer in remoteCaches.All)
+        foreach (var writer in remoteWriters.All)
         {
             if (writer.IsMember && !lookup.DecliningMembers.Contains(writer.Id) && !lookup.BusyMembers.Contains(writer.Id))
                 writer.DisconnectIfStalled(tick, settings.ResponseTimeoutTicks);
@@ -178,7 +178,7 @@ internal sealed class LookupSet(ulong localWriterId, CacheSettings settings, Rem
 
     private bool TryCompleteAsMiss(Lookup lookup, TimeSpan now)
     {
-        if (!AreKnownPeersConnected || remoteCaches.All.Any(w => w.IsMember && !lookup.DecliningMembers.Contains(w.Id)))
+        if (!AreKnownPeersConnected || remoteWriters.All.Any(w => w.IsMember && !lookup.DecliningMembers.Contains(w.Id)))
             return false;
         CompleteAsMiss(lookup, now);
         return true;
@@ -210,7 +210,7 @@ internal sealed class LookupSet(ulong localWriterId, CacheSettings settings, Rem
         CompletedLookups.Enqueue(lookup);
     }
 
-    private void SupersedeIfStartedBy(Lookup lookup, long writeTimestamp)
+    private void SupersedeUnlessWriteIsOlder(Lookup lookup, long writeTimestamp)
     {
         if (writeTimestamp < lookup.FactoryStartTimestamp)
             return;

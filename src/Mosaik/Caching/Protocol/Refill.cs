@@ -20,7 +20,7 @@ internal sealed class Refill(CacheSettings settings, RemoteWriterSet writers, Ca
     private bool _isScheduled;
     private RemoteWriter? _source; // null if no copy is running
     private int _initialSourceValueCount, _extraCopyCount;
-    private bool _hasSourceShrunk;
+    private bool _hasSourceLostValues;
     private long _pageNumber;
     private long _lastRequestTick;
 
@@ -44,7 +44,7 @@ internal sealed class Refill(CacheSettings settings, RemoteWriterSet writers, Ca
             _isScheduled = true;
         }
 
-        var needsCopy = _isScheduled || _hasSourceShrunk;
+        var needsCopy = _isScheduled || _hasSourceLostValues;
         if (_source is not null || !needsCopy)
             return;
 
@@ -52,7 +52,7 @@ internal sealed class Refill(CacheSettings settings, RemoteWriterSet writers, Ca
         // outdated value counts. So if the source lost values during the copy, copy again from a member that has more values than this node.
         var valueCountToExceed = _isScheduled ? 0 : table.ValidValueCount;
         _isScheduled = false;
-        _hasSourceShrunk = false;
+        _hasSourceLostValues = false;
         _pageNumber = 0;
         _source = writers.All.Where(w => w.IsMember && w.ValidValueCount > valueCountToExceed).MaxBy(static w => w.ValidValueCount);
         _initialSourceValueCount = _source?.ValidValueCount ?? 0;
@@ -70,7 +70,7 @@ internal sealed class Refill(CacheSettings settings, RemoteWriterSet writers, Ca
         _pageNumber++;
         if (page.IsLast)
         {
-            _hasSourceShrunk = sender.ValidValueCount < _initialSourceValueCount && _extraCopyCount++ < MaxExtraCopies;
+            _hasSourceLostValues = sender.ValidValueCount < _initialSourceValueCount && _extraCopyCount++ < MaxExtraCopies;
             _source = null;
         }
 

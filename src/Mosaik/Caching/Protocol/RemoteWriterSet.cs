@@ -56,12 +56,12 @@ internal sealed class RemoteWriterSet(ulong localWriterId)
     public bool AllSupportExtensions => _writers.TrueForAll(static w => w.SupportsExtensions || !IsConnected(w));
 
     /// <summary>Marks the writers on the selected nodes as disconnected, and returns whether any of them was connected.</summary>
-    public bool Disconnect(Func<PeerId, bool> isGone, bool hasLeft)
+    public bool Disconnect(Func<PeerId, bool> isSelectedNode, bool hasLeft)
     {
         var wasAnyConnected = false;
         foreach (var writer in _writers)
         {
-            if (writer is not { HasLeft: false, Node: { } node } || !isGone(node))
+            if (writer is not { HasLeft: false, Node: { } node } || !isSelectedNode(node))
                 continue;
             wasAnyConnected |= IsConnected(writer);
             MarkDisconnected(writer);

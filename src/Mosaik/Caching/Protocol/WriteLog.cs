@@ -19,7 +19,7 @@ internal sealed class WriteLog(int maxWrites)
 
     private LoggedWrite[] _ring = new LoggedWrite[MinCapacity];
     private long _longKeyBytes, _awaitedLongKeyBytes, _awaitedWriteCount;
-    private long _keysShortenedUpToSequence, _releasedSequence;
+    private long _keysShortenedUpToSequence, _notAwaitedUpToSequence;
 
     /// <summary>The position up to which writes have been discarded and can no longer be resent.</summary>
     public WriteWatermark DiscardedWatermark { get; private set; }
@@ -49,13 +49,13 @@ internal sealed class WriteLog(int maxWrites)
     }
 
     /// <summary>Records that callers no longer await the writes up to <paramref name="sequence"/>.</summary>
-    public void Release(long sequence)
+    public void StopAwaitingUpTo(long sequence)
     {
-        if (sequence <= _releasedSequence)
+        if (sequence <= _notAwaitedUpToSequence)
             return;
-        for (var next = Math.Max(_releasedSequence, DiscardedWatermark.Sequence) + 1; next <= sequence; next++)
+        for (var next = Math.Max(_notAwaitedUpToSequence, DiscardedWatermark.Sequence) + 1; next <= sequence; next++)
             Replace(next, GetSlot(next) with { IsAwaited = false });
-        _releasedSequence = sequence;
+        _notAwaitedUpToSequence = sequence;
     }
 
     /// <summary>Returns the next write to send, and advances the send position. <see cref="HasUnsent"/> must be true.</summary>

@@ -28,12 +28,12 @@ internal readonly struct PriorityProbe(QueueItem entry) : ITreeProbe<StoredItem>
 
 /// <summary>A tree probe for the boundary before or after all entries of one priority. It never matches an entry.</summary>
 /// <param name="priorityPrefix">The first eight bytes of the priority's order-preserving encoding.</param>
-/// <param name="order">Orders priorities that have equal prefixes. Null if the prefix alone determines the order.</param>
+/// <param name="tieBreaker">Orders priorities that have equal prefixes. Null if the prefix alone determines the order.</param>
 /// <param name="isAfter">Whether the boundary is after the entries of this priority.</param>
-internal readonly struct PriorityBoundaryProbe(ulong priorityPrefix, object? order, bool isAfter) : ITreeProbe<StoredItem>
+internal readonly struct PriorityBoundaryProbe(ulong priorityPrefix, object? tieBreaker, bool isAfter) : ITreeProbe<StoredItem>
 {
     // Without a tie-breaker, a rank also includes the key's rank. The boundary then uses the highest or lowest possible key.
-    public ulong Rank => order is null ? PriorityRank.Compute(priorityPrefix, BoundaryKeyRank) : priorityPrefix;
+    public ulong Rank => tieBreaker is null ? PriorityRank.Compute(priorityPrefix, BoundaryKeyRank) : priorityPrefix;
 
     private ulong BoundaryKeyRank => isAfter ? ulong.MaxValue : 0;
 
@@ -42,7 +42,7 @@ internal readonly struct PriorityBoundaryProbe(ulong priorityPrefix, object? ord
         var entry = (QueueItem)item; // a queue holds only QueueItems
         var comparison = priorityPrefix.CompareTo(entry.PriorityPrefix);
         if (comparison == 0)
-            comparison = PriorityOrdering.Compare(order, entry.TieBreaker);
+            comparison = PriorityOrdering.Compare(tieBreaker, entry.TieBreaker);
         if (comparison != 0)
             return comparison;
         return isAfter ? 1 : -1;

@@ -27,7 +27,7 @@ internal sealed class Announcer(DiscoveryDriver driver, IGossip gossip) : IAsync
     private readonly CancellationTokenSource _stopSource = new();
     private readonly AnnouncementBatch _batch = new();
     private readonly PeerLogLimiter _invalidLogLimiter = new(LogInterval, MaxLoggedSenders);
-    private Task _loop = Task.CompletedTask;
+    private Task _readerLoop = Task.CompletedTask;
     private Task _outboxLoop = Task.CompletedTask;
     private int _stopped;
 
@@ -46,7 +46,7 @@ internal sealed class Announcer(DiscoveryDriver driver, IGossip gossip) : IAsync
         if (Volatile.Read(ref _stopped) != 0)
             return; // the node stopped before it came online
         _outboxLoop = driver.Scheduler.Start(() => Outbox.RunAsync(_stopSource.Token));
-        _loop = driver.Scheduler.Start(RunAsync);
+        _readerLoop = driver.Scheduler.Start(RunAsync);
     }
 
     /// <summary>
@@ -65,7 +65,7 @@ internal sealed class Announcer(DiscoveryDriver driver, IGossip gossip) : IAsync
     {
         if (Interlocked.Exchange(ref _stopped, 1) == 0)
             _stopSource.Cancel();
-        await _loop.ConfigureAwait(false);
+        await _readerLoop.ConfigureAwait(false);
         await _outboxLoop.ConfigureAwait(false);
     }
 

@@ -150,7 +150,7 @@ internal sealed partial class DiscoveryDriver
     }
 
     /// <summary>Fails all waiting callers after the loop has exited.</summary>
-    private void AbandonSyncs()
+    private void FailSyncWaiters()
     {
         var exception = new NetworkClosedException();
         foreach (var run in _runningSyncs.Values)

@@ -324,7 +324,7 @@ internal sealed partial class DiscoveryDriver : ISubsystem
             currentInput?.Abort(); // has no effect on an input that was completed
             while (_mailbox.TryRead(out var remainingInput))
                 remainingInput.Abort();
-            AbandonSyncs();
+            FailSyncWaiters();
         }
     }
 

@@ -165,7 +165,7 @@ internal sealed class LocalEntry
     /// <summary>Signs the entry with a version greater than <paramref name="foreignVersion"/>, which another process published under this id.</summary>
     public SignedPeerEntry Supersede(PeerVersion foreignVersion, long nowMs)
     {
-        Update(state => foreignVersion.IsNewerThan(state.HighWaterMark) ? Restart(state, foreignVersion.GetNextAfterRestart(nowMs)) : state);
+        Update(state => foreignVersion.IsNewerThan(state.HighWaterMark) ? WithNewStartTime(state, foreignVersion.GetNextAfterRestart(nowMs)) : state);
         return Sign(nowMs);
     }
 
@@ -176,7 +176,7 @@ internal sealed class LocalEntry
     /// </summary>
     public SignedPeerEntry ResetVersionAfterClockJump(long nowMs)
     {
-        Update(state => Restart(state, state.HighWaterMark.GetNextAfterRestart(nowMs)));
+        Update(state => WithNewStartTime(state, state.HighWaterMark.GetNextAfterRestart(nowMs)));
         return Sign(nowMs);
     }
 
@@ -194,7 +194,7 @@ internal sealed class LocalEntry
         }
     }
 
-    private static Snapshot Restart(Snapshot state, PeerVersion version) => state with
+    private static Snapshot WithNewStartTime(Snapshot state, PeerVersion version) => state with
     {
         Entry = state.Entry.WithVersion(version),
         HighWaterMark = version,

@@ -33,7 +33,7 @@ internal sealed partial class DiscoveryCore
             if (change.IsExpiry && _catalog.GetSigned(change.Id) is null)
                 MarkMissing(change.OldEntry!, now); // not null for a removal
             if (change.Kind == PeerChangeKind.Removed)
-                OnRemoved(change.Id);
+                OnPeerRemoved(change.Id);
         }
 
         Effects.HasNewSnapshot |= _catalog.Publish();

@@ -51,7 +51,7 @@ internal sealed partial class DiscoveryCore
 
         // Without gossip, periodic syncs keep the local entry fresh on the peers. An observer only reads catalogs, and shares no entry.
         var needsPeriodicSyncs = !usesGossip && !options.IsObserver;
-        _syncs = new SyncTable(random, needsPeriodicSyncs ? RefreshInterval : null);
+        _syncs = new SyncTable(random, needsPeriodicSyncs ? PeriodicSyncInterval : null);
         _keepAlives = new KeepAliveSchedule(options, random);
         _announceCore = usesGossip ? new AnnounceCore(options, random) : null;
         _rttProber = new RttProber(options, random);
@@ -64,7 +64,7 @@ internal sealed partial class DiscoveryCore
     }
 
     /// <summary>If gossip does not carry the local entry, each peer is synced three times per entry lifetime (<c>PurgeAfter</c>).</summary>
-    private TimeSpan RefreshInterval => _options.PurgeAfter / 3;
+    private TimeSpan PeriodicSyncInterval => _options.PurgeAfter / 3;
 
     /// <summary>The actions that the driver must perform.</summary>
     public DiscoveryEffects Effects { get; } = new();
@@ -199,7 +199,7 @@ internal sealed partial class DiscoveryCore
             return;
         using var input = BeginInput(now);
         _announceCore.OnPublished(version, isTooLargeForGossip, now);
-        _syncs.SetRefreshInterval(_announceCore.IsOversized ? RefreshInterval : null, now.Monotonic);
+        _syncs.SetRefreshInterval(_announceCore.IsOversized ? PeriodicSyncInterval : null, now.Monotonic);
     }
 
     /// <summary>Retries unreachable peers after the local address has changed.</summary>
@@ -410,10 +410,10 @@ internal sealed partial class DiscoveryCore
     private void OnDeparted(PeerId id)
     {
         _missingPeers.Remove(id);
-        OnRemoved(id);
+        OnPeerRemoved(id);
     }
 
-    private void OnRemoved(PeerId id)
+    private void OnPeerRemoved(PeerId id)
     {
         if (!_missingPeers.Contains(id)) // this node still tries to reconnect to a missing peer
             _syncs.RemovePeer(id);

@@ -80,19 +80,19 @@ internal sealed class GroupMemory
     internal sealed class TailShare(GroupMemory memory, GroupLoop loop)
     {
         private long _bytes;
-        private bool _isCounted;
+        private bool _hasShare;
 
         /// <summary>Trims the log tail to the group's share, and records the resulting size.</summary>
         public void Enforce(RaftCore core)
         {
             var bytes = core.LimitRetainedEntries(Volatile.Read(ref memory._tailLimitPerGroup));
-            if (bytes == _bytes || (!_isCounted && bytes < SmallTailBytes))
+            if (bytes == _bytes || (!_hasShare && bytes < SmallTailBytes))
                 return;
             Interlocked.Add(ref memory._tailBytes, bytes - _bytes);
-            if (!_isCounted)
+            if (!_hasShare)
                 memory.UpdateShares(() => memory._loopsSharingLimit.Add(loop));
             _bytes = bytes;
-            _isCounted = true;
+            _hasShare = true;
         }
 
         public void Release()

@@ -60,7 +60,7 @@ internal sealed class GroupsSubsystem : ISubsystem
         _context.Discovery.Driver.InitialSync.Changed = Groups.WakeAll;
         _context.Discovery.Driver.ClockSkew.SkewDetected = new LeaderClockMonitor(_context, Groups).OnClockSkewAsync;
         _backgroundTasks.Add(_context.Scheduler.Start(WatchCatalogAsync));
-        var hasStoredGroups = TryAnnounceClosedGroups();
+        var hasStoredGroups = TryAnnounceStoredGroups();
         _context.Cluster.Start(hasStoredGroups);
         _backgroundTasks.Add(new BudgetMonitor(_context, Groups).Start(_cancellation.Token)); // for the memory and disk quotas
         if (_context.Backup is { } backup)
@@ -92,7 +92,7 @@ internal sealed class GroupsSubsystem : ISubsystem
 
     // Announces the groups that are stored on disk, so that peers do not bootstrap them again. Returns whether there are any.
     // A second announcement later marks the groups that the application has still not opened.
-    private bool TryAnnounceClosedGroups()
+    private bool TryAnnounceStoredGroups()
     {
         var announcer = _context.DataDirectory is { } directory ? new ClosedGroupAnnouncer(_context, directory) : null;
         if (announcer is null || !announcer.TryAnnounceStoredGroups())

@@ -53,7 +53,7 @@ internal sealed class LocalMemberManager(
     private DiskJobTracker? _diskJobs;
 
     // A suspension that only a restart can lift. The member restarts when _rejoinTimer fires.
-    private GroupSuspension? _fault;
+    private GroupSuspension? _suspensionUntilRejoin;
     private bool _hasStarted;
     private HistoryConflict? _reportedHistoryConflict;
 
@@ -90,7 +90,7 @@ internal sealed class LocalMemberManager(
 
     public TimeSpan NextDeadline => RestoreSuspension is null ? TimeMath.Min(RejoinDeadline, _definitionDriver.NextDeadline) : TimeSpan.MaxValue;
 
-    private TimeSpan RejoinDeadline => _fault is not null && !isLeaving() ? _rejoinTimer.Deadline : TimeSpan.MaxValue;
+    private TimeSpan RejoinDeadline => _suspensionUntilRejoin is not null && !isLeaving() ? _rejoinTimer.Deadline : TimeSpan.MaxValue;
 
     private GroupSuspension? RestoreSuspension => Backup?.Restore.Suspension;
 
@@ -108,7 +108,7 @@ internal sealed class LocalMemberManager(
         _hasStarted = true;
         MustRestart = false;
         if (context.Now >= _rejoinTimer.Deadline)
-            _fault = null;
+            _suspensionUntilRejoin = null;
 
         _diskJobs = dataDirectory is null ? null : new DiskJobTracker(context, dataDirectory.Workers, isLeaving);
         await ScanDirectoryAsync().ConfigureAwait(false);
@@ -124,7 +124,7 @@ internal sealed class LocalMemberManager(
         };
 
         // While waiting to rejoin, the member opens its journal only to archive the files of a discarded history.
-        var mayOpenJournal = _definitionDriver.Conflict is null && (_fault is null || _mustArchiveFiles);
+        var mayOpenJournal = _definitionDriver.Conflict is null && (_suspensionUntilRejoin is null || _mustArchiveFiles);
         if (dataDirectory is null || _diskJobs is null || !mayOpenJournal)
             return (settings, null);
         Journal = new JournalDriver(context, dataDirectory, _diskJobs, components.Log) { DiscardedHistory = _mustArchiveFiles ? _discard : null };
@@ -147,7 +147,7 @@ internal sealed class LocalMemberManager(
         catch (StorageException error) when (error.Problem == StorageProblem.Full)
         {
             await CloseAsync(error).ConfigureAwait(false);
-            SuspendAndScheduleRetry(JournalDriver.FullDiskOutage);
+            SuspendAndScheduleRejoin(JournalDriver.FullDiskOutage);
             return (settings, null);
         }
     }
@@ -161,7 +161,7 @@ internal sealed class LocalMemberManager(
         AdvanceRollback(core, bonds);
         if (RestoreSuspension is not null)
             return;
-        context.Layouts?.Advance(core, bonds);
+        context.Layouts?.RemoveDepartedPeers(core, bonds);
         _definitionDriver.Advance(core, bonds, Backup?.Restore);
         core.SetBootstrapPermit(_definitionDriver.Bootstrap?.Permit ?? BootstrapPermit.Bounded); // Bounded: the ordinary quorum rule applies
         core.IsAwaitingBootstrapTurn = _definitionDriver.Pacer.IsWaiting;
@@ -175,7 +175,7 @@ internal sealed class LocalMemberManager(
     /// <summary>Suspends or resumes the connections to other members, depending on configuration conflicts and the state of the disk.</summary>
     public void UpdateSuspension(BondManager bonds)
     {
-        var suspension = ConfigurationConflict ?? RestoreSuspension ?? _fault
+        var suspension = ConfigurationConflict ?? RestoreSuspension ?? _suspensionUntilRejoin
             ?? Journal?.Outage ?? Quota.CheckCapacity(bonds.All);
         if (!ReferenceEquals(suspension, Suspension))
             LogSuspension(suspension);
@@ -235,7 +235,7 @@ internal sealed class LocalMemberManager(
             HistoriesLog.Replaced(context.Logger, context.GroupId, discard.Peer, discard.DiscardedHistoryId);
         else
             HistoriesLog.JoinedOtherHistory(context.Logger, context.GroupId, discard.Peer);
-        SuspendAndScheduleRetry(HistoryReplacedSuspension); // delay the rejoin, so that the other members discard the old history first
+        SuspendAndScheduleRejoin(HistoryReplacedSuspension); // delay the rejoin, so that the other members discard the old history first
     }
 
     /// <summary>Waits until the disk has completed a job, or until the timeout. Used while the member is closing.</summary>
@@ -258,7 +258,7 @@ internal sealed class LocalMemberManager(
         if (Backup?.Rollback is { IsActive: true } rollback && RestoreSuspension is null && Gate is { PendingDiscard: null })
         {
             var logBlocker = core.LogPosition.Index.IsZero ? null : "the node has rejoined the group; try again";
-            rollback.StartDownload(blocker: (ConfigurationConflict ?? _fault)?.Reason ?? logBlocker);
+            rollback.StartDownload(blocker: (ConfigurationConflict ?? _suspensionUntilRejoin)?.Reason ?? logBlocker);
             UpdateSuspension(bonds);
         }
     }
@@ -281,7 +281,7 @@ internal sealed class LocalMemberManager(
     {
         if (_definitionDriver.Resolution.Id != context.GroupId || _definitionDriver.Bootstrap is { ConvertsSeed: true })
             return true;
-        if (_fault is not null)
+        if (_suspensionUntilRejoin is not null)
             return context.Now >= _rejoinTimer.Deadline;
         return dataDirectory is not null && Journal is null && ConfigurationConflict is null; // the journal can be opened now
     }
@@ -316,9 +316,9 @@ internal sealed class LocalMemberManager(
         }
     }
 
-    private void SuspendAndScheduleRetry(GroupSuspension suspension)
+    private void SuspendAndScheduleRejoin(GroupSuspension suspension)
     {
-        _fault = suspension;
+        _suspensionUntilRejoin = suspension;
         _rejoinTimer.ScheduleRetry();
     }
 

@@ -27,13 +27,13 @@ namespace Mosaik.Groups.Driver;
 internal class StateMachineAdapter<TCommand, TQuery, TResult> : IRaftMachine
 {
     private readonly Func<IStateMachine<TCommand, TQuery, TResult>>? _factory;
-    private readonly List<(int Offset, UniqueId Id)> _newCallIds = []; // the current batch's deduplication ids that were not seen before
+    private readonly List<(int Offset, UniqueId Id)> _newDeduplicationIds = []; // the current batch's deduplication ids that were not seen before
 
     // The current batch's commands without their headers (timestamp, deduplication id). Only for in-place state machines with headers.
-    private readonly List<ReadOnlyMemory<byte>> _payloads = [];
+    private readonly List<ReadOnlyMemory<byte>> _commandsWithoutHeaders = [];
     private GroupContext? _context;
     private StateMachineUsage _usage; // detects an instance that is shared, or has state from an earlier group
-    private TCommand[] _batch = []; // reused for each batch; stays unfilled for an in-place state machine
+    private TCommand[] _decodedCommands = []; // reused for each batch; stays unfilled for an in-place state machine
 
     public StateMachineAdapter(
         IStateMachine<TCommand, TQuery, TResult> machine, Func<IStateMachine<TCommand, TQuery, TResult>>? factory, DatumFormat format)
@@ -156,8 +156,8 @@ internal class StateMachineAdapter<TCommand, TQuery, TResult> : IRaftMachine
     {
         Invariant.Holds(Loop is { IsCurrent: true });
         _usage.HasState = true;
-        if (_batch.Length < commands.Length)
-            _batch = new TCommand[Math.Max(commands.Length, 2 * _batch.Length)];
+        if (_decodedCommands.Length < commands.Length)
+            _decodedCommands = new TCommand[Math.Max(commands.Length, 2 * _decodedCommands.Length)];
         var firstIndex = context.Committed.Index.Value + 1;
         DateTimeOffset? startedAt = Tracing.IsEnabled ? Tracing.Now : null;
         if (AppliesInPlace && !HasHeaders)
@@ -166,18 +166,18 @@ internal class StateMachineAdapter<TCommand, TQuery, TResult> : IRaftMachine
             ParseAndApplyRuns(commands, firstIndex, context);
 
         // Pass the results of the deduplicated calls to the local callers that await them.
-        foreach (var (offset, id) in _newCallIds)
+        foreach (var (offset, id) in _newDeduplicationIds)
         {
             if (Deduplication!.FindAwaitedCall(id) is { } call) // these commands had ids, so the table exists
                 call.Result = new AppliedCommand(new LogIndex(firstIndex + (ulong)offset), GetReply(offset));
         }
 
-        _newCallIds.Clear();
-        _payloads.Clear();
+        _newDeduplicationIds.Clear();
+        _commandsWithoutHeaders.Clear();
         if (startedAt is { } applyStartedAt)
             Traces?.OnApplied(LogRange.FromBounds(firstIndex, firstIndex + (ulong)commands.Length - 1), context.Term, applyStartedAt, Tracing.Now);
         OnBatchApplied(commands.Length, firstIndex, context.AwaitedRange);
-        Array.Clear(_batch, 0, commands.Length);
+        Array.Clear(_decodedCommands, 0, commands.Length);
     }
 
     private void ParseAndApplyRuns(ReadOnlySpan<ReadOnlyMemory<byte>> commands, ulong firstIndex, in RaftApplyContext context)
@@ -187,12 +187,12 @@ internal class StateMachineAdapter<TCommand, TQuery, TResult> : IRaftMachine
         {
             var payload = commands[i].Span;
             var isValid = TryStripHeaders(ref payload, out var id)
-                && (AppliesInPlace || CommandCodec.TryDecode(payload, out _batch[i]!)); // the value is not used on failure
+                && (AppliesInPlace || CommandCodec.TryDecode(payload, out _decodedCommands[i]!)); // the value is not used on failure
             if (!isValid)
                 throw new MosaikDecodeException(
                     $"committed command {firstIndex + (ulong)i} is not a valid {typeof(TCommand).GetDisplayName()}", 0);
             if (AppliesInPlace)
-                _payloads.Add(commands[i][^payload.Length..]);
+                _commandsWithoutHeaders.Add(commands[i][^payload.Length..]);
             if (Time is { } time && time.IsChangedBy(commands[i].Span, out var timestamp))
             {
                 // Commands that are applied together must have the same timestamp.
@@ -205,7 +205,7 @@ internal class StateMachineAdapter<TCommand, TQuery, TResult> : IRaftMachine
                 continue;
             if (Deduplication!.TryAdd(callId)) // commands have ids only if deduplication is enabled
             {
-                _newCallIds.Add((i, callId));
+                _newDeduplicationIds.Add((i, callId));
                 continue;
             }
 
@@ -339,14 +339,14 @@ internal class StateMachineAdapter<TCommand, TQuery, TResult> : IRaftMachine
     {
         if (runStart == end)
             return;
-        _context?.ApplyWatchdog.Begin(_batch[runStart]?.GetType() ?? typeof(TCommand), end - runStart);
+        _context?.ApplyWatchdog.Begin(_decodedCommands[runStart]?.GetType() ?? typeof(TCommand), end - runStart);
         var networkId = _context?.NetworkId ?? default;
         var applyContext = new ApplyContext(GroupId, networkId, context.Committed, context.Term, context.LastLogEntry) { FeatureLevel = context.Level };
         if (Time is not null)
             applyContext = applyContext with { Time = Time.Current };
-        if (_payloads.Count > 0) // an in-place state machine must not see the headers
-            entries = CollectionsMarshal.AsSpan(_payloads);
-        Apply(_batch.AsSpan(runStart, end - runStart), entries[runStart..end], runStart, applyContext.Advance(runStart));
+        if (_commandsWithoutHeaders.Count > 0) // an in-place state machine must not see the headers
+            entries = CollectionsMarshal.AsSpan(_commandsWithoutHeaders);
+        Apply(_decodedCommands.AsSpan(runStart, end - runStart), entries[runStart..end], runStart, applyContext.Advance(runStart));
         _context?.ApplyWatchdog.End();
     }
 }

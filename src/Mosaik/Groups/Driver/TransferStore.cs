@@ -71,7 +71,7 @@ internal sealed partial class TransferStore(
 
     public IStateFetch StartFetch(PeerId source, IReadOnlyList<ReadOnlyMemory<byte>> chunks)
     {
-        _lastFetch?.Abandon();
+        _lastFetch?.Close();
         var fetch = new StateFetch(linkContext);
         ReadOnlyMemory<byte>[] offer = [.. chunks];
         linkContext.Scheduler.Post(() => RunAsync(fetch, source, offer));
@@ -87,7 +87,7 @@ internal sealed partial class TransferStore(
     {
         IReadOnlyList<ReadOnlyMemory<byte>>? state = null;
         using var cancellation = CancellationTokenSource.CreateLinkedTokenSource(linkContext.Termination);
-        var watchTask = fetch.CancelWhenAbandonedAsync(cancellation);
+        var watchTask = fetch.CancelWhenClosedOrUnpolledAsync(cancellation);
         try
         {
             // The last chunk is the offer, which the fetched state replaces. Earlier chunks hold the state that the group maintains.
@@ -130,7 +130,7 @@ internal sealed partial class TransferStore(
     {
         private readonly Signal _pollSignal = new(linkContext.Scheduler, linkContext.TimeProvider);
         private volatile IReadOnlyList<ReadOnlyMemory<byte>>? _state;
-        private volatile bool _isCompleted, _isAbandoned;
+        private volatile bool _isCompleted, _isClosed;
 
         public FetchProgress Poll(out IReadOnlyList<ReadOnlyMemory<byte>> chunks)
         {
@@ -139,7 +139,7 @@ internal sealed partial class TransferStore(
             if (!_isCompleted)
                 return FetchProgress.Running;
             var state = _state;
-            Abandon(); // the result has been collected, so _state can be released
+            Close(); // the result has been collected, so _state can be released
             if (state is null)
                 return FetchProgress.Failed;
             chunks = state;
@@ -152,16 +152,16 @@ internal sealed partial class TransferStore(
             _isCompleted = true;
         }
 
-        public void Abandon()
+        public void Close()
         {
-            _isAbandoned = true;
+            _isClosed = true;
             _pollSignal.Set();
         }
 
         /// <summary>Cancels the fetch when it is closed or no longer polled, and releases the fetched state.</summary>
-        public async Task CancelWhenAbandonedAsync(CancellationTokenSource cancellation)
+        public async Task CancelWhenClosedOrUnpolledAsync(CancellationTokenSource cancellation)
         {
-            while (!_isAbandoned && await _pollSignal.WaitAsync(PollTimeout).ConfigureAwait(false))
+            while (!_isClosed && await _pollSignal.WaitAsync(PollTimeout).ConfigureAwait(false))
                 continue; // each poll restarts the timeout
             _state = null;
             cancellation.Cancel();

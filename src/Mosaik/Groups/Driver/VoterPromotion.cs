@@ -25,7 +25,7 @@ internal sealed class VoterPromotion
     /// <summary>Updates <see cref="ReconnectDeadline"/>, and returns whether the node should be promoted now.</summary>
     public bool CheckIfDue(RaftCore core, TimeSpan now)
     {
-        if (core.IsVoter)
+        if (core.CanVote)
         {
             if (core.IsOnline)
                 ReconnectDeadline = null;

@@ -40,8 +40,8 @@ internal sealed class AgreedClock
     // How long this clock must be ahead before it pauses or rewinds. The delays filter out brief backward jumps of the voters' wall clocks.
     private static readonly TimeSpan PauseDelay = TimeSpan.FromSeconds(5), RewindDelay = TimeSpan.FromSeconds(30);
 
-    private long _lowerBound; // the agreed time from which GetMinTimestamp extrapolates
-    private TimeSpan? _lowerBoundAt; // when that time was observed
+    private long _extrapolationBase; // the agreed time from which GetMinTimestamp extrapolates
+    private TimeSpan? _extrapolationStartedAt; // when that time was observed
     private TimeSpan? _aheadSince; // null unless this clock is ahead of the voters' wall clocks; comparisons with null are false
     private TimeSpan? _farAheadSince; // null unless this clock is ahead by more than MaxPauseMs
 
@@ -137,13 +137,13 @@ internal sealed class AgreedClock
         // Unlike GetNextTimestamp, this method has no wall time, so it relies on TrackSkew to know whether the clock is far ahead.
         var isPaused = _farAheadSince is null && _aheadSince is { } aheadSince && now - aheadSince >= PauseDelay;
         if (Time > GetMinTimestamp(now) || isPaused)
-            (_lowerBound, _lowerBoundAt) = (Time, now);
+            (_extrapolationBase, _extrapolationStartedAt) = (Time, now);
     }
 
     public void Reset()
     {
-        Time = _lowerBound = 0;
-        _lowerBoundAt = _aheadSince = _farAheadSince = null;
+        Time = _extrapolationBase = 0;
+        _extrapolationStartedAt = _aheadSince = _farAheadSince = null;
     }
 
     public ReadOnlyMemory<byte> Save()
@@ -168,5 +168,5 @@ internal sealed class AgreedClock
     /// clocks are behind this clock.
     /// </summary>
     private long GetMinTimestamp(TimeSpan now) =>
-        _lowerBoundAt is { } observedAt ? _lowerBound + ((now - observedAt).Ticks / TimeSpan.TicksPerMillisecond * 9 / 10) : 0;
+        _extrapolationStartedAt is { } observedAt ? _extrapolationBase + ((now - observedAt).Ticks / TimeSpan.TicksPerMillisecond * 9 / 10) : 0;
 }

@@ -81,7 +81,7 @@ internal sealed partial class JobDriver
         Failure ?? new ObjectDisposedException($"Work queue \"{Name}\"", "The work queue was disposed, or its node has stopped.");
 
     private InvalidOperationException CreateTooManyGroupsException() => new(
-        $"The work queue \"{Name}\" has reached the limit of {JobLimits.MaxGroups} consumer groups. Remove unused ones with 'mosaik jobs remove-group'.");
+        $"The work queue \"{Name}\" has reached the limit of {JobLimits.MaxConsumerGroups} consumer groups. Remove unused ones with 'mosaik jobs remove-group'.");
 
     private sealed class Call(TaskScheduler scheduler, CancellationToken cancellationToken) : JobRequest
     {

@@ -13,8 +13,8 @@ namespace Mosaik.Jobs.Driver;
 internal sealed partial class JobDriver
 {
     private static readonly TimeSpan DefaultDrainTimeout = TimeSpan.FromSeconds(2);
-    private static readonly TimeSpan ReadinessInterval = TimeSpan.FromMilliseconds(100);
-    private static readonly TimeSpan LeaveTimeout = TimeSpan.FromSeconds(1);
+    private static readonly TimeSpan ReadinessPollInterval = TimeSpan.FromMilliseconds(100);
+    private static readonly TimeSpan ShutdownWorkerTimeout = TimeSpan.FromSeconds(1);
 
     public bool IsClosing => _isDisposing || IsClosed;
 
@@ -35,7 +35,7 @@ internal sealed partial class JobDriver
                 throw new InvalidOperationException(
                     $"This node already has a worker in the consumer group \"{worker.Offer.Group}\" of the work queue \"{Name}\". "
                     + "Raise its Concurrency, or use another ConsumerGroup.");
-            if (_session.Workers.Count == JobLimits.MaxGroups)
+            if (_session.Workers.Count == JobLimits.MaxConsumerGroups)
                 throw CreateTooManyGroupsException();
             _session.AddWorker(worker);
         }
@@ -81,7 +81,7 @@ internal sealed partial class JobDriver
         {
             _session.Settle(attempt, outcome, delay, error);
             (attempt.Worker as JobWorker)?.AbandonedAttempts.Remove(attempt);
-            _session.OnHandlerReturned(attempt);
+            _session.OnHandlerExited(attempt);
             if (IsClosed)
                 OnClosed(); // the driver's loop has exited, so do the cleanup here
         }
@@ -105,9 +105,9 @@ internal sealed partial class JobDriver
     {
         var workers = Group.IsOnline ? Read(_ => _session.Workers.Cast<JobWorker>().Where(static worker => !worker.IsStopping).ToArray()) : [];
         foreach (var worker in workers)
-            Stop(worker, maxDrainTime: LeaveTimeout / 2); // leaves the other half for the worker to stop after the drain
+            Stop(worker, maxDrainTime: ShutdownWorkerTimeout / 2); // leaves the other half for the worker to stop after the drain
         await Task.WhenAll(workers.Select(static worker => worker.Stopped.WaitAsync().AsTask()))
-            .WaitAsync(LeaveTimeout, Context.TimeProvider).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            .WaitAsync(ShutdownWorkerTimeout, Context.TimeProvider).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
     }
 
     /// <summary>Limits the drain timeout of a handle's stopping workers, and returns those workers.</summary>

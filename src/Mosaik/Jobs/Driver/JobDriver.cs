@@ -127,7 +127,7 @@ internal sealed partial class JobDriver : SessionDriver<JobCommand, Unit>, IAsyn
             RunEffects();
             RequestFeatureLevelForWorkers();
             if (isReady is false)
-                wakeAt = TimeMath.Min(wakeAt, Context.Now + ReadinessInterval);
+                wakeAt = TimeMath.Min(wakeAt, Context.Now + ReadinessPollInterval);
             return TimeMath.Min(nextDeadline, wakeAt);
         }
     }

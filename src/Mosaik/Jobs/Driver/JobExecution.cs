@@ -30,7 +30,7 @@ internal sealed class JobExecution(JobDriver driver, LocalAttempt attempt, JobWo
     private (string? Type, string Message)? _failure; // for telemetry only
     private WorkerOptions? _handlerOptions; // null until the payload has been deserialized
     private volatile bool _hasTimedOut;
-    private int _hasResult;
+    private int _isFailureReportClaimed;
 
     public LocalAttempt Attempt => attempt;
 
@@ -127,7 +127,7 @@ internal sealed class JobExecution(JobDriver driver, LocalAttempt attempt, JobWo
             var hasFailed = hasTimedOut || !attempt.IsHandlerCanceled;
             if (hasFailed || attempt.IsLeaseLost)
                 _failure ??= (error.GetType().FullName, error.Message);
-            if (hasFailed && TryClaimResult())
+            if (hasFailed && TryClaimFailureReport())
                 result = ChooseFailureResult(exception, error);
             else if (exception is not OperationCanceledException)
                 JobsLog.HandlerFailedLate(driver.Logger, exception, driver.Name, Job.Number);
@@ -144,7 +144,7 @@ internal sealed class JobExecution(JobDriver driver, LocalAttempt attempt, JobWo
         var isPayloadDeserialized = _handlerOptions is not null;
         if (!isPayloadDeserialized)
             return Decline(reportedError);
-        return IsBackpressure(thrownError) ? Postpone(thrownError) : Fail(reportedError);
+        return IsBackpressure(thrownError) ? Postpone(thrownError) : RetryOrGiveUp(reportedError);
     }
 
     private ITimer? StartTimeoutTimer(WorkerOptions options) => options.Timeout is { } timeout
@@ -159,15 +159,15 @@ internal sealed class JobExecution(JobDriver driver, LocalAttempt attempt, JobWo
             _hasTimedOut = true;
             CancelHandler(isLeaseLost: false);
         }
-        else if (TryClaimResult())
+        else if (TryClaimFailureReport())
         {
-            var (outcome, delay, error) = Fail(CreateTimeoutError(cause: null));
+            var (outcome, delay, error) = RetryOrGiveUp(CreateTimeoutError(cause: null));
             driver.Abandon(attempt, outcome, delay, error);
         }
     }
 
     // The timer and a throwing handler can race to report a failure. Only the first may, and only if SettleAsync has not been called.
-    private bool TryClaimResult() => SettlementCompletion is null && Interlocked.Exchange(ref _hasResult, 1) == 0;
+    private bool TryClaimFailureReport() => SettlementCompletion is null && Interlocked.Exchange(ref _isFailureReportClaimed, 1) == 0;
 
     private TimeoutException CreateTimeoutError(Exception? cause) =>
         new($"The handler did not finish within its Timeout of {_handlerOptions?.Timeout}.", cause);
@@ -185,7 +185,7 @@ internal sealed class JobExecution(JobDriver driver, LocalAttempt attempt, JobWo
         return new(Outcome.Discarded, Error: JobText.Truncate(error.ToString(), JobLimits.MaxErrorLength));
     }
 
-    private AttemptResult Fail(Exception error)
+    private AttemptResult RetryOrGiveUp(Exception error)
     {
         var attemptNumber = Job.CountFailedAttempts() + 1;
         var options = _handlerOptions ?? worker.Options;

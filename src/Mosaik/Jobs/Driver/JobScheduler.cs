@@ -66,7 +66,7 @@ internal sealed class JobScheduler(JobDriver driver)
             // Payload factories may read the node's data, and a release that never becomes ready must not change any schedule.
             if (!driver.Group.IsOnline || !_core.HasWork(schedules) || driver.DescribeUnusableComponent() is not null)
                 return _nextPlanAt;
-            var input = new ScheduleInput(driver.QuorumUnixTimeMs, now, driver.Group.IsLeader, GetPeerHashes());
+            var input = new ScheduleInput(driver.QuorumUnixTimeMs, now, driver.Group.IsLeader, GetConnectedMemberHashes());
             foreach (var change in _core.Plan(schedules, input))
             {
                 var declaration = _core.FindDeclaration(change.Name);
@@ -112,7 +112,7 @@ internal sealed class JobScheduler(JobDriver driver)
 
         StoredSchedule? Remove(StoredSchedule stored)
         {
-            ThrowIfDeclared(name, isDeclaredByPeer: GetPeerHashes().Contains(stored.DeclarerHash));
+            ThrowIfDeclared(name, isDeclaredByPeer: GetConnectedMemberHashes().Contains(stored.DeclarerHash));
             return null; // deletes the schedule
         }
     }
@@ -120,7 +120,7 @@ internal sealed class JobScheduler(JobDriver driver)
     // A stored schedule identifies the node that declared it by this hash.
     private static ulong Hash(PeerId peer) => LevelOneSchedules.Hash(peer.ToString(null, null));
 
-    private HashSet<ulong> GetPeerHashes() => [.. driver.Group.Bonds.Select(static bond => Hash(bond.PeerId))];
+    private HashSet<ulong> GetConnectedMemberHashes() => [.. driver.Group.Bonds.Select(static bond => Hash(bond.PeerId))];
 
     private ScheduleSet ReadSchedules() => driver.Read(static replica => replica.GetSchedules());
 

@@ -23,7 +23,7 @@ internal sealed record CommandExtension(JobOrigin Origin, JobDetails[] Details, 
         if (Controls.Length > JobLimits.MaxBatchItems || !Array.TrueForAll(Controls, static control => control.IsValid()))
             return false;
         return Subscriptions is null
-            || (Subscriptions.Length <= JobLimits.MaxGroups && Array.TrueForAll(Subscriptions, static item => item.IsValid()));
+            || (Subscriptions.Length <= JobLimits.MaxConsumerGroups && Array.TrueForAll(Subscriptions, static item => item.IsValid()));
     }
 }
 

@@ -26,7 +26,7 @@ internal sealed partial record JobCommand(
 
     // The limit on RenewalTicks leaves room to add a lease duration without overflow.
     private bool HasValidSender() => WorkerHeartbeat
-        is { Node.Length: <= JobLimits.MaxNameLength, Offers.Length: <= JobLimits.MaxGroups, RenewalTicks: >= 0 and <= long.MaxValue / 2 };
+        is { Node.Length: <= JobLimits.MaxNameLength, Offers.Length: <= JobLimits.MaxConsumerGroups, RenewalTicks: >= 0 and <= long.MaxValue / 2 };
 
     private bool MatchesFeatureLevel() => Extension is null ? !RequiresLevelTwo() : Extension.IsValid(Jobs.Length);
 
@@ -35,7 +35,7 @@ internal sealed partial record JobCommand(
         && WorkerHeartbeat.Offers.DistinctBy(static offer => offer.Group, StringComparer.Ordinal).Count() == WorkerHeartbeat.Offers.Length;
 
     private bool HasValidSettings() =>
-        AdmissionSettings is { Groups.Length: <= JobLimits.MaxGroups, DeduplicationWindowMs: >= 0 and <= JobLimits.MaxDelayMs }
+        AdmissionSettings is { Groups.Length: <= JobLimits.MaxConsumerGroups, DeduplicationWindowMs: >= 0 and <= JobLimits.MaxDelayMs }
         && Array.TrueForAll(AdmissionSettings.Groups, IsValidName);
 
     private bool HasValidItems() => Math.Max(Math.Max(Settlements.Length, Jobs.Length), Operations.Length) <= JobLimits.MaxBatchItems

@@ -12,8 +12,8 @@ internal static class JobLimits
 
     public const int MaxErrorLength = 2000;
     public const int MaxCustomHeadersBytes = 16 * 1024;
-    public const int MaxTypes = 256;
-    public const int MaxGroups = 64;
+    public const int MaxJobTypes = 256;
+    public const int MaxConsumerGroups = 64;
     public const int MaxSchedules = 1024;
     public const int MaxConcurrency = 1024;
 

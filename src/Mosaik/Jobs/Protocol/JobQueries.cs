@@ -48,7 +48,7 @@ internal static class JobQueries
 
         // Each list is sorted already, so merging the first rows of each suffices. One extra row shows whether another page follows.
         var count = int.CreateSaturating(limit + 1L);
-        var rows = GetSortedSources(replica, state, group, previousKey)
+        var rows = GetSortedLists(replica, state, group, previousKey)
             .SelectMany(list => list.SkipWhile(row => SortKey.Comparer.Compare(row.Key, previousKey) <= 0).Take(count))
             .OrderBy(static row => row.Key, SortKey.Comparer).Take(count).ToList();
         var nextToken = rows.Count > limit ? rows[limit - 1].Key.Format() : null;
@@ -56,7 +56,7 @@ internal static class JobQueries
     }
 
     /// <summary>Returns the lists that hold the jobs in a state. A list may still include rows up to <paramref name="start"/>.</summary>
-    private static IEnumerable<IEnumerable<(SortKey Key, JobStatus Status)>> GetSortedSources(
+    private static IEnumerable<IEnumerable<(SortKey Key, JobStatus Status)>> GetSortedLists(
         QueueReplicaCore replica, JobState state, string? group, SortKey start)
     {
         if (state == JobState.Running)

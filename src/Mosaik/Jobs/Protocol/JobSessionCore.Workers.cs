@@ -18,14 +18,14 @@ internal sealed partial class JobSessionCore
 
     // Most handlers exit right after completing their job explicitly. Their slot is still offered as free during this time, which
     // saves a round trip per job.
-    private static readonly TimeSpan HandlerReturnTimeout = TimeSpan.FromMilliseconds(100);
+    private static readonly TimeSpan HandlerExitTimeout = TimeSpan.FromMilliseconds(100);
 
     private readonly List<LocalWorker> _workers = [];
     private readonly List<LocalAttempt> _attempts = [];
     private readonly HashSet<long> _attemptFencingTokens = [];
     private readonly Queue<LocalAttempt> _attemptsToSettle = [];
     private bool _hasReplicaChanged;
-    private TimeSpan _nextHandlerReturnDeadline = TimeSpan.MaxValue;
+    private TimeSpan _nextHandlerExitDeadline = TimeSpan.MaxValue;
 
     public IReadOnlyList<LocalWorker> Workers => _workers;
 
@@ -33,7 +33,7 @@ internal sealed partial class JobSessionCore
     public bool IsSuspended { get; set; }
 
     private TimeSpan NextWorkerDeadline => _workers.Select(static worker => worker.LeaveDeadline ?? worker.DrainDeadline ?? TimeSpan.MaxValue)
-        .Append(_nextHandlerReturnDeadline)
+        .Append(_nextHandlerExitDeadline)
         .Append(_attempts.Exists(DependsOnLease) ? _leases.ValidUntil : TimeSpan.MaxValue).Min();
 
     /// <summary>Adds a worker. This process must not already have a worker in the same consumer group.</summary>
@@ -50,7 +50,7 @@ internal sealed partial class JobSessionCore
     }
 
     /// <summary>Frees the slot of a handler that has exited. If the handler reported no result, the job is given back to the queue.</summary>
-    public void OnHandlerReturned(LocalAttempt attempt)
+    public void OnHandlerExited(LocalAttempt attempt)
     {
         Settle(attempt, Outcome.Returned);
         attempt.Worker?.RunningHandlerCount -= 1;
@@ -138,7 +138,7 @@ internal sealed partial class JobSessionCore
 
     private void MarkLingeringHandlers(TimeSpan now)
     {
-        _nextHandlerReturnDeadline = TimeSpan.MaxValue;
+        _nextHandlerExitDeadline = TimeSpan.MaxValue;
         foreach (var attempt in _attempts)
         {
             if (attempt is not { Worker: not null, IsAssigned: false, IsLingering: false })
@@ -146,11 +146,11 @@ internal sealed partial class JobSessionCore
 
             // Only a handler that has reported its result is expected to exit soon, and gets a grace period.
             var unassignedAt = attempt.UnassignedAt ??= now;
-            attempt.IsLingering = attempt.IsLeaseLost || attempt.Settlement is null || now - unassignedAt >= HandlerReturnTimeout;
+            attempt.IsLingering = attempt.IsLeaseLost || attempt.Settlement is null || now - unassignedAt >= HandlerExitTimeout;
 
             // Track the earliest end of a grace period. Subtracting avoids an overflow when Close passes TimeSpan.MaxValue as the time.
-            if (!attempt.IsLingering && unassignedAt < _nextHandlerReturnDeadline - HandlerReturnTimeout)
-                _nextHandlerReturnDeadline = unassignedAt + HandlerReturnTimeout;
+            if (!attempt.IsLingering && unassignedAt < _nextHandlerExitDeadline - HandlerExitTimeout)
+                _nextHandlerExitDeadline = unassignedAt + HandlerExitTimeout;
         }
     }
 

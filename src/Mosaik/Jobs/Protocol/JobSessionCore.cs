@@ -23,7 +23,7 @@ internal sealed partial class JobSessionCore
     private const int MaxRetryErrorLength = 500;
 
     // Limits how often the leader sends a command only to advance the queue's time.
-    private static readonly TimeSpan MinTickInterval = TimeSpan.FromMilliseconds(10);
+    private static readonly TimeSpan MinTimeUpdateInterval = TimeSpan.FromMilliseconds(10);
 
     private readonly ulong _sessionId;
     private readonly SessionSettings _settings;
@@ -76,7 +76,7 @@ internal sealed partial class JobSessionCore
             {
                 // The queue's time advances only when a command is applied, so the leader must send one. MaxLeaseMs just caps the wait.
                 var remainingMs = Math.Clamp(dueAt - Math.Max(Replica.Time, _wallClockMs), 0, JobLimits.MaxLeaseMs);
-                next = Min(next, _lastAppliedAt + Max(MinTickInterval, TimeSpan.FromMilliseconds(remainingMs)));
+                next = Min(next, _lastAppliedAt + Max(MinTimeUpdateInterval, TimeSpan.FromMilliseconds(remainingMs)));
             }
 
             return Replica.Processes.Select(GetExpirationTime).Append(next).Min();

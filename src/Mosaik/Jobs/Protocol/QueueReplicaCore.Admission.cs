@@ -90,7 +90,7 @@ internal sealed partial class QueueReplicaCore
         // _storedSchedules, whose runs arrive through EnqueuePreparedJob.
         if (job.ScheduleOccurrence is { } scheduledRun
             && (scheduledRun.Time > Time
-                || scheduledRun.Time <= FindScheduleProgress(scheduledRun.Name)?.Time
+                || scheduledRun.Time <= FindLevelOneProgress(scheduledRun.Name)?.Time
                 || _storedSchedules.ContainsKey(scheduledRun.Name)))
             return JobReply.Ignored;
 
@@ -123,8 +123,8 @@ internal sealed partial class QueueReplicaCore
         if (existingEntry is not null)
             Withdraw(existingEntry, WithdrawalReason.Replaced); // deletes the queued copies, and prevents retries of the running ones
         if (job.ScheduleOccurrence is { } occurrence)
-            RecordScheduleProgress(occurrence.Name, occurrence.Definition);
-        if (details.Type is { } type && CountJobCopies(type) == 0 && DroppedTypes.Count < JobLimits.MaxTypes && !DroppedTypes.Contains(type))
+            RecordLevelOneProgress(occurrence.Name, occurrence.Definition);
+        if (details.Type is { } type && CountJobCopies(type) == 0 && DroppedTypes.Count < JobLimits.MaxJobTypes && !DroppedTypes.Contains(type))
             DroppedTypes.Add(type);
         var storedJob = new StoredJob(++_lastJobNumber, Time + job.DelayMs, job.Body, null);
         if (id is not null)

@@ -64,7 +64,7 @@ internal sealed partial class QueueReplicaCore(int maxDueJobsPerCommand = JobLim
     /// Returns the progress of a level 1 recurring job, or null if the job is unknown. The result reuses the record of a single occurrence:
     /// all occurrences up to its <c>Time</c> have been enqueued, most recently with the schedule in its <c>Definition</c>.
     /// </summary>
-    public ScheduleOccurrence? FindScheduleProgress(string name) => _levelOneSchedules.GetValueOrDefault(name);
+    public ScheduleOccurrence? FindLevelOneProgress(string name) => _levelOneSchedules.GetValueOrDefault(name);
 
     /// <summary>Prevents a restored queue from reusing job numbers, by which operators and handlers identify jobs.</summary>
     public void SkipNumbers(NumberSkip skip) => _lastJobNumber = (long)skip.AdvanceCounter((ulong)_lastJobNumber);
@@ -131,7 +131,7 @@ internal sealed partial class QueueReplicaCore(int maxDueJobsPerCommand = JobLim
     {
         if (FindGroup(name) is not null)
             return true;
-        if (_groups.Count == JobLimits.MaxGroups)
+        if (_groups.Count == JobLimits.MaxConsumerGroups)
             return false;
 
         // Jobs that are enqueued before any consumer group exists wait in a nameless placeholder, which the first group takes over.
@@ -152,7 +152,7 @@ internal sealed partial class QueueReplicaCore(int maxDueJobsPerCommand = JobLim
     /// Marks all occurrences of a recurring job up to the current time as enqueued. Occurrences that were missed during an outage therefore
     /// result in a single run.
     /// </summary>
-    private void RecordScheduleProgress(string name, string definition)
+    private void RecordLevelOneProgress(string name, string definition)
     {
         var mustEvict = _levelOneSchedules.Count == JobLimits.MaxSchedules && !_levelOneSchedules.ContainsKey(name);
         if (mustEvict && _levelOneSchedules.Values.MinBy(static record => record.Time) is { } oldestRecord)
@@ -165,8 +165,8 @@ internal sealed partial class QueueReplicaCore(int maxDueJobsPerCommand = JobLim
     {
         switch (operation.Verb)
         {
-            case Verb.AddSchedule when FindScheduleProgress(operation.Name) is null:
-                RecordScheduleProgress(operation.Name, operation.Definition);
+            case Verb.AddSchedule when FindLevelOneProgress(operation.Name) is null:
+                RecordLevelOneProgress(operation.Name, operation.Definition);
                 return JobReply.Accepted;
             case Verb.RemoveGroup when FindGroup(operation.Name) is { } group:
                 return RemoveGroup(group);

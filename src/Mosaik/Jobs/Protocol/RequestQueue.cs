@@ -30,15 +30,15 @@ internal sealed class RequestQueue(long maxQueueBytes, TimeSpan requestTimeout, 
 
     private int _currentBufferIndex;
 
-    public bool HasJobs => Array.Exists(Buffers, static buffer => buffer.Requests.WaitingCount > 0);
+    public bool HasJobs => Array.Exists(JobBuffers, static buffer => buffer.Requests.WaitingCount > 0);
 
     /// <summary>Whether any request of the batch can be expressed only in version 2 of the command format.</summary>
     public bool BatchRequiresLevelTwo =>
         Controls.BatchCount > 0 || CurrentBuffer.Requests.BuildBatch(static request => request.RequiresLevelTwo, noOp: false).Contains(true);
 
-    private EnqueueBuffer CurrentBuffer => Buffers[_currentBufferIndex];
+    private EnqueueBuffer CurrentBuffer => JobBuffers[_currentBufferIndex];
 
-    private EnqueueBuffer[] Buffers =>
+    private EnqueueBuffer[] JobBuffers =>
         field ??= [.. Enum.GetValues<JobOrigin>().Select(origin => new EnqueueBuffer(origin, maxQueueBytes, completedRequests))];
 
     // A SessionCore is a FIFO queue of waiting requests, plus those requests that are in the current batch.
@@ -51,7 +51,7 @@ internal sealed class RequestQueue(long maxQueueBytes, TimeSpan requestTimeout, 
         request.StartedAt = now;
         request.Timeout = requestTimeout;
         if (request.IsJob)
-            Buffers[(int)request.Origin].Add(request);
+            JobBuffers[(int)request.Origin].Add(request);
         else if (Operations.WaitingCount + Controls.WaitingCount >= MaxWaitingAdminRequests)
             request.TryComplete(JobReply.Full, completedRequests);
         else
@@ -59,7 +59,7 @@ internal sealed class RequestQueue(long maxQueueBytes, TimeSpan requestTimeout, 
     }
 
     public TimeSpan GetNextSendTime(QueueReplicaCore replica) =>
-        Operations.WaitingCount + Controls.WaitingCount > 0 ? TimeSpan.Zero : Buffers.Min(buffer => buffer.GetNextSendTime(replica));
+        Operations.WaitingCount + Controls.WaitingCount > 0 ? TimeSpan.Zero : JobBuffers.Min(buffer => buffer.GetNextSendTime(replica));
 
     /// <summary>
     /// Starts a batch, and returns the work queue size up to which its jobs are accepted. That limit is higher for job handlers, so that a
@@ -69,9 +69,9 @@ internal sealed class RequestQueue(long maxQueueBytes, TimeSpan requestTimeout, 
     {
         while (Operations is { BatchCount: < JobLimits.MaxBatchItems, WaitingCount: > 0 })
             Operations.MoveNextToBatch();
-        for (var i = 0; i < Buffers.Length; i++)
+        for (var i = 0; i < JobBuffers.Length; i++)
         {
-            _currentBufferIndex = (_currentBufferIndex + 1) % Buffers.Length;
+            _currentBufferIndex = (_currentBufferIndex + 1) % JobBuffers.Length;
 
             // Controls can enqueue jobs too. They are sent on the publishers' turn, so that they do not get the handlers' higher limit.
             if (CurrentBuffer.Origin == JobOrigin.Publisher)
@@ -112,7 +112,7 @@ internal sealed class RequestQueue(long maxQueueBytes, TimeSpan requestTimeout, 
     public TimeSpan Expire(TimeSpan now, TimeSpan timeoutsStartAt = default)
     {
         var nextDeadline = Min(ExpireRequests(Operations), ExpireRequests(Controls));
-        foreach (var buffer in Buffers)
+        foreach (var buffer in JobBuffers)
             nextDeadline = Min(nextDeadline, ExpireRequests(buffer.Requests));
         return nextDeadline;
 

@@ -14,7 +14,7 @@ internal sealed record Subscription(string Group, string[] Types, long MaxBytes,
         && (first?.Types).AsSpan().SequenceEqual(other?.Types));
 
     public bool IsValid() => Group.Length <= JobLimits.MaxNameLength && MaxBytes >= 0 && RetentionMs is >= 0 and <= JobLimits.MaxDelayMs
-        && Types.Length <= JobLimits.MaxTypes && Array.TrueForAll(Types, static type => type.Length <= JobLimits.MaxTextLength);
+        && Types.Length <= JobLimits.MaxJobTypes && Array.TrueForAll(Types, static type => type.Length <= JobLimits.MaxTextLength);
 
     /// <summary>Whether the group receives a job of this type. Every group receives the jobs without a type.</summary>
     public bool Includes(string? type) => type is null || Types is [] || Array.IndexOf(Types, type) >= 0;
@@ -29,7 +29,7 @@ internal sealed record Subscription(string Group, string[] Types, long MaxBytes,
         if (first is [] || other is [])
             return [];
         var union = first.Union(other, StringComparer.Ordinal).ToArray();
-        return union.Length <= JobLimits.MaxTypes ? union : [];
+        return union.Length <= JobLimits.MaxJobTypes ? union : [];
     }
 
     private static long MergeLimits(long first, long other) => first == 0 || other == 0 ? 0 : Math.Max(first, other);

@@ -56,7 +56,7 @@ internal sealed class StatusSource(
                 Missed = counters.MissedCount,
             }),
         ],
-        Groups = [.. discovery.Driver.Local.Entry.Groups.Select(FindGroupStatus).OfType<GroupFigures>()],
+        Groups = [.. discovery.Driver.Local.Entry.Groups.Select(FindGroupFigures).OfType<GroupFigures>()],
         Bonds = discovery.Driver.Local.Entry.Groups.ToDictionary(static id => id, GetConnectedMembers),
     };
 
@@ -189,7 +189,7 @@ internal sealed class StatusSource(
     /// <summary>Describes a suspended group: one that this node has opened but does not participate in. Returns null for other groups.</summary>
     private SuspendedGroup? FindSuspension(GroupDriver group)
     {
-        if (group.Status.Current.Suspension is not { Kind: var kind, Reason: var reason } || FindGroupStatus(group.GroupId) is not { } report)
+        if (group.Status.Current.Suspension is not { Kind: var kind, Reason: var reason } || FindGroupFigures(group.GroupId) is not { } report)
             return null;
         var cause = kind switch
         {
@@ -206,7 +206,7 @@ internal sealed class StatusSource(
         };
     }
 
-    private GroupFigures? FindGroupStatus(GroupId id)
+    private GroupFigures? FindGroupFigures(GroupId id)
     {
         if (groups.Find(id) is not { } group)
             return null; // the node is leaving the group

@@ -68,7 +68,7 @@ internal sealed class Watcher : IAsyncDisposable
     /// How long each polled node is asked to keep testing its connections to its own peers. The duration exceeds the polling interval, so
     /// the tests continue between requests.
     /// </summary>
-    private TimeSpan ProbeDuration => _settings.ProbesPeers ? (2 * _settings.Interval) + ReconnectInterval : TimeSpan.Zero;
+    private TimeSpan PeerConnectionTestDuration => _settings.ProbesPeers ? (2 * _settings.Interval) + ReconnectInterval : TimeSpan.Zero;
 
     /// <summary>Waits for the next overview.</summary>
     /// <exception cref="NetworkClosedException">The watcher or its node has stopped.</exception>
@@ -189,7 +189,7 @@ internal sealed class Watcher : IAsyncDisposable
             if (_polledPeers.Count >= _settings.MaxPolledNodes)
                 return null;
             var timing = new PollTiming(_settings.Interval, ReconnectInterval, ResponseTimeout);
-            var poller = new StatusPoller(_node, peer.Id, timing, () => CreateRequest(peer.Id), RecordReportAndKeepConnection);
+            var poller = new StatusPoller(_node, peer.Id, timing, () => CreateRequest(peer.Id), OnReport);
             _polledPeers[peer.Id] = polledPeer = new PolledPeer(poller, peer.Entry);
             polledPeer.Poller.Start();
         }
@@ -232,10 +232,10 @@ internal sealed class Watcher : IAsyncDisposable
     private StatusRequest CreateRequest(PeerId peer)
     {
         lock (_lock)
-            return new StatusRequest(StatusDepth.Details, ProbeDuration, _core.GetLastEventSequence(peer));
+            return new StatusRequest(StatusDepth.Details, PeerConnectionTestDuration, _core.GetLastEventSequence(peer));
     }
 
-    private bool RecordReportAndKeepConnection(NodeFigures report)
+    private bool OnReport(NodeFigures report)
     {
         lock (_lock)
             _core.OnReport(report, _node.Now);

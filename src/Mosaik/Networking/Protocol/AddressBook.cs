@@ -32,7 +32,7 @@ internal sealed class AddressBook
     internal const int MaxResolvedAddresses = 32;
 
     /// <summary>The limit on peers that have neither an open connection nor an explicit address.</summary>
-    internal const int MaxHintPeers = 10_000;
+    internal const int MaxEvictablePeers = 10_000;
 
     internal const int MaxChangesBetweenSweeps = 4096;
 
@@ -42,7 +42,7 @@ internal sealed class AddressBook
 
     private static readonly TimeSpan SweepInterval = TimeSpan.FromSeconds(30);
     private static readonly TimeSpan Never = TimeSpan.MaxValue;
-    private static readonly TimeSpan RetainedEntryLifetime = TimeSpan.FromMinutes(5);
+    private static readonly TimeSpan RetainedSignedLifetime = TimeSpan.FromMinutes(5);
     private static readonly TimeSpan PathLifetime = TimeSpan.FromMinutes(10);
     private static readonly TimeSpan RelayedPathLifetime = TimeSpan.FromSeconds(50);
     private static readonly TimeSpan GossipLifetime = TimeSpan.FromMinutes(5);
@@ -89,7 +89,7 @@ internal sealed class AddressBook
     /// catalog or never added to it.
     /// </summary>
     public void RetainSigned(PeerId peer, IEnumerable<TransportAddress> addresses, TimeSpan now) =>
-        Merge(peer, (int)AddressSource.Signed, addresses, now + RetainedEntryLifetime, now);
+        Merge(peer, (int)AddressSource.Signed, addresses, now + RetainedSignedLifetime, now);
 
     /// <summary>Records an open connection to the peer at this address.</summary>
     public void OnConnected(PeerId peer, TransportAddress address, bool isOutbound, TimeSpan now)
@@ -229,7 +229,7 @@ internal sealed class AddressBook
             _evictionOrder.AddLast(peerAddresses.EvictionNode);
         }
 
-        while (_evictionOrder.Count > MaxHintPeers)
+        while (_evictionOrder.Count > MaxEvictablePeers)
             Remove(_evictionOrder.First!.Value); // the list is not empty
         if (++_changesSinceSweep < MaxChangesBetweenSweeps && now - _sweptAt < SweepInterval)
             return;

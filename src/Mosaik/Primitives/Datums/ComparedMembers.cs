@@ -16,12 +16,12 @@ namespace Mosaik.Primitives;
 /// </remarks>
 internal sealed class ComparedMembers
 {
-    private const string IgnoreAdvice = "or exclude it with [JsonIgnore]";
-    private const string IncludeAdvice = "Give the member a public setter, or make the serializer include or ignore it";
-    private const string CollectionAdvice =
-        $"Only the elements of a collection are serialized. Move the member to a type that contains the collection, {IgnoreAdvice}";
-    private const string PrivateFieldAdvice = $"Expose the field as a property, mark it with [JsonInclude], {IgnoreAdvice}";
-    private const string PublicFieldAdvice = $"Set IncludeFields in the JSON options, mark the field with [JsonInclude], {IgnoreAdvice}";
+    private const string IgnoreFix = "or exclude it with [JsonIgnore]";
+    private const string IncludeFix = "Give the member a public setter, or make the serializer include or ignore it";
+    private const string CollectionFix =
+        $"Only the elements of a collection are serialized. Move the member to a type that contains the collection, {IgnoreFix}";
+    private const string PrivateFieldFix = $"Expose the field as a property, mark it with [JsonInclude], {IgnoreFix}";
+    private const string PublicFieldFix = $"Set IncludeFields in the JSON options, mark the field with [JsonInclude], {IgnoreFix}";
 
     /// <param name="type">The type.</param>
     /// <param name="contract">The type's System.Text.Json metadata, or null if another serializer is used.</param>
@@ -38,12 +38,12 @@ internal sealed class ComparedMembers
             // other properties, such as Capacity, are implementation details.
             var addedMembers = allMembers.Where(static member => !MemberStorage.IsFrameworkType(member.DeclaringType) && IsPublicStored(member))
                 .Where(static member => member is not PropertyInfo property || MemberStorage.IsAutoProperty(property));
-            StoredMembers = CreateMembers(addedMembers, CollectionAdvice);
+            StoredMembers = CreateMembers(addedMembers, CollectionFix);
             return;
         }
 
         var unexposedFields = FindUnexposedFields(allMembers, contract);
-        PrivateFields = isFramework ? [] : CreateMembers(unexposedFields, PrivateFieldAdvice);
+        PrivateFields = isFramework ? [] : CreateMembers(unexposedFields, PrivateFieldFix);
         (StoredMembers, ComputedProperties) = contract is null ? SelectByReflection(allMembers) : SelectByContract(allMembers, contract);
     }
 
@@ -82,7 +82,7 @@ internal sealed class ComparedMembers
         var computed = allMembers.OfType<PropertyInfo>()
             .Where(static property => IsPublic(property) && Type.GetTypeCode(property.PropertyType) != TypeCode.Object)
             .Where(property => !MemberStorage.IsIgnored(property) && !MemberStorage.IsStored(property) && !ReadsIgnoredMember(property, allMembers));
-        return (CreateMembers(stored, IncludeAdvice), PrivateFields.Length == 0 ? [] : CreateMembers(computed, IncludeAdvice));
+        return (CreateMembers(stored, IncludeFix), PrivateFields.Length == 0 ? [] : CreateMembers(computed, IncludeFix));
     }
 
     private (Member[] Stored, Member[] Computed) SelectByContract(MemberInfo[] allMembers, JsonTypeInfo contract)
@@ -95,7 +95,7 @@ internal sealed class ComparedMembers
         Member[] stored =
         [
             .. propertiesByIsStored[true].Select(property => CreateMember(property, contract.IsDeserialized(property))),
-            .. CreateMembers(omittedFields, PublicFieldAdvice),
+            .. CreateMembers(omittedFields, PublicFieldFix),
         ];
 
         // Compare computed properties only if they may expose a private field. Native AOT cannot list private fields, so assume that some
@@ -138,12 +138,12 @@ internal sealed class ComparedMembers
         if (!isDeserialized)
         {
             return new(GetMemberName(property), owner => InvokeGetter(getter, owner), property.GetValueContract(),
-                $"Give the member a public set or init accessor and a type that can be deserialized, {IgnoreAdvice}");
+                $"Give the member a public set or init accessor and a type that can be deserialized, {IgnoreFix}");
         }
 
         // A custom converter may omit data on purpose, so read null from both objects, which makes them equal.
         return new(GetMemberName(property), property.CustomConverter is null ? getter : static _ => null, property.GetValueContract(),
-            $"Make the constructor and the setter keep the value, write it even if it is null or the default, {IgnoreAdvice}")
+            $"Make the constructor and the setter keep the value, write it even if it is null or the default, {IgnoreFix}")
         {
             // The application's own filter also omits data on purpose. A [JsonIgnore] condition, such as WhenWritingNull, must not lose data.
             ShouldSerialize = property.GetIgnoreCondition() is null ? property.ShouldSerialize : null,

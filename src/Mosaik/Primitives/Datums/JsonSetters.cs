@@ -69,7 +69,7 @@ internal static class JsonSetters
         // Assign directly if the value is a struct or a string, or if its structure is unknown (it has no contract).
         var fieldType = field.FieldType;
         var isAssignable = property.PropertyType.IsAssignableTo(fieldType);
-        var losesAllData = contract is not null && IsAlwaysReadAsEmpty(contract);
+        var losesAllData = contract is not null && LosesAllData(contract);
         var isPlainValue = (fieldType.IsValueType && !losesAllData) || fieldType == typeof(string);
         if (contract is null || isPlainValue)
             return isAssignable ? field.SetValue : null;
@@ -94,7 +94,7 @@ internal static class JsonSetters
             else if (field.IsInitOnly && value is IEnumerable items && IsEmptyAndMutable(initialValue))
                 Fill(initialValue, items); // a readonly field that holds an empty collection
             else if (field.IsInitOnly && value is IEnumerable elements && FindListInSiblingField(owner, initialValue) is { } list)
-                Refill(list, elements); // a readonly field that holds a view of another field's list
+                ReplaceItems(list, elements); // a readonly field that holds a view of another field's list
             else if (initialValue is null || (!losesAllData && !IsUnchanged(owner, value)))
                 field.SetValue(owner, ConvertToFieldType(value) ?? initialValue); // the last resort: replace the instance
         }
@@ -165,7 +165,7 @@ internal static class JsonSetters
     /// Whether a type has properties, but deserialization restores none of them. A BigInteger, for example, is always read as zero. Such a
     /// value must not replace the constructor's value.
     /// </summary>
-    private static bool IsAlwaysReadAsEmpty(JsonTypeInfo contract)
+    private static bool LosesAllData(JsonTypeInfo contract)
     {
         return contract.PolymorphismOptions is null && contract.HasProperties() && !contract.Properties.Any(CanRestore);
 
@@ -185,7 +185,7 @@ internal static class JsonSetters
         return candidate is IList { IsReadOnly: false, IsFixedSize: false } list ? list : null;
     }
 
-    private static void Refill(IList list, IEnumerable items)
+    private static void ReplaceItems(IList list, IEnumerable items)
     {
         list.Clear();
         foreach (var item in items)

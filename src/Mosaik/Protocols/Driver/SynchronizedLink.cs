@@ -18,7 +18,7 @@ internal sealed class SynchronizedLink : IAsyncDisposable
     private readonly Lock _lock = new();
     private readonly ProtocolsSubsystem _subsystem;
     private readonly Link _link;
-    private readonly TimeSpan _drainTimeout; // how long a close waits for the peer to acknowledge the sent messages
+    private readonly TimeSpan _closeTimeout; // how long a close waits for the peer to acknowledge the sent messages
     private readonly Mailbox<bool> _sendLock; // a one-slot mailbox, used as an async FIFO lock
     private int _referenceCount = 1; // pending calls, plus one for the owner until it disposes
     private bool _isDisposed;
@@ -28,7 +28,7 @@ internal sealed class SynchronizedLink : IAsyncDisposable
 
     public SynchronizedLink(ProtocolsSubsystem subsystem, Link link, int maxPayload, TimeSpan drainTimeout)
     {
-        (_subsystem, _link, _drainTimeout) = (subsystem, link, drainTimeout);
+        (_subsystem, _link, _closeTimeout) = (subsystem, link, drainTimeout);
         _sendLock = new Mailbox<bool>(1, subsystem.Scheduler);
         link.Sender.MaxPayload = maxPayload;
     }
@@ -128,7 +128,7 @@ internal sealed class SynchronizedLink : IAsyncDisposable
         _isClosing = true;
         var holdsLock = false;
         var isAcknowledged = false;
-        using var deadline = new Deadline(_subsystem.Time, _drainTimeout, "Closing", Connection.RemoteId);
+        using var deadline = new Deadline(_subsystem.Time, _closeTimeout, "Closing", Connection.RemoteId);
         try
         {
             holdsLock = await _sendLock.PostAsync(true, deadline.Token).ConfigureAwait(false);

@@ -23,7 +23,7 @@ internal sealed class ChannelSet(TaskScheduler scheduler)
     private readonly List<WeakReference<ChannelCondition>> _conditions = [];
     private readonly HashSet<ChannelCondition> _awaitedConditions = [];
     private ImmutableArray<ChannelInfo>? _snapshot = [];
-    private ChannelCounter? _ownerCounter;
+    private ChannelCounter? _onlineCounter;
     private Action? _observer;
     private int _pruneThreshold = 16;
     private bool _isNotifying;
@@ -61,7 +61,7 @@ internal sealed class ChannelSet(TaskScheduler scheduler)
     {
         lock (_lock)
         {
-            _ownerCounter = counter;
+            _onlineCounter = counter;
             _observer = observer;
             InitializeCounter(counter);
             observer();
@@ -201,7 +201,7 @@ internal sealed class ChannelSet(TaskScheduler scheduler)
         // change, so notify only the conditions that were registered before.
         var registeredCount = _conditions.Count;
         _isNotifying = true;
-        if (_ownerCounter is { } ownerCounter)
+        if (_onlineCounter is { } ownerCounter)
             update(ownerCounter);
         _observer?.Invoke();
 

@@ -22,7 +22,7 @@ internal sealed class ConsumerGate
     private readonly PeerRules _rules;
     private readonly Action<PeerId> _revoke;
     private readonly Signal _signal;
-    private readonly PeerUpdateSubscription _peerFeed;
+    private readonly PeerUpdateSubscription _peerUpdates;
     private readonly ReevaluationCore<PeerId> _reevaluations = new();
     private readonly Dictionary<PeerId, TrackedPeer> _peers = [];
     private readonly Task _loop;
@@ -35,7 +35,7 @@ internal sealed class ConsumerGate
         _rules = rules;
         _revoke = revoke;
         _signal = new Signal(context.Scheduler, context.TimeProvider);
-        _peerFeed = context.Discovery.CreatePeerSubscription(_signal);
+        _peerUpdates = context.Discovery.CreatePeerSubscription(_signal);
         _loop = context.Scheduler.Start(RunAsync);
     }
 
@@ -50,7 +50,7 @@ internal sealed class ConsumerGate
                 _peers[peer.Id] = new TrackedPeer { Entry = peer.Entry, SubscriptionCount = 1 };
         }
 
-        _peerFeed.Subscribe(peer.Id); // subscribe before reading the entry, so that no update is missed
+        _peerUpdates.Subscribe(peer.Id); // subscribe before reading the entry, so that no update is missed
         if (Evaluate(peer.Id, _context.FindPeer(peer.Id)?.Entry ?? peer.Entry, peer.Rtt))
             return true;
         lock (_lock)
@@ -76,7 +76,7 @@ internal sealed class ConsumerGate
                 return;
             _peers.Remove(id);
             _reevaluations.Remove(id);
-            _peerFeed.Unsubscribe(id);
+            _peerUpdates.Unsubscribe(id);
         }
     }
 
@@ -97,7 +97,7 @@ internal sealed class ConsumerGate
 
     private async Task RunAsync()
     {
-        using (_peerFeed)
+        using (_peerUpdates)
         {
             while (!Volatile.Read(ref _isStopped))
             {
@@ -116,7 +116,7 @@ internal sealed class ConsumerGate
 
     private void ApplyUpdates()
     {
-        while (_peerFeed.TryTake(out var update))
+        while (_peerUpdates.TryTake(out var update))
         {
             lock (_lock)
             {

@@ -24,7 +24,7 @@ internal sealed partial class IncomingSubscription<T> : IAsyncDisposable
     private readonly ConsumerDriver<T> _consumer;
     private readonly StreamContext _context;
     private readonly IDatumCodec<T> _defaultCodec;
-    private readonly ReconnectCore _schedule;
+    private readonly ReconnectCore _reconnectSchedule;
     private readonly Signal _retrySignal;
     private readonly CancellationTokenSource _stop = new();
     private readonly Task _previousStopTask;
@@ -64,7 +64,7 @@ internal sealed partial class IncomingSubscription<T> : IAsyncDisposable
 
         // ReceiveHooks is set only if this consumer is part of a Broadcast, a stream that all its members both produce and consume.
         _codec = _defaultCodec = consumer.Options.ReceiveHooks?.GetCodec(entry.Id) ?? consumer.Codec;
-        _schedule = new ReconnectCore(consumer.CreateBackoff(), _context.Random);
+        _reconnectSchedule = new ReconnectCore(consumer.CreateBackoff(), _context.Random);
         _retrySignal = new Signal(_context.Scheduler, _context.TimeProvider);
         _sendSignal = new Signal(_context.Scheduler, _context.TimeProvider);
         _loop = _context.Scheduler.Start(RunAsync);
@@ -150,7 +150,7 @@ internal sealed partial class IncomingSubscription<T> : IAsyncDisposable
             // A producer refuses nodes that are not in its catalog (membership list). A catalog sync introduces this node.
             if (nextAttempt.NeedsCatalogSync && !await TrySyncCatalogAsync().ConfigureAwait(false))
             {
-                nextAttempt = PlanNextAttempt(() => _schedule.OnSyncFailed(_context.Now));
+                nextAttempt = PlanNextAttempt(() => _reconnectSchedule.OnSyncFailed(_context.Now));
                 UpdateChannelAfterDisconnect(nextAttempt.TerminatesChannel, code);
             }
 
@@ -162,7 +162,7 @@ internal sealed partial class IncomingSubscription<T> : IAsyncDisposable
 
     private NextAttempt ReportFailureAndPlanRetry(SubscriptionEndReason outcome, CloseCode? code, bool wasHealthy)
     {
-        var nextAttempt = PlanNextAttempt(() => _schedule.OnAttemptEnded(_context.Now, outcome, code, wasHealthy));
+        var nextAttempt = PlanNextAttempt(() => _reconnectSchedule.OnAttemptEnded(_context.Now, outcome, code, wasHealthy));
         if (_livenessCheckFailed)
             nextAttempt = nextAttempt with { Delay = TimeSpan.Zero }; // the producer has restarted
         _livenessCheckFailed = false;
@@ -186,7 +186,7 @@ internal sealed partial class IncomingSubscription<T> : IAsyncDisposable
         catch (Exception error) when (error is not OutOfMemoryException)
         {
             StreamsLog.BackoffFailed(_context.Logger, _consumer.Name, error);
-            return _schedule.OnBackoffFailed();
+            return _reconnectSchedule.OnBackoffFailed();
         }
     }
 
@@ -361,7 +361,7 @@ internal sealed partial class IncomingSubscription<T> : IAsyncDisposable
                 return;
             var wasTriggered = await _retrySignal.WaitAsync(nextAttempt.Delay, _stop.Token).ConfigureAwait(false);
             if (wasTriggered) // TriggerRetry replaces the rest of the delay with a short random one
-                await _retrySignal.WaitAsync(_schedule.OnTriggered(), _stop.Token).ConfigureAwait(false);
+                await _retrySignal.WaitAsync(_reconnectSchedule.OnTriggered(), _stop.Token).ConfigureAwait(false);
         }
         catch (OperationCanceledException)
         {

@@ -34,7 +34,7 @@ internal sealed class OutgoingSubscription<T> : IBacklogOwner
     private ValueTask _inlineWrite;
     private volatile bool _hasInlineWrite;
 
-    private IFramedConnection? _framedConnection; // lets a protocol on top of the stream, such as a broadcast, exchange its own messages
+    private IFramedConnection? _protocolHooks; // lets a protocol on top of the stream, such as a broadcast, exchange its own messages
     private int _preambleBytes; // sent before the backlog: the handshake response and the first messages of the protocol hooks
     private int _isClosing;
     private volatile bool _isDraining;
@@ -150,12 +150,12 @@ internal sealed class OutgoingSubscription<T> : IBacklogOwner
         try
         {
             Queue<byte[]> preamble = [];
-            _framedConnection = _producer.Options.Framing?.Open(_link, Backlog, isAddressable, preamble);
+            _protocolHooks = _producer.Options.Framing?.Open(_link, Backlog, isAddressable, preamble);
             await ServeAsync(preamble).ConfigureAwait(false);
         }
         finally
         {
-            _framedConnection?.OnClosed(_link.Connection.CloseInfo?.RemoteCode);
+            _protocolHooks?.OnClosed(_link.Connection.CloseInfo?.RemoteCode);
             _producer.EntryTracker.Remove(_channel);
             _closeCompletion.TrySetResult();
         }
@@ -171,9 +171,9 @@ internal sealed class OutgoingSubscription<T> : IBacklogOwner
             await RunWriteLoopAsync(preamble).ConfigureAwait(false);
             if (!IsClosing) // the loop has finished a drain
             {
-                if (_framedConnection is not null)
+                if (_protocolHooks is not null)
                 {
-                    var finalMessage = _framedConnection.CreateFinalMessage(_producer.HasDiscardedMessages);
+                    var finalMessage = _protocolHooks.CreateFinalMessage(_producer.HasDiscardedMessages);
                     await _link.SendRawAsync(finalMessage, CancellationToken.None).ConfigureAwait(false);
                 }
 
@@ -198,7 +198,7 @@ internal sealed class OutgoingSubscription<T> : IBacklogOwner
     }
 
     /// <summary>Encodes the handshake response, a fixed marker for each supported protocol extension, and the message schema (layout).</summary>
-    private byte[] EncodeStartMessage()
+    private byte[] EncodeHandshakeResponse()
     {
         var handshake = new StreamHandshake(_producer.Context.NetworkId, _requestedStreamId);
         if (_producer.Context.Options.EmulatesRust)
@@ -210,9 +210,9 @@ internal sealed class OutgoingSubscription<T> : IBacklogOwner
 
     private async Task RunWriteLoopAsync(Queue<byte[]> preamble)
     {
-        var startMessage = EncodeStartMessage();
-        _preambleBytes = SharedFrame.HeaderLength + startMessage.Length;
-        await _link.SendRawAsync(startMessage, CancellationToken.None).ConfigureAwait(false);
+        var handshakeResponse = EncodeHandshakeResponse();
+        _preambleBytes = SharedFrame.HeaderLength + handshakeResponse.Length;
+        await _link.SendRawAsync(handshakeResponse, CancellationToken.None).ConfigureAwait(false);
         while (preamble.TryDequeue(out var message))
         {
             _preambleBytes += SharedFrame.HeaderLength + message.Length;
@@ -220,7 +220,7 @@ internal sealed class OutgoingSubscription<T> : IBacklogOwner
         }
 
         _producer.OnSubscriptionConnected(_channel);
-        _framedConnection?.OnConnected();
+        _protocolHooks?.OnConnected();
         StreamsLog.ConsumerConnected(_producer.Context.Logger, _producer.Name, _link.RemoteId);
         while (true)
         {
@@ -300,7 +300,7 @@ internal sealed class OutgoingSubscription<T> : IBacklogOwner
                 if (message.IsEmpty)
                     _producer.OnConsumerProgress(this);
                 else
-                    _framedConnection?.OnMessage(message.Span);
+                    _protocolHooks?.OnMessage(message.Span);
             }
         }
         catch (Exception error) when (error is OperationCanceledException or MosaikException)

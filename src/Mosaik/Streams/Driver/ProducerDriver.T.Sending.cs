@@ -186,7 +186,7 @@ internal sealed partial class ProducerDriver<T>
     /// <summary>Adds a message to the backlog of each subscription whose filter matches. The caller must hold the lock.</summary>
     private void Publish(T message, SharedFrame frame, ref PublishEffects effects)
     {
-        effects.IsUndelivered = _core.Publish(frame, _criteria.Evaluate(message), ref effects) == 0;
+        effects.IsUndelivered = _core.Publish(frame, _filters.Evaluate(message), ref effects) == 0;
         // Lagging subscriptions are skipped, and miss the message. UpdateDropped returns how many messages were missed since its last call.
         if (effects.SkippedCount > 0)
             foreach (var subscription in _subscriptions)

@@ -33,7 +33,7 @@ internal sealed partial class ProducerDriver<T> : ProducerDriver
     private readonly ChannelCounter _onlineCounter; // counts the channels that match the online condition
     private readonly ConditionSource _onlineSource; // wakes the callers that wait for the producer to go online or offline
     private readonly FanOutCore _core;
-    private readonly CriteriaTable<T> _criteria = new(); // the consumers' message filters, which the public API calls criteria
+    private readonly CriteriaTable<T> _filters = new(); // the consumers' message filters, which the public API calls criteria
     private readonly ConsumerGate? _authorizationGate; // rechecks each consumer from TryEnter until Leave; null if all are allowed
     private readonly LogLimiter _undeliveredLogLimiter;
     private readonly LinkedList<PendingSend<T>> _sendQueue = [];
@@ -132,7 +132,7 @@ internal sealed partial class ProducerDriver<T> : ProducerDriver
         var refusal = _core.ActiveCount >= _options.MaxConsumers ? CloseCode.NoCapacity : CompileFilter(criteria, out matcher);
         if (refusal is null && _authorizationGate is not null && !_authorizationGate.TryEnter(peer))
             refusal = CloseCode.NotAllowed;
-        refusal ??= await ServeAllowedAsync(link, peer.Entry, requestedStreamId, criteria, matcher, isAddressable).ConfigureAwait(false);
+        refusal ??= await ServeAuthorizedAsync(link, peer.Entry, requestedStreamId, criteria, matcher, isAddressable).ConfigureAwait(false);
         if (refusal is not { } code)
             return;
         _context.Metrics.OnSubscriptionRejected(Labels);
@@ -280,7 +280,7 @@ internal sealed partial class ProducerDriver<T> : ProducerDriver
             channel.SetUndelivered(undelivered.Count, undelivered.Bytes);
             missedCount += undelivered.Count;
 
-            _criteria.Remove(subscription.Backlog.FilterIndex);
+            _filters.Remove(subscription.Backlog.FilterIndex);
             _subscriptions.Remove(subscription);
             channel.SetDropped(reason == CloseCode.TooSlow ? missedCount : subscription.Backlog.DroppedCount);
 
@@ -369,7 +369,7 @@ internal sealed partial class ProducerDriver<T> : ProducerDriver
     }
 
     /// <summary>Registers an authorized consumer and runs its subscription. Returns a close code if the consumer is refused.</summary>
-    private async Task<CloseCode?> ServeAllowedAsync(
+    private async Task<CloseCode?> ServeAuthorizedAsync(
         Link link, PeerEntry peer, StreamId requestedStreamId, Criteria criteria, CriteriaMatcher<T>? matcher, bool isAddressable)
     {
         OutgoingSubscription<T> subscription;
@@ -382,7 +382,7 @@ internal sealed partial class ProducerDriver<T> : ProducerDriver
                 return _isClosed ? CloseCode.StreamNotFound : CloseCode.NoCapacity;
             }
 
-            var filterIndex = _criteria.Add(matcher);
+            var filterIndex = _filters.Add(matcher);
             subscription = new OutgoingSubscription<T>(this, link, peer, _core, requestedStreamId, criteria, filterIndex);
             _subscriptions.Add(subscription);
         }

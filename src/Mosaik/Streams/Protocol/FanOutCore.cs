@@ -55,7 +55,7 @@ internal sealed class FanOutCore
             if (_nextRecipients is not null)
                 return HasCapacityFor(_nextRecipients);
             if (_policy == LagPolicy.SlowProducer)
-                return AllHaveCapacity;
+                return AllHaveFreeSpace;
 
             // Normally one backlog with free space is enough. However, a subscription whose filter rarely matches always has free space, and
             // would disable backpressure. Backlogs are therefore weighted by MatchRate, the fraction of messages that they receive (0 to 1).
@@ -64,7 +64,7 @@ internal sealed class FanOutCore
             var maxFullRate = 0f;
             foreach (var backlog in _activeBacklogs)
             {
-                if (!IsBelowLimit(backlog))
+                if (!HasFreeSpace(backlog))
                     maxFullRate = Math.Max(maxFullRate, backlog.MatchRate);
                 else
                     availableRate += backlog.MatchRate;
@@ -86,7 +86,7 @@ internal sealed class FanOutCore
             TimeSpan? deadline = null;
             foreach (var backlog in _activeBacklogs)
             {
-                var blocksSenders = !IsBelowLimit(backlog) && (_nextRecipients is null || _nextRecipients.Contains(backlog));
+                var blocksSenders = !HasFreeSpace(backlog) && (_nextRecipients is null || _nextRecipients.Contains(backlog));
                 if (!blocksSenders)
                     continue;
                 var stalledAt = GetStallDeadline(backlog, blockedSince);
@@ -144,7 +144,7 @@ internal sealed class FanOutCore
             if (!isMatch)
                 continue;
             matchCount++;
-            if (IsLagging(backlog) || (_isBackpressureSuspended && !IsBelowLimit(backlog)))
+            if (IsLagging(backlog) || (_isBackpressureSuspended && !HasFreeSpace(backlog)))
             {
                 backlog.RecordMissed();
                 if (_policy == LagPolicy.Disconnect)
@@ -179,7 +179,7 @@ internal sealed class FanOutCore
         {
             if (!_activeBacklogs.Contains(backlog))
                 continue;
-            if (IsBelowLimit(backlog))
+            if (HasFreeSpace(backlog))
                 return true;
             isBlocked = true;
         }
@@ -264,7 +264,7 @@ internal sealed class FanOutCore
             for (var i = _activeBacklogs.Count - 1; i >= 0; i--)
             {
                 var backlog = _activeBacklogs[i];
-                if (IsBelowLimit(backlog) || now < GetStallDeadline(backlog, blockedSince))
+                if (HasFreeSpace(backlog) || now < GetStallDeadline(backlog, blockedSince))
                     continue;
                 _activeBacklogs.RemoveAt(i);
                 effects.AddWriterToDisconnect(backlog.Owner);
@@ -278,12 +278,12 @@ internal sealed class FanOutCore
     private TimeSpan GetStallDeadline(Backlog backlog, TimeSpan blockedSince) =>
         (backlog.LastProgressAt > blockedSince ? backlog.LastProgressAt : blockedSince) + _stallTimeout;
 
-    private bool AllHaveCapacity
+    private bool AllHaveFreeSpace
     {
         get
         {
             foreach (var backlog in _activeBacklogs)
-                if (!IsBelowLimit(backlog))
+                if (!HasFreeSpace(backlog))
                     return false;
             return true;
         }
@@ -296,7 +296,7 @@ internal sealed class FanOutCore
     private bool CanResumeBackpressure(Backlog backlog)
     {
         foreach (var other in _activeBacklogs)
-            if (!IsBelowLimit(other) && backlog.MatchRate < other.MatchRate / 2)
+            if (!HasFreeSpace(other) && backlog.MatchRate < other.MatchRate / 2)
                 return false;
         return true;
     }
@@ -307,7 +307,7 @@ internal sealed class FanOutCore
             _blockedSince = null;
     }
 
-    private bool IsBelowLimit(Backlog backlog) =>
+    private bool HasFreeSpace(Backlog backlog) =>
         backlog.Count == 0 || (backlog.Count < _bufferSize && backlog.Bytes < _maxBufferedBytes);
 
     /// <summary>

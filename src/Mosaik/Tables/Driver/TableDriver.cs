@@ -229,7 +229,7 @@ internal sealed class TableDriver
 
     private TableCore CreateCore() => new(Limits)
     {
-        CopiedValues = CopiedValues,
+        ValuesToShareWithLog = CopiedValues,
         OnRejected = (conflicts, condition) => Contention.OnTransactionRejected(conflicts, condition, Writer.LastCommitLatency),
         OnExpirationScheduled = (revision, isRelative) => _expiration.Ttls.OnExpirationScheduled(revision, isRelative, _core.Time, _context.Now),
     };

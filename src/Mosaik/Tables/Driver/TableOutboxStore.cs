@@ -64,7 +64,7 @@ internal sealed class TableOutboxStore(TableDriver driver, CollectionInstance in
             throw new ArgumentException("The work queue must have been opened on the same node as the table.", nameof(queue));
         options = OutboxOrigin.AddHeader(options, instance.Group.Definition.IdWithoutSafety); // records which table committed the job
         return TableOutbox.CreateWrite(
-            GetAddress(queue.Driver), OutboxForwarder.CreateRandomId(queue.Driver.Context), queue.EncodeJob(value, options));
+            GetAddress(queue.Driver), OutboxForwarder.CreateRandomId(queue.Driver.Context), queue.EncodeOutboxJob(value, options));
     }
 
     public OutboxForwarder StartForwarder()

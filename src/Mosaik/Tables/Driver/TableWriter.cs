@@ -31,7 +31,7 @@ internal sealed class TableWriter(TableDriver driver, CollectionInstance instanc
     private static readonly Proposal NoOp = new([], []);
 
     private CommandNumber _commandNumber;
-    private int _proposalCount;
+    private int _batchProposalCount;
     private Term _sentInTerm;
     private TimeSpan _renewLeaseAt;
     private bool _isRetrying, _needsLease;
@@ -165,13 +165,13 @@ internal sealed class TableWriter(TableDriver driver, CollectionInstance instanc
     private void FillBatch(out PendingCall? clearCall)
     {
         clearCall = null;
-        _proposalCount = 0;
+        _batchProposalCount = 0;
         long bytes = 0, rows = 0;
-        while (Calls.NextRequest is { } call && _proposalCount + call.Proposals.Length <= TableLimits.MaxBatchProposals)
+        while (Calls.NextRequest is { } call && _batchProposalCount + call.ProposalsToSend.Length <= TableLimits.MaxBatchProposals)
         {
-            bytes += call.Proposal.CountBytes();
-            rows += call.Proposal.CountReadRows() + call.Proposal.Writes.Length;
-            var isClear = ReferenceEquals(call.Proposal, ClearSentinel);
+            bytes += call.CombinedProposal.CountBytes();
+            rows += call.CombinedProposal.CountReadRows() + call.CombinedProposal.Writes.Length;
+            var isClear = ReferenceEquals(call.CombinedProposal, ClearSentinel);
             var exceedsLimits = bytes > MaxBatchBytes || rows > TableLimits.MaxTransactionRows;
             var needsNewBatch = exceedsLimits || isClear || clearCall is not null;
             var previousBatchCount = Calls.BatchCount;
@@ -182,8 +182,8 @@ internal sealed class TableWriter(TableDriver driver, CollectionInstance instanc
             Calls.MoveNextToBatch();
             if (Calls.BatchCount == previousBatchCount)
                 continue; // the call was canceled, and has failed instead
-            call.FirstProposalIndex = _proposalCount;
-            _proposalCount += call.Proposals.Length;
+            call.FirstProposalIndex = _batchProposalCount;
+            _batchProposalCount += call.ProposalsToSend.Length;
         }
     }
 
@@ -193,10 +193,10 @@ internal sealed class TableWriter(TableDriver driver, CollectionInstance instanc
         lock (SyncRoot)
         {
             _isRetrying = isRetry;
-            var proposals = new Proposal[_proposalCount];
+            var proposals = new Proposal[_batchProposalCount];
             Array.Fill(proposals, NoOp);
             foreach (var activeCall in Calls.BuildBatch<PendingCall?>(static call => call.IsChainCanceled ? null : call, noOp: null))
-                activeCall?.Proposals.CopyTo(proposals, activeCall.FirstProposalIndex);
+                activeCall?.ProposalsToSend.CopyTo(proposals, activeCall.FirstProposalIndex);
             if (proposals is [var singleProposal] && ReferenceEquals(singleProposal, ClearSentinel))
                 return new TableCommand.Clear();
             var batch = new TableCommand.Batch(_commandNumber, proposals);
@@ -228,11 +228,11 @@ internal sealed class TableWriter(TableDriver driver, CollectionInstance instanc
         Proposal proposal, TransactionChain? chain, TaskScheduler scheduler, CancellationToken callerToken, CancellationToken historyDiscarded)
         : SessionRequest
     {
-        public Proposal Proposal { get; } = proposal;
+        public Proposal CombinedProposal { get; } = proposal;
 
         public TransactionChain? Chain { get; } = chain;
 
-        public Proposal[] Proposals { get; } = chain?.CreateProposals() ?? [proposal];
+        public Proposal[] ProposalsToSend { get; } = chain?.CreateProposals() ?? [proposal];
 
         public int FirstProposalIndex { get; set; }
 

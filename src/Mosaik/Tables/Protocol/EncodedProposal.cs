@@ -135,7 +135,7 @@ internal readonly ref struct EncodedWrite
         if (SortKey.Length > TableLimits.MaxSortKeyBytes || LifetimeMilliseconds is < 0 or > AgreedClock.MaxTimestamp)
             return false;
         if (Kind == WriteKind.Enqueue)
-            return Content.Length is > TableOutbox.IdBytes and <= TableLimits.MaxValueBytes; // a job id, followed by the job
+            return Content.Length is > TableOutbox.RowIdBytes and <= TableLimits.MaxValueBytes; // a job id, followed by the job
         if (Kind != WriteKind.Set)
             return Content.IsEmpty;
         var reader = new PostcardReader(Content, PostcardForm.Canonical);

@@ -70,7 +70,7 @@ internal sealed partial class TableCore(TableLimits limits)
     public IReadOnlyDictionary<ulong, ulong> Leases => _leases;
 
     /// <summary>If set, collects the contents of written rows, so that the Raft log can share these bytes instead of keeping a copy.</summary>
-    public List<ReadOnlyMemory<byte>>? CopiedValues { get; init; }
+    public List<ReadOnlyMemory<byte>>? ValuesToShareWithLog { get; init; }
 
     private Dictionary<byte[], TableItem>.AlternateLookup<ReadOnlySpan<byte>> TombstonesBySpan =>
         _tombstones.GetAlternateLookup<ReadOnlySpan<byte>>();
@@ -144,10 +144,10 @@ internal sealed partial class TableCore(TableLimits limits)
                 UpdateRowsUpToLimit(() => _byOwner.FindFirstByRank(release.Owner), Expire);
                 break;
             case TableCommand.Copy copy: // a migration copies a row from an older collection
-                CopyRow(copy.Write);
+                WriteMigratedRow(copy.Write);
                 break;
             case TableCommand.CopyExpiring expiringCopy:
-                CopyRow(expiringCopy.Write);
+                WriteMigratedRow(expiringCopy.Write);
                 break;
             case TableCommand.Clear:
                 while (Count > 0)
@@ -173,7 +173,7 @@ internal sealed partial class TableCore(TableLimits limits)
         var reply = new byte[proposalCount * sizeof(ulong)];
         for (var i = 0; i < proposalCount; i++)
         {
-            var outcome = Commit(new EncodedProposal(ref reader, batch), session);
+            var outcome = ApplyTransaction(new EncodedProposal(ref reader, batch), session);
             BinaryPrimitives.WriteUInt64LittleEndian(reply.AsSpan(i * sizeof(ulong)), outcome is { } revision ? revision + 1 : 0);
         }
 
@@ -183,7 +183,7 @@ internal sealed partial class TableCore(TableLimits limits)
     }
 
     /// <summary>Applies a transaction. Returns its revision, 0 if it changed no row, or null if a condition failed.</summary>
-    private ulong? Commit(EncodedProposal proposal, ulong session)
+    private ulong? ApplyTransaction(EncodedProposal proposal, ulong session)
     {
         if (NextExpiry <= Time)
             ExpireAccessedRows(proposal);
@@ -212,7 +212,7 @@ internal sealed partial class TableCore(TableLimits limits)
         return revision ?? 0;
     }
 
-    private void CopyRow(RowWrite write)
+    private void WriteMigratedRow(RowWrite write)
     {
         if (NextExpiry <= Time)
             ExpireOverdueRows(ReadCondition.FromKey(write.SortKey, revision: 0));
@@ -232,7 +232,7 @@ internal sealed partial class TableCore(TableLimits limits)
         // per version instead of one per batch, which slows down the garbage collector.
         var isInsert = Count > previousCount;
         if (write.Kind == WriteKind.Set && (isInsert || row.Size >= MinUpdateBytesToShareWithLog))
-            CopiedValues?.Add(row.Content);
+            ValuesToShareWithLog?.Add(row.Content);
         if (row.ExpiresAt != 0)
             OnExpirationScheduled?.Invoke(row.Revision, write.Lifetime == LifetimeKind.Duration);
         return revision;

@@ -20,11 +20,11 @@ namespace Mosaik.Tables.Protocol;
 /// </remarks>
 internal sealed class TableKeyEncoder
 {
-    private const int MaxNodes = 256;
+    private const int MaxVisitedTypes = 256;
 
     private readonly Field[] _fields;
     private readonly List<PostcardConverter?>? _converters; // by type index; null if only the layout is known, not the .NET types
-    private int _nodeCount;
+    private int _visitedTypeCount;
 
     /// <exception cref="NotSupportedException">The type cannot be ordered.</exception>
     public TableKeyEncoder(Layout layout, int typeIndex, List<PostcardConverter?>? converters = null)
@@ -43,7 +43,7 @@ internal sealed class TableKeyEncoder
     public bool HasSignedEnums { get; private set; }
 
     /// <summary>Whether the key is a single string or byte array. A prefix can then match part of the string instead of whole fields.</summary>
-    private bool IsSingleString => _fields is [{ Name: "string" or "bytes" }];
+    private bool IsSingleString => _fields is [{ TypeName: "string" or "bytes" }];
 
     /// <exception cref="NotSupportedException">The type cannot be ordered.</exception>
     public static TableKeyEncoder Create<T>()
@@ -105,7 +105,7 @@ internal sealed class TableKeyEncoder
         return (new KeyBound(lowerBound, []), new KeyBound(upperBound, []));
     }
 
-    private static string FormatFieldTypes(Field[] fields) => string.Concat(fields.Select(static field => $"[{field.Name}]"));
+    private static string FormatFieldTypes(Field[] fields) => string.Concat(fields.Select(static field => $"[{field.TypeName}]"));
 
     private static bool Write(Field[] fields, ref PostcardReader reader, ref PostcardWriter writer, List<int>? signedEnumOffsets)
     {
@@ -176,7 +176,7 @@ internal sealed class TableKeyEncoder
 
     private Field[] CreateFields(Layout layout, int typeIndex)
     {
-        if (++_nodeCount > MaxNodes)
+        if (++_visitedTypeCount > MaxVisitedTypes)
             throw new NotSupportedException("The type is recursive, or has more than 256 members.");
         var node = layout.Nodes[typeIndex];
         if (node.Kind == NodeKind.Record)
@@ -210,7 +210,7 @@ internal sealed class TableKeyEncoder
         return [field with { IsSignedEnum = isSigned }];
     }
 
-    private sealed record Field(string Name, Transcoder Write, bool IsSignedEnum = false);
+    private sealed record Field(string TypeName, Transcoder Write, bool IsSignedEnum = false);
 
     private static class EncoderCache<T>
     {

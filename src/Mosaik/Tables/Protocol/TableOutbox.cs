@@ -20,7 +20,7 @@ namespace Mosaik.Tables.Protocol;
 internal sealed class TableOutbox
 {
     public const int RequiredFeatureLevel = 3; // the version of the table's command set that supports the outbox
-    public const int IdBytes = 16;
+    public const int RowIdBytes = 16;
 
     /// <summary>The first byte of the outbox's snapshot chunks. A chunk of ordinary table rows starts with a count that is never 0.</summary>
     public const byte ChunkMarker = 0;
@@ -41,9 +41,9 @@ internal sealed class TableOutbox
     /// <summary>Encodes a job as a table write. The sort key holds the queue's address. The content is the row's random id, then the job.</summary>
     public static RowWrite CreateWrite(string queue, UInt128 id, byte[] job)
     {
-        var content = new byte[IdBytes + job.Length];
+        var content = new byte[RowIdBytes + job.Length];
         BinaryPrimitives.WriteUInt128LittleEndian(content, id);
-        job.CopyTo(content, IdBytes);
+        job.CopyTo(content, RowIdBytes);
         return new RowWrite(WriteKind.Enqueue, Encoding.UTF8.GetBytes(queue), content);
     }
 
@@ -53,7 +53,7 @@ internal sealed class TableOutbox
     {
         // A replicated state machine must be deterministic, so a new cursor reuses the first row's random id as the outbox's id.
         var rowId = BinaryPrimitives.ReadUInt128LittleEndian(write.Content);
-        var row = new OutboxRow(rowId, time, write.Content[IdBytes..]);
+        var row = new OutboxRow(rowId, time, write.Content[RowIdBytes..]);
         Append(GetQueueAddress(write), initialCursor: new OutboxCursor(rowId, Token: 0), [row]);
     }
 

@@ -20,7 +20,7 @@ public sealed class HistoryRuleTests
 
     private static IEnumerable<HistoryClaim> All =>
         from history in (GroupHistory?[])
-            [null, Blue, Green, Upgraded, UpgradedAgain, Restored with { IsUnconfirmedRestore = true }, RestoredUnnamed, Blue.Supersede([Green.Id]), Green.Supersede([Blue.Id]), Green.Fence(Blue.Id)]
+            [null, Blue, Green, Upgraded, UpgradedAgain, Restored with { IsUnconfirmedRestore = true }, RestoredUnnamed, Blue.ConfirmAndSupersede([Green.Id]), Green.ConfirmAndSupersede([Blue.Id]), Green.WithFence(Blue.Id)]
         from flags in Enumerable.Range(0, 16)
         from voters in (GroupMember[][])[[], Members[..2], Members[1..3], Members[3..]]
         select new HistoryClaim(
@@ -93,7 +93,7 @@ public sealed class HistoryRuleTests
     [Fact]
     public void A_member_that_missed_the_resolution_cannot_bring_the_fence_back()
     {
-        var (fenced, kept) = (Green.Fence(Blue.Id), Green.Fence(Blue.Id).Supersede([Blue.Id]));
+        var (fenced, kept) = (Green.WithFence(Blue.Id), Green.WithFence(Blue.Id).ConfirmAndSupersede([Blue.Id]));
         Assert.Equal(Blue.Id, Green.Merge(fenced).FencedBy);
         Assert.Same(kept, kept.Merge(fenced));
         Assert.Null(fenced.Merge(kept).FencedBy);

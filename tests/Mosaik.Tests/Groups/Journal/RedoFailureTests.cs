@@ -83,7 +83,7 @@ public sealed class RedoFailureTests : IDisposable
 
         await _world.World.DelayAsync(60);
         if (isReleased)
-            _flusher.Stop();
+            _flusher.StopSharing();
         RunJobs();
         _disk.FileInUse = null;
         await _world.World.DelayAsync(60);
@@ -108,7 +108,7 @@ public sealed class RedoFailureTests : IDisposable
         var state = HardState.Empty with { Term = new Term(++_term) };
         _pending += _writers.Count;
         foreach (var (id, writer) in _writers)
-            _flusher.Start(new BatchRequest(id, writer, new JournalJob.Append(new JournalBatch(), state), new Lock(), job => _pending -= job.Error is null ? 1 : 0));
+            _flusher.StartBatch(new BatchRequest(id, writer, new JournalJob.Append(new JournalBatch(), state), new Lock(), job => _pending -= job.Error is null ? 1 : 0));
     }
 
     private void RunJobs()

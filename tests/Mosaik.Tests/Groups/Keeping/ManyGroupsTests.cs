@@ -45,7 +45,7 @@ public sealed class ManyGroupsTests
             await world.DelayAsync(1);
             Assert.InRange(changes, 1, Maps / 5);
             Assert.All(maps[..Maps], map => Assert.All(
-                nodes[1].Groups.Context.Definitions.Peers.Find(nodes[0].Groups.Context.Definitions.Find(map.GroupId)!.Context.Definition, includeInferred: false),
+                nodes[1].Groups.Context.Definitions.PeerDefinitionCache.Find(nodes[0].Groups.Context.Definitions.Find(map.GroupId)!.Context.Definition, includeInferred: false),
                 static sighting => Assert.True(sighting.HasFlags(Mosaik.Groups.Protocol.Definitions.GroupStateFlags.Bootstrapped))));
         });
     }

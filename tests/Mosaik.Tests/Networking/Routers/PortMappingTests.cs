@@ -83,7 +83,7 @@ public sealed class PortMappingTests
         var router = new MappingRouter(protocol) { Lifetime = seconds };
         router.Exchange();
         Assert.Null(router.Core.MappedAddress);
-        Assert.Equal(PortMappingCore.InitialDelay, router.Next());
+        Assert.Equal(PortMappingCore.InitialRetryDelay, router.Next());
     }
 
     [Fact]
@@ -133,7 +133,7 @@ public sealed class PortMappingTests
         while (answers > 0)
         {
             router.Requests.Clear();
-            Assert.InRange(router.Next(), TimeSpan.FromSeconds(5), PortMappingCore.MaxDelay);
+            Assert.InRange(router.Next(), TimeSpan.FromSeconds(5), PortMappingCore.MaxRetryDelay);
             Assert.True(router.Core.MappedAddress is null || (router.Core.MappedAddress.Port > 0 && router.Core.MappedAddress.Address.Equals(router.Address)));
         }
     }

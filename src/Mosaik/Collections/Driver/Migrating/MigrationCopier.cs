@@ -80,7 +80,7 @@ internal sealed class MigrationCopier(
             var isRestoredWithoutRecord = IsTargetRestored && record is null;
             var isCompleteCopy = isRestoredWithoutRecord && isSealed && target.ContainsRevision((ulong)Convert(source).Count);
             if (sourceState.Items.Count > 0 && !isCompleteCopy)
-                ThrowUnlessTargetMayLackItems();
+                ThrowUnlessMissingItemsAreAccepted();
             await CompleteWithoutCopyAsync(sourceState, isCompleteCopy, progressRegister, storedRecord, cancellationToken).ConfigureAwait(false);
             return null;
         }
@@ -116,7 +116,7 @@ internal sealed class MigrationCopier(
                 return null;
         }
 
-        await WriteAsync(commands, term, cancellationToken).ConfigureAwait(false);
+        await WriteRemainingCommandsAsync(commands, term, cancellationToken).ConfigureAwait(false);
 
         // 5. Mark the record as complete, unless the source has changed meanwhile. A complete record holds the digest of the source instead
         // of the commands, so that nodes can detect later writes to the source.
@@ -149,7 +149,7 @@ internal sealed class MigrationCopier(
     }
 
     // With IgnoreLateWrites, the operator accepts that a restored target lacks some of the source's items.
-    private void ThrowUnlessTargetMayLackItems()
+    private void ThrowUnlessMissingItemsAreAccepted()
     {
         if (IsTargetRestored && target.Options.IgnoreLateWrites)
             return;
@@ -184,7 +184,7 @@ internal sealed class MigrationCopier(
         await target.Group.ExecuteAsLeaderAsync([encodeClear(default(Unit))], term, cancellationToken).ConfigureAwait(false);
     }
 
-    private async Task WriteAsync(List<byte[]> commands, Term term, CancellationToken cancellationToken)
+    private async Task WriteRemainingCommandsAsync(List<byte[]> commands, Term term, CancellationToken cancellationToken)
     {
         // Each command adds one item, so the target's item count is the position at which to resume.
         for (var next = target.State.Items.Count; next < commands.Count;)

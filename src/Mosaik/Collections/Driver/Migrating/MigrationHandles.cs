@@ -39,7 +39,7 @@ internal sealed record MigrationHandles(CollectionReader Source, RegisterReader<
     {
         // Every peer advertises the Raft groups that it has open, one per collection. Writers are voters, and readers are learners.
         // Suspended means that the peer keeps the group offline. Inferred means that the peer advertises only the group's id.
-        var advertisedGroups = context.Definitions.Peers;
+        var advertisedGroups = context.Definitions.PeerDefinitionCache;
         var peersWithMigration = advertisedGroups.Find(ProgressRegister.SharedInstance.Group.Definition, includeInferred: false)
             .Where(static group => !group.HasFlags(GroupStateFlags.Suspended))
             .Select(static group => group.Peer);

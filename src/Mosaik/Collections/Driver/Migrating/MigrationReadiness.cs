@@ -18,7 +18,7 @@ namespace Mosaik.Collections.Driver.Migrating;
 internal sealed class MigrationReadiness(CollectionInstance target, MigrationHandles handles, MigrationGate gate) : IReadinessComponent
 {
     private volatile MigrationStep _step = MigrationStep.VerifySourceName;
-    private volatile string? _warning;
+    private volatile string? _lateWritesWarning;
     private volatile bool _ignoresDependencies;
 
     public string Kind => "migration to"; // followed by Name in messages
@@ -30,7 +30,7 @@ internal sealed class MigrationReadiness(CollectionInstance target, MigrationHan
     public MigrationStep Step { get => _step; set => _step = value; }
 
     /// <summary>A message if the source was written after it had been copied, but the target still serves calls. Otherwise null.</summary>
-    public string? Warning { get => _warning; set => _warning = value; }
+    public string? LateWritesWarning { get => _lateWritesWarning; set => _lateWritesWarning = value; }
 
     public void IgnoreDependencies() => _ignoresDependencies = true;
 
@@ -41,7 +41,7 @@ internal sealed class MigrationReadiness(CollectionInstance target, MigrationHan
             return ComponentReadiness.NotReady($"has stopped: {gate.ClosedReason}");
         if (_ignoresDependencies)
         {
-            return Warning is { } warning
+            return LateWritesWarning is { } warning
                 ? new ComponentReadiness(ComponentState.AwaitingReplicas, $"needs attention: {warning}") { IsOnlyWarning = true }
                 : ComponentReadiness.Ready;
         }
@@ -72,7 +72,7 @@ internal sealed class MigrationReadiness(CollectionInstance target, MigrationHan
     /// <summary>Returns a finding (a problem for the node's status report) if the migration blocks calls or has missed late writes.</summary>
     public IEnumerable<Finding> ReadFindings()
     {
-        var warning = Warning;
+        var warning = LateWritesWarning;
         if (gate.IsOpen && warning is null)
             return [];
         var name = target.Options.Secret is null ? Name : $"{target.Group.Id:S}"; // the name of a collection with a secret is private

@@ -33,7 +33,7 @@ internal sealed class MigrationSource(CollectionReader source, GroupsContext con
     private CollectionInstance Instance => source.SharedInstance;
 
     // A definition is a group's name and settings. includeInferred also matches peers that announce only the group's id.
-    private bool IsBootstrappedOnAnyPeer => context.Definitions.Peers.Find(Instance.Group.Definition, includeInferred: true)
+    private bool IsBootstrappedOnAnyPeer => context.Definitions.PeerDefinitionCache.Find(Instance.Group.Definition, includeInferred: true)
         .Exists(static peer => peer.HasFlags(GroupStateFlags.Bootstrapped));
 
     // While offline, an empty replica may just be lagging, so the source must also be absent on the peers.
@@ -77,7 +77,7 @@ internal sealed class MigrationSource(CollectionReader source, GroupsContext con
 
         var onDisk = (_similarStoredGroups ?? []).Where(group => openGroups.Find(group.Id) is null)
             .Select(static group => $"the data directory has {group.Name ?? $"{group.Id:S}"}");
-        var onPeers = openGroups.Peers.FindByDescription(description)
+        var onPeers = openGroups.PeerDefinitionCache.FindByDescription(description)
             .Where(group => group.HasFlags(GroupStateFlags.Bootstrapped) && openGroups.Find(group.Id) is null)
             .Select(static group => $"{group.Peer:N} has a collection");
         return onDisk.Concat(onPeers).FirstOrDefault();

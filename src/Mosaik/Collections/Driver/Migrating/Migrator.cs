@@ -40,7 +40,7 @@ internal sealed class Migrator : IAsyncDisposable
     /// <summary>
     /// How long a starting application may take to open its next collection, such as the progress register after the target.
     /// </summary>
-    private static readonly TimeSpan AnnouncementTimeout = TimeSpan.FromSeconds(3);
+    private static readonly TimeSpan StartupGracePeriod = TimeSpan.FromSeconds(3);
 
     private readonly CollectionInstance _target;
     private readonly MigrationCopier _copier;
@@ -204,7 +204,7 @@ internal sealed class Migrator : IAsyncDisposable
             Progress = record,
             IsProgressRegisterOnline = handles.ProgressRegister.When.Online().IsMet,
             IsSourceOnline = handles.Source.When.Online().IsMet,
-            HasLateWrites = hasLateWrites,
+            HasSourceChangedSinceCopy = hasLateWrites,
             MustSealSource = !isSealed && !AllowsSourceWrites && MigrationSource.CanBeSealed(handles.Source),
             IsRestoredWithoutSource = isRestoredWithoutSource,
             IsTargetOnline = _target.Group.IsOnline,
@@ -214,7 +214,7 @@ internal sealed class Migrator : IAsyncDisposable
             IsTargetEmpty = _copier.CanTargetReceiveCopy,
             HasUnawareSourceWriters = sourceWriters.Count > 0,
             HasUnawareTargetWriters = targetWriters.Count > 0,
-            AreTargetWritersRecent = _targetWriterFirstSeenAt.Values.All(firstSeenAt => _context.Now - firstSeenAt < AnnouncementTimeout),
+            AreUnawareTargetWritersRecent = _targetWriterFirstSeenAt.Values.All(firstSeenAt => _context.Now - firstSeenAt < StartupGracePeriod),
         }.GetNextStep();
         await ExecuteStepAsync(step, handles, [.. sourceWriters.Union(targetWriters)]).ConfigureAwait(false);
         if (isRestoredWithoutSource && Gate.IsOpen)
@@ -227,9 +227,9 @@ internal sealed class Migrator : IAsyncDisposable
         var hasLostSeal = record is { KeepsSourceSealed: true } && !isSealed;
         if (hasLostSeal && !AllowsSourceWrites && _target.Group.IsOnline)
             await _source.RequestSealAsync().ConfigureAwait(false);
-        if (hasLateWrites && _readiness.Warning is null)
+        if (hasLateWrites && _readiness.LateWritesWarning is null)
             CollectionsLog.LateWrites(_logger, _target.StoreId, SourceId);
-        _readiness.Warning = hasLateWrites ? LateWritesReason : null;
+        _readiness.LateWritesWarning = hasLateWrites ? LateWritesReason : null;
         if (record is { IsComplete: true })
             return;
         if (handles.ProgressRegister is Register<string> register && register.When.Online().IsMet && handles.Source.When.Online().IsMet)
@@ -247,7 +247,7 @@ internal sealed class Migrator : IAsyncDisposable
 
         // Wait before reporting a wrong source name, because the application may still be starting and about to open the similar
         // collection.
-        if (Elapsed < AnnouncementTimeout)
+        if (Elapsed < StartupGracePeriod)
         {
             BlockCalls(MigrationStep.VerifySourceName, $"this node is looking for its source {SourceId:N}");
             return true;

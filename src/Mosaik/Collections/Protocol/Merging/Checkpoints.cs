@@ -29,7 +29,7 @@ internal sealed class Checkpoints(SnapshotSyncOptions options)
     private long _appliedBytesAtLastCheckpoint;
 
     /// <summary>Takes a checkpoint if one is due, and saves the entries of pinned checkpoints before the log is compacted.</summary>
-    public void Advance(CollectionState state, long appliedBytes, ILogStore log, LogIndex compactionIndex, TimeSpan now)
+    public void OnCommitted(CollectionState state, long appliedBytes, ILogStore log, LogIndex compactionIndex, TimeSpan now)
     {
         if (IsCheckpointDue(state.Revision, appliedBytes, compactionIndex))
         {
@@ -87,7 +87,7 @@ internal sealed class Checkpoints(SnapshotSyncOptions options)
     /// Called when a snapshot replaces the local log, as on the losing side of a partition. Keeps only the pinned checkpoints up to the fork
     /// point. <paramref name="remoteSuffix"/> holds that point and the winning log's later entries. If it is null, all checkpoints are dropped.
     /// </summary>
-    public void Rewind(LogSuffix? remoteSuffix, ILogStore log, TimeSpan now)
+    public void OnLogReplaced(LogSuffix? remoteSuffix, ILogStore log, TimeSpan now)
     {
         var (forkIndex, suffix) = remoteSuffix ?? new LogSuffix(0, []); // suffix: the winning log's entries after the fork point
         _checkpoints.RemoveAll(c => remoteSuffix is null || c.Index > forkIndex);
@@ -118,7 +118,7 @@ internal sealed class Checkpoints(SnapshotSyncOptions options)
     /// Stores the checkpoint that this node received when it joined. A new node does not know which members are unreachable or when they
     /// return. It therefore pins the checkpoint under its own id, for the maximum time.
     /// </summary>
-    public void Inherit(CollectionState state, LogSuffix suffix, PeerId localPeer, TimeSpan now)
+    public void OnJoined(CollectionState state, LogSuffix suffix, PeerId localPeer, TimeSpan now)
     {
         _checkpoints = [new(state, TimeSpan.MinValue) { SavedEntries = suffix.Entries }];
         _checkpoints[0].Pin(localPeer, now + MaxPartitionDuration);

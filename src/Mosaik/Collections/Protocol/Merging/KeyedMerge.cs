@@ -35,7 +35,7 @@ internal abstract class KeyedMerge(CollectionCore core, PeerId localPeer, MergeS
 
     // Keys whose pending changes may commit after an application command that depends on them, for example because the batch of
     // prerequisites was full. Such a command may see a different value than its caller saw in the preview.
-    private readonly HashSet<ulong> _unorderedKeyHashes = [];
+    private readonly HashSet<ulong> _lateChangeKeyHashes = [];
 
     // Hashes of the values that the application has overwritten since the merge began. SupersededValues covers the time before the merge.
     private readonly HashSet<UInt128> _valuesOverwrittenDuringMerge = [];
@@ -70,7 +70,7 @@ internal abstract class KeyedMerge(CollectionCore core, PeerId localPeer, MergeS
         foreach (var key in changes.Select(static change => change.LatestItem))
         {
             if (batch.IsFull)
-                _unorderedKeyHashes.Add(HashKey(key));
+                _lateChangeKeyHashes.Add(HashKey(key));
             else if (!_prerequisiteKeyHashes.Contains(HashKey(key)) && TryAddToBatch(batch, key))
                 _prerequisiteKeyHashes.Add(HashKey(key));
         }
@@ -213,8 +213,8 @@ internal abstract class KeyedMerge(CollectionCore core, PeerId localPeer, MergeS
     /// </summary>
     protected override void OnCommitted(AppliedEntry entry, bool mayBeFromMerge)
     {
-        if (!entry.IsMergeCommand && _unorderedKeyHashes.Count > 0)
-            OverrideUnorderedChanges(entry);
+        if (!entry.IsMergeCommand && _lateChangeKeyHashes.Count > 0)
+            OverrideLateChanges(entry);
 
         foreach (var change in Core.GetChanges(entry.Before, entry.After))
         {
@@ -232,7 +232,7 @@ internal abstract class KeyedMerge(CollectionCore core, PeerId localPeer, MergeS
                 // excludes write-once values, for which that is impossible.
                 PostponeTakeover();
                 _pendingKeys.Enqueue(key);
-                _unorderedKeyHashes.Add(HashKey(key));
+                _lateChangeKeyHashes.Add(HashKey(key));
                 continue;
             }
             else if (!StoredItem.AreEqual(change.Before, previewValue))
@@ -247,12 +247,12 @@ internal abstract class KeyedMerge(CollectionCore core, PeerId localPeer, MergeS
 
     // An application command may write the value that the committed state already has. It then causes no committed change, but must
     // still override the pending change in the preview.
-    private void OverrideUnorderedChanges(AppliedEntry entry)
+    private void OverrideLateChanges(AppliedEntry entry)
     {
         foreach (var change in Simulate(entry.Command, GetPreview(revision: 0)))
         {
             var key = change.LatestItem;
-            if (StoredItem.AreEqual(change.After, Core.Find(CommittedItems, key)) && _unorderedKeyHashes.Contains(HashKey(key)))
+            if (StoredItem.AreEqual(change.After, Core.Find(CommittedItems, key)) && _lateChangeKeyHashes.Contains(HashKey(key)))
                 ApplyToPreview(entry, key, change.After);
         }
     }
@@ -270,7 +270,7 @@ internal abstract class KeyedMerge(CollectionCore core, PeerId localPeer, MergeS
     {
         if (!entry.IsMergeCommand && !StoredItem.AreEqual(Core.Find(key), value))
             _valuesOverwrittenDuringMerge.Add(HashKeyAndValue(key, Core.Find(key)));
-        _unorderedKeyHashes.Remove(HashKey(key));
+        _lateChangeKeyHashes.Remove(HashKey(key));
         Core.Put(key, value);
     }
 
@@ -280,7 +280,7 @@ internal abstract class KeyedMerge(CollectionCore core, PeerId localPeer, MergeS
         for (var remainingCount = _pendingKeys.Count; remainingCount > 0; remainingCount--)
         {
             var key = _pendingKeys.Dequeue();
-            if (IsPending(key) && IsResolvedByOtherMerge(key, mergedEntries) && !_unorderedKeyHashes.Contains(HashKey(key)))
+            if (IsPending(key) && IsResolvedByOtherMerge(key, mergedEntries) && !_lateChangeKeyHashes.Contains(HashKey(key)))
             {
                 Report.OnPendingChangeReplaced(Core.Find(key), Core.Find(CommittedItems, key));
                 Core.Put(key, Core.Find(CommittedItems, key));

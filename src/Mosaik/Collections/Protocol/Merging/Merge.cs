@@ -42,7 +42,7 @@ internal abstract class Merge(CollectionCore core, PeerId localPeer, MergeScope 
     /// </summary>
     private static readonly TimeSpan TakeoverTimeout = TimeSpan.FromSeconds(3);
 
-    private bool _isClaimed = scope.IsClaimed; // whether there is a proposer, which may have started before this merge was created
+    private bool _isClaimed = scope.IsClaimedByOtherMember; // whether there is a proposer, which may have started before this merge was created
     private PeerId? _proposer; // null if there is none, or if this member has not seen the proposer's marker
     private TimeSpan? _takeoverAt;
     private bool _isLastProposalInDoubt;

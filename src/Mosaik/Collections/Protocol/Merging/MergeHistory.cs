@@ -86,7 +86,7 @@ internal sealed class MergeHistory(Func<CollectionCore> createCore, PeerId local
     /// <summary>Called when the commit index advances, before the log is compacted up to <paramref name="compactionIndex"/>.</summary>
     public void OnCommitted(ISyncHost host, LogIndex compactionIndex)
     {
-        Checkpoints.Advance(_state, _appliedBytes, host.Log, compactionIndex, host.Now);
+        Checkpoints.OnCommitted(_state, _appliedBytes, host.Log, compactionIndex, host.Now);
         Estimator.OnCommitted(host);
     }
 
@@ -132,7 +132,7 @@ internal sealed class MergeHistory(Func<CollectionCore> createCore, PeerId local
             merge.OnLeaderLost();
         _lastSubmitTerm = host.Term;
         if (merge.BuildPrerequisites(command.ToArray(), _state) is { Count: > 0 } commands)
-            host.ProposeBeforeCurrentCall([.. commands]);
+            host.ProposeBeforeCurrentWrite([.. commands]);
         return true;
     }
 
@@ -229,9 +229,9 @@ internal sealed class MergeHistory(Func<CollectionCore> createCore, PeerId local
         Invariant.Always(installation.Merge is not null || ActiveMerge is null, "a snapshot does not discard a merge in progress");
         Estimator.OnLogReplaced(lastIncluded, isSameHistory: installation.Merge is null && !host.Committed.Index.IsZero);
         if (installation.ConfirmedSuffix is { UndoCommands: not null } suffix)
-            Checkpoints.Inherit(suffix.RebuildStateAtFork(createCore(), installation.Items), suffix, localPeer, host.Now);
+            Checkpoints.OnJoined(suffix.RebuildStateAtFork(createCore(), installation.Items), suffix, localPeer, host.Now);
         else
-            Checkpoints.Rewind(installation.ConfirmedSuffix, host.Log, host.Now);
+            Checkpoints.OnLogReplaced(installation.ConfirmedSuffix, host.Log, host.Now);
     }
 
     /// <summary>Records an installed snapshot, and starts its merge. Returns the state that readers see.</summary>

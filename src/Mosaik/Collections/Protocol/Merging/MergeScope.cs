@@ -46,15 +46,15 @@ internal sealed class MergeScope
         // Decide what this merge claims, and whether another member has claimed some of the missing entries first.
         var openClaims = local.ClaimedEntries.Except(local.MergedEntries); // merges into the local log that never finished
         EntriesToClaim = VersionVector.Union(openClaims.Except(RemoteEntries), MissingEntries);
-        IsClaimed = remote.ClaimedEntries.Except(remote.MergedEntries).SharesTermWith(MissingEntries);
+        IsClaimedByOtherMember = remote.ClaimedEntries.Except(remote.MergedEntries).SharesTermWith(MissingEntries);
 
         // With three sides, the changes of a third log may have been merged into both the local and the remote log. To detect that, find
         // what the local log may have imported since the fork point. If it has no newer marker, only its unfinished merges qualify.
         var hasMarkerSinceFork = local.LastMarkerIndex > ForkIndex;
         var claimedEntries = hasMarkerSinceFork ? local.ClaimedEntries : openClaims;
         var importedEntries = VersionVector.Union(claimedEntries, inheritedEntries);
-        OverlapsOtherMerge = IsClaimed || importedEntries.SharesTermWith(RemoteEntries) || importedEntries.SharesTermWith(remote.ClaimedEntries);
-        NeedsVersions = unfinishedScope is not null
+        OverlapsOtherMerge = IsClaimedByOtherMember || importedEntries.SharesTermWith(RemoteEntries) || importedEntries.SharesTermWith(remote.ClaimedEntries);
+        NeedsKeyVersions = unfinishedScope is not null
             || (!MissingEntries.IsEmpty && (OverlapsOtherMerge || Math.Max(local.LastMarkerIndex, remote.LastMarkerIndex) > ForkIndex));
     }
 
@@ -92,7 +92,7 @@ internal sealed class MergeScope
     public VersionVector EntriesToClaim { get; } = new();
 
     /// <summary>Whether another member is already merging some of the missing entries.</summary>
-    public bool IsClaimed { get; }
+    public bool IsClaimedByOtherMember { get; }
 
     /// <summary>Whether the histories show another merge that may already have copied some of the local changes to the remote log.</summary>
     public bool OverlapsOtherMerge { get; }
@@ -107,7 +107,7 @@ internal sealed class MergeScope
     /// Whether the merge must know which entry last wrote each key (its version), because another merge has changed either log since the fork
     /// point. If false, neither side has seen the other's changes, and comparing values is enough.
     /// </summary>
-    public bool NeedsVersions { get; }
+    public bool NeedsKeyVersions { get; }
 
     /// <summary>Whether the group has had a member without the .NET protocol extensions.</summary>
     public bool HasRustMembers { get; init; }

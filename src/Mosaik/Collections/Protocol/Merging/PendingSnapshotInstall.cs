@@ -18,7 +18,7 @@ internal sealed class PendingSnapshotInstall(Tree<StoredItem> items, IEnumerable
     /// <summary>The units of work per slice, chosen so that a slice takes a few milliseconds.</summary>
     private const int CostPerSlice = 8192;
 
-    private readonly IEnumerator<int> _stepCosts = stepCosts.GetEnumerator();
+    private readonly IEnumerator<int> _comparisonSteps = stepCosts.GetEnumerator();
 
     public Tree<StoredItem> Items => items;
 
@@ -40,8 +40,8 @@ internal sealed class PendingSnapshotInstall(Tree<StoredItem> items, IEnumerable
     public bool TryFinish()
     {
         var cost = 0;
-        while (cost < CostPerSlice && _stepCosts.MoveNext())
-            cost += _stepCosts.Current;
+        while (cost < CostPerSlice && _comparisonSteps.MoveNext())
+            cost += _comparisonSteps.Current;
         return cost < CostPerSlice;
     }
 }

@@ -20,7 +20,7 @@ internal sealed class SequenceMerge(CollectionCore core, PeerId localPeer, Merge
 {
     // The lost elements, in order. Any member may append them, so a committed element can be recognized only by its content hash. It then
     // moves from the pending counts to the committed counts, and is dequeued when it reaches the front. The earliest of equal elements goes first.
-    private readonly Queue<StoredItem> _elements = new();
+    private readonly Queue<StoredItem> _lostElements = new();
     private readonly Dictionary<UInt128, int> _pendingCounts = [];
     private readonly Dictionary<UInt128, int> _committedCounts = [];
     private bool _needsBarrier; // see BuildNextBatch
@@ -32,14 +32,14 @@ internal sealed class SequenceMerge(CollectionCore core, PeerId localPeer, Merge
     public override bool HasPendingChanges => _pendingCounts.Count > 0;
 
     // Whether the proposer is this member, or a member that may have lost the same elements.
-    private bool MayProposerHaveLocalElements => MayOverlapOtherProposer || IsProposer;
+    private bool MayProposerHaveLostElements => MayOverlapOtherProposer || IsProposer;
 
     public override void OnMarker(MergeMarker marker, VersionVector mergedEntries)
     {
         if (marker.Kind == MergeMarkerKind.Takeover)
         {
             _needsBarrier = true;
-            _mayReceiveLateBatch |= MayProposerHaveLocalElements;
+            _mayReceiveLateBatch |= MayProposerHaveLostElements;
         }
 
         base.OnMarker(marker, mergedEntries);
@@ -75,13 +75,13 @@ internal sealed class SequenceMerge(CollectionCore core, PeerId localPeer, Merge
             elements = earlierMerge.GetUncommittedElements().Concat(elements);
         foreach (var element in elements)
         {
-            _elements.Enqueue(element);
+            _lostElements.Enqueue(element);
             IncrementCount(_pendingCounts, element);
             yield return 1;
         }
 
         // The report also counts the elements that another member has already merged.
-        Report.MergedCount = _elements.Count + Math.Max(0, baseItems.Count - Replay.ForkItems.Count);
+        Report.MergedCount = _lostElements.Count + Math.Max(0, baseItems.Count - Replay.ForkItems.Count);
         if (!Scope.MayOverlapOtherMerge || !HasPendingChanges)
             yield break;
 
@@ -97,7 +97,7 @@ internal sealed class SequenceMerge(CollectionCore core, PeerId localPeer, Merge
     protected override void OnCommitted(AppliedEntry entry, bool mayBeFromMerge)
     {
         // Ignore other appends. An equal element that the application appends is a new element, not one of the lost ones.
-        var mayAppendLostElements = MayProposerHaveLocalElements || _mayReceiveLateBatch;
+        var mayAppendLostElements = MayProposerHaveLostElements || _mayReceiveLateBatch;
         if (!mayBeFromMerge || !mayAppendLostElements || entry.Command[0] != (byte)VecCore.Command.PushBackMany)
             return;
         foreach (var element in entry.After.GetRange(entry.Before.Count, entry.After.Count - entry.Before.Count))
@@ -114,13 +114,13 @@ internal sealed class SequenceMerge(CollectionCore core, PeerId localPeer, Merge
             return [EncodeVersionsMarker([])]; // with no key versions to record, this marker is a no-op
         }
 
-        while (_elements.TryPeek(out var first) && TryDecrementCount(_committedCounts, first))
-            _elements.Dequeue();
+        while (_lostElements.TryPeek(out var first) && TryDecrementCount(_committedCounts, first))
+            _lostElements.Dequeue();
 
         // A batch stops at an element that was committed out of order. The next batch skips it.
         var batch = new List<StoredItem>();
         var bytes = 0L;
-        foreach (var element in _elements.Take(MaxBatchCount))
+        foreach (var element in _lostElements.Take(MaxBatchCount))
         {
             if (bytes >= MaxBatchBytes || _committedCounts.ContainsKey(HashElement(element)))
                 break;
@@ -196,6 +196,6 @@ internal sealed class SequenceMerge(CollectionCore core, PeerId localPeer, Merge
     private IEnumerable<StoredItem> GetUncommittedElements()
     {
         var committedCounts = new Dictionary<UInt128, int>(_committedCounts);
-        return _elements.Where(element => !TryDecrementCount(committedCounts, element));
+        return _lostElements.Where(element => !TryDecrementCount(committedCounts, element));
     }
 }

@@ -35,7 +35,7 @@ internal sealed class VersionedMerge(CollectionCore core, PeerId localPeer, Merg
 
     // Keys whose local value was discarded, in a conflict or by a later application write. Other members would treat an announced write as
     // merged, so these versions are announced only just before the application writes the key again.
-    private readonly HashSet<ulong> _conflictingKeyHashes = [];
+    private readonly HashSet<ulong> _discardedKeyHashes = [];
 
     /// <summary>Handles a committed marker from any member. <paramref name="mergedEntries"/> lists the writes merged so far.</summary>
     public override void OnMarker(MergeMarker marker, VersionVector mergedEntries)
@@ -89,7 +89,7 @@ internal sealed class VersionedMerge(CollectionCore core, PeerId localPeer, Merg
             yield return cost;
 
         // Versions are needed only if another merge has changed either log. They are complete only if both logs could be fully replayed.
-        Report.IsWriteOrderKnown = Replay.HasBothLogs || !Scope.NeedsVersions;
+        Report.IsWriteOrderKnown = Replay.HasBothLogs || !Scope.NeedsKeyVersions;
 
         // Resolve every key that has a local version. If only the key's hash is known, from a marker, just pass its version on.
         var keys = new List<StoredItem>();
@@ -141,7 +141,7 @@ internal sealed class VersionedMerge(CollectionCore core, PeerId localPeer, Merg
         }
         else if (isConflict && Array.TrueForAll(localVersion.SeenWrites, Scope.LocalEntries.Contains))
         {
-            _conflictingKeyHashes.Add(keyHash); // the marker that ends the merge covers these writes, so do not announce yet
+            _discardedKeyHashes.Add(keyHash); // the marker that ends the merge covers these writes, so do not announce yet
         }
         else if (isConflict || (StoredItem.AreEqual(result, storedValue)
             && !localVersion.SeenWrites.All(HasRemoteSeen)))
@@ -198,7 +198,7 @@ internal sealed class VersionedMerge(CollectionCore core, PeerId localPeer, Merg
         if (!StoredItem.AreEqual(Core.Find(key), value) && StoredItem.AreEqual(Core.Find(entry.Before, key), value))
             _unannouncedKeyHashes.Add(HashKey(key));
         else if (!entry.IsMergeCommand && !StoredItem.AreEqual(Core.Find(entry.Before, key), Core.Find(key)))
-            _conflictingKeyHashes.Add(HashKey(key)); // an application write has replaced a pending change
+            _discardedKeyHashes.Add(HashKey(key)); // an application write has replaced a pending change
         _versions.OnWritten(entry, HashKey(key), key);
         base.ApplyToPreview(entry, key, value);
     }
@@ -229,16 +229,16 @@ internal sealed class VersionedMerge(CollectionCore core, PeerId localPeer, Merg
             return batch;
         _inFlightAnnouncements = [.. _unannouncedKeyHashes.Take(MaxBatchCount)];
         _unannouncedKeyHashes.ExceptWith(_inFlightAnnouncements);
-        return _inFlightAnnouncements is [] ? [] : [EncodeVersionsMarker([.. _inFlightAnnouncements.Select(GetVersion)])];
+        return _inFlightAnnouncements is [] ? [] : [EncodeVersionsMarker([.. _inFlightAnnouncements.Select(GetVersionToAnnounce)])];
     }
 
     protected override bool TryAddToBatch(Batch batch, StoredItem key)
     {
         var keyHash = HashKey(key);
         var hasCommand = base.TryAddToBatch(batch, key);
-        var mustAnnounce = hasCommand || _unannouncedKeyHashes.Contains(keyHash) || _conflictingKeyHashes.Contains(keyHash);
+        var mustAnnounce = hasCommand || _unannouncedKeyHashes.Contains(keyHash) || _discardedKeyHashes.Contains(keyHash);
         if (mustAnnounce && _versions[keyHash].SeenWrites.Length > 0)
-            batch.Versions.Add(GetVersion(keyHash));
+            batch.Versions.Add(GetVersionToAnnounce(keyHash));
         return hasCommand;
     }
 
@@ -268,7 +268,7 @@ internal sealed class VersionedMerge(CollectionCore core, PeerId localPeer, Merg
     }
 
     // A marker lists a key's seen writes with the origin last.
-    private KeyVersion GetVersion(ulong keyHash) => new(keyHash, _versions[keyHash].GetWritesEndingWith(_versions[keyHash].Origin));
+    private KeyVersion GetVersionToAnnounce(ulong keyHash) => new(keyHash, _versions[keyHash].GetWritesEndingWith(_versions[keyHash].Origin));
 
     // Only the entries after the last gap in the retained local log are tracked.
     private IEnumerable<int> TrackLocal(AppliedEntry entry) => entry.Id.Index > Replay.ContiguousAfterIndex ? TrackVersions(_versions, entry) : [];

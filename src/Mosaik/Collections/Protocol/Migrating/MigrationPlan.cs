@@ -38,7 +38,7 @@ internal sealed record MigrationPlan(Type ItemType, Func<object, IEnumerable<byt
     {
         using var hash = IncrementalHash.CreateHash(HashAlgorithmName.SHA256);
         foreach (var item in state.Items)
-            Append(hash, item.Bytes);
+            AppendWithLength(hash, item.Bytes);
         return Convert.ToHexStringLower(hash.GetHashAndReset(), 0, 16);
     }
 
@@ -47,7 +47,7 @@ internal sealed record MigrationPlan(Type ItemType, Func<object, IEnumerable<byt
     {
         using var hash = IncrementalHash.CreateHash(HashAlgorithmName.SHA256);
         foreach (var command in commands)
-            Append(hash, command);
+            AppendWithLength(hash, command);
         return Convert.ToHexStringLower(hash.GetHashAndReset(), 0, 16);
     }
 
@@ -80,7 +80,7 @@ internal sealed record MigrationPlan(Type ItemType, Func<object, IEnumerable<byt
         return commands;
     }
 
-    private static void Append(IncrementalHash hash, ReadOnlySpan<byte> bytes)
+    private static void AppendWithLength(IncrementalHash hash, ReadOnlySpan<byte> bytes)
     {
         Span<byte> length = stackalloc byte[sizeof(int)];
         BinaryPrimitives.WriteInt32LittleEndian(length, bytes.Length);

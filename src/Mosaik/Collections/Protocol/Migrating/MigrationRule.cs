@@ -57,7 +57,7 @@ internal sealed record MigrationRule
     /// Whether the source has changed since it was copied. It is null until the copy is complete and the source has been checked with a
     /// linearizable read.
     /// </summary>
-    public bool? HasLateWrites { get; init; }
+    public bool? HasSourceChangedSinceCopy { get; init; }
 
     /// <summary>Whether the source is still writable, although it can and should be sealed.</summary>
     public bool MustSealSource { get; init; }
@@ -88,9 +88,9 @@ internal sealed record MigrationRule
     /// Whether all replicas counted by <see cref="HasUnawareTargetWriters"/> appeared only moments ago. They may be false positives: while a replica
     /// starts or stops, it can briefly have the target open without the progress register.
     /// </summary>
-    public bool AreTargetWritersRecent { get; init; }
+    public bool AreUnawareTargetWritersRecent { get; init; }
 
-    private bool IsTargetUsedByUnawareReplicas => HasUnawareTargetWriters && !AreTargetWritersRecent;
+    private bool IsTargetUsedByUnawareReplicas => HasUnawareTargetWriters && !AreUnawareTargetWritersRecent;
 
     // Seal the source only if items will be copied. If the target already has items and no copy is in progress, the copy step either fails
     // or accepts the target unchanged.
@@ -124,7 +124,7 @@ internal sealed record MigrationRule
 
     private MigrationStep GetStepAfterCopy(MigrationRecord record)
     {
-        if (HasLateWrites is true)
+        if (HasSourceChangedSinceCopy is true)
             return MigrationStep.RejectCalls;
 
         // The target lacks the copied items. If this node is nevertheless the leader, the target's data directories were deleted and its
@@ -136,7 +136,7 @@ internal sealed record MigrationRule
         // The target has the items. Wait until the source has been checked for changes, except where it may never come online.
         if (IsTargetUsedByUnawareReplicas || IsRestoredWithoutSource)
             return MigrationStep.Open;
-        if (HasLateWrites is null)
+        if (HasSourceChangedSinceCopy is null)
             return MigrationStep.AwaitSource;
 
         // Rolling back the application may have unsealed the source. Seal it again only when the target is online, so that the old release

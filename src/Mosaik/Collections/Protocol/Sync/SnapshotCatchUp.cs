@@ -39,7 +39,7 @@ internal sealed partial class SnapshotCatchUp : CatchUp
 
     // Whether to wait for an offer with a CausalHistory, which tells a merge which log entries the snapshot reflects. Only .NET members
     // send one. Other offers are not used until that offer arrives or the first request times out.
-    private bool _isAwaitingOfferWithHistory;
+    private bool _isAwaitingCausalHistory;
 
     // The fetched snapshot, while a merge compares it with the local items. The comparison runs in short slices, so as not to block the group.
     private PendingSnapshotInstall? _pendingInstall;
@@ -57,7 +57,7 @@ internal sealed partial class SnapshotCatchUp : CatchUp
         if (!leader.SupportsExtensions)
             _forkUpperBound = firstMessage.Previous;
         if (replica.MergeHistory is not null)
-            _isAwaitingOfferWithHistory = leader.SupportsExtensions || (!host.Committed.Index.IsZero && MayLearnForkPoint());
+            _isAwaitingCausalHistory = leader.SupportsExtensions || (!host.Committed.Index.IsZero && MayLearnForkPoint());
         SnapshotBytes = 0;
         _lastMissingIndexAtStart = MessageBuffer.Target.Index; // the entry just before the first buffered entry
     }
@@ -98,9 +98,9 @@ internal sealed partial class SnapshotCatchUp : CatchUp
         }
 
         ExpireFetches(now);
-        if (_isAwaitingOfferWithHistory && now >= _startedAt + InitialRetryDelay)
+        if (_isAwaitingCausalHistory && now >= _startedAt + InitialRetryDelay)
         {
-            _isAwaitingOfferWithHistory = false;
+            _isAwaitingCausalHistory = false;
             if (_offers.Count > 0)
                 SelectNextOffer();
         }
@@ -198,11 +198,11 @@ internal sealed partial class SnapshotCatchUp : CatchUp
         // The causal history comes from a .NET leader or, under a Rust leader, from any .NET member.
         var providesHistory = Leader.SupportsExtensions ? sender.Peer == Leader.Peer : sender.SupportsExtensions;
         if (providesHistory)
-            _isAwaitingOfferWithHistory = false;
+            _isAwaitingCausalHistory = false;
 
         // Prefer .NET members, whose snapshot can be verified and fetched in parallel.
         var isBetterOffer = _selectedOffer is null || (_selectedOffer.IsFromRust && sender.SupportsExtensions);
-        if (isBetterOffer && !_isAwaitingOfferWithHistory)
+        if (isBetterOffer && !_isAwaitingCausalHistory)
             SelectOffer(trackedOffer);
         if (_selectedOffer == trackedOffer && trackedOffer.ItemCount == 0)
             return TryStartInstall(); // there is nothing to fetch

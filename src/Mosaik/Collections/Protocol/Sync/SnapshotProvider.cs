@@ -40,9 +40,9 @@ internal sealed class SnapshotProvider(ISyncHost host, Replica replica, Snapshot
     private readonly ChunkRequestQueue<SnapshotMessage.Fetch> _fetches = new(host);
 
     // The most recent log entries, which are kept so that a member that lags only slightly needs no snapshot.
-    private readonly RetainedTail _tail = new(host, options.RetainedWrites, options.RetainedBytes, options.MaxBufferedBytes);
+    private readonly RetainedTail _logTail = new(host, options.RetainedWrites, options.RetainedBytes, options.MaxBufferedBytes);
 
-    public override RetainedTail? RetainedEntries => _tail;
+    public override RetainedTail? RetainedEntries => _logTail;
 
     public override TermHistory? Terms => replica.MergeHistory?.CausalHistory.Terms;
 
@@ -80,7 +80,7 @@ internal sealed class SnapshotProvider(ISyncHost host, Replica replica, Snapshot
     public override void OnCommitted(LogCursor committed)
     {
         base.OnCommitted(committed);
-        replica.MergeHistory?.OnCommitted(host, _tail.MaxPrunableIndex);
+        replica.MergeHistory?.OnCommitted(host, _logTail.MaxPrunableIndex);
         foreach (var (requester, lastIncluded, items, causalHistory) in replica.DrainSnapshots())
         {
             var voters = host.CommittedConfigEntry;

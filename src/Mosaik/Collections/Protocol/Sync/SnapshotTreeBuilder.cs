@@ -54,7 +54,7 @@ internal sealed class OrderedSnapshotBuilder(CollectionCore core, bool shouldPac
     public override int Count => _items.Count;
 
     // This allocates for a packed item, but is needed only if two ranks are equal.
-    private ReadOnlySpan<byte> LastKey => (_previousItem.Item ?? new ArrayItem(_block[_previousItem.Start.._blockLength])).KeyBytes;
+    private ReadOnlySpan<byte> PreviousKey => (_previousItem.Item ?? new ArrayItem(_block[_previousItem.Start.._blockLength])).KeyBytes;
 
     [MethodImpl(MethodImplOptions.AggressiveOptimization)]
     public override bool TryRead(ref CommandReader reader)
@@ -83,7 +83,7 @@ internal sealed class OrderedSnapshotBuilder(CollectionCore core, bool shouldPac
 
     public override Tree<StoredItem>? Build()
     {
-        FlushBlock();
+        AttachPackedItemsToLeaf();
         return _items.Build();
     }
 
@@ -92,10 +92,10 @@ internal sealed class OrderedSnapshotBuilder(CollectionCore core, bool shouldPac
     {
         // Keyed items must ascend by rank, and by key if their ranks are equal.
         var mayBeOutOfOrder = _keyCodec is not null && rank <= _previousItem.Rank && Count > 0;
-        if (mayBeOutOfOrder && (rank < _previousItem.Rank || key.SequenceCompareTo(LastKey) <= 0))
+        if (mayBeOutOfOrder && (rank < _previousItem.Rank || key.SequenceCompareTo(PreviousKey) <= 0))
             return false;
         if (Count % TreeNode.Capacity == 0)
-            FlushBlock(); // this item starts a new leaf
+            AttachPackedItemsToLeaf(); // this item starts a new leaf
         if (item is null)
             _packedSlotMask |= 1 << (Count % TreeNode.Capacity);
         _items.Add(rank, item);
@@ -115,7 +115,7 @@ internal sealed class OrderedSnapshotBuilder(CollectionCore core, bool shouldPac
         return existingItem;
     }
 
-    private void FlushBlock()
+    private void AttachPackedItemsToLeaf()
     {
         if (_packedSlotMask > 0)
             _items.SetPackedItems(new PackedItems(_block[.._blockLength], _packedSlotMask, _packedPartCount));

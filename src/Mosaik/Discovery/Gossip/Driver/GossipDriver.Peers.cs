@@ -48,7 +48,7 @@ internal sealed partial class GossipDriver
         }
 
         peer.WasReleasedWhileDialing = false; // the core needs the peer again
-        PromoteConnection(peer);
+        SelectSendingConnectionIfNone(peer);
         if (peer.SendingConnection is { } connection)
             Enqueue(connection, outgoing);
         else
@@ -56,7 +56,7 @@ internal sealed partial class GossipDriver
     }
 
     /// <summary>If no connection to the peer is used for sending, selects the newest open connection.</summary>
-    private void PromoteConnection(GossipPeer peer)
+    private void SelectSendingConnectionIfNone(GossipPeer peer)
     {
         if (peer.SendingConnection is not null || peer.ReceiveOnlyConnections.FindLast(static c => c.Transport.CloseInfo is null) is not { } newest)
             return;

@@ -124,7 +124,7 @@ internal sealed partial class GossipDriver
             case GossipEvent.NeighborUp { Peer: var peer }:
                 GossipLog.NeighborUp(_context.Logger, peer, id);
                 if (_peers.TryGetValue(peer, out var entry))
-                    PromoteConnection(entry); // keep the new neighbor's connection from being closed as unused
+                    SelectSendingConnectionIfNone(entry); // keep the new neighbor's connection from being closed as unused
                 break;
             case GossipEvent.NeighborDown { Peer: var peer }:
                 GossipLog.NeighborDown(_context.Logger, peer, id);

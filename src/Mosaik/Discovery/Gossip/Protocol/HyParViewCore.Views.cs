@@ -39,7 +39,7 @@ internal sealed partial class HyParViewCore
             {
                 if (priority == NeighborPriority.Low || _activeView.PickRandom(random) is not { } evictedPeer)
                     return false;
-                RemoveActiveCore(evictedPeer, RemovalReason.Evicted);
+                RemoveActiveWithoutRefill(evictedPeer, RemovalReason.Evicted);
             }
 
             MarkForCleanup(peer);
@@ -100,11 +100,11 @@ internal sealed partial class HyParViewCore
 
     private void RemoveActiveAndRefill(PeerId peer, RemovalReason reason)
     {
-        RemoveActiveCore(peer, reason);
+        RemoveActiveWithoutRefill(peer, reason);
         RefillActiveView(peer);
     }
 
-    private void RemoveActiveCore(PeerId peer, RemovalReason reason)
+    private void RemoveActiveWithoutRefill(PeerId peer, RemovalReason reason)
     {
         MarkForCleanup(peer);
         _activeView.Remove(peer);

@@ -40,7 +40,7 @@ internal sealed partial class PlumTreeCore(GossipOptions options, Func<PeerId, b
 
     private readonly List<PeerId> _eagerPeers = [];
     private readonly List<PeerId> _lazyPeers = [];
-    private readonly SortedList<PeerId, List<AdvertisedPayload>> _lazyQueue = [];
+    private readonly SortedList<PeerId, List<AdvertisedPayload>> _queuedAdvertisements = [];
     private readonly AgeOrderedMap<MessageId, List<Source>> _missingPayloads = new();
     private readonly RecentPayloads _recentPayloads = new();
     private readonly HashSet<MessageId> _graftTimers = [];
@@ -86,7 +86,7 @@ internal sealed partial class PlumTreeCore(GossipOptions options, Func<PeerId, b
 
         _eagerPeers.Remove(peer);
         _lazyPeers.Remove(peer);
-        _lazyQueue.Remove(peer);
+        _queuedAdvertisements.Remove(peer);
         CheckInvariants();
     }
 
@@ -190,8 +190,8 @@ internal sealed partial class PlumTreeCore(GossipOptions options, Func<PeerId, b
         {
             if (peer == except)
                 continue;
-            if (!_lazyQueue.TryGetValue(peer, out var queue))
-                _lazyQueue[peer] = queue = [];
+            if (!_queuedAdvertisements.TryGetValue(peer, out var queue))
+                _queuedAdvertisements[peer] = queue = [];
             queue.Add(new AdvertisedPayload(id, round));
         }
 
@@ -210,9 +210,9 @@ internal sealed partial class PlumTreeCore(GossipOptions options, Func<PeerId, b
     private void DispatchAdvertisements()
     {
         var limit = IHaveMessage.GetMaxItemCount(options.MaxMessageSize);
-        for (var index = 0; index < _lazyQueue.Count; index++)
+        for (var index = 0; index < _queuedAdvertisements.Count; index++)
         {
-            (var peer, var queue) = (_lazyQueue.GetKeyAtIndex(index), _lazyQueue.GetValueAtIndex(index));
+            (var peer, var queue) = (_queuedAdvertisements.GetKeyAtIndex(index), _queuedAdvertisements.GetValueAtIndex(index));
             if (queue.Count <= limit)
             {
                 effects.Send(peer, new IHaveMessage(queue));
@@ -223,7 +223,7 @@ internal sealed partial class PlumTreeCore(GossipOptions options, Func<PeerId, b
                 effects.Send(peer, new IHaveMessage(queue.GetRange(i, Math.Min(limit, queue.Count - i))));
         }
 
-        _lazyQueue.Clear();
+        _queuedAdvertisements.Clear();
         _dispatchScheduled = false;
     }
 
@@ -232,7 +232,7 @@ internal sealed partial class PlumTreeCore(GossipOptions options, Func<PeerId, b
     {
         Invariant.Holds(_recentPayloads.IdCount <= MaxRecentIds && _recentPayloads.CachedBytes <= MaxCachedBytes);
         Invariant.Holds(_missingPayloads.Count <= MaxMissingPayloads && _graftTimers.Count <= MaxMissingPayloads);
-        Invariant.Holds(_lazyQueue.Count == 0 || _dispatchScheduled, "queued IHave items have a dispatch timer");
+        Invariant.Holds(_queuedAdvertisements.Count == 0 || _dispatchScheduled, "queued IHave items have a dispatch timer");
         foreach (var peer in _eagerPeers)
             Invariant.Holds(!_lazyPeers.Contains(peer));
     }

@@ -31,7 +31,7 @@ internal sealed class AnnounceCore(DiscoveryOptions options, RandomSource random
     public const int MaxJoinsBetweenRounds = 3;
 
     /// <summary>The minimum time between an announcement and its repetition for new neighbors.</summary>
-    public static readonly TimeSpan ReannounceWindow = TimeSpan.FromMilliseconds(100);
+    public static readonly TimeSpan MinReannounceInterval = TimeSpan.FromMilliseconds(100);
 
     /// <summary>
     /// How long to wait for a join to succeed, or for gossip to replace a lost last neighbor, before joining more peers. Unnecessary joins
@@ -43,7 +43,7 @@ internal sealed class AnnounceCore(DiscoveryOptions options, RandomSource random
     public static readonly TimeSpan PropagationTime = TimeSpan.FromSeconds(2);
 
     /// <summary>The entry is announced again if more than one in this many peers have missed it.</summary>
-    private const int ReannounceDivisor = 4;
+    private const int UninformedPeerDivisor = 4;
 
     private const double FirstBackoffSeconds = 2;
     private const double MaxBackoffSeconds = 60;
@@ -124,8 +124,8 @@ internal sealed class AnnounceCore(DiscoveryOptions options, RandomSource random
         _hasHadNeighbor = true;
         _pendingJoins.Remove(id);
         _queuedJoins.Clear();
-        _reannounceAt ??= _announcedAt is { } announcedAt && now.Monotonic - announcedAt < ReannounceWindow
-            ? announcedAt + ReannounceWindow
+        _reannounceAt ??= _announcedAt is { } announcedAt && now.Monotonic - announcedAt < MinReannounceInterval
+            ? announcedAt + MinReannounceInterval
             : now.Monotonic;
         if (IsOversized || wasIsolated)
             Effects.PeersToResync.Add(id);
@@ -186,7 +186,7 @@ internal sealed class AnnounceCore(DiscoveryOptions options, RandomSource random
         _pendingJoins.Remove(id); // the peer is reachable, so its join must not be canceled
         if (IsIsolated)
             JoinIfIsolated(id, now);
-        else if (wasUnreachable && CanAddNeighbor(id))
+        else if (wasUnreachable && CanAddAnotherNeighbor(id))
             Effects.Joins.Add(id);
     }
 
@@ -196,7 +196,7 @@ internal sealed class AnnounceCore(DiscoveryOptions options, RandomSource random
     /// </summary>
     public void OnRustPeerSynced(PeerId id, DiscoveryTime now)
     {
-        if (!CanAddNeighbor(id) || Effects.Joins.Contains(id))
+        if (!CanAddAnotherNeighbor(id) || Effects.Joins.Contains(id))
             return;
         if (_neighbors.Count >= options.Gossip.ActiveViewCapacity || now.Monotonic < _joinAttemptDeadline)
             return;
@@ -220,7 +220,7 @@ internal sealed class AnnounceCore(DiscoveryOptions options, RandomSource random
         if (peerStartMs > Saturating.Subtract(now.WallMs, (long)timeSincePropagation.TotalMilliseconds))
             return; // the peer started after the announcement had spread, so it is a new node and no sign of a partition
         _uninformedPeerCount++;
-        if (ReannounceDivisor * _uninformedPeerCount > peers && !IsIsolated && !IsOversized)
+        if (UninformedPeerDivisor * _uninformedPeerCount > peers && !IsIsolated && !IsOversized)
             RequestNewVersion();
     }
 
@@ -237,7 +237,7 @@ internal sealed class AnnounceCore(DiscoveryOptions options, RandomSource random
     /// </summary>
     public void OnMissingPeerFound(PeerId id)
     {
-        if (CanAddNeighbor(id))
+        if (CanAddAnotherNeighbor(id))
             Effects.Joins.Add(id);
     }
 
@@ -290,7 +290,7 @@ internal sealed class AnnounceCore(DiscoveryOptions options, RandomSource random
         }
     }
 
-    private bool CanAddNeighbor(PeerId id) => CanJoin && !IsIsolated && !_neighbors.Contains(id);
+    private bool CanAddAnotherNeighbor(PeerId id) => CanJoin && !IsIsolated && !_neighbors.Contains(id);
 
     /// <summary>
     /// Repeats the announcement for new neighbors. Receivers would reject an old entry as stale, so such an entry gets a new version first.

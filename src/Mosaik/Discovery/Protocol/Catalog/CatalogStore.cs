@@ -34,8 +34,8 @@ internal sealed class CatalogStore
     private readonly ImmutableSortedDictionary<PeerId, long>.Builder _expiryOverrides; // expiries other than last update + PurgeAfter
     private readonly TombstoneTable _tombstones = new();
     private readonly ImmutableSortedDictionary<PeerId, RttEstimate>.Builder _rtts;
-    private readonly CatalogIndex<StreamId> _streams = new();
-    private readonly CatalogIndex<GroupId> _groups = new();
+    private readonly CatalogIndex<StreamId> _producersByStream = new();
+    private readonly CatalogIndex<GroupId> _membersByGroup = new();
     private readonly ExpiryHeap _expiries = new();
     private readonly ReceiveOrderList _signedByReceiveTime = new();
     private readonly ReceiveOrderList _unsignedByReceiveTime = new();
@@ -100,7 +100,7 @@ internal sealed class CatalogStore
     {
         var id = entry.Id;
         var slot = Find(id);
-        if (Precheck(slot, entry, nowMs) is { } rejection)
+        if (FindRejectionReason(slot, entry, nowMs) is { } rejection)
             return rejection;
         if (slot is not null && PurgeIfExpired(slot, nowMs))
             slot = null;
@@ -252,8 +252,8 @@ internal sealed class CatalogStore
             Tombstones = _tombstones.ToImmutable(),
             ExpiryOverrides = _expiryOverrides.ToImmutable(),
             Rtts = _rtts.ToImmutable(),
-            ProducersByStream = _streams.ToImmutable(),
-            MembersByGroup = _groups.ToImmutable(),
+            ProducersByStream = _producersByStream.ToImmutable(),
+            MembersByGroup = _membersByGroup.ToImmutable(),
             SlowPeerCount = _slowPeers.Count,
             EarliestExpiryMs = _expiries.EarliestMs,
         };
@@ -287,7 +287,7 @@ internal sealed class CatalogStore
         return slot;
     }
 
-    private UpsertResult? Precheck(CatalogSlot? slot, SignedPeerEntry entry, long nowMs) => UpsertRules.Precheck(
+    private UpsertResult? FindRejectionReason(CatalogSlot? slot, SignedPeerEntry entry, long nowMs) => UpsertRules.Precheck(
         isSameNetwork: entry.NetworkId == State.Network,
         isSelf: entry.Id == State.LocalId,
         newVersion: entry.Version,
@@ -377,7 +377,7 @@ internal sealed class CatalogStore
     private void Reindex(PeerEntry? oldEntry, PeerEntry? entry)
     {
         var id = (entry ?? oldEntry)!.Id; // at least one argument is not null
-        _streams.Update(id, oldEntry, entry, static l => l.Streams, static raw => StreamId.FromRaw(raw));
-        _groups.Update(id, oldEntry, entry, static l => l.Groups, static raw => GroupId.FromRaw(raw));
+        _producersByStream.Update(id, oldEntry, entry, static l => l.Streams, static raw => StreamId.FromRaw(raw));
+        _membersByGroup.Update(id, oldEntry, entry, static l => l.Groups, static raw => GroupId.FromRaw(raw));
     }
 }

@@ -20,12 +20,12 @@ internal sealed class SlotRecord
     private const ushort ResponseFlag = 0x8000;
     private const string IdLabel = "_id", AddressLabel = "_ip", RelayLabel = "_r";
 
-    private readonly string _zone;
+    private readonly string _dnsZone;
 
     private SlotRecord(UniqueId id)
     {
         Key = SecretKey.FromId(id);
-        _zone = ZBase32.Encode(Key.PeerId.AsSpan());
+        _dnsZone = ZBase32.Encode(Key.PeerId.AsSpan());
     }
 
     /// <summary>The slot's signing key.</summary>
@@ -78,11 +78,11 @@ internal sealed class SlotRecord
                 continue;
             if (!DnsTxtStrings.TryRead(message.Slice(record.DataStart, record.DataLength), out var txtStrings) || txtStrings.Length == 0)
                 continue;
-            if (record.Name == $"{IdLabel}.{_zone}" && Base58.Decode(txtStrings[0]) is { } bytes && PeerId.TryFromRaw(bytes, out var id))
+            if (record.Name == $"{IdLabel}.{_dnsZone}" && Base58.Decode(txtStrings[0]) is { } bytes && PeerId.TryFromRaw(bytes, out var id))
                 node ??= id;
-            else if (record.Name == $"{RelayLabel}.{_zone}" && RelayUrl.IsCanonical(txtStrings[0]))
+            else if (record.Name == $"{RelayLabel}.{_dnsZone}" && RelayUrl.IsCanonical(txtStrings[0]))
                 addresses.Add(new TransportAddress.Relay(txtStrings[0]));
-            else if (record.Name == $"{AddressLabel}.{_zone}" && ParseEndPoint(txtStrings[0]) is { } endPoint)
+            else if (record.Name == $"{AddressLabel}.{_dnsZone}" && ParseEndPoint(txtStrings[0]) is { } endPoint)
                 addresses.Add(new TransportAddress.Ip(endPoint));
         }
 
@@ -105,7 +105,7 @@ internal sealed class SlotRecord
         var writer = new DnsWriter();
         writer.WriteHeader(ResponseFlag, questionCount: 0, answerCount: txtStrings.Count, additionalCount: 0);
         foreach (var (name, text) in txtStrings)
-            writer.WriteRecord($"{name}.{_zone}", DnsType.Txt, TimeToLiveSeconds, data => data.WriteTxtStrings([text]));
+            writer.WriteRecord($"{name}.{_dnsZone}", DnsType.Txt, TimeToLiveSeconds, data => data.WriteTxtStrings([text]));
         return writer.ToArray();
     }
 }

@@ -20,7 +20,7 @@ internal sealed class LearnedPeerQueue(RandomSource random)
     /// <summary>The number of catalog entries that one token pays for.</summary>
     public const int EntriesPerToken = 32;
 
-    public const int EmptySyncsBeforeDrain = 3;
+    public const int EmptySyncsBeforeDiscard = 3;
 
     private const int SampleSize = EntriesPerToken;
     private const int MaxSmallCatalogSize = EntriesPerToken;
@@ -38,18 +38,18 @@ internal sealed class LearnedPeerQueue(RandomSource random)
     private readonly List<PeerId> _queue = [];
     private readonly HashSet<PeerId> _queuedIds = [];
     private double _tokens = MaxTokens;
-    private TimeSpan _refilledAt;
+    private TimeSpan _now;
     private TimeSpan? _firstQueuedAt;
     private TimeSpan _longDelay;
     private int _emptySyncCount;
-    private bool _wasDrained;
+    private bool _wasDiscarded;
 
     /// <summary>The approximate number of entries that a sync transfers.</summary>
     public int CatalogSize { get; set; }
 
     private TimeSpan InitialDelay => CatalogSize > MaxSmallCatalogSize ? _longDelay : ShortDelay;
 
-    private TimeSpan DelayedUntil => _firstQueuedAt.GetValueOrDefault() + (_wasDrained ? FinalSyncDelay : InitialDelay);
+    private TimeSpan DelayedUntil => _firstQueuedAt.GetValueOrDefault() + (_wasDiscarded ? FinalSyncDelay : InitialDelay);
 
     public bool IsEmpty => _queue.Count == 0;
 
@@ -70,7 +70,7 @@ internal sealed class LearnedPeerQueue(RandomSource random)
     /// <param name="peer">The peer.</param>
     public bool TryTake(Predicate<PeerId> needsSync, bool usesGossip, out PeerId peer)
     {
-        while (_queue.Count > 0 && _tokens >= 1 && (!usesGossip || _refilledAt >= DelayedUntil))
+        while (_queue.Count > 0 && _tokens >= 1 && (!usesGossip || _now >= DelayedUntil))
         {
             var index = random.NextBelow(_queue.Count);
             peer = _queue[index];
@@ -90,7 +90,7 @@ internal sealed class LearnedPeerQueue(RandomSource random)
     /// <summary>Returns the time at which the next peer can be dequeued.</summary>
     public TimeSpan GetNextDequeueTime(TimeSpan now, bool usesGossip)
     {
-        Refill(now);
+        AdvanceTo(now);
         if (usesGossip && now < DelayedUntil)
             return DelayedUntil;
         // Round up by a tick. The remaining wait may be less than a tick, and waking early would cause a busy loop.
@@ -98,7 +98,7 @@ internal sealed class LearnedPeerQueue(RandomSource random)
     }
 
     /// <summary>Advances the time. Refills the token bucket, and starts the initial delay when the first peer has been queued.</summary>
-    public void Refill(TimeSpan now)
+    public void AdvanceTo(TimeSpan now)
     {
         if (_firstQueuedAt is null && !IsEmpty)
         {
@@ -107,25 +107,25 @@ internal sealed class LearnedPeerQueue(RandomSource random)
                 MinLongDelaySeconds + (random.NextDouble() * (MaxLongDelaySeconds - MinLongDelaySeconds)));
         }
 
-        if (now <= _refilledAt)
+        if (now <= _now)
             return;
-        _tokens = Math.Min(MaxTokens, _tokens + ((now - _refilledAt).TotalSeconds * TokensPerSecond));
-        _refilledAt = now;
+        _tokens = Math.Min(MaxTokens, _tokens + ((now - _now).TotalSeconds * TokensPerSecond));
+        _now = now;
     }
 
     /// <summary>Resets the count of empty syncs, because more unknown peers may exist.</summary>
     public void OnNewPeersFound() => _emptySyncCount = 0;
 
-    /// <summary>Counts a sync that found no new peer. Returns true if the queue should be discarded with <see cref="Drain"/>.</summary>
-    public bool RecordEmptySync() => ++_emptySyncCount >= EmptySyncsBeforeDrain;
+    /// <summary>Counts a sync that found no new peer. Returns true if the queue should be discarded with <see cref="Discard"/>.</summary>
+    public bool RecordEmptySync() => ++_emptySyncCount >= EmptySyncsBeforeDiscard;
 
     /// <summary>Empties the queue and returns the removed peers. With a small catalog, the first call keeps one peer for a final sync.</summary>
-    public PeerId[] Drain()
+    public PeerId[] Discard()
     {
-        PeerId? finalPeer = !_wasDrained && CatalogSize <= MaxSmallCatalogSize && !IsEmpty ? _queue[random.NextBelow(_queue.Count)] : null;
+        PeerId? finalPeer = !_wasDiscarded && CatalogSize <= MaxSmallCatalogSize && !IsEmpty ? _queue[random.NextBelow(_queue.Count)] : null;
         if (finalPeer is not null)
             _emptySyncCount = 0; // keep the syncs in flight from discarding the queue again, which would drop this peer
-        _wasDrained = true;
+        _wasDiscarded = true;
         PeerId[] removedPeers = [.. _queue.Where(id => id != finalPeer)];
         _queue.Clear();
         _queuedIds.Clear();

@@ -130,7 +130,7 @@ internal sealed partial class SyncTable
             if (!_peers.TryGetValue(timer.Id, out var peer) || peer.TimerGeneration != timer.Generation)
                 continue;
             if (peer.Phase == SyncPhase.Synced)
-                RecheckSynced(timer.Id, peer, now, hasUnexpiredEntry);
+                OnSyncedPeerTimer(timer.Id, peer, now, hasUnexpiredEntry);
             else if (peer.Phase == SyncPhase.AwaitingGossip)
                 EnqueueOrSkip(timer.Id, peer, SyncReason.Neighbor, now, retryPeriod: TimeSpan.Zero);
             else if (hasUnexpiredEntry(timer.Id) || peer.IsRetriedWithoutEntry(now)) // the backoff of a failed sync has elapsed
@@ -140,7 +140,7 @@ internal sealed partial class SyncTable
         }
     }
 
-    private void RecheckSynced(PeerId id, PeerSyncState peer, TimeSpan now, Predicate<PeerId> hasUnexpiredEntry)
+    private void OnSyncedPeerTimer(PeerId id, PeerSyncState peer, TimeSpan now, Predicate<PeerId> hasUnexpiredEntry)
     {
         if (peer.HasLostConnection || peer.IsMissing)
         {
@@ -149,7 +149,7 @@ internal sealed partial class SyncTable
         }
         else if (_refreshInterval is not null)
         {
-            RefreshSynced(id, peer, now, hasUnexpiredEntry);
+            OnRefreshDue(id, peer, now, hasUnexpiredEntry);
         }
         else if (peer.IsBootstrap && hasUnexpiredEntry(id))
         {
@@ -161,7 +161,7 @@ internal sealed partial class SyncTable
         }
     }
 
-    private void RefreshSynced(PeerId id, PeerSyncState peer, TimeSpan now, Predicate<PeerId> hasUnexpiredEntry)
+    private void OnRefreshDue(PeerId id, PeerSyncState peer, TimeSpan now, Predicate<PeerId> hasUnexpiredEntry)
     {
         if (hasUnexpiredEntry(id))
         {

@@ -173,7 +173,7 @@ internal sealed partial class SyncTable(RandomSource random, TimeSpan? refreshIn
     public void CollectDue(TimeSpan now, Predicate<PeerId> hasUnexpiredEntry, List<SyncStart> starts)
     {
         RunDueTimers(now, hasUnexpiredEntry);
-        _learnedQueue.Refill(now); // a token bucket limits the rate of syncs with learned peers
+        _learnedQueue.AdvanceTo(now); // a token bucket limits the rate of syncs with learned peers
         while (_runningSyncs.BackgroundCount < MaxBackgroundSyncs && DequeueNext(out var kind) is { } nextPeer)
         {
             if (TryStartBackground(nextPeer, kind) is { } start)
@@ -301,7 +301,7 @@ internal sealed partial class SyncTable(RandomSource random, TimeSpan? refreshIn
     {
         if (!UsesGossip || !_learnedQueue.RecordEmptySync())
             return; // RecordEmptySync returns true only after enough such syncs
-        foreach (var id in _learnedQueue.Drain())
+        foreach (var id in _learnedQueue.Discard())
         {
             if (_peers.TryGetValue(id, out var peer) && peer is { Phase: SyncPhase.Queued, HasPriority: false })
                 Skip(peer);

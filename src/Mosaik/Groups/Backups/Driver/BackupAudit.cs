@@ -9,7 +9,7 @@ namespace Mosaik.Groups.Backups.Driver;
 /// </summary>
 /// <remarks>
 /// <para><see cref="ScheduleCheck"/> takes one committed write as a sample, waits a minute, and polls the backup store until it appears.</para>
-/// <para><see cref="StartProbe"/> only tests that this node can read the store at all.</para>
+/// <para><see cref="StartReadTest"/> only tests that this node can read the store at all.</para>
 /// </remarks>
 internal sealed class BackupAudit(GroupBackup group, BackupReader reader)
 {
@@ -17,25 +17,25 @@ internal sealed class BackupAudit(GroupBackup group, BackupReader reader)
 
     private volatile Sample? _overdueSample;
     private Sample? _nextSample;
-    private bool _isCheckRunning, _hasStartedProbe;
+    private bool _isCheckRunning, _hasStartedReadTest;
 
     /// <summary>The commit time of the sampled write that is missing from the store, or null if none is missing. Thread-safe.</summary>
     public TimeSpan? BehindSince => _overdueSample?.CommittedAt;
 
     public bool CanScheduleCheck => _nextSample is null;
 
-    /// <summary>The error of the last read by <see cref="StartProbe"/>, or null once a read has succeeded. Thread-safe.</summary>
-    public BackupException? ProbeError { get; private set; }
+    /// <summary>The error of the last read by <see cref="StartReadTest"/>, or null once a read has succeeded. Thread-safe.</summary>
+    public BackupException? ReadTestError { get; private set; }
 
     /// <summary>
     /// Reads the store until one read succeeds, so that a rolling update reveals a wrong setting on its first replica. Called on the event
     /// loop.
     /// </summary>
-    public void StartProbe()
+    public void StartReadTest()
     {
-        if (!_hasStartedProbe)
-            group.StartBackgroundTask(ProbeAsync);
-        _hasStartedProbe = true;
+        if (!_hasStartedReadTest)
+            group.StartBackgroundTask(RunReadTestAsync);
+        _hasStartedReadTest = true;
     }
 
     /// <summary>
@@ -57,7 +57,7 @@ internal sealed class BackupAudit(GroupBackup group, BackupReader reader)
         group.StartBackgroundTask(() => CheckAsync(sample));
     }
 
-    private async Task ProbeAsync()
+    private async Task RunReadTestAsync()
     {
         do
         {
@@ -65,16 +65,16 @@ internal sealed class BackupAudit(GroupBackup group, BackupReader reader)
             {
                 // Any read would do, so the result is ignored.
                 await reader.ReadOwnerAsync(group.StopToken).ConfigureAwait(false);
-                ProbeError = null;
+                ReadTestError = null;
             }
             catch (BackupException error)
             {
-                ProbeError = error;
+                ReadTestError = error;
                 group.LogFailure(error);
                 await reader.Client.DelayAsync(RetryDelay, group.StopToken).ConfigureAwait(false);
             }
         }
-        while (ProbeError is not null);
+        while (ReadTestError is not null);
     }
 
     private async Task CheckAsync(Sample sample)

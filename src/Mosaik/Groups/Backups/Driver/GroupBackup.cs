@@ -104,11 +104,11 @@ internal sealed class GroupBackup : IAsyncDisposable
     /// <summary>Starts or closes the uploader. Runs in each event loop iteration, after the history has been updated.</summary>
     public void EndStep(RaftCore raft, HistoryGate gate)
     {
-        if (NodeBackup.Destination is not { } destination || !raft.IsVoter)
+        if (NodeBackup.Destination is not { } destination || !raft.CanVote)
             return;
         HasLeader = raft.Leader is not null;
         if (HasLeader && raft.Role != RaftRole.Leader)
-            _audit?.StartProbe(); // tests this follower's access to the store
+            _audit?.StartReadTest(); // tests this follower's access to the store
         if (raft.IsOnline)
             Rollback.OnOnline();
 
@@ -164,7 +164,7 @@ internal sealed class GroupBackup : IAsyncDisposable
         if (_audit?.BehindSince is { } behindSince)
             return status with { Lag = Context.Now - behindSince, Error = "a follower cannot find the group's writes in its own destination" };
         var exclusionReason = IsMigrationPending() ? "its migration is not complete" : null;
-        return status with { ExclusionReason = exclusionReason, CheckError = _audit?.ProbeError?.Message };
+        return status with { ExclusionReason = exclusionReason, CheckError = _audit?.ReadTestError?.Message };
     }
 
     /// <summary>Waits until the store has all writes that this member committed as a leader. The member must no longer accept writes.</summary>

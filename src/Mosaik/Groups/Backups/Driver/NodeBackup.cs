@@ -25,8 +25,8 @@ internal sealed class NodeBackup : IDisposable
     {
         (_groups, Settings) = (groups, settings);
         WarningLimiter = new LogLimiter(Context.TimeProvider, TimeSpan.FromMinutes(1));
-        Destination = Open(settings.Backup, nameof(settings.Backup));
-        Source = Open(settings.RestoreFrom, nameof(settings.RestoreFrom));
+        Destination = OpenStore(settings.Backup, nameof(settings.Backup));
+        Source = OpenStore(settings.RestoreFrom, nameof(settings.RestoreFrom));
     }
 
     public BackupSettings Settings { get; }
@@ -50,7 +50,7 @@ internal sealed class NodeBackup : IDisposable
     public long AddBufferedBytes(long bytes) => Interlocked.Add(ref _bufferedBytes, bytes);
 
     /// <summary>Each group has a directory in the store. Returns whether that directory's group is open on this node.</summary>
-    public bool IsOpen(string directory) => Array.Exists(_groups.Drivers, driver => driver.Backup?.GroupDirectory == directory);
+    public bool IsGroupOpen(string directory) => Array.Exists(_groups.Drivers, driver => driver.Backup?.GroupDirectory == directory);
 
     /// <summary>Describes the groups in which this node can vote. Backing up any other group is the job of that group's voters.</summary>
     public BackupStatus GetStatus(IEnumerable<GroupDriver> drivers) => new(
@@ -117,7 +117,7 @@ internal sealed class NodeBackup : IDisposable
         return hasOriginalLog ? "the replicas still have their data, which the setting never replaces" : null;
     }
 
-    private BackupReader? Open(BackupLocation? location, string option)
+    private BackupReader? OpenStore(BackupLocation? location, string option)
     {
         if (location is null)
             return null;

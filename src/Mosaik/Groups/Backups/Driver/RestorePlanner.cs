@@ -110,7 +110,7 @@ internal sealed class RestorePlanner(GroupBackup groupBackup)
         foreach (var name in await reader.Client.ListAsync(groupBackup.NamePrefix, stopToken).ConfigureAwait(false))
         {
             var directory = name[groupBackup.NamePrefix.Length..];
-            if (groupBackup.NodeBackup.IsOpen(directory))
+            if (groupBackup.NodeBackup.IsGroupOpen(directory))
                 continue; // this node runs that group too, so its data is not left behind
 
             // An epoch is a section of a group's backup. The label of the latest epoch names the group's kind and types.

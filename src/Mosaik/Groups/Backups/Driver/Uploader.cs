@@ -95,7 +95,7 @@ internal sealed partial class Uploader
             if (_isClosed)
                 return;
             var previousState = (_core.NextDeadline, _core.IsLinked);
-            _core.Capture(_groupBackup.Components.Log, firstIndex, lastIndex, Now, NodeBackup.UnixTimeMs);
+            _core.BufferEntries(_groupBackup.Components.Log, firstIndex, lastIndex, Now, NodeBackup.UnixTimeMs);
             EnforceBudget();
             mustWake = previousState != (_core.NextDeadline, _core.IsLinked);
             changedBytes = _core.BytesSinceSnapshot;

@@ -50,7 +50,7 @@ internal sealed record RestorePoint(BackupIndex Index, BackupEpoch Epoch, long T
         if (Snapshot is null)
             predecessor = new GroupHistory(predecessor.Id, predecessor.Origin, predecessor.CreatedAt, predecessor.StartedAt);
         var idsNewestFirst = histories.Select(static history => history.Id).Reverse();
-        return GroupHistory.CreateSuccessor(predecessor, id, term, now).Supersede(idsNewestFirst) with
+        return GroupHistory.CreateSuccessor(predecessor, id, term, now).ConfirmAndSupersede(idsNewestFirst) with
         {
             IsUnconfirmedRestore = true, // does not replace a predecessor that is still serving, until an operator confirms
             StartedAt = Math.Max(GroupHistory.ToTimestamp(now), previousEndTime + StartTimeMarginMs),

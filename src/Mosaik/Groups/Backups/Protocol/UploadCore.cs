@@ -33,7 +33,7 @@ internal sealed class UploadCore(BackupLimits limits, IRaftMachine machine, ulon
     private TimeSpan _nextUploadAt;
     private ulong _resumedSnapshotIndex; // the snapshot that was already in the store
     private ulong _lastBegunSnapshotIndex;
-    private ulong _lastCapturedIndex = commitIndex;
+    private ulong _lastBufferedIndex = commitIndex;
     private long _lastCommitUnixMs = startUnixTimeMs;
     private long _logReplayCostBytes, _snapshotBytes;
 
@@ -77,10 +77,10 @@ internal sealed class UploadCore(BackupLimits limits, IRaftMachine machine, ulon
         && config is { Change: ConfigChangeKind.Activate or ConfigChangeKind.Seal };
 
     /// <summary>Buffers newly committed entries.</summary>
-    public void Capture(ILogStore log, ulong firstIndex, ulong lastIndex, TimeSpan now, long unixTimeMs)
+    public void BufferEntries(ILogStore log, ulong firstIndex, ulong lastIndex, TimeSpan now, long unixTimeMs)
     {
         _lastCommitUnixMs = Math.Max(_lastCommitUnixMs, unixTimeMs);
-        _lastCapturedIndex = lastIndex;
+        _lastBufferedIndex = lastIndex;
         CopyEntries(log, firstIndex, lastIndex, _batches, now, _lastCommitUnixMs);
     }
 
@@ -125,7 +125,7 @@ internal sealed class UploadCore(BackupLimits limits, IRaftMachine machine, ulon
         _lastBegunSnapshotIndex = index;
 
         // Date the snapshot at its last commit, not at the present. This leader may be isolated, and a new leader may have committed more since.
-        return index == _lastCapturedIndex ? _lastCommitUnixMs : Math.Max(_lastCommitUnixMs, unixTimeMs);
+        return index == _lastBufferedIndex ? _lastCommitUnixMs : Math.Max(_lastCommitUnixMs, unixTimeMs);
     }
 
     public void CompleteSnapshot(ulong index, long bytes)

@@ -28,7 +28,7 @@ internal sealed class Reexecutor<TCommand, TQuery, TResult>(
 
     // True at the start and after an unsuccessful batch. This node may have been offline, so other members may have re-executed many of the
     // commands already.
-    private bool _mayBeBehind = true;
+    private bool _othersMayBeAhead = true;
 
     protected override bool IsFinished => _confirmedProgress.Count >= divergence.RolledBackEntries.Count;
 
@@ -82,7 +82,7 @@ internal sealed class Reexecutor<TCommand, TQuery, TResult>(
         var bytes = 0L;
         var skippedCount = 0;
         var maxCommands = machine.ReexecutionFilter is null ? MaxBatchCommands : 1;
-        var offset = _mayBeBehind ? FindFirstPendingOffset() : _confirmedProgress.Count;
+        var offset = _othersMayBeAhead ? FindFirstPendingOffset() : _confirmedProgress.Count;
         var endOffset = Math.Min(rolledBackEntries.Count, offset + MaxBatchCommands);
         for (; offset < endOffset && bytes < MaxBatchBytes && commands.Count < maxCommands; offset++)
         {
@@ -91,7 +91,7 @@ internal sealed class Reexecutor<TCommand, TQuery, TResult>(
             var id = originalId ?? GetReexecutionId(offset); // a command that already has a deduplication id keeps it
             if (IsApplied(id))
                 continue;
-            if (ReconsiderAndEncode(command, id) is not { } encoded)
+            if (FilterAndEncode(command, id) is not { } encoded)
             {
                 skippedCount++;
                 continue;
@@ -110,8 +110,8 @@ internal sealed class Reexecutor<TCommand, TQuery, TResult>(
 
     protected override void OnBatchCompleted(BatchOutcome outcome)
     {
-        _mayBeBehind = outcome != BatchOutcome.Executed;
-        if (!_mayBeBehind)
+        _othersMayBeAhead = outcome != BatchOutcome.Executed;
+        if (!_othersMayBeAhead)
             _confirmedProgress = _submittedProgress;
     }
 
@@ -142,7 +142,7 @@ internal sealed class Reexecutor<TCommand, TQuery, TResult>(
     }
 
     /// <summary>Applies the state machine's filter, if any, and encodes the result. Returns null if the command is skipped.</summary>
-    private ReadOnlyMemory<byte>? ReconsiderAndEncode(TCommand command, UniqueId id)
+    private ReadOnlyMemory<byte>? FilterAndEncode(TCommand command, UniqueId id)
     {
         try
         {

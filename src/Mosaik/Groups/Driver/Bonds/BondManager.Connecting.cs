@@ -20,21 +20,21 @@ internal sealed partial class BondManager
 
     private bool _isExcluded; // the last result of CheckExclusion
 
-    private void StartDial(PeerId peer, long number)
+    private void StartDial(PeerId peer, long dialNumber)
     {
         // The evidence records why the peer is believed to be a member. Its entry is the peer's signed discovery record, with the address.
-        if (!_membershipEvidence.TryGetValue(peer, out var evidence) || evidence.Entry is not { } entry)
+        if (!_membershipEvidence.TryGetValue(peer, out var evidence) || evidence.Entry is not { } signedEntry)
         {
-            _dialTable.OnDialFailed(peer, number, isPersistentRejection: false, _context.Now);
+            _dialTable.OnDialFailed(peer, dialNumber, isPersistentRejection: false, _context.Now);
             return;
         }
 
-        var dial = new DialAttempt(peer, number);
+        var dial = new DialAttempt(peer, dialNumber);
         _dials[peer] = dial;
-        _tasks.Start(() => DialAsync(dial, entry));
+        _tasks.Start(() => DialAsync(dial, signedEntry));
     }
 
-    private async Task DialAsync(DialAttempt dial, SignedPeerEntry entry)
+    private async Task DialAsync(DialAttempt dial, SignedPeerEntry signedEntry)
     {
         DialResult outcome;
         try
@@ -45,10 +45,10 @@ internal sealed partial class BondManager
                 var admitted = new Completion(_context.Scheduler);
                 if (!_context.NodeContext.Definitions.Pacing.Dials.TryAdmit(dial.Peer, dial, () => admitted.TrySetResult()))
                     await admitted.WaitAsync(dial.Token).ConfigureAwait(false);
-                entry = _context.NodeContext.FindPeerEntry(dial.Peer) ?? entry; // the peer's address may have changed during the wait
+                signedEntry = _context.NodeContext.FindPeerEntry(dial.Peer) ?? signedEntry; // the peer's address may have changed during the wait
             }
 
-            outcome = await ConnectAsync(dial, entry).ConfigureAwait(false);
+            outcome = await ConnectAsync(dial, signedEntry).ConfigureAwait(false);
         }
         catch (Exception error) when (error is MosaikException or OperationCanceledException)
         {
@@ -68,13 +68,13 @@ internal sealed partial class BondManager
     /// Connects and performs the handshake. If the peer does not know this node yet, the two nodes exchange their peer catalogs and the
     /// handshake is retried.
     /// </summary>
-    private async Task<DialResult> ConnectAsync(DialAttempt dial, SignedPeerEntry entry)
+    private async Task<DialResult> ConnectAsync(DialAttempt dial, SignedPeerEntry signedEntry)
     {
         var node = _context.NodeContext;
         for (var retries = 0; ; retries++)
         {
-            var mayShareConnection = node.Options.SharesConnections && !entry.Entry.IsRustPeer && !_context.Options.DisablesExtensions;
-            var link = await node.Connections.OpenLinkAsync(entry.Entry.Address, mayShareConnection, dial.Token).ConfigureAwait(false);
+            var mayShareConnection = node.Options.SharesConnections && !signedEntry.Entry.IsRustPeer && !_context.Options.DisablesExtensions;
+            var link = await node.Connections.OpenLinkAsync(signedEntry.Entry.Address, mayShareConnection, dial.Token).ConfigureAwait(false);
             var keepLink = false;
             try
             {
@@ -90,7 +90,7 @@ internal sealed partial class BondManager
                     .InvokeAsync(() => _dialTable.TrySetRequestSent(dial.Peer, dial.Number, isSent: false)).ConfigureAwait(false);
                 if (!isCurrentDial)
                     throw new OperationCanceledException(dial.Token);
-                await node.CatalogExchanges.ExchangeAsync(node, entry.Entry.Address, dial.Token).ConfigureAwait(false);
+                await node.CatalogExchanges.ExchangeAsync(node, signedEntry.Entry.Address, dial.Token).ConfigureAwait(false);
             }
             finally
             {
@@ -106,11 +106,11 @@ internal sealed partial class BondManager
     private async ValueTask<DialResult> HandshakeAsync(DialAttempt dial, Link link)
     {
         var linkSecret = BondSecrets.Export(link, _context.GroupId);
-        List<SignedPeerEntry> entries = []; // introduces the other members to the peer
+        List<SignedPeerEntry> memberEntries = []; // introduces the other members to the peer
         BondExtension? extension = null; // the part of the handshake that .NET nodes send and Rust nodes do not
         var isCurrentDial = await _context.Loop.InvokeAsync(() =>
         {
-            entries = CollectMemberEntries(link);
+            memberEntries = CollectMemberEntries(link);
             extension = CreateLocalExtension();
 
             // If both nodes dial each other, the table needs to know whether this request was sent to decide which dial wins.
@@ -122,7 +122,7 @@ internal sealed partial class BondManager
         using var deadline = new Deadline(
             _context.TimeProvider, _context.NodeContext.Options.HandshakeTimeout, "A group handshake", dial.Peer, null, dial.Token);
         var request = BondHandshake.EncodeRequest(
-            _context.NetworkId, _context.GroupId, BondProof.Compute(_context.Key, linkSecret, _context.LocalId), entries, extension);
+            _context.NetworkId, _context.GroupId, BondProof.Compute(_context.Key, linkSecret, _context.LocalId), memberEntries, extension);
         await link.SendRawAsync(request, deadline).ConfigureAwait(false);
         var payload = await link.ReceiveAsync(deadline).ConfigureAwait(false);
         if (!BondHandshake.TryReadResponse(payload.ToArray(), out var response))
@@ -212,17 +212,17 @@ internal sealed partial class BondManager
     private void OnDialSucceeded(DialAttempt dial, Link link, BondHandshake.HandshakeBody response)
     {
         var bondNumber = ++_lastBondNumber;
-        var entry = _context.NodeContext.FindPeerEntry(dial.Peer) ?? _membershipEvidence.GetValueOrDefault(dial.Peer)?.Entry;
-        var isIncompatible = entry is not null && _dialTable.IsCurrentDial(dial.Peer, dial.Number)
-            && !(HasCompatibleFeatureLevel(dial.Peer, response.Extension) && HasCompatibleTypes(entry, response.Extension));
+        var signedEntry = _context.NodeContext.FindPeerEntry(dial.Peer) ?? _membershipEvidence.GetValueOrDefault(dial.Peer)?.Entry;
+        var isIncompatible = signedEntry is not null && _dialTable.IsCurrentDial(dial.Peer, dial.Number)
+            && !(HasCompatibleFeatureLevel(dial.Peer, response.Extension) && HasCompatibleTypes(signedEntry, response.Extension));
         if (isIncompatible)
             _dialTable.OnDialFailed(dial.Peer, dial.Number, isPersistentRejection: true, _context.Now);
 
         // The dial table returns false for an obsolete dial, which includes the incompatible dial that was just reported as failed.
-        if (!_isStopped && entry is not null
+        if (!_isStopped && signedEntry is not null
             && _dialTable.OnDialSucceeded(dial.Peer, dial.Number, bondNumber, response.Extension?.ProcessInstanceId, _context.Now))
         {
-            Register(new BondConnection(_context, this, link, bondNumber, entry, response.Extension), response.Entries);
+            Register(new BondConnection(_context, this, link, bondNumber, signedEntry, response.Extension), response.Entries);
             return;
         }
 

@@ -256,7 +256,7 @@ internal sealed partial class BondManager
         return earliest.Remaining(_context.TimeProvider.GetUtcNow()) is { } remaining ? _context.Now + remaining : null;
     }
 
-    private void CheckExpirations()
+    private void RevalidateExpiredTickets()
     {
         if (_context.Options.Tickets.Count == 0)
             return;

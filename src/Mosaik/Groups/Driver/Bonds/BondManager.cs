@@ -103,7 +103,7 @@ internal sealed partial class BondManager
     public void Advance()
     {
         CheckDuplicateIdentity();
-        CheckExpirations();
+        RevalidateExpiredTickets();
         CloseBondsBelowActiveFeatureLevel(); // these peers do not support the state machine version that the group now uses
         _dialTable.Advance(_context.Now);
         ExecuteDialTableEffects();

@@ -42,7 +42,7 @@ internal sealed class GroupCalls(GroupContext context, RaftCore core)
     public CallQueue Queue { get; } = new(context.Options.CommandQueueCapacity, context.Loop.Wake);
 
     // The core's ShouldPauseCalls is true during a leadership transfer.
-    private bool CanResubmit => _redirectedCalls.Count > 0 && !_core.ShouldPauseCalls;
+    private bool CanResubmitRedirected => _redirectedCalls.Count > 0 && !_core.ShouldPauseCalls;
 
     /// <inheritdoc cref="CallRetrier.Attach"/>
     public void Attach(RaftCore core, RaftEffects effects)
@@ -65,8 +65,8 @@ internal sealed class GroupCalls(GroupContext context, RaftCore core)
     public void StartCalls(GroupDriver driver, bool areCommandsPaused, RaftEffects effects)
     {
         Invariant.Holds(context.Loop.IsCurrent);
-        if (CanResubmit)
-            Resubmit(effects);
+        if (CanResubmitRedirected)
+            ResubmitRedirected(effects);
         _retrier.TimeoutsStartAt = context.Loop.TimeoutsStartAt;
         _retrier.Advance(context.Now, effects);
         Queue.IgnoresLimits = _retrier.WaitsIndefinitely; // a call without a timeout may never free its capacity, and must not block others
@@ -91,7 +91,7 @@ internal sealed class GroupCalls(GroupContext context, RaftCore core)
         // During a pause, the loop normally ignores new commands and sets a timer for the end of the pause. A leader with at most one caller
         // rarely receives a command during a pause. It therefore saves the timer, and lets a new command wake the loop.
         _isWaitingForPauseToEnd = areCommandsPaused && (_core.Role != RaftRole.Leader || _pendingCalls.Count > 1 || Queue.HasPendingCommand);
-        return Queue.HasWork(_isWaitingForPauseToEnd) || _retrier.HasWork || CanResubmit;
+        return Queue.HasWork(_isWaitingForPauseToEnd) || _retrier.HasWork || CanResubmitRedirected;
     }
 
     /// <summary>Returns a completion that is signaled once no calls are pending, or once the pending calls can no longer succeed.</summary>
@@ -202,7 +202,7 @@ internal sealed class GroupCalls(GroupContext context, RaftCore core)
             _core.Submit(call, call.Commands, call.Mode, context.Now, effects);
     }
 
-    private void Resubmit(RaftEffects effects)
+    private void ResubmitRedirected(RaftEffects effects)
     {
         foreach (var call in _redirectedCalls)
         {

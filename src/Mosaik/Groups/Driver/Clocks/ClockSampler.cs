@@ -48,7 +48,7 @@ internal sealed partial class ClockSampler(GroupContext context, IWallClockState
     /// </summary>
     public void OnBondUp(BondConnection bond)
     {
-        Probe(bond, LocalOffset);
+        PollPeerClock(bond, LocalOffset);
         _hasNewSampleOrBond = true;
     }
 
@@ -176,7 +176,7 @@ internal sealed partial class ClockSampler(GroupContext context, IWallClockState
             connectedVoterCount++;
             if (bond.ClockProbe is null) // an earlier release
                 legacyVoterCount++;
-            if (Probe(bond, localOffset) is { } sample)
+            if (PollPeerClock(bond, localOffset) is { } sample)
                 samples.Add(sample);
         }
 
@@ -189,7 +189,7 @@ internal sealed partial class ClockSampler(GroupContext context, IWallClockState
     }
 
     /// <summary>Asks a peer for its time if a request is due, and returns the latest sample.</summary>
-    private ClockSample? Probe(BondConnection bond, long localOffset)
+    private ClockSample? PollPeerClock(BondConnection bond, long localOffset)
     {
         if (bond.ClockProbe is not { } probe)
             return null;
@@ -198,7 +198,7 @@ internal sealed partial class ClockSampler(GroupContext context, IWallClockState
         lock (_lock)
         {
             (isDue, sample) = bond.SharedHeartbeat is { } heartbeat
-                ? heartbeat.PeerClock.TryStartRequest(probe, localOffset, context.Now)
+                ? heartbeat.PeerClock.StartRequestIfDue(probe, localOffset, context.Now)
                 : (probe.TryStartRequest(localOffset, context.Now), probe.Sample);
         }
 

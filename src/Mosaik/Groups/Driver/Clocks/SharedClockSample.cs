@@ -14,21 +14,21 @@ internal sealed class SharedClockSample
 {
     private readonly Lock _lock = new();
     private ClockSample? _latestSample;
-    private TimeSpan _requestedAt;
+    private TimeSpan _lastRequestAt;
 
     /// <summary>
     /// Returns whether the calling group must request a sample now, and the sample to use meanwhile. <paramref name="probe"/> holds that
     /// group's own latest sample and its pending request.
     /// </summary>
-    public (bool IsDue, ClockSample? Sample) TryStartRequest(ClockProbe probe, long localOffset, TimeSpan now)
+    public (bool IsDue, ClockSample? Sample) StartRequestIfDue(ClockProbe probe, long localOffset, TimeSpan now)
     {
         lock (_lock)
         {
             var clocksAgree = probe.Sample?.AgreesWith(localOffset) == true && _latestSample?.AgreesWith(localOffset) == true;
-            var canSkipRequest = clocksAgree && now - _requestedAt < ClockProbe.InSyncInterval;
+            var canSkipRequest = clocksAgree && now - _lastRequestAt < ClockProbe.InSyncInterval;
             var isDue = !canSkipRequest && probe.TryStartRequest(localOffset, now);
             if (isDue)
-                _requestedAt = now;
+                _lastRequestAt = now;
             return (isDue, clocksAgree ? _latestSample : probe.Sample);
         }
     }

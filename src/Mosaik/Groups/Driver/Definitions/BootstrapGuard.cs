@@ -73,7 +73,7 @@ internal sealed class BootstrapGuard(GroupContext context)
             ConnectedVoters = connectedVoters,
             Backup = backup,
             ConnectedVoterWithData = backup is null ? null : FindVoterWithData(bonds),
-            IsClusterConfigured = context.NodeContext.ClusterId is not null,
+            IsClusterIdConfigured = context.NodeContext.ClusterId is not null,
             IsOutsideCluster = !context.NodeContext.Cluster.AllowsBootstrap(requiresQuorum: true),
             AwaitedPeers = awaitsFormerMembers ? formerMembers : [],
         }.Evaluate();
@@ -84,7 +84,7 @@ internal sealed class BootstrapGuard(GroupContext context)
         var mayStartEmpty = options.AllowBootstrap && decision.Permit is not (BootstrapPermit.Wait or BootstrapPermit.Refuse);
         if (mayStartEmpty && FindReasonToWait(peerGroups, bonds) is { } waitReason)
             decision = new BootstrapDecision(BootstrapPermit.Wait, waitReason);
-        if (decision.ConvertsSeed && !MayConvertSeed(elapsed, bonds))
+        if (decision.ConvertsSeed && !MayConvertSeedData(elapsed, bonds))
             decision = decision with { ConvertsSeed = false };
 
         NextDeadline = decision.Reason is null ? TimeSpan.MaxValue : context.Now + PollDelay;
@@ -96,7 +96,7 @@ internal sealed class BootstrapGuard(GroupContext context)
         Array.Find(bonds.All.ToArray(), static bond => bond.Extension is { Role: GroupRole.Voter, History.BelongsToHistory: true })?.PeerId;
 
     // Before converting seed data, give the other members up to BootstrapDelay to connect.
-    private bool MayConvertSeed(TimeSpan elapsed, BondManager bonds) =>
+    private bool MayConvertSeedData(TimeSpan elapsed, BondManager bonds) =>
         context.Options.AllowBootstrap && (elapsed >= context.Options.Consensus.BootstrapDelay || bonds.AreAllMembersBonded());
 
     // Version.Update is the time of the last update of the peer entry, in Unix milliseconds.

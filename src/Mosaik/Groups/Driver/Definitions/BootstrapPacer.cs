@@ -17,10 +17,10 @@ internal sealed class BootstrapPacer(GroupContext context)
 {
     // A turn is limited, so that groups that cannot win their elections do not block the other groups.
     private static readonly TimeSpan MaxTurn = TimeSpan.FromSeconds(10), RecheckInterval = TimeSpan.FromSeconds(10);
-    private static readonly BootstrapDecision Waiting = new(BootstrapPermit.Wait, "many groups are being created, and this group waits for its turn");
+    private static readonly BootstrapDecision WaitForTurnDecision = new(BootstrapPermit.Wait, "many groups are being created, and this group waits for its turn");
 
     private TimeSpan? _turnEndsAt;
-    private bool _isQueued, _wasPermitted;
+    private bool _isQueued, _wasEverPermitted;
 
     public TimeSpan NextDeadline { get; private set; } = TimeSpan.MaxValue;
 
@@ -39,18 +39,18 @@ internal sealed class BootstrapPacer(GroupContext context)
             context.Loop.Burst = burst; // the group joins the node's burst, which also extends its election timeout
         var isPermitted = mayBootstrap && decision.Permit != BootstrapPermit.Wait;
         var lacksVoters = decision is { Permit: BootstrapPermit.Wait, Reason: null }; // every other cause of a wait has a Reason
-        _wasPermitted |= isPermitted;
+        _wasEverPermitted |= isPermitted;
 
         // Pace a group that has been ready to campaign, or that only lacks voters. Once its turn has expired, it continues without pacing.
-        var needsPacing = context.Loop.Burst is { IsActive: true } && mayBootstrap && (_wasPermitted || lacksVoters);
+        var needsPacing = context.Loop.Burst is { IsActive: true } && mayBootstrap && (_wasEverPermitted || lacksVoters);
         if (!needsPacing || HasTurnExpired())
             Release();
-        else if (lacksVoters || Array.Exists(bonds.All.ToArray(), CampaignsFirst))
+        else if (lacksVoters || Array.Exists(bonds.All.ToArray(), PeerCampaignsFirst))
             WaitOutsideQueue();
         else
             RequestTurn(electionDeadline);
 
-        return IsWaiting && isPermitted ? Waiting : decision;
+        return IsWaiting && isPermitted ? WaitForTurnDecision : decision;
     }
 
     /// <summary>Gives up the group's place in <see cref="StartupPacing.Bootstraps"/>.</summary>
@@ -91,6 +91,6 @@ internal sealed class BootstrapPacer(GroupContext context)
 
     // A bootstrap needs the vote of every initial voter, so a second candidate would make the election fail. This node therefore leaves the
     // election to a peer with a lower id that has announced that it will campaign.
-    private bool CampaignsFirst(BondConnection bond) =>
+    private bool PeerCampaignsFirst(BondConnection bond) =>
         bond.PeerId < context.LocalId && bond.Extension is { } extension && extension.Traits.HasFlag(BondTraits.BootstrapsEarly);
 }

@@ -17,23 +17,23 @@ namespace Mosaik.Groups.Driver.Definitions;
 internal sealed class CatalogWakeFilter(GroupsContext context)
 {
     // The entries as of the previous update. The catalog's size bounds this table.
-    private readonly Dictionary<PeerId, PeerEntry> _entries = [];
+    private readonly Dictionary<PeerId, PeerEntry> _previousEntries = [];
 
     public GroupDriver[] SelectGroups(CatalogUpdate update, GroupDriver[] groups)
     {
         // With few groups, waking all of them is cheap.
         if (groups.Length <= DefinitionRegistry.MaxUnbatchedGroups)
         {
-            _entries.Clear();
+            _previousEntries.Clear();
             return groups;
         }
 
         // The local entry is checked only for changes that concern all groups, so its changed ids and families are discarded.
-        var affectsAll = !TryCollectChanges(context.LocalId, context.Discovery.Me.Entry, ids: [], families: []);
+        var affectsAll = !TryCollectAffectedGroups(context.LocalId, context.Discovery.Me.Entry, ids: [], families: []);
         HashSet<GroupId> changedIds = [];
         HashSet<ulong> changedFamilies = [];
         foreach (var peer in update.Added.Concat(update.Updated).Concat(update.Removed).Where(peer => peer != context.LocalId))
-            affectsAll |= !TryCollectChanges(peer, context.FindPeerEntry(peer)?.Entry, changedIds, changedFamilies);
+            affectsAll |= !TryCollectAffectedGroups(peer, context.FindPeerEntry(peer)?.Entry, changedIds, changedFamilies);
         if (affectsAll)
             return groups;
 
@@ -58,12 +58,12 @@ internal sealed class CatalogWakeFilter(GroupsContext context)
         entry.Tickets.Values.Where(static ticket => ticket.Class != Descriptions.GroupDefinitionsClass);
 
     /// <summary>Adds the ids and families that have changed in a peer's entry. Returns false if a change concerns all groups.</summary>
-    private bool TryCollectChanges(PeerId peer, PeerEntry? entry, HashSet<GroupId> ids, HashSet<ulong> families)
+    private bool TryCollectAffectedGroups(PeerId peer, PeerEntry? entry, HashSet<GroupId> ids, HashSet<ulong> families)
     {
-        _entries.Remove(peer, out var previous);
+        _previousEntries.Remove(peer, out var previous);
         if (entry is null)
             return false; // the peer has left
-        _entries[peer] = entry;
+        _previousEntries[peer] = entry;
         if (previous is null || previous.Version.Start != entry.Version.Start)
             return false; // the peer is new or has restarted
         if (previous.ContentEquals(entry))

@@ -23,7 +23,7 @@ internal sealed class ClusterDriver(GroupsContext context) : IReadinessComponent
     private IReadOnlyList<Guid> _announcedIds = [];
     private volatile GroupSuspension? _mismatchSuspension;
     private volatile bool _hasDataAndId; // once true, OnGroupOnline has nothing left to record and skips the lock
-    private long _peersVersion; // the version of the peers' announcements that was last merged
+    private long _mergedPeersVersion; // the version of the peers' announcements that was last merged
 
     public string Kind => "cluster";
 
@@ -80,7 +80,7 @@ internal sealed class ClusterDriver(GroupsContext context) : IReadinessComponent
         lock (_lock)
         {
             _core.Restore(File?.Load() ?? [], hasData);
-            Update();
+            MergeAndAnnounceIds();
 
             // Announce the configured id even before it is confirmed. Otherwise, new replicas of two different clusters could connect to
             // each other. Their logs would conflict, and one cluster would then refuse all calls.
@@ -98,7 +98,7 @@ internal sealed class ClusterDriver(GroupsContext context) : IReadinessComponent
     }
 
     /// <summary>Returns the ids that this node has or that its peers announce.</summary>
-    public List<Guid> GetKnownIds() => [.. GetLocalIds(), .. context.Definitions.Peers.GetClusterIds().SelectMany(static ids => ids)];
+    public List<Guid> GetKnownIds() => [.. GetLocalIds(), .. context.Definitions.PeerDefinitionCache.GetClusterIds().SelectMany(static ids => ids)];
 
     /// <summary>Adds the cluster ids recorded in a restored backup.</summary>
     public void AddRestoredIds(IEnumerable<Guid> ids)
@@ -106,18 +106,18 @@ internal sealed class ClusterDriver(GroupsContext context) : IReadinessComponent
         lock (_lock)
         {
             _core.Restore(ids, _core.HasData);
-            Update();
+            MergeAndAnnounceIds();
         }
     }
 
     /// <summary>Applies the latest changes to the cluster ids that peers announce by gossip.</summary>
     public void Refresh()
     {
-        context.Definitions.Peers.Refresh(() => context.Discovery.Driver.State);
+        context.Definitions.PeerDefinitionCache.Refresh(() => context.Discovery.Driver.State);
         lock (_lock)
         {
-            if (_peersVersion != context.Definitions.Peers.Version)
-                Update();
+            if (_mergedPeersVersion != context.Definitions.PeerDefinitionCache.Version)
+                MergeAndAnnounceIds();
         }
     }
 
@@ -134,7 +134,7 @@ internal sealed class ClusterDriver(GroupsContext context) : IReadinessComponent
             var previousState = (_core.HasData, _core.Ids);
             _core.OnGroupOnline(createId: isLeader ? () => ClusterCore.NewId(context.TimeProvider.GetUtcNow(), context.Random.NextUInt64()) : null);
             if (previousState != (_core.HasData, _core.Ids))
-                Update();
+                MergeAndAnnounceIds();
         }
     }
 
@@ -153,10 +153,10 @@ internal sealed class ClusterDriver(GroupsContext context) : IReadinessComponent
     }
 
     // Merges the peers' ids and checks for a mismatch. The caller holds the lock.
-    private void Update()
+    private void MergeAndAnnounceIds()
     {
-        _peersVersion = context.Definitions.Peers.Version;
-        _core.MergePeerIds(context.Definitions.Peers.GetClusterIds());
+        _mergedPeersVersion = context.Definitions.PeerDefinitionCache.Version;
+        _core.MergePeerIds(context.Definitions.PeerDefinitionCache.GetClusterIds());
         _hasDataAndId = _core is { HasData: true, Ids.Count: > 0 };
         var mismatch = CreateMismatchSuspension();
         if (mismatch != _mismatchSuspension) // an equal instance is kept, because groups detect a change by reference

@@ -85,7 +85,7 @@ internal sealed class DefinitionDriver(GroupContext context, OpenGroupRegistrati
     {
         var progress = GetProgress(core, context);
         Resolve(progress);
-        var isVoterOfNewGroup = context.RequiresQuorum && core.IsVoter && core.CurrentVoters.Count == 0;
+        var isVoterOfNewGroup = context.RequiresQuorum && core.CanVote && core.CurrentVoters.Count == 0;
         if (!isVoterOfNewGroup || context.IsSuspended)
         {
             // A group without a quorum waits for only one thing: this node must first find the cluster whose id is configured.
@@ -112,13 +112,13 @@ internal sealed class DefinitionDriver(GroupContext context, OpenGroupRegistrati
     {
         // Tell the node that it has found its cluster. Only a voter may do so: a non-voter may be reading another service's group, which
         // does not prove that this service still has its own data.
-        if (context.RequiresQuorum && !context.IsSuspended && core is { IsVoter: true, IsOnline: true, Voters.Count: > 0, Leader: { } leader })
+        if (context.RequiresQuorum && !context.IsSuspended && core is { CanVote: true, IsOnline: true, Voters.Count: > 0, Leader: { } leader })
             context.NodeContext.Cluster.OnGroupOnline(leader);
         var hasEntries = !core.LogPosition.Index.IsZero;
         var isBootstrapped = context.RequiresQuorum ? core.Voters.Count > 0 : hasEntries || !core.Term.IsZero;
         var flags = FlagIf(isBootstrapped, GroupStateFlags.Bootstrapped)
             | FlagIf(isStored && hasEntries, GroupStateFlags.Stored)
-            | FlagIf(!context.RequiresQuorum || core.IsVoter, GroupStateFlags.Voter);
+            | FlagIf(!context.RequiresQuorum || core.CanVote, GroupStateFlags.Voter);
         var isListed = !context.IsSuspended; // whether the peer entry names this node as a member
         var announcement = (isListed, flags, Resolution);
         if (announcement == _lastAnnouncement)
@@ -128,7 +128,7 @@ internal sealed class DefinitionDriver(GroupContext context, OpenGroupRegistrati
         // To keep the minority side of a partition from creating groups, the node must first reach the quorum of one existing group, its anchor.
         // Groups that are sized by the Replicas setting qualify, because they all run on the same nodes.
         var canBeAnchor = context.UsesReplicasSetting && isBootstrapped && Conflict is null;
-        context.NodeContext.Definitions.Announce(registration, isListed, CreateAnnouncement(flags), canBeAnchor);
+        context.NodeContext.Definitions.UpdatePeerEntry(registration, isListed, CreateAnnouncement(flags), canBeAnchor);
     }
 
     private static GroupStateFlags FlagIf(bool condition, GroupStateFlags flag) => condition ? flag : GroupStateFlags.None;
@@ -166,7 +166,7 @@ internal sealed class DefinitionDriver(GroupContext context, OpenGroupRegistrati
 
     private void Resolve(LocalProgress progress)
     {
-        var peers = context.NodeContext.Definitions.Peers;
+        var peers = context.NodeContext.Definitions.PeerDefinitionCache;
         if (progress == LocalProgress.None)
             context.NodeContext.Cluster.Refresh(); // refresh now, because catalog notifications reach the groups with a delay
         _clusterMismatch = context.NodeContext.Cluster.MismatchSuspension;

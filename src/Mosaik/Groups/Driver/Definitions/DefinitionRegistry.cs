@@ -45,11 +45,11 @@ internal sealed class DefinitionRegistry(NetworkDiscovery discovery, TimeProvide
 
     private (IReadOnlyList<Guid> Ids, bool IsConfirmed) _cluster = ([], false);
     private ITimer? _batchTimer;
-    private Ticket? _definitionsTicket; // the encoded announcements; a ticket is an attachment to the peer entry
+    private Ticket? _announcementsTicket; // the encoded announcements; a ticket is an attachment to the peer entry
     private bool _isStopped;
 
     /// <summary>The decoded announcements of the other nodes.</summary>
-    public PeerDefinitions Peers { get; } = new();
+    public PeerDefinitions PeerDefinitionCache { get; } = new();
 
     /// <summary>Limits concurrent elections and handshakes, and detects a burst: a period in which many groups are starting.</summary>
     public StartupPacing Pacing { get; } = new(discovery.Driver.Node.Id, time);
@@ -129,7 +129,7 @@ internal sealed class DefinitionRegistry(NetworkDiscovery discovery, TimeProvide
             var registration = new OpenGroupRegistration(this, definition);
             foreach (var id in _closedGroups.Where(closed => closed.Value.Family == definition.Family).Select(static closed => closed.Key).ToList())
                 _closedGroups.Remove(id);
-            UpdateAnnouncement(registration, idToPublish: definition.Id, initialAnnouncement);
+            PublishIdAndAnnouncement(registration, idToPublish: definition.Id, initialAnnouncement);
             _byCurrentId[definition.Id] = _byConfiguredId[definition.Id] = registration;
             if (!_byFamily.TryGetValue(definition.Family, out var family))
                 _byFamily[definition.Family] = family = [];
@@ -153,7 +153,7 @@ internal sealed class DefinitionRegistry(NetworkDiscovery discovery, TimeProvide
             if (_announcements.TryGetValue(registration.Definition.Id, out var last)
                 && last.Group.Safety is Safety.MajorityProfile && last.Group.HasFlags(GroupStateFlags.Stored))
                 TryAddClosed(last.Family, last.Group with { Flags = ClosedOnDisk });
-            UpdateAnnouncement(registration, idToPublish: null, announcement: null);
+            PublishIdAndAnnouncement(registration, idToPublish: null, announcement: null);
             _byCurrentId.Remove(registration.Id);
             _byConfiguredId.Remove(registration.Definition.Id);
             _anchorCandidates.Remove(registration.Id);
@@ -197,13 +197,13 @@ internal sealed class DefinitionRegistry(NetworkDiscovery discovery, TimeProvide
     }
 
     /// <summary>Sets whether the peer entry lists the group's id, and announces <paramref name="group"/> (nothing if null).</summary>
-    public void Announce(OpenGroupRegistration registration, bool isListed, DiscoveredGroup? group, bool canBeAnchor)
+    public void UpdatePeerEntry(OpenGroupRegistration registration, bool isListed, DiscoveredGroup? group, bool canBeAnchor)
     {
         lock (_lock)
         {
             if (!IsRegistered(registration))
                 return;
-            UpdateAnnouncement(registration, isListed ? registration.Id : default(GroupId?), group);
+            PublishIdAndAnnouncement(registration, isListed ? registration.Id : default(GroupId?), group);
             if (canBeAnchor)
                 _anchorCandidates[registration.Id] = registration;
             else
@@ -237,7 +237,7 @@ internal sealed class DefinitionRegistry(NetworkDiscovery discovery, TimeProvide
     }
 
     // In the peer entry's list, idToPublish replaces registration.PublishedId. A null argument removes the id or the announcement.
-    private void UpdateAnnouncement(OpenGroupRegistration registration, GroupId? idToPublish, DiscoveredGroup? announcement)
+    private void PublishIdAndAnnouncement(OpenGroupRegistration registration, GroupId? idToPublish, DiscoveredGroup? announcement)
     {
         var configuredId = registration.Definition.Id;
         if (announcement is null)
@@ -281,9 +281,9 @@ internal sealed class DefinitionRegistry(NetworkDiscovery discovery, TimeProvide
         if (_isStopped)
             return;
         var records = DefinitionCodec.Encode(_announcements.Values.Concat(_closedGroups.Values), _cluster.Ids, _cluster.IsConfirmed);
-        if (_definitionsTicket is null || !_definitionsTicket.Data.Span.SequenceEqual(records))
-            _definitionsTicket = records.Length == 0 ? null : new Ticket(Descriptions.GroupDefinitionsClass, records);
-        var ticket = _definitionsTicket;
+        if (_announcementsTicket is null || !_announcementsTicket.Data.Span.SequenceEqual(records))
+            _announcementsTicket = records.Length == 0 ? null : new Ticket(Descriptions.GroupDefinitionsClass, records);
+        var ticket = _announcementsTicket;
         try
         {
             discovery.ReplaceGroup(oldId, newId, ticket);

@@ -43,7 +43,7 @@ internal sealed class PeerDefinitions
             var hasChanged = false;
             foreach (var (id, peer) in signedEntries)
             {
-                if (_peers.TryGetValue(id, out var announcement) && announcement.TryUpdate(peer.Entry))
+                if (_peers.TryGetValue(id, out var announcement) && announcement.TryReuseFor(peer.Entry))
                     continue;
                 _peers[id] = new PeerAnnouncement(peer.Entry);
 
@@ -75,7 +75,7 @@ internal sealed class PeerDefinitions
         {
             foreach (var (id, peer) in _peers)
             {
-                matches.AddRange(peer.Groups[key]);
+                matches.AddRange(peer.GroupsByFamily[key]);
                 if (!includeInferred || peer.IdsWithoutDefinition.Count == 0)
                     continue;
                 var candidates = _candidateCache.GetValue(definition, ComputeCandidates);
@@ -90,7 +90,7 @@ internal sealed class PeerDefinitions
     public List<DiscoveredGroup> FindByDescription(string description)
     {
         lock (_lock)
-            return [.. _peers.Values.SelectMany(static peer => peer.Groups).SelectMany(static family => family)
+            return [.. _peers.Values.SelectMany(static peer => peer.GroupsByFamily).SelectMany(static family => family)
                 .Where(group => group.Description == description)];
     }
 
@@ -127,20 +127,20 @@ internal sealed class PeerDefinitions
             var bytes = entry.TicketsOf(Descriptions.GroupDefinitionsClass).FirstOrDefault() is { } ticket ? ticket.Data.Span : [];
             var records = DefinitionCodec.Decode(bytes, entry);
             ClusterIds = DefinitionCodec.DecodeClusterIds(bytes);
-            Groups = records.ToLookup(static r => r.Family, static r => r.Group);
+            GroupsByFamily = records.ToLookup(static r => r.Family, static r => r.Group);
             IdsWithoutDefinition = [.. entry.Groups];
             IdsWithoutDefinition.ExceptWith(records.Select(static r => r.Group.Id));
         }
 
         /// <summary>The announced groups, by family key (a hash of their name).</summary>
-        public ILookup<ulong, DiscoveredGroup> Groups { get; }
+        public ILookup<ulong, DiscoveredGroup> GroupsByFamily { get; }
 
         public HashSet<GroupId> IdsWithoutDefinition { get; }
 
         public List<Guid> ClusterIds { get; }
 
         /// <summary>Stores a newer peer entry with the same content. Returns false if the content has changed.</summary>
-        public bool TryUpdate(PeerEntry entry)
+        public bool TryReuseFor(PeerEntry entry)
         {
             if (!ReferenceEquals(entry, _entry) && !entry.ContentEquals(_entry))
                 return false;

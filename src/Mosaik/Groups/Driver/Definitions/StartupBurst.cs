@@ -9,8 +9,8 @@ namespace Mosaik.Groups.Driver.Definitions;
 internal sealed class StartupBurst(TimeProvider time, IEnumerable<GroupId> startingGroups)
 {
     private static readonly TimeSpan ProgressTimeout = TimeSpan.FromSeconds(20);
-    private static readonly TimeSpan ActiveExtension = TimeSpan.FromSeconds(5);
-    private static readonly TimeSpan JoinPeriod = TimeSpan.FromMinutes(1);
+    private static readonly TimeSpan TimeoutExtensionWhileActive = TimeSpan.FromSeconds(5);
+    private static readonly TimeSpan MaxAgeForNewGroups = TimeSpan.FromMinutes(1);
 
     private readonly HashSet<GroupId> _pendingGroups = [.. startingGroups];
     private readonly long _startedAt = time.GetTimestamp();
@@ -23,7 +23,7 @@ internal sealed class StartupBurst(TimeProvider time, IEnumerable<GroupId> start
     /// The time to add to the election timeout of the new groups. Creating groups delays heartbeats on a slow host, and the resulting
     /// elections would add to the overload.
     /// </summary>
-    public TimeSpan TimeoutExtension => IsActive ? ActiveExtension : TimeSpan.Zero;
+    public TimeSpan TimeoutExtension => IsActive ? TimeoutExtensionWhileActive : TimeSpan.Zero;
 
     /// <summary>Records a change of a group's state. A group is starting until it is bootstrapped. Calls must not overlap.</summary>
     public void OnGroupChanged(GroupId group, bool isStarting)
@@ -31,7 +31,7 @@ internal sealed class StartupBurst(TimeProvider time, IEnumerable<GroupId> start
         // Add a new group only while the burst is large and recent. Without the time limit, each new group would prolong a burst whose other
         // groups never bootstrap.
         var hasManyPendingGroups = _pendingGroups.Count > DefinitionRegistry.MaxUnbatchedGroups;
-        if (isStarting && hasManyPendingGroups && time.GetElapsedTime(_startedAt) < JoinPeriod)
+        if (isStarting && hasManyPendingGroups && time.GetElapsedTime(_startedAt) < MaxAgeForNewGroups)
             _pendingGroups.Add(group);
 
         // Any change of a pending group counts as progress.

@@ -160,7 +160,7 @@ internal sealed class LayoutGuard(GroupContext context, GroupLayouts localLayout
     }
 
     /// <summary>Removes the state of peers that have left. Runs in every loop iteration.</summary>
-    public void Advance(RaftCore core, BondManager bonds)
+    public void RemoveDepartedPeers(RaftCore core, BondManager bonds)
     {
         if (_conflictingProcess is { } process && !IsStillInGroup(process.Peer, process.Start))
             SetConflict(null);

@@ -79,7 +79,7 @@ internal sealed class GroupReadiness(GroupsContext context, GroupInstance group)
         // Entries that are only inferred from a peer's list of group ids are excluded.
         var announcements = status.IsOnline
             ? []
-            : context.Definitions.Peers.Find(driver.Context.Definition, includeInferred: false).FindAll(s => s.Id == group.Id);
+            : context.Definitions.PeerDefinitionCache.Find(driver.Context.Definition, includeInferred: false).FindAll(s => s.Id == group.Id);
         var existsNowhere = status.Core is { LastLogEntry.Index.IsZero: true, HasPeerWithLog: false }
             && !announcements.Exists(static s => s.HasFlags(GroupStateFlags.Bootstrapped | GroupStateFlags.Voter));
         return new GroupReadinessInputs(status.Core, context.Now - _openedAt)

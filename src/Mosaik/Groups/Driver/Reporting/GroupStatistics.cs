@@ -8,7 +8,7 @@ namespace Mosaik.Groups.Driver.Reporting;
 /// <remarks>The group's loop writes the statistics, and any thread may read them.</remarks>
 internal sealed class GroupStatistics(GroupsContext context, GroupId group, string? name)
 {
-    private const long NothingPending = -1;
+    private const long NotStalled = -1;
 
     private readonly Lock _lock = new();
     private (long Count, TimeSpan Time) _writes;
@@ -16,7 +16,7 @@ internal sealed class GroupStatistics(GroupsContext context, GroupId group, stri
     private PeerId? _lastLeader;
     private object? _sampledCall;
     private TimeSpan _sampleStartedAt;
-    private long _pendingSinceTicks = NothingPending;
+    private long _commitStalledSinceTicks = NotStalled;
 
     public string? Name => name; // null if the name is private, which means that status reports must not reveal it
 
@@ -24,9 +24,9 @@ internal sealed class GroupStatistics(GroupsContext context, GroupId group, stri
     public string SharedName => name ?? $"{Group:S}";
 
     /// <summary>How long this leader has had uncommitted entries without committing any entry.</summary>
-    public TimeSpan CommitStallDuration => Volatile.Read(ref _pendingSinceTicks) switch
+    public TimeSpan CommitStallDuration => Volatile.Read(ref _commitStalledSinceTicks) switch
     {
-        NothingPending => TimeSpan.Zero,
+        NotStalled => TimeSpan.Zero,
         var since => context.Now - new TimeSpan(since),
     };
 
@@ -83,9 +83,9 @@ internal sealed class GroupStatistics(GroupsContext context, GroupId group, stri
     public void OnStatusChanged(GroupStatus before, GroupStatus after)
     {
         if (!after.IsLeader || after.LogPosition.Index <= after.Committed.Index)
-            Volatile.Write(ref _pendingSinceTicks, NothingPending);
-        else if (_pendingSinceTicks == NothingPending || after.Committed != before.Committed)
-            Volatile.Write(ref _pendingSinceTicks, context.Now.Ticks);
+            Volatile.Write(ref _commitStalledSinceTicks, NotStalled);
+        else if (_commitStalledSinceTicks == NotStalled || after.Committed != before.Committed)
+            Volatile.Write(ref _commitStalledSinceTicks, context.Now.Ticks);
     }
 
     public void OnEvent(RaftEvent item)

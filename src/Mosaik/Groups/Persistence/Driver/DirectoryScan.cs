@@ -35,7 +35,7 @@ internal sealed record DirectoryScan(
             earlierListings);
         related.RemoveAll(r => localGroups.IsOpen(r.Id));
         var relatedIds = related.Where(r => r.Id != definition.Id).Select(static r => r.Id).ToList();
-        var conflicting = related.FindAll(r => HasConflict(context, r.Id, r.File) || HasDifferentSecret(context, r.File));
+        var conflicting = related.FindAll(r => IsSameOrConflictingGroup(context, r.Id, r.File) || HasDifferentSecret(context, r.File));
         if (conflicting.TrueForAll(r => r.Id == definition.Id))
             return new DirectoryScan([], [], relatedIds);
         var groups = conflicting.ConvertAll(r => Inspect(dataDirectory, r.Id, r.File));
@@ -71,7 +71,7 @@ internal sealed record DirectoryScan(
         return file.Name == collection.Name && file.Label == context.Label;
     }
 
-    private static bool HasConflict(GroupContext context, GroupId id, GroupFile file)
+    private static bool IsSameOrConflictingGroup(GroupContext context, GroupId id, GroupFile file)
     {
         var metadata = context.Metadata;
         if (Safety.TryParse(file.Safety) is { } safety && GroupIdentity.WithSafety(context.Definition.IdWithoutSafety, safety) == id)

@@ -25,7 +25,7 @@ internal sealed class DiskJobTracker(GroupContext context, DiskWorkers workers, 
 
     // Passed with each batch to the disk threads, which use it to serialize this group's fsyncs.
     private readonly Lock _flushLock = new();
-    private TimeSpan? _waitingSince;
+    private TimeSpan? _shutdownWaitStartedAt;
     private int _runningCount;
 
     public bool IsIdle => _runningCount == 0;
@@ -44,7 +44,7 @@ internal sealed class DiskJobTracker(GroupContext context, DiskWorkers workers, 
     {
         var request = new BatchRequest(group, writer, batch, _flushLock, OnJobCompleted);
         _runningCount++;
-        flusher.Start(request);
+        flusher.StartBatch(request);
         return request.Job;
     }
 
@@ -54,7 +54,7 @@ internal sealed class DiskJobTracker(GroupContext context, DiskWorkers workers, 
         while (_completedJobs.TryDequeue(out var job))
         {
             job.IsDone = true;
-            _waitingSince = null;
+            _shutdownWaitStartedAt = null;
             CompletionCallback?.Invoke(job);
             _runningCount--;
         }
@@ -91,8 +91,8 @@ internal sealed class DiskJobTracker(GroupContext context, DiskWorkers workers, 
     {
         if (isClosing || isLeaving())
         {
-            _waitingSince ??= context.Now;
-            var remaining = _waitingSince.Value + ShutdownTimeout - context.Now;
+            _shutdownWaitStartedAt ??= context.Now;
+            var remaining = _shutdownWaitStartedAt.Value + ShutdownTimeout - context.Now;
             if (remaining <= TimeSpan.Zero)
                 throw new DiskTimeoutException();
             timeout = timeout == Timeout.InfiniteTimeSpan || remaining < timeout ? remaining : timeout;

@@ -37,7 +37,7 @@ internal sealed class JournalDriver(GroupContext context, NodeDataDirectory data
     private readonly GroupId _groupId = context.GroupId;
 
     // Exclusive use of the group's directory. The task Free completes once no earlier instance of the group uses the directory.
-    private readonly (Task Free, Action Release) _reservation = dataDirectory.Reserve(context.GroupId);
+    private readonly (Task Free, Action Release) _directoryReservation = dataDirectory.Reserve(context.GroupId);
     private readonly StorageMetrics _metrics = new(context);
     private readonly RejoinTimer _retryTimer = new(context);
     private readonly List<(JournalJob Job, DiskJob DiskJob)> _runningJobs = []; // Job describes the I/O, and DiskJob tracks its execution
@@ -112,7 +112,7 @@ internal sealed class JournalDriver(GroupContext context, NodeDataDirectory data
     public async Task<OpenedJournal?> OpenAsync(RaftSettings settings, ISnapshotStore? snapshotStore, GroupId? seedGroup, bool shouldConvert)
     {
         jobs.CompletionCallback = OnJobCompleted;
-        await jobs.WaitForAsync(_reservation.Free).ConfigureAwait(false);
+        await jobs.WaitForAsync(_directoryReservation.Free).ConfigureAwait(false);
         try
         {
             await jobs.RunAsync(() => _openResult = Open(settings, seedGroup, shouldConvert), opensGroup: true).ConfigureAwait(false);
@@ -154,11 +154,11 @@ internal sealed class JournalDriver(GroupContext context, NodeDataDirectory data
         {
             if (!IsDiskFull)
                 return CompleteJobs();
-            RecoverFromFullDisk();
+            RetryAfterFullDisk();
         }
         catch (Exception error) when (error is IOException or UnauthorizedAccessException)
         {
-            OnError(error);
+            SuspendIfDiskFullOrThrow(error);
         }
 
         return null;
@@ -181,7 +181,7 @@ internal sealed class JournalDriver(GroupContext context, NodeDataDirectory data
         }
         catch (Exception error) when (error is IOException or UnauthorizedAccessException)
         {
-            OnError(error);
+            SuspendIfDiskFullOrThrow(error);
             return;
         }
 
@@ -247,13 +247,13 @@ internal sealed class JournalDriver(GroupContext context, NodeDataDirectory data
     {
         try
         {
-            await _reservation.Free.ConfigureAwait(false);
+            await _directoryReservation.Free.ConfigureAwait(false);
             await jobs.DrainAsync().ConfigureAwait(false);
             _journal?.Core.AbandonSnapshot();
             _journal?.Writer.Dispose();
             _openResult?.Files.Dispose();
             if (dataDirectory.Flusher.IsActive)
-                await dataDirectory.Workers.RunAsync(dataDirectory.Flusher.Stop).ConfigureAwait(false);
+                await dataDirectory.Workers.RunAsync(dataDirectory.Flusher.StopSharing).ConfigureAwait(false);
             if (_journal is not null && _groupDirectory is { } directory && cause is StorageException { Problem: StorageProblem.OldCopy })
                 await dataDirectory.Workers.RunAsync(directory.MarkAsStaleCopy).ConfigureAwait(false);
         }
@@ -263,7 +263,7 @@ internal sealed class JournalDriver(GroupContext context, NodeDataDirectory data
         }
         finally
         {
-            _reservation.Release();
+            _directoryReservation.Release();
         }
     }
 
@@ -350,7 +350,7 @@ internal sealed class JournalDriver(GroupContext context, NodeDataDirectory data
         return durableIndex;
     }
 
-    private void OnError(Exception error)
+    private void SuspendIfDiskFullOrThrow(Exception error)
     {
         if (dataDirectory.ToStorageException(Path, error) is { Problem: not StorageProblem.Full } failure)
             throw failure;
@@ -359,7 +359,7 @@ internal sealed class JournalDriver(GroupContext context, NodeDataDirectory data
     }
 
     /// <summary>Starts a job that reopens the journal when a retry is due. A later call finds the job finished, and ends the outage.</summary>
-    private void RecoverFromFullDisk()
+    private void RetryAfterFullDisk()
     {
         if (!jobs.IsIdle)
             return;

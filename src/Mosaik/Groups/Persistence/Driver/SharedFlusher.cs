@@ -37,7 +37,7 @@ internal sealed class SharedFlusher(
     // The groups that have records in the redo log, each with the lock that serializes the fsyncs of its journal.
     private readonly Dictionary<GroupId, Lock> _flushLocksOfLoggedGroups = [];
     private RedoLog? _log;
-    private ITimer? _idleTimer; // deletes the redo log once it is idle, and retries a failed deletion
+    private ITimer? _cleanupTimer; // deletes the redo log once it is idle, and retries a failed deletion
     private Mode _mode;
     private bool _isWritingQueuedBatches;
 
@@ -48,7 +48,7 @@ internal sealed class SharedFlusher(
         Shared, // batches are queued and written in rounds
     }
 
-    /// <summary>Whether <see cref="Stop"/> has work to do.</summary>
+    /// <summary>Whether <see cref="StopSharing"/> has work to do.</summary>
     public bool IsActive
     {
         get
@@ -64,7 +64,7 @@ internal sealed class SharedFlusher(
     /// Starts writing a batch, either in a round or by running <c>request.Job</c>, which performs its own fsync. Calls <c>request.Done</c>
     /// when the batch is durable or has failed.
     /// </summary>
-    public void Start(BatchRequest request)
+    public void StartBatch(BatchRequest request)
     {
         var canShare = !_isDisabled && request.Batch is JournalJob.Append
             && request.MaxBytes <= Math.Min(request.Writer.AppendableBytes, limits.MaxSharedBatchBytes);
@@ -113,7 +113,7 @@ internal sealed class SharedFlusher(
                 return;
         }
 
-        DeleteLog();
+        ApplyAndDeleteLog();
     }
 
     /// <summary>
@@ -121,11 +121,11 @@ internal sealed class SharedFlusher(
     /// last group that closes leaves a directory that every release can open. A failure is logged, and leaves the redo log for the next
     /// attempt or the next startup. The call blocks.
     /// </summary>
-    public void Stop()
+    public void StopSharing()
     {
         try
         {
-            DeleteLog();
+            ApplyAndDeleteLog();
         }
         catch (Exception error) when (error is IOException or UnauthorizedAccessException)
         {
@@ -134,20 +134,20 @@ internal sealed class SharedFlusher(
     }
 
     /// <summary>
-    /// Calls <see cref="Stop"/>, and retries later on failure. Otherwise, an idle node would keep its redo log, and older releases would
+    /// Calls <see cref="StopSharing"/>, and retries later on failure. Otherwise, an idle node would keep its redo log, and older releases would
     /// refuse the data directory. The caller must hold <see cref="_logLock"/>, so that a closing group cancels the retry.
     /// </summary>
-    private void StopOrScheduleRetry()
+    private void StopSharingOrScheduleRetry()
     {
-        Stop();
+        StopSharing();
         lock (_lock)
         {
             if (_log is not null)
-                _idleTimer ??= time.StartTimer(_ => OnIdleTimer(), null, RetryDelay, SharingPolicy.Window);
+                _cleanupTimer ??= time.StartTimer(_ => OnCleanupTimer(), null, RetryDelay, SharingPolicy.Window);
         }
     }
 
-    private void DeleteLog()
+    private void ApplyAndDeleteLog()
     {
         SwitchToDirect(SharingPolicy.Window); // stops WriteQueuedBatches, which could otherwise keep the lock indefinitely
         lock (_logLock)
@@ -191,8 +191,8 @@ internal sealed class SharedFlusher(
         lock (_lock)
         {
             _policy.Pause(Now + pause);
-            _idleTimer?.Dispose();
-            _idleTimer = null;
+            _cleanupTimer?.Dispose();
+            _cleanupTimer = null;
             _mode = Mode.Direct;
             waiting = [.. _queue];
             _queue.Clear();
@@ -223,7 +223,7 @@ internal sealed class SharedFlusher(
             catch (Exception error) when (error is IOException or UnauthorizedAccessException)
             {
                 OnFailed(error);
-                StopOrScheduleRetry();
+                StopSharingOrScheduleRetry();
                 return; // during a slow cleanup, a new batch may have set the mode to Preparing again
             }
 
@@ -232,26 +232,26 @@ internal sealed class SharedFlusher(
                 if (_mode != Mode.Preparing)
                     return;
                 _mode = Mode.Shared;
-                _idleTimer ??= time.StartTimer(_ => OnIdleTimer(), null, SharingPolicy.Window, SharingPolicy.Window);
+                _cleanupTimer ??= time.StartTimer(_ => OnCleanupTimer(), null, SharingPolicy.Window, SharingPolicy.Window);
             }
         }
     }
 
-    private void OnIdleTimer()
+    private void OnCleanupTimer()
     {
         lock (_lock)
         {
-            if (_idleTimer is null || _policy.ShouldShare(Now))
+            if (_cleanupTimer is null || _policy.ShouldShare(Now))
                 return;
-            _idleTimer.Dispose(); // the field stays set, so that the job below can detect whether sharing was stopped in the meantime
+            _cleanupTimer.Dispose(); // the field stays set, so that the job below can detect whether sharing was stopped in the meantime
         }
 
         RunInBackground(() =>
         {
             lock (_logLock)
             {
-                if (_idleTimer is not null) // after a Stop, the node may have released the directory, so no file may be accessed
-                    StopOrScheduleRetry();
+                if (_cleanupTimer is not null) // after a Stop, the node may have released the directory, so no file may be accessed
+                    StopSharingOrScheduleRetry();
             }
         });
     }
@@ -330,7 +330,7 @@ internal sealed class SharedFlusher(
             // The batches are already in their journals, so fall back to one fsync per journal.
             OnFailed(error);
             _round.ForEach(static request => request.Job.Run(request.Writer.Flush));
-            StopOrScheduleRetry();
+            StopSharingOrScheduleRetry();
         }
 
         foreach (var request in _round)

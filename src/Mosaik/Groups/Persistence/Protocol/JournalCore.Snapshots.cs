@@ -17,7 +17,7 @@ internal sealed partial class JournalCore
     // state machine has diverged from the log, or the group has stopped.
     private SnapshotPoint _appliedPosition;
     private SnapshotSaver? _snapshotSaver;
-    private LogCursor _lastSnapshot;
+    private LogCursor _lastSnapshotCursor;
     private (LogCursor At, int Checkpoints) _requestedCompaction; // where RequestCompaction was last called, and the checkpoints left
     private TimeSpan _snapshotRetryAt;
     private Exception? _snapshotError;
@@ -100,7 +100,7 @@ internal sealed partial class JournalCore
             return false;
         if (!_appliedPosition.IsConsistent || _appliedPosition.IsUnloaded || _appliedPosition.Cursor.Index.IsZero)
             return false; // there is no valid state to save
-        return _requestedCompaction.Checkpoints > 0 || (_usage.LogBytes >= CompactionThreshold && _appliedPosition.Cursor != _lastSnapshot);
+        return _requestedCompaction.Checkpoints > 0 || (_usage.LogBytes >= CompactionThreshold && _appliedPosition.Cursor != _lastSnapshotCursor);
     }
 
     private SnapshotSaver BeginSnapshot()
@@ -135,7 +135,7 @@ internal sealed partial class JournalCore
         if (!changes.IsEmpty)
             changes.AddMetadata(_latestHardState, previous: _startedHardState);
         _snapshotSaver = null;
-        _lastSnapshot = saver.Point.Cursor;
+        _lastSnapshotCursor = saver.Point.Cursor;
         if (_requestedCompaction.Checkpoints > 0)
             _requestedCompaction.Checkpoints--;
         _isLastBatchEmpty = false; // an empty batch must follow, which proves to a replay that this write was complete

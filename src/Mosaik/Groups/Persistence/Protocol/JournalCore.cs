@@ -199,7 +199,7 @@ internal sealed partial class JournalCore
         _startedHardState = _durableHardState = journal.HardState;
         _usage = journal.Usage;
         _entryBytes = journal.Restored.EntryBytes;
-        _lastSnapshot = journal.Restored.Snapshot?.Header.Cursor ?? default;
+        _lastSnapshotCursor = journal.Restored.Snapshot?.Header.Cursor ?? default;
     }
 
     private JournalJob.Append CreateAppendJob()

@@ -65,7 +65,7 @@ internal sealed class BondTableCore(PeerId localId, RandomSource random)
 
     /// <summary>Whether a dial is in flight and has not been aborted or replaced.</summary>
     public bool IsCurrentDial(PeerId peer, long dialNumber) =>
-        _peers.TryGetValue(peer, out var state) && state.Phase == DialPhase.Dialling && state.Dial == dialNumber;
+        _peers.TryGetValue(peer, out var state) && state.Phase == DialPhase.Dialling && state.DialNumber == dialNumber;
 
     /// <summary>Sets whether this node should connect to a peer.</summary>
     public void SetTarget(PeerId peer, bool isTarget, bool entryChanged, TimeSpan now)
@@ -250,7 +250,7 @@ internal sealed class BondTableCore(PeerId localId, RandomSource random)
             Invariant.Holds(state.IsTarget || state.Phase is DialPhase.Bonded or DialPhase.Idle);
             Invariant.Holds(!state.IsTarget || state.Phase != DialPhase.Idle);
             Invariant.Holds(state.Phase != DialPhase.Delayed || peer < localId);
-            Invariant.Holds(state.Phase != DialPhase.Dialling || (state.Dial > 0 && state.Dial <= _lastDialNumber));
+            Invariant.Holds(state.Phase != DialPhase.Dialling || (state.DialNumber > 0 && state.DialNumber <= _lastDialNumber));
             Invariant.Holds(state.Phase != DialPhase.Bonded || !state.IsAtCapacity);
             Invariant.Holds(state.Backoff <= MaxBackoff);
         }
@@ -271,12 +271,12 @@ internal sealed class BondTableCore(PeerId localId, RandomSource random)
     private void StartDial(PeerId peer, PeerState state)
     {
         state.Phase = DialPhase.Dialling;
-        state.Dial = ++_lastDialNumber;
+        state.DialNumber = ++_lastDialNumber;
         state.IsRequestSent = false;
-        _effects.Add(new BondEffect.StartDial(peer, state.Dial));
+        _effects.Add(new BondEffect.StartDial(peer, state.DialNumber));
     }
 
-    private void AbortDial(PeerId peer, PeerState state, CloseCode code) => _effects.Add(new BondEffect.AbortDial(peer, state.Dial, code));
+    private void AbortDial(PeerId peer, PeerState state, CloseCode code) => _effects.Add(new BondEffect.AbortDial(peer, state.DialNumber, code));
 
     private void BackOff(PeerId peer, PeerState state, TimeSpan now)
     {
@@ -303,7 +303,7 @@ internal sealed class BondTableCore(PeerId localId, RandomSource random)
         /// <summary>The duration of the last backoff. It is zero initially and after a reset.</summary>
         public TimeSpan Backoff { get; set; }
 
-        public long Dial { get; set; } // identifies the latest dial, so that results of earlier dials are ignored
+        public long DialNumber { get; set; } // identifies the latest dial, so that results of earlier dials are ignored
 
         public bool IsRequestSent { get; set; }
 

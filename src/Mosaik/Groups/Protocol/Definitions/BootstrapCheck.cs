@@ -34,7 +34,7 @@ internal sealed record BootstrapCheck
     /// Whether the operator has set <c>ClusterId</c>, which declares that the cluster already exists. A group on a peer then counts as existing
     /// even if the peer holds it only in memory.
     /// </summary>
-    public bool IsClusterConfigured { get; init; }
+    public bool IsClusterIdConfigured { get; init; }
 
     /// <summary>Whether <c>ClusterId</c> is set but the node has no data from that cluster.</summary>
     public bool IsOutsideCluster { get; init; }
@@ -128,7 +128,7 @@ internal sealed record BootstrapCheck
     // - It has the log on disk (Stored), but is not participating (Suspended).
     // - It votes in a group that has had a leader (Bootstrapped). The log must be on disk here too, unless ClusterId is set.
     private bool HasGroupData(DiscoveredGroup s) => s.HasFlags(GroupStateFlags.Stored | GroupStateFlags.Suspended)
-        || (s.HasFlags(GroupStateFlags.Voter | GroupStateFlags.Bootstrapped) && (IsClusterConfigured || s.HasFlags(GroupStateFlags.Stored)));
+        || (s.HasFlags(GroupStateFlags.Voter | GroupStateFlags.Bootstrapped) && (IsClusterIdConfigured || s.HasFlags(GroupStateFlags.Stored)));
 
     // A peer is busy if it may yet find the group's data on its disk, or if it is bootstrapping a variant that takes precedence.
     private string? DescribeBusyPeer()

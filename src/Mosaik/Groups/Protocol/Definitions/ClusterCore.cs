@@ -16,7 +16,7 @@ internal sealed class ClusterCore(Guid? configuredId)
     /// <summary>The maximum number of ids that a node keeps and announces.</summary>
     public const int MaxIds = 8;
 
-    private Guid? _oldestOnPeers; // the oldest id that any peer announces, even a foreign peer
+    private Guid? _oldestAnnouncedId; // the oldest id that any peer announces, even a foreign peer
 
     /// <summary>The ids of this node's cluster, the oldest first. The list is replaced when it changes.</summary>
     public IReadOnlyList<Guid> Ids { get; private set; } = [];
@@ -28,7 +28,7 @@ internal sealed class ClusterCore(Guid? configuredId)
     public bool IsConfirmed => configuredId is not { } id || Ids.Contains(id);
 
     /// <summary>While the configured id is unconfirmed, the id that the node has instead, or else sees on its peers. Otherwise null.</summary>
-    public Guid? MismatchedId => IsConfirmed ? null : FoundId;
+    public Guid? MismatchedId => IsConfirmed ? null : OwnOrAnnouncedId;
 
     /// <summary>
     /// Whether the node may bootstrap a quorum-based group. If a cluster id is configured, the node must also hold data from that cluster.
@@ -36,7 +36,7 @@ internal sealed class ClusterCore(Guid? configuredId)
     /// </summary>
     public bool AllowsBootstrap => configuredId is null || (IsConfirmed && HasData);
 
-    private Guid? FoundId => Ids.Count > 0 ? Ids[0] : _oldestOnPeers;
+    private Guid? OwnOrAnnouncedId => Ids.Count > 0 ? Ids[0] : _oldestAnnouncedId;
 
     /// <summary>Creates a version 7 UUID, so that ids sort by creation time.</summary>
     public static Guid NewId(DateTimeOffset now, ulong random)
@@ -64,7 +64,7 @@ internal sealed class ClusterCore(Guid? configuredId)
     /// <summary>Merges the ids that the peers in the catalog announce.</summary>
     public void MergePeerIds(IReadOnlyList<IReadOnlyList<Guid>> idsPerPeer)
     {
-        _oldestOnPeers = idsPerPeer.SelectMany(static ids => ids).Min(static id => (Guid?)id);
+        _oldestAnnouncedId = idsPerPeer.SelectMany(static ids => ids).Min(static id => (Guid?)id);
 
         // Adopt the configured id when a peer announces it. The exception is a node whose disk comes from another cluster: it shares no
         // id with that peer (IsForeign), and must not bring its data into the configured cluster.
@@ -86,7 +86,7 @@ internal sealed class ClusterCore(Guid? configuredId)
     public void OnGroupOnline(Func<Guid>? createId)
     {
         HasData |= MismatchedId is null; // data from the wrong cluster does not count
-        if (Ids.Count > 0 || _oldestOnPeers is not null)
+        if (Ids.Count > 0 || _oldestAnnouncedId is not null)
             return;
 
         // No node has an id yet. Prefer the configured id to a new one, because data and backups from earlier releases have no cluster id.

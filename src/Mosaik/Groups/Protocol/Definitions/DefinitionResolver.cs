@@ -21,7 +21,7 @@ internal sealed class DefinitionResolver(GroupDefinition definition, ILocalGroup
 {
     // The last conflict is remembered after the peers that announced it are gone. Otherwise this node would start an empty group while they
     // restart.
-    private ConflictingGroup? _lastConflict;
+    private Rival? _lastConflict;
 
     public ResolvedGroup Current { get; private set; } = new(definition.Id, definition.Safety);
 
@@ -88,7 +88,7 @@ internal sealed class DefinitionResolver(GroupDefinition definition, ILocalGroup
         // Collect the rivals: the other bootstrapped groups of this name. At most one of them is reported as the conflict.
         var others = peerGroups.Where(CanConflict).ToList();
         var rivals = others.Where(static group => group.HasFlags(GroupStateFlags.Bootstrapped)).GroupBy(static group => group.Id)
-            .Select(static peers => new ConflictingGroup(peers.First(), peers.Count()))
+            .Select(static peers => new Rival(peers.First(), peers.Count()))
             .ToList();
         if (_lastConflict is not null && CanConflict(_lastConflict.Group))
             rivals.Add(_lastConflict);
@@ -115,7 +115,7 @@ internal sealed class DefinitionResolver(GroupDefinition definition, ILocalGroup
     /// Whether the local group must stop because a rival also exists. Only the group with fewer members stops, and only if a single node
     /// can bootstrap it, because such a group was probably created by accident.
     /// </summary>
-    private bool ShouldYield(ConflictingGroup rival, Safety safety, int memberCount)
+    private bool ShouldYield(Rival rival, Safety safety, int memberCount)
     {
         // The conflict is uncertain if the rival was started on purpose (AllowsEmptyStart), or its peer announces no settings (Inferred).
         if (safety.VoterCount > 1 || rival.Group.HasFlags(GroupStateFlags.AllowsEmptyStart) || rival.Group.HasFlags(GroupStateFlags.Inferred))
@@ -128,5 +128,5 @@ internal sealed class DefinitionResolver(GroupDefinition definition, ILocalGroup
     private static bool PeerHasBoth(IReadOnlyList<DiscoveredGroup> peerGroups, DiscoveredGroup group, GroupId other) =>
         peerGroups.Any(candidate => candidate.Peer == group.Peer && candidate.Id == other);
 
-    private sealed record ConflictingGroup(DiscoveredGroup Group, int MemberCount);
+    private sealed record Rival(DiscoveredGroup Group, int MemberCount);
 }

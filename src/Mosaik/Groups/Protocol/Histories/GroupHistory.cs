@@ -167,14 +167,14 @@ internal sealed record GroupHistory(UniqueId Id, UniqueId Origin, long CreatedAt
     public bool Supersedes(UniqueId other) => SupersededIds.Contains(other) && FencedBy != other;
 
     /// <summary>Sets <see cref="FencedBy"/>, unless it is already set or this history has definitely replaced the older history.</summary>
-    public GroupHistory Fence(UniqueId older) =>
+    public GroupHistory WithFence(UniqueId older) =>
         FencedBy is not null || (SupersededIds.Contains(older) && !IsUnconfirmedRestore) ? this : this with { FencedBy = older };
 
     /// <summary>
     /// Applies an operator's decision to keep this history. Adds the discarded ids to <see cref="SupersededIds"/>, up to its limit, and clears
     /// <see cref="FencedBy"/> if it names a discarded history.
     /// </summary>
-    public GroupHistory Supersede(IEnumerable<UniqueId> discardedIds)
+    public GroupHistory ConfirmAndSupersede(IEnumerable<UniqueId> discardedIds)
     {
         var supersededIds = SupersededIds.AddRange(discardedIds.Except([Id, .. SupersededIds]).Take(MaxSuperseded - SupersededIds.Length));
         return supersededIds.Length == SupersededIds.Length && !IsUnconfirmedRestore
@@ -194,10 +194,10 @@ internal sealed record GroupHistory(UniqueId Id, UniqueId Origin, long CreatedAt
         var (older, younger) = other.IsOlderThan(this) ? (other, this) : (this, other);
 
         // Superseding also confirms a restore, so do it only if the younger copy is confirmed.
-        var merged = younger.IsUnconfirmedRestore ? older : older.Supersede(younger.SupersededIds);
+        var merged = younger.IsUnconfirmedRestore ? older : older.ConfirmAndSupersede(younger.SupersededIds);
         if (younger.SkippedRanges.Length > merged.SkippedRanges.Length) // earlier releases omit the skipped ranges when they forward a history
             merged = merged with { SkippedRanges = younger.SkippedRanges };
-        return younger.FencedBy is { } fencingId ? merged.Fence(fencingId) : merged;
+        return younger.FencedBy is { } fencingId ? merged.WithFence(fencingId) : merged;
     }
 
     public static long ToTimestamp(DateTimeOffset time) => Math.Max(1, time.ToUnixTimeMilliseconds()); // 0 is reserved for "unknown"

@@ -34,7 +34,7 @@ internal sealed class HistoryGate(RaftCore core, GroupMember self, ILogStore log
 
     // Since when the group has continuously had a quorum; 0 while it has none. This keeps a later test restore from superseding a live group.
     private long _servingSinceUnixMs;
-    private (Term Term, GroupMember Leader)? _followedLeader; // on a learner, for DetectSecondLeaderInTerm
+    private (Term Term, GroupMember Leader)? _lastSeenLeader; // on a learner, for DetectSecondLeaderInTerm
 
     // A leader that sends no claims, but whose Raft messages prove that it has a different history. Without history ids, neither side can
     // tell which history is older.
@@ -130,7 +130,7 @@ internal sealed class HistoryGate(RaftCore core, GroupMember self, ILogStore log
             _servingSinceUnixMs = since;
         if (_servingSinceUnixMs != Claim.ServingSince)
             RefreshClaim(now, effects);
-        if (!core.IsVoter && leader is not null)
+        if (!core.CanVote && leader is not null)
             DetectSecondLeaderInTerm(leader.Member, now, effects);
     }
 
@@ -162,7 +162,7 @@ internal sealed class HistoryGate(RaftCore core, GroupMember self, ILogStore log
         if (IsFenced || PendingDiscard is not null)
             return "its history conflicts with another one, which must be resolved first";
         // IsUnloaded: the state machine has freed its data to make room for an incoming snapshot.
-        if (!core.IsVoter || core.Voters.Count == 0 || core.State != RaftState.Running || core.IsUnloaded)
+        if (!core.CanVote || core.Voters.Count == 0 || core.State != RaftState.Running || core.IsUnloaded)
             return "this node is a learner or has no usable copy of the data";
         if (core.CanReachQuorum)
             return "a quorum of its voters is reachable";
@@ -224,10 +224,10 @@ internal sealed class HistoryGate(RaftCore core, GroupMember self, ILogStore log
         // Also supersede every history that the discarded histories had superseded, in case a node returns with such an old data directory.
         var inheritedIds = _peers.Values.Select(static peer => peer.Claim?.History).OfType<GroupHistory>()
             .Where(history => discardedIds.Contains(history.Id)).SelectMany(static history => history.SupersededIds);
-        var keptHistory = (_history ?? GroupHistory.CreateWithRetroactiveId(UniqueId.Random(random), wallTime)).Supersede(discardedIds);
+        var keptHistory = (_history ?? GroupHistory.CreateWithRetroactiveId(UniqueId.Random(random), wallTime)).ConfirmAndSupersede(discardedIds);
         if (!discardedIds.All(keptHistory.SupersededIds.Contains))
             return "a history cannot replace itself, or more than 64 others";
-        _history = keptHistory.Supersede(inheritedIds);
+        _history = keptHistory.ConfirmAndSupersede(inheritedIds);
         _isKeptByOperator = true;
         Reevaluate(now, effects);
         return null;
@@ -253,7 +253,7 @@ internal sealed class HistoryGate(RaftCore core, GroupMember self, ILogStore log
     private void OnConflictingLeader(PeerId leader, TimeSpan now, RaftEffects effects)
     {
         effects.ConflictingLeader = null;
-        if (core.IsVoter)
+        if (core.CanVote)
         {
             // A voter is fenced until an operator decides.
             (_conflictingLeader, _isKeptByOperator) = (_peers[leader].Member, false);
@@ -271,10 +271,10 @@ internal sealed class HistoryGate(RaftCore core, GroupMember self, ILogStore log
     // checks this without waiting to come online, because it may never do so if its log is longer than the new leader's log.
     private void DetectSecondLeaderInTerm(GroupMember leader, TimeSpan now, RaftEffects effects)
     {
-        if (_followedLeader?.Term == core.Term && _followedLeader?.Leader != leader)
+        if (_lastSeenLeader?.Term == core.Term && _lastSeenLeader?.Leader != leader)
             OnConflictingLeader(leader.PeerId, now, effects);
         else if (core.IsOnline)
-            _followedLeader = (core.Term, leader);
+            _lastSeenLeader = (core.Term, leader);
     }
 
     private Peer? FindPeer(PeerId id, long bondNumber) => _peers.TryGetValue(id, out var peer) && peer.BondNumber == bondNumber ? peer : null;
@@ -288,7 +288,7 @@ internal sealed class HistoryGate(RaftCore core, GroupMember self, ILogStore log
     {
         if (FindLeader() is not { IsHidden: false, IsBeingAdmitted: false, Claim: { } claim } leader)
             return null;
-        return IsConnectable(HistoryRule.Compare(Claim, self, claim, leader.Member)) ? claim.History : null;
+        return AllowsRaftTraffic(HistoryRule.Compare(Claim, self, claim, leader.Member)) ? claim.History : null;
     }
 
     // If the winner may have writes, this member must await that data when it rejoins, instead of bootstrapping an empty group.
@@ -348,7 +348,7 @@ internal sealed class HistoryGate(RaftCore core, GroupMember self, ILogStore log
         : log.TryGet(LogIndex.One, out var entry) ? UniqueId.Hash(entry.Bytes.Span) : default(UniqueId?);
 
     // Compatible means that nothing shows a difference, for example because one member has no history yet.
-    private static bool IsConnectable(HistoryRelation relation) => relation is HistoryRelation.Compatible or HistoryRelation.Same;
+    private static bool AllowsRaftTraffic(HistoryRelation relation) => relation is HistoryRelation.Compatible or HistoryRelation.Same;
 
     private void Reevaluate(TimeSpan now, RaftEffects effects)
     {
@@ -366,7 +366,7 @@ internal sealed class HistoryGate(RaftCore core, GroupMember self, ILogStore log
         var isStopped = IsFenced || PendingDiscard is not null;
         core.SetFenced(isStopped, now, effects);
         foreach (var peer in _peers.Values)
-            UpdateVisibility(peer, !isStopped && IsConnectable(peer.Relation) && peer.Member != _conflictingLeader, now, effects);
+            UpdateVisibility(peer, !isStopped && AllowsRaftTraffic(peer.Relation) && peer.Member != _conflictingLeader, now, effects);
         Conflict = PendingDiscard is null ? FindConflict() : null;
     }
 
@@ -376,7 +376,7 @@ internal sealed class HistoryGate(RaftCore core, GroupMember self, ILogStore log
             static peer => peer is { IsVoter: true, Relation: HistoryRelation.LocalIsOlder or HistoryRelation.LocalIsYounger });
 
         // A learner does not report a rival that supersedes its history. Either the learner's voters report it, or the learner joins the rival.
-        if (!core.IsVoter && rival?.Claim?.History is { } rivalHistory && rivalHistory.Supersedes(Claim.Id))
+        if (!core.CanVote && rival?.Claim?.History is { } rivalHistory && rivalHistory.Supersedes(Claim.Id))
             rival = null;
         if (rival is null && !IsFenced)
             return null;
@@ -396,7 +396,7 @@ internal sealed class HistoryGate(RaftCore core, GroupMember self, ILogStore log
         if (peer.Relation == HistoryRelation.Same)
             _history = _history?.Merge(history) ?? history;
         else if (peer is { Relation: HistoryRelation.LocalIsYounger, IsVoter: true })
-            _history = _history?.Fence(history.Id);
+            _history = _history?.WithFence(history.Id);
     }
 
     // Whether the local log must be discarded in favor of the peer's history. There are three cases:
@@ -406,11 +406,11 @@ internal sealed class HistoryGate(RaftCore core, GroupMember self, ILogStore log
     // In cases 2 and 3 the peer must be a voter, because learners alone cannot serve a history.
     private bool LosesToPeer(Peer peer) => peer.Relation == HistoryRelation.LocalSuperseded
         || (peer.IsVoter && peer.Relation == HistoryRelation.LocalLoses)
-        || (peer.IsVoter && !core.IsVoter && IsOrphanedLearner(peer));
+        || (peer.IsVoter && !core.CanVote && ShouldLearnerSwitchTo(peer));
 
-    private bool IsOrphanedLearner(Peer voter)
+    private bool ShouldLearnerSwitchTo(Peer voter)
     {
-        if (IsConnectable(voter.Relation) || voter.Claim is not { History.FencedBy: null } claim)
+        if (AllowsRaftTraffic(voter.Relation) || voter.Claim is not { History.FencedBy: null } claim)
             return false; // the voter has no other history, or that history is fenced
 
         // The arguments are swapped, so "Local" refers to the voter.

@@ -21,11 +21,11 @@ internal sealed class PendingCalls(RandomSource random, IRaftMachine machine, bo
     private readonly Dictionary<ulong, ForwardedRequest> _forwardedRequests = [];
 
     // In send order. These queues may still list requests that have completed.
-    private readonly Queue<(ulong Id, TimeSpan Deadline)> _commandDeadlines = new();
+    private readonly Queue<(ulong Id, TimeSpan Deadline)> _callDeadlines = new();
     private readonly Queue<(ulong Id, TimeSpan Deadline)> _queryDeadlines = new();
 
     // Each extension postpones all deadlines of its queue.
-    private readonly DeadlineExtension _commandDeadlineExtension = new();
+    private readonly DeadlineExtension _callDeadlineExtension = new();
     private readonly DeadlineExtension _queryDeadlineExtension = new();
     private long _lastSequence;
 
@@ -36,7 +36,7 @@ internal sealed class PendingCalls(RandomSource random, IRaftMachine machine, bo
     {
         get
         {
-            var commands = _commandDeadlineExtension.Apply(PeekDeadline(_commandDeadlines));
+            var commands = _callDeadlineExtension.Apply(PeekDeadline(_callDeadlines));
             var queries = _queryDeadlineExtension.Apply(PeekDeadline(_queryDeadlines));
             return commands < queries ? commands : queries;
         }
@@ -50,7 +50,7 @@ internal sealed class PendingCalls(RandomSource random, IRaftMachine machine, bo
     {
         var id = CreateRequestId();
         _forwardedRequests.Add(id, new ForwardedRequest(token, count, mode, IsQuery: false, bond.Number, ++_lastSequence));
-        _commandDeadlines.Enqueue((id, deadline));
+        _callDeadlines.Enqueue((id, deadline));
         return id;
     }
 
@@ -72,10 +72,10 @@ internal sealed class PendingCalls(RandomSource random, IRaftMachine machine, bo
     /// The sequence number of the request that was just answered, or 0 for other progress. Only calls sent after it are extended.
     /// </param>
     /// <param name="until">The earliest time at which the calls may time out.</param>
-    public void ExtendCommandDeadlines(BondView bond, long sequence, TimeSpan until) =>
-        ExtendDeadlines(_commandDeadlines, _commandDeadlineExtension, bond, sequence, until);
+    public void ExtendCallDeadlines(BondView bond, long sequence, TimeSpan until) =>
+        ExtendDeadlines(_callDeadlines, _callDeadlineExtension, bond, sequence, until);
 
-    /// <summary>Like <see cref="ExtendCommandDeadlines"/>, for queries.</summary>
+    /// <summary>Like <see cref="ExtendCallDeadlines"/>, for queries.</summary>
     public void ExtendQueryDeadlines(BondView bond, long sequence, TimeSpan until) =>
         ExtendDeadlines(_queryDeadlines, _queryDeadlineExtension, bond, sequence, until);
 
@@ -129,8 +129,8 @@ internal sealed class PendingCalls(RandomSource random, IRaftMachine machine, bo
 
             // If the terms differ, the call has failed. A new leader may still have kept the call's first commands, and a group that can
             // roll back commits may bring them back. Report Lost (safe to retry) only if neither is possible.
-            var isAbsent = term is not null && log.TermAt(call.AssignedRange.Start) is { } first && first != call.Term;
-            var outcome = areCommitsIrreversible && isAbsent ? OfflineOutcome.Lost : OfflineOutcome.Unknown;
+            var isFirstEntryReplaced = term is not null && log.TermAt(call.AssignedRange.Start) is { } first && first != call.Term;
+            var outcome = areCommitsIrreversible && isFirstEntryReplaced ? OfflineOutcome.Lost : OfflineOutcome.Unknown;
             CommandFailure? failure = term == call.Term ? null : new(outcome, OfflineReason.Overwritten);
             effects.CommandCompletions.Add(new CommandCompletion(call.Token, failure, call.AssignedRange));
         }
@@ -174,9 +174,9 @@ internal sealed class PendingCalls(RandomSource random, IRaftMachine machine, bo
 
     public void FailExpired(TimeSpan now, RaftEffects effects)
     {
-        while (_commandDeadlines.TryPeek(out var oldest) && _commandDeadlineExtension.Apply(oldest.Deadline) <= now)
+        while (_callDeadlines.TryPeek(out var oldest) && _callDeadlineExtension.Apply(oldest.Deadline) <= now)
         {
-            _commandDeadlines.Dequeue();
+            _callDeadlines.Dequeue();
             if (_forwardedRequests.Remove(oldest.Id, out var call))
                 effects.CommandCompletions.Add(new CommandCompletion(
                     call.Token, new(OfflineOutcome.Unknown, OfflineReason.ForwardTimeout), null));
@@ -200,7 +200,7 @@ internal sealed class PendingCalls(RandomSource random, IRaftMachine machine, bo
         _head = 0;
 
         // Iterate over the queues instead of the dictionary, to fail the requests in the order in which they were sent.
-        foreach ((var id, _) in _commandDeadlines)
+        foreach ((var id, _) in _callDeadlines)
         {
             if (_forwardedRequests.Remove(id, out var call))
                 effects.CommandCompletions.Add(new CommandCompletion(
@@ -213,7 +213,7 @@ internal sealed class PendingCalls(RandomSource random, IRaftMachine machine, bo
                 effects.QueryCompletions.Add(new QueryCompletion(call.Token, QueryOutcome.Offline, default, default, null));
         }
 
-        _commandDeadlines.Clear();
+        _callDeadlines.Clear();
         _queryDeadlines.Clear();
     }
 
@@ -230,9 +230,9 @@ internal sealed class PendingCalls(RandomSource random, IRaftMachine machine, bo
     /// <summary>
     /// Like <see cref="RedirectQueries"/>, for the unacknowledged calls on a bond, in send order. They must be known not to be in the log.
     /// </summary>
-    public void RedirectCommands(BondView bond, RaftEffects effects)
+    public void RedirectCalls(BondView bond, RaftEffects effects)
     {
-        foreach ((var id, _) in _commandDeadlines)
+        foreach ((var id, _) in _callDeadlines)
         {
             if (_forwardedRequests.TryGetValue(id, out var call) && call.BondNumber == bond.Number && _forwardedRequests.Remove(id))
                 effects.CommandCompletions.Add(new CommandCompletion(call.Token, CommandFailure.Redirected, AssignedRange: null));

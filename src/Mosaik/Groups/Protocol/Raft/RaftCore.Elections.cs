@@ -129,7 +129,7 @@ internal sealed partial class RaftCore
         _quorum.ReportMissingQuorum();
         if (!_electionTimer.AllowsCandidacy) // the bootstrap delay is still running
         {
-            _electionTimer.WaitUntilAllowed();
+            _electionTimer.RearmAtEarliestCandidacy();
             return;
         }
 
@@ -160,7 +160,7 @@ internal sealed partial class RaftCore
 
         if (Role != RaftRole.Follower)
             BecomeFollower(_term);
-        _electionTimer.FireWhenAllowed();
+        _electionTimer.AdvanceToEarliestCandidacy();
     }
 
     // Leadership transfer: the named successor campaigns without waiting for its election timer. Its log must match the leader's (IsInSync),

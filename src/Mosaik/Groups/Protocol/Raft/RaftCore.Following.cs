@@ -49,7 +49,7 @@ internal sealed partial class RaftCore
 
         // Replies to forwarded commands queue behind these entries, so extend the timeouts of all such commands (sequence 0).
         if (message.Entries.Count > 0)
-            _pendingCalls.ExtendCommandDeadlines(bond, sequence: 0, _step.Now + _settings.ForwardTimeout);
+            _pendingCalls.ExtendCallDeadlines(bond, sequence: 0, _step.Now + _settings.ForwardTimeout);
 
         // The response echoes the round, with which the leader confirms its leadership for reads (ReadIndex).
         if (message.Tail.Round is { } round && round > leader.HighestRound)

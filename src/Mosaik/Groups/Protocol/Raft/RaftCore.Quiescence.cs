@@ -58,7 +58,7 @@ internal sealed partial class RaftCore
         _step.Send(leader.Member.PeerId, RaftFrames.EncodeWake());
     }
 
-    private void EndQuiescenceIfDue()
+    private void EndFollowerQuiescenceIfDue()
     {
         if (_acceptedLeader?.QuiescentAsVoter is not { } countedTowardQuorum)
             return;

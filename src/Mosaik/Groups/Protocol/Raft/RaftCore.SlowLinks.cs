@@ -48,7 +48,7 @@ internal sealed partial class RaftCore
 
     private void ExtendRequestDeadlines(BondView bond, long afterSequenceNumber)
     {
-        _pendingCalls.ExtendCommandDeadlines(bond, afterSequenceNumber, _step.Now + _settings.ForwardTimeout);
+        _pendingCalls.ExtendCallDeadlines(bond, afterSequenceNumber, _step.Now + _settings.ForwardTimeout);
         _pendingCalls.ExtendQueryDeadlines(bond, afterSequenceNumber, _step.Now + _settings.QueryTimeout);
     }
 }

@@ -85,7 +85,7 @@ internal sealed partial class RaftCore : ICatchUpHost
     }
 
     // Called while an application's write is being submitted, with commands that must precede that write in the log.
-    void ISyncHost.ProposeBeforeCurrentCall(ReadOnlySpan<ReadOnlyMemory<byte>> commands)
+    void ISyncHost.ProposeBeforeCurrentWrite(ReadOnlySpan<ReadOnlyMemory<byte>> commands)
     {
         if (_leadership is { } leadership)
             leadership.Submit(token: null, from: null, requestId: null, commands, SubmitMode.WaitForAppend);

@@ -119,7 +119,7 @@ internal sealed partial class RaftCore
     /// <summary>
     /// Whether this node is eligible for the voter set, unlike a learner. It need not be in that set. Always true in Available mode.
     /// </summary>
-    public bool IsVoter => _quorum.IsVoter;
+    public bool CanVote => _quorum.IsVoter;
 
     public Term Term => _term;
 
@@ -156,7 +156,7 @@ internal sealed partial class RaftCore
         IsAuthorized = _isAuthorized,
         IsVoterSetComplete = IsVoterSetComplete,
         IsSettled = IsOnline && _quorum.IsSettled && (!_settings.IsMajorityMode || Committed.Term == _term),
-        CanVote = IsVoter,
+        CanVote = CanVote,
         IsVoter = IsCommittedVoter,
         Voters = Voters,
         VoterRecords = VoterRecords,
@@ -333,7 +333,7 @@ internal sealed partial class RaftCore
 
     private void RunTimers()
     {
-        EndQuiescenceIfDue();
+        EndFollowerQuiescenceIfDue();
         if (_leadership is { } leadership)
         {
             if (!leadership.TryAdvance())

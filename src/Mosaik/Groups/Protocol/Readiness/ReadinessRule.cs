@@ -19,7 +19,7 @@ namespace Mosaik.Groups.Protocol.Readiness;
 /// </remarks>
 internal static class ReadinessRule
 {
-    private const string Consequence = "Calls to it fail until enough replicas run a release that opens it";
+    private const string AwaitingReplicasImpactText = "Calls to it fail until enough replicas run a release that opens it";
 
     /// <summary>How long running members need to connect and to elect a leader.</summary>
     private static readonly TimeSpan GracePeriod = TimeSpan.FromSeconds(5);
@@ -28,7 +28,7 @@ internal static class ReadinessRule
     private static readonly TimeSpan StallTimeout = TimeSpan.FromSeconds(30);
 
     private static readonly ComponentReadiness ClosedOnOtherVoters =
-        new(ComponentState.AwaitingReplicas, $"is closed on its other voters. {Consequence}");
+        new(ComponentState.AwaitingReplicas, $"is closed on its other voters. {AwaitingReplicasImpactText}");
     private static readonly ComponentReadiness Reopening = new(ComponentState.Bootstrapping, "is electing a leader");
     private static readonly ComponentReadiness Bootstrapping = new(ComponentState.Bootstrapping, "is electing its first leader");
 
@@ -115,7 +115,7 @@ internal static class ReadinessRule
         return group.IsNew && hasWaitedForMembers && (wasAwaitingGroupStart || node.HasFoundAllReplicas(group.Age))
             ? new(
                 ComponentState.AwaitingReplicas,
-                $"has not been bootstrapped: {quorum.PresentCount} of the {quorum.QuorumSize} replicas that it needs have opened it. {Consequence}")
+                $"has not been bootstrapped: {quorum.PresentCount} of the {quorum.QuorumSize} replicas that it needs have opened it. {AwaitingReplicasImpactText}")
             : null;
     }
 

@@ -20,11 +20,11 @@ namespace Mosaik.Groups.Protocol.Rust;
 internal sealed class LegacyReplayServer(ISyncHost host, Func<LogRange> getServableRange)
 {
     private const int EntryOverhead = 20;
-    private const long MaxBytes = RaftWire.MaxPayload - RaftWire.Overhead;
+    private const long MaxFrameBytes = RaftWire.MaxPayload - RaftWire.Overhead;
 
     // How long to wait for a fetch after an offer. A later offer follows a response, which the peer must receive first.
-    private static readonly TimeSpan OfferTimeout = TimeSpan.FromMilliseconds(500);
-    private static readonly TimeSpan ResponseTimeout = TimeSpan.FromSeconds(5);
+    private static readonly TimeSpan FirstOfferTimeout = TimeSpan.FromMilliseconds(500);
+    private static readonly TimeSpan LaterOfferTimeout = TimeSpan.FromSeconds(5);
 
     private static readonly TimeSpan RetryInterval = TimeSpan.FromMilliseconds(100); // for a deferred fetch
 
@@ -48,7 +48,7 @@ internal sealed class LegacyReplayServer(ISyncHost host, Func<LogRange> getServa
     private bool HasLegacyLeader => host.Leader is { } leader && host.Bonds.Find(leader) is { SupportsExtensions: false };
 
     /// <summary>Handles a peer's request for the range of available entries.</summary>
-    public void Offer(BondView peer)
+    public void OnAvailabilityRequest(BondView peer)
     {
         if (!_peers.TryGetValue(peer.Peer, out var state))
             _peers.Add(peer.Peer, state = new PeerState());
@@ -65,7 +65,7 @@ internal sealed class LegacyReplayServer(ISyncHost host, Func<LogRange> getServa
         state.PendingRange = LogRange.FromBounds(requestedRange.Start.Value, Math.Min(requestedRange.End.Value, maxEnd));
         state.ExpiresAt = host.Now + host.Settings.ReplayFetchTimeout;
         state.NextAttemptAt = host.Now + RetryInterval;
-        TryServe(peer.Peer, state);
+        ServeIfAvailable(peer.Peer, state);
     }
 
     public void RemovePeer(PeerId peer) => _peers.Remove(peer);
@@ -88,15 +88,15 @@ internal sealed class LegacyReplayServer(ISyncHost host, Func<LogRange> getServa
                 continue;
             state.NextAttemptAt = now + RetryInterval;
             if (state.PendingRange is not null)
-                TryServe(peer, state);
+                ServeIfAvailable(peer, state);
             else if (LastOfferableIndex > state.LastOfferedIndex)
                 SendOffer(peer, state, LastOfferableIndex);
             else
-                state.NextAttemptAt = now + OfferTimeout;
+                state.NextAttemptAt = now + FirstOfferTimeout;
         }
     }
 
-    private void TryServe(PeerId peer, PeerState state)
+    private void ServeIfAvailable(PeerId peer, PeerState state)
     {
         var availableRange = getServableRange(); // its start is exclusive
         if (state.PendingRange is not { } requestedRange || requestedRange.Start <= availableRange.Start || requestedRange.End > availableRange.End)
@@ -107,13 +107,13 @@ internal sealed class LegacyReplayServer(ISyncHost host, Func<LogRange> getServa
         {
             // After the whole log was offered, a fetch may exceed MaxReplayResponseBytes. Only the frame size forces a partial response.
             bytes += entry.Bytes.Length + EntryOverhead;
-            if (entries.Count > 0 && bytes > MaxBytes)
+            if (entries.Count > 0 && bytes > MaxFrameBytes)
                 break;
             entries.Add(entry);
         }
 
         state.PendingRange = null;
-        state.HasRequested = true;
+        state.HasFetched = true;
         state.NextIndex = requestedRange.Start.Value + (ulong)entries.Count;
         host.Send(peer, ReplayMessage.EncodeFetchResponse(LogRange.FromBounds(requestedRange.Start.Value, state.NextIndex - 1), entries, host.LineageToSend));
         if (LastOfferableIndex >= state.NextIndex)
@@ -123,7 +123,7 @@ internal sealed class LegacyReplayServer(ISyncHost host, Func<LogRange> getServa
     private void SendOffer(PeerId peer, PeerState state, ulong end)
     {
         state.LastOfferedIndex = end;
-        state.NextAttemptAt = host.Now + (state.HasRequested ? ResponseTimeout : OfferTimeout);
+        state.NextAttemptAt = host.Now + (state.HasFetched ? LaterOfferTimeout : FirstOfferTimeout);
         host.Send(peer, ReplayMessage.EncodeAvailabilityResponse(LogRange.FromBounds(getServableRange().Start.Value, end), host.LineageToSend));
     }
 
@@ -152,7 +152,7 @@ internal sealed class LegacyReplayServer(ISyncHost host, Func<LogRange> getServa
         /// <summary>The range of the deferred request, or null.</summary>
         public LogRange? PendingRange { get; set; }
 
-        public bool HasRequested { get; set; }
+        public bool HasFetched { get; set; }
 
         public TimeSpan NextAttemptAt { get; set; }
 

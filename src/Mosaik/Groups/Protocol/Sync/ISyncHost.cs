@@ -69,7 +69,7 @@ internal interface ISyncHost
     /// While an application's write is being submitted, proposes commands that must precede it in the log. They are dropped if that write
     /// is lost, or if they are too large to forward to the leader.
     /// </summary>
-    void ProposeBeforeCurrentCall(ReadOnlySpan<ReadOnlyMemory<byte>> commands);
+    void ProposeBeforeCurrentWrite(ReadOnlySpan<ReadOnlyMemory<byte>> commands);
 
     /// <summary>
     /// On a new leader of a quorum-based group, commits an entry from an earlier term that a follower reports as committed.

@@ -88,7 +88,7 @@ internal sealed partial class LogReplayCatchUp
             if (MatchesLocal(range.Start - 1, entry))
                 _startWithVerifiedOverlap = range.Start;
             else
-                _ = HandleMismatch(range.Source);
+                _ = StopOnMismatch(range.Source);
         }
     }
 

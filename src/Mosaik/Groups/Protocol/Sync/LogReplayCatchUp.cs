@@ -162,14 +162,14 @@ internal sealed partial class LogReplayCatchUp : CatchUp
             if (index < range.Start) // the overlap with the previous range
             {
                 if (!MatchesLocal(index++, entry))
-                    return HandleMismatch(range.Source);
+                    return StopOnMismatch(range.Source);
                 continue;
             }
 
             if (index > _lastIndexToCompare || !MatchesLocal(index, entry))
             {
                 // The entry is new or conflicts with the local entry, so it replaces the rest of the local log.
-                if (index <= Host.Log.Last.Index.Value && !TruncateFrom(index))
+                if (index <= Host.Log.Last.Index.Value && !TryTruncateFrom(index))
                     return false;
 
                 // The remaining prefix was compared byte by byte, so it belongs to the leader's bootstrap.
@@ -178,7 +178,7 @@ internal sealed partial class LogReplayCatchUp : CatchUp
                 if (!Host.TryAppend(entry))
                 {
                     isValid = range.Source != Leader.Peer; // only the leader's invalid entry is a protocol violation
-                    return HandleMismatch(range.Source);
+                    return StopOnMismatch(range.Source);
                 }
             }
 
@@ -189,7 +189,7 @@ internal sealed partial class LogReplayCatchUp : CatchUp
     }
 
     // Returns false if the group cannot continue, which also stops the catch-up.
-    private bool TruncateFrom(ulong from)
+    private bool TryTruncateFrom(ulong from)
     {
         _lastIndexToCompare = from - 1;
         return TryTruncate(from);
@@ -197,7 +197,7 @@ internal sealed partial class LogReplayCatchUp : CatchUp
 
     // If the leader sent the mismatching entry, the local log is wrong and the catch-up restarts. Otherwise the sender's log is wrong.
     // Always returns false, so that the caller stops processing.
-    private bool HandleMismatch(PeerId source)
+    private bool StopOnMismatch(PeerId source)
     {
         if (source == Leader.Peer)
         {
@@ -245,7 +245,7 @@ internal sealed partial class LogReplayCatchUp : CatchUp
 
         // Local entries after the target may come from another bootstrap. Remove those that the buffered messages do not confirm.
         var lastMatchingIndex = _comparesBytes ? FindLastMatchingIndex() : 0;
-        if (_comparesBytes && Host.Log.Last.Index.Value > lastMatchingIndex && !TruncateFrom(lastMatchingIndex + 1))
+        if (_comparesBytes && Host.Log.Last.Index.Value > lastMatchingIndex && !TryTruncateFrom(lastMatchingIndex + 1))
             return true;
         if (NeedsByteComparison)
             Host.AdoptLineage(Leader, LeaderLineage);

@@ -45,7 +45,7 @@ internal sealed class LogReplayProvider : SyncProvider
             case null:
                 return SyncMessageResult.Malformed;
             case ReplayMessage.AvailabilityRequest when !sender.SupportsExtensions:
-                _legacyServer.Offer(sender);
+                _legacyServer.OnAvailabilityRequest(sender);
                 return SyncMessageResult.Handled;
             case ReplayMessage.AvailabilityRequest:
                 _host.Send(sender.Peer, ReplayMessage.EncodeAvailabilityResponse(ServableRange, _host.LineageToSend));

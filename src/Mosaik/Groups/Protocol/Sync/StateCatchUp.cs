@@ -35,29 +35,29 @@ internal sealed class StateCatchUp : CatchUp
     private static readonly TimeSpan PollInterval = TimeSpan.FromMilliseconds(50);
 
     private readonly IStateStore _store;
-    private readonly TermHistory _terms; // the last index of each term in the local log
+    private readonly TermHistory _termHistory; // the last index of each term in the local log
     private readonly SortedSet<PeerId> _failedSources = [];
     private readonly Queue<ReadOnlyMemory<byte>> _chunks = [];
     private Phase _phase = Phase.BackingOff;
     private TimeSpan _deadline;
     private ulong _nextIndex;
     private ulong _transferId;
-    private int _inFlightCount;
-    private int _maxChunkBytes;
+    private int _chunksInFlight;
+    private int _largestChunkBytes;
     private PeerId _source;
     private StateMessage.Offer? _offer;
-    private IStateFetch? _fetch;
+    private IStateFetch? _customFetch;
     private bool _hasInvalidEntry;
 
     // If the logs have diverged, the leader sends an extra response before its "no" in step 1. That response has IsSame set, and its cursor
     // is stored here. The logs have nothing in common after that cursor.
-    private LogCursor? _lastCommonEntry;
+    private LogCursor? _commonEntryUpperBound;
 
     public StateCatchUp(ICatchUpHost host, IStateStore store, TermHistory terms, BondView leader, in AppendEntries firstMessage)
         : base(host, leader, firstMessage, host.Settings.MaxBufferedBytes)
     {
         _store = store;
-        _terms = terms;
+        _termHistory = terms;
         _deadline = host.Now;
         SnapshotBytes = 0;
     }
@@ -156,7 +156,7 @@ internal sealed class StateCatchUp : CatchUp
         }
         else if (_phase == Phase.Comparing && response.IsSame)
         {
-            _lastCommonEntry = response.Cursor; // the extra response for diverged logs
+            _commonEntryUpperBound = response.Cursor; // the extra response for diverged logs
         }
         else if (_phase == Phase.ConfirmingSnapshot && response.Cursor == _offer?.Cursor)
         {
@@ -167,8 +167,8 @@ internal sealed class StateCatchUp : CatchUp
                 return;
             }
 
-            _inFlightCount = 0;
-            _maxChunkBytes = 0;
+            _chunksInFlight = 0;
+            _largestChunkBytes = 0;
             SnapshotBytes = 0;
             RequestChunks();
         }
@@ -198,8 +198,8 @@ internal sealed class StateCatchUp : CatchUp
             _chunks.Enqueue(chunk.Bytes);
             SnapshotBytes += (ulong)chunk.Bytes.Length;
             Host.FreeMemoryForSnapshot(_offer!.Cursor.Index, (long)SnapshotBytes.GetValueOrDefault()); // _offer is set in this phase
-            _inFlightCount--;
-            _maxChunkBytes = Math.Max(_maxChunkBytes, chunk.Bytes.Length);
+            _chunksInFlight--;
+            _largestChunkBytes = Math.Max(_largestChunkBytes, chunk.Bytes.Length);
             RequestChunks();
             return;
         }
@@ -210,14 +210,14 @@ internal sealed class StateCatchUp : CatchUp
             return;
         }
 
-        _fetch = fetchingStore.StartFetch(_source, [.. _chunks]);
+        _customFetch = fetchingStore.StartFetch(_source, [.. _chunks]);
         EnterPhase(Phase.AwaitingCustomFetch, PollInterval);
     }
 
     /// <summary>Polls the custom fetch, and loads the snapshot when it is done. Returns false if the catch-up must restart.</summary>
     private bool TryPollCustomFetch(TimeSpan now)
     {
-        var progress = _fetch!.Poll(out var chunks); // _fetch is set in this phase
+        var progress = _customFetch!.Poll(out var chunks); // _fetch is set in this phase
         if (progress == FetchProgress.Done)
             LoadSnapshot(new(chunks));
         else
@@ -237,13 +237,13 @@ internal sealed class StateCatchUp : CatchUp
         // Find where the local log diverges from the snapshot, so that lost entries can be reported. A term history lists the last index
         // of each term, so comparing two histories gives the exact entry. Failing that, use an upper bound: the end of this node's
         // committed term in the snapshot's history, or else the entry that the leader named in step 1.
-        var isLocalHistoryCurrent = _terms.Last == Host.Committed;
-        var lastCommonEntry = isLocalHistoryCurrent ? offer.Terms?.FindLastCommonEntry(_terms) : null;
+        var isLocalHistoryCurrent = _termHistory.Last == Host.Committed;
+        var lastCommonEntry = isLocalHistoryCurrent ? offer.Terms?.FindLastCommonEntry(_termHistory) : null;
         lastCommonEntry ??= offer.Terms?.FindLastEntry(Host.Committed.Term);
-        lastCommonEntry ??= _lastCommonEntry;
-        _terms.ResetTo(offer.Terms ?? TermHistory.Create(offer.Cursor));
+        lastCommonEntry ??= _commonEntryUpperBound;
+        _termHistory.ResetTo(offer.Terms ?? TermHistory.Create(offer.Cursor));
         Host.InstallSnapshot(Leader, offer.Cursor, offer.Lineage, offer.Configuration, lastCommonEntry);
-        _lastCommonEntry = null;
+        _commonEntryUpperBound = null;
         FetchEntries(offer.Cursor.Index.Value + 1);
     }
 
@@ -251,8 +251,8 @@ internal sealed class StateCatchUp : CatchUp
     private void RequestChunks()
     {
         EnterPhase(Phase.ReceivingSnapshot, ResponseTimeout);
-        var window = Math.Clamp(MaxBytesInFlight / Math.Max(_maxChunkBytes, 1), MinChunksInFlight, MaxChunksInFlight);
-        for (var i = 0; i < MaxRequestsPerReceivedChunk && _inFlightCount < window; i++, _inFlightCount++)
+        var window = Math.Clamp(MaxBytesInFlight / Math.Max(_largestChunkBytes, 1), MinChunksInFlight, MaxChunksInFlight);
+        for (var i = 0; i < MaxRequestsPerReceivedChunk && _chunksInFlight < window; i++, _chunksInFlight++)
             Host.Send(_source, new StateMessage.ChunkRequest(_transferId).ToFrame());
     }
 

@@ -99,10 +99,10 @@ internal abstract record StateMessage
                 writer.WriteBool(response.IsSame);
                 break;
             case Request request:
-                WriteId(ref writer, Kind.Request, request.TransferId);
+                WriteKindAndTransferId(ref writer, Kind.Request, request.TransferId);
                 break;
             case Offer offer:
-                WriteId(ref writer, Kind.Offer, offer.TransferId);
+                WriteKindAndTransferId(ref writer, Kind.Offer, offer.TransferId);
                 offer.Cursor.Write(ref writer);
                 writer.WriteOption(configBytes is not null);
                 if (offer.Configuration is { } config)
@@ -116,22 +116,22 @@ internal abstract record StateMessage
                     WriteTerms(ref writer, terms);
                 break;
             case ChunkRequest next:
-                WriteId(ref writer, Kind.ChunkRequest, next.TransferId);
+                WriteKindAndTransferId(ref writer, Kind.ChunkRequest, next.TransferId);
                 break;
             case Chunk chunk:
-                WriteId(ref writer, Kind.Chunk, chunk.TransferId);
+                WriteKindAndTransferId(ref writer, Kind.Chunk, chunk.TransferId);
                 writer.WriteBool(chunk.IsEnd);
                 writer.WriteBytes(chunk.Bytes.Span);
                 break;
             case Unavailable unavailable:
-                WriteId(ref writer, Kind.Unavailable, unavailable.TransferId);
+                WriteKindAndTransferId(ref writer, Kind.Unavailable, unavailable.TransferId);
                 break;
         }
 
         return RaftFrames.EndMessage(frame, ref writer);
     }
 
-    private static void WriteId(ref PostcardWriter writer, Kind kind, ulong id)
+    private static void WriteKindAndTransferId(ref PostcardWriter writer, Kind kind, ulong id)
     {
         writer.WriteVariant((uint)kind);
         writer.WriteUInt64(id);

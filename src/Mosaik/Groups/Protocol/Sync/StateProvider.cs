@@ -22,7 +22,7 @@ internal sealed class StateProvider(ISyncHost host, IStateStore store, RetainedT
 
     private readonly LogReplayProvider _entryProvider = new(host);
     private readonly SortedDictionary<PeerId, Transfer> _transfers = [];
-    private readonly ChunkRequestQueue<ulong> _requests = new(host); // serves one chunk per event loop iteration, so the group cannot stall
+    private readonly ChunkRequestQueue<ulong> _chunkRequests = new(host); // serves one chunk per event loop iteration, so the group cannot stall
 
     public override TermHistory? Terms => termHistory;
 
@@ -32,7 +32,7 @@ internal sealed class StateProvider(ISyncHost host, IStateStore store, RetainedT
     {
         get
         {
-            var next = _requests.NextDeadline;
+            var next = _chunkRequests.NextDeadline;
             if (_transfers.Count == 0)
                 return next;
             foreach (var transfer in _transfers.Values)
@@ -57,7 +57,7 @@ internal sealed class StateProvider(ISyncHost host, IStateStore store, RetainedT
                 StartTransfer(sender, request.TransferId);
                 return SyncMessageResult.Handled;
             case StateMessage.ChunkRequest next:
-                if (_requests.AdmitOrEnqueue(sender, next.TransferId))
+                if (_chunkRequests.AdmitOrEnqueue(sender, next.TransferId))
                     SendNextChunk(sender, next.TransferId);
                 return SyncMessageResult.Handled;
             default:
@@ -75,12 +75,12 @@ internal sealed class StateProvider(ISyncHost host, IStateStore store, RetainedT
     public override void OnBondDown(BondView bond)
     {
         EndTransfer(bond.Peer);
-        _requests.RemoveRequests(bond);
+        _chunkRequests.RemoveRequests(bond);
     }
 
     public override void Advance(TimeSpan now)
     {
-        if (_requests.TryDequeue(out var requester, out var id))
+        if (_chunkRequests.TryDequeue(out var requester, out var id))
             SendNextChunk(requester, id);
         if (_transfers.Count == 0)
             return;

@@ -25,7 +25,7 @@ internal sealed class BudgetMonitor(GroupsContext context, NetworkGroups groups)
     private static readonly TimeSpan ForceGcInterval = TimeSpan.FromSeconds(15);
     private static readonly TimeSpan ReclaimInterval = TimeSpan.FromSeconds(30);
 
-    private readonly Signal _signal = new(context.Scheduler, context.TimeProvider);
+    private readonly Signal _checkRequested = new(context.Scheduler, context.TimeProvider);
     private readonly HeapEstimator _heapEstimator = new();
 
     // Collects garbage before the heap reaches its hard limit, at which the runtime would have no memory left to compact the heap.
@@ -55,7 +55,7 @@ internal sealed class BudgetMonitor(GroupsContext context, NetworkGroups groups)
     {
         if (Budget is { Probe: null, HasExplicitQuota: false })
             return Task.CompletedTask;
-        Budget.RequestCheck = _signal.Set;
+        Budget.RequestCheck = _checkRequested.Set;
         return context.Scheduler.Start(() => RunAsync(stopToken));
     }
 
@@ -68,7 +68,7 @@ internal sealed class BudgetMonitor(GroupsContext context, NetworkGroups groups)
             {
                 var mustPoll = CheckUsage();
                 await delayTimer.WaitAsync(MinCheckInterval, stopToken).ConfigureAwait(false);
-                await _signal.WaitAsync(mustPoll ? PollInterval : Timeout.InfiniteTimeSpan, stopToken).ConfigureAwait(false);
+                await _checkRequested.WaitAsync(mustPoll ? PollInterval : Timeout.InfiniteTimeSpan, stopToken).ConfigureAwait(false);
             }
         }
         catch (OperationCanceledException) when (stopToken.IsCancellationRequested)
@@ -161,7 +161,7 @@ internal sealed class BudgetMonitor(GroupsContext context, NetworkGroups groups)
                 QuotasLog.DiskNotMeasured(context.Logger, job.Error, data.GroupsDirectory.Path);
             _hasDiskMeasurementFailed = job.Error is not null;
             _isMeasuringDisk = false;
-            _signal.Set();
+            _checkRequested.Set();
         });
     }
 

@@ -10,7 +10,7 @@ internal sealed partial class GroupQuota
 {
     // Other members may write concurrently, so this node's in-flight writes may use only 1/n of the free capacity, where n is the number of
     // members. n is capped at this value, because a smaller fraction would reject ordinary bursts.
-    private const int MaxShares = 4;
+    private const int MaxAssumedWriters = 4;
 
     public void Release(long bytes) => Budget.AddInFlight(-bytes);
 
@@ -64,7 +64,7 @@ internal sealed partial class GroupQuota
         var otherInFlightBytes = Budget.AddInFlight(bytes);
 
         // Assume that each member has as many bytes in flight as this node.
-        var writerCount = Math.Min(_members.Length + 1, MaxShares);
+        var writerCount = Math.Min(_members.Length + 1, MaxAssumedWriters);
         if (bytes == 0 || bytes + (otherInFlightBytes * writerCount) <= FindTightestQuota().FreeBytes)
             return true;
         Release(bytes);

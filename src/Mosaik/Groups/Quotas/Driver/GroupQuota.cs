@@ -57,7 +57,7 @@ internal sealed partial class GroupQuota(GroupContext context, ILargeState? mach
     {
         _isOnline = core.IsOnline;
         _isLoading = core.IsCatchingUp;
-        _isLearner = context.RequiresQuorum && !core.IsVoter;
+        _isLearner = context.RequiresQuorum && !core.CanVote;
         _leader = core.Leader;
         _hasFreedStateForSnapshot = core.IsUnloaded;
         var stateBytes = (machine?.StateBytes ?? 0) + (isCompactionEnabled ? 0 : logBytes); // a log that is never compacted counts as state

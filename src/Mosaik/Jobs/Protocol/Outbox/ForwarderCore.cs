@@ -11,8 +11,8 @@ internal sealed class ForwarderCore(TimeSpan pollInterval, TimeSpan startedAt)
 {
     private static readonly TimeSpan StuckThreshold = TimeSpan.FromSeconds(30);
 
-    private readonly SortedDictionary<string, Destination> _queues = new(StringComparer.Ordinal);
-    private TimeSpan _lastPollAt = startedAt;
+    private readonly SortedDictionary<string, DestinationQueue> _queues = new(StringComparer.Ordinal);
+    private TimeSpan _lastSuccessfulPollAt = startedAt;
 
     public TimeSpan NextPollAt { get; private set; }
 
@@ -28,13 +28,13 @@ internal sealed class ForwarderCore(TimeSpan pollInterval, TimeSpan startedAt)
     /// <summary>Records the result of a poll: the creation time of each queue's oldest row. Wall times are Unix milliseconds.</summary>
     public void OnPolled(Dictionary<string, long> oldestRowTimes, TimeSpan now, long wallTime)
     {
-        _lastPollAt = now;
+        _lastSuccessfulPollAt = now;
         NextPollAt = now + pollInterval;
         PollFailureReason = null;
         foreach (var (queue, destination) in _queues.Where(entry => !oldestRowTimes.ContainsKey(entry.Key)).ToList())
         {
             destination.OldestRow = null;
-            if (destination is { IsRunning: false, IsDue: false })
+            if (destination is { IsForwarding: false, IsDue: false })
                 _queues.Remove(queue);
         }
 
@@ -60,10 +60,10 @@ internal sealed class ForwarderCore(TimeSpan pollInterval, TimeSpan startedAt)
     public List<(string Queue, string? Blocker)> TakeDueQueues()
     {
         List<(string, string?)> dueQueues = [];
-        foreach (var (queue, destination) in _queues.Where(static entry => entry.Value is { IsDue: true, IsRunning: false }))
+        foreach (var (queue, destination) in _queues.Where(static entry => entry.Value is { IsDue: true, IsForwarding: false }))
         {
             dueQueues.Add((queue, destination.FailureReason));
-            (destination.IsDue, destination.IsRunning) = (false, true);
+            (destination.IsDue, destination.IsForwarding) = (false, true);
         }
 
         return dueQueues;
@@ -73,7 +73,7 @@ internal sealed class ForwarderCore(TimeSpan pollInterval, TimeSpan startedAt)
     public void OnAttemptFinished(string queue, string? blocker)
     {
         var destination = _queues[queue];
-        (destination.IsRunning, destination.FailureReason) = (false, blocker);
+        (destination.IsForwarding, destination.FailureReason) = (false, blocker);
         if (blocker is null)
             destination.OldestRow = null;
     }
@@ -81,16 +81,16 @@ internal sealed class ForwarderCore(TimeSpan pollInterval, TimeSpan startedAt)
     /// <summary>Returns the queues whose rows are overdue. A null queue means that the outbox itself cannot be read.</summary>
     public IEnumerable<(string? Queue, TimeSpan Age, string? Blocker)> FindStuckQueues(TimeSpan now) => _queues
         .Select(entry => (Queue: (string?)entry.Key, Age: now - (entry.Value.OldestRow?.WaitingSince ?? now), Blocker: entry.Value.FailureReason))
-        .Prepend((Queue: null, Age: now - _lastPollAt, Blocker: PollFailureReason))
+        .Prepend((Queue: null, Age: now - _lastSuccessfulPollAt, Blocker: PollFailureReason))
         .Where(static candidate => candidate.Age >= StuckThreshold);
 
-    private Destination GetOrAdd(string queue) => _queues.TryGetValue(queue, out var destination) ? destination : _queues[queue] = new();
+    private DestinationQueue GetOrAdd(string queue) => _queues.TryGetValue(queue, out var destination) ? destination : _queues[queue] = new();
 
-    private sealed class Destination
+    private sealed class DestinationQueue
     {
         public bool IsDue { get; set; }
 
-        public bool IsRunning { get; set; }
+        public bool IsForwarding { get; set; }
 
         public string? FailureReason { get; set; }
 

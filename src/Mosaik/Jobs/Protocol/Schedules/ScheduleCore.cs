@@ -50,7 +50,7 @@ internal sealed class ScheduleCore(ulong localNodeHash, long? startWallTime = nu
     private readonly SortedList<string, ScheduleDeclaration> _declarations = new(StringComparer.Ordinal);
 
     // A schedule is "starting" until this process has reconciled it with its declarations for the first time. Null before the first plan.
-    private HashSet<string>? _unreconciledNames;
+    private HashSet<string>? _startingNames;
     private ulong? _applicationHash;
     private TimeSpan _declaredAt;
 
@@ -75,7 +75,7 @@ internal sealed class ScheduleCore(ulong localNodeHash, long? startWallTime = nu
     {
         _applicationHash = application is null ? null : LevelOneSchedules.Hash(application) | 1;
         _declaredAt = now;
-        _unreconciledNames = null;
+        _startingNames = null;
         _declarations.Clear();
         foreach (var declaration in declarations)
             _declarations.Add(declaration.Name, declaration);
@@ -88,7 +88,7 @@ internal sealed class ScheduleCore(ulong localNodeHash, long? startWallTime = nu
         var changes = new List<ScheduleChange>();
         NextDueAt = CronSchedule.Never;
         OverdueCount = OverriddenCount = 0;
-        _unreconciledNames ??= [.. _declarations.Keys, .. schedulesByName.Values.Where(IsOwnedByLocalApplication).Select(static owned => owned.Name)];
+        _startingNames ??= [.. _declarations.Keys, .. schedulesByName.Values.Where(IsOwnedByLocalApplication).Select(static owned => owned.Name)];
         foreach (var name in _timersByName.Keys.Where(name => !schedulesByName.ContainsKey(name) && !_declarations.ContainsKey(name)))
             _timersByName.Remove(name);
 
@@ -151,22 +151,22 @@ internal sealed class ScheduleCore(ulong localNodeHash, long? startWallTime = nu
 
     private void MarkReconciled(string name)
     {
-        _unreconciledNames?.Remove(name);
+        _startingNames?.Remove(name);
         _timersByName.GetValueOrDefault(name)?.PendingTakeover = null;
         _timersByName.GetValueOrDefault(name)?.UndeclaredSince = null;
     }
 
-    private bool IsUnreconciled(string name) => _unreconciledNames is not null && _unreconciledNames.Contains(name);
+    private bool IsStarting(string name) => _startingNames is not null && _startingNames.Contains(name);
 
-    private ScheduleChange CreateOwnedUpdate(StoredSchedule value) =>
+    private ScheduleChange CreateUpdateAsDeclarer(StoredSchedule value) =>
         CreateUpdate(value with { Job = null, ApplicationHash = _applicationHash.GetValueOrDefault(), DeclarerHash = localNodeHash });
 
     // If the schedule is missing although it was reconciled, an operator has deleted it. It then starts again from the present, because the
     // record of its earlier runs is lost.
     private ScheduleChange PlanCreation(ScheduleDeclaration declaration, ScheduleInput input)
     {
-        var start = IsUnreconciled(declaration.Name) ? GetStartTime(input) : input.WallTime;
-        return CreateOwnedUpdate(new StoredSchedule(declaration.Name, declaration.Rule).WithProcessedUntil(start, declaration.Cron));
+        var start = IsStarting(declaration.Name) ? GetStartTime(input) : input.WallTime;
+        return CreateUpdateAsDeclarer(new StoredSchedule(declaration.Name, declaration.Rule).WithProcessedUntil(start, declaration.Cron));
     }
 
     /// <summary>
@@ -177,7 +177,7 @@ internal sealed class ScheduleCore(ulong localNodeHash, long? startWallTime = nu
     private ScheduleChange? Reconcile(StoredSchedule schedule, ScheduleInput input)
     {
         var declaration = FindDeclaration(schedule.Name);
-        var isStarting = IsUnreconciled(schedule.Name);
+        var isStarting = IsStarting(schedule.Name);
         var isOwned = IsOwnedByLocalApplication(schedule);
         if (declaration is null && isOwned)
             return ReconcileUndeclared(schedule, input, isStarting);
@@ -192,9 +192,9 @@ internal sealed class ScheduleCore(ulong localNodeHash, long? startWallTime = nu
         // Store the local rule immediately at startup. Do the same if applications cannot see the stored schedule, because it is retired or an
         // older library version stored no declaration for it. Otherwise, replace only a declared schedule whose declarer is gone.
         if (isStarting || !schedule.IsVisibleToApplication())
-            return CreateOwnedUpdate(schedule.Redefine(declaration.Rule, declaration.Cron, GetStartTime(input)));
+            return CreateUpdateAsDeclarer(schedule.Redefine(declaration.Rule, declaration.Cron, GetStartTime(input)));
         if (schedule.Job is null && FindTakeoverTime(schedule, input) is { } takeoverTime)
-            return CreateOwnedUpdate(schedule.Redefine(declaration.Rule, declaration.Cron, takeoverTime));
+            return CreateUpdateAsDeclarer(schedule.Redefine(declaration.Rule, declaration.Cron, takeoverTime));
         OverriddenCount++;
         return null;
     }
@@ -205,7 +205,7 @@ internal sealed class ScheduleCore(ulong localNodeHash, long? startWallTime = nu
         var isDeclarerGoneAtStartup = isStarting && !input.Peers.Contains(schedule.DeclarerHash);
         if (isDeclarerGoneAtStartup || FindTakeoverTime(schedule, input) is not null)
             return CreateUpdate(schedule with { RetiredAt = input.WallTime, PendingTriggerCount = 0 });
-        _unreconciledNames?.Remove(schedule.Name);
+        _startingNames?.Remove(schedule.Name);
         OverriddenCount++;
 
         // If the difference outlasts a rollout, only some replicas are configured to declare the schedule. Clear its owner, so that the

@@ -192,7 +192,7 @@ internal sealed partial class HealthAnalyzer
         }
 
         if (faults.Count > 0)
-            return DescribePeerFaults(faults);
+            return DescribeSeedFaults(faults);
         var nodesWithoutSeeds = nodes.FindAll(node => _nodes[node].Configuration is { SeedCount: 0 });
         const string fix = "Set Mosaik:Peers (NetworkOptions.Peers) on every node to a name that resolves to all nodes, and allow UDP between them.";
         return nodesWithoutSeeds.Count > 0
@@ -221,7 +221,7 @@ internal sealed partial class HealthAnalyzer
         var faults = unresolvedByNode.SelectMany(static nodeFaults => nodeFaults).ToList();
         var nodes = unresolvedByNode.ConvertAll(static nodeFaults => nodeFaults.Key);
         var isAlone = RunningNodes.Count() == 1;
-        var (cause, fix) = DescribePeerFaults(faults);
+        var (cause, fix) = DescribeSeedFaults(faults);
         AddRootCause(
             new Problem(
                 Level.Degraded,
@@ -236,7 +236,7 @@ internal sealed partial class HealthAnalyzer
     }
 
     /// <summary>Explains why configured peers (seeds) are unreachable. DNS failures are more specific than timeouts, so they win.</summary>
-    private (string Cause, string Fix) DescribePeerFaults(List<FaultView> faults)
+    private (string Cause, string Fix) DescribeSeedFaults(List<FaultView> faults)
     {
         var dnsFaults = faults.FindAll(static fault => fault.Data.Kind == ContactFaultKind.NameNotResolved);
         var relevantFaults = dnsFaults.Count > 0 ? dnsFaults : faults;

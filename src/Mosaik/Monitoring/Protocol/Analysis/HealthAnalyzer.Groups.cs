@@ -23,7 +23,7 @@ internal sealed partial class HealthAnalyzer
     private static readonly TimeSpan LeaderChangeWindow = TimeSpan.FromMinutes(10);
 
     /// <summary>A leader change within this time of the old leader's shutdown counts as a planned leadership transfer.</summary>
-    private static readonly TimeSpan HandoverWindow = TimeSpan.FromSeconds(30);
+    private static readonly TimeSpan PlannedTransferWindow = TimeSpan.FromSeconds(30);
 
     private static string FormatQuorumLossSummary(List<GroupView> groupsWithoutQuorum)
     {
@@ -50,7 +50,7 @@ internal sealed partial class HealthAnalyzer
     /// Whether restarting the missing voters may restore the quorum. A voter is assumed to have a disk unless it is known to have none.
     /// </summary>
     private static bool CanRecoverByRestart(GroupView group) => group.AbsentVoters.Count == 0
-        ? group.IsStored // no absent voter is listed, so judge by whether all reporting voters have disks
+        ? group.IsPersisted // no absent voter is listed, so judge by whether all reporting voters have disks
         : group.Voters.Count - group.AbsentVoters.Count(static voter => voter.HasDisk == false) >= group.Quorum;
 
     private static IEnumerable<PeerId> GetNodesWithData(IEnumerable<GroupView> groups) => groups.SelectMany(static group => group.Members)
@@ -197,7 +197,7 @@ internal sealed partial class HealthAnalyzer
         {
             var (cause, fix) = ExplainMissingVoters(degradedGroups);
             var first = degradedGroups[0];
-            var withDisk = degradedGroups.Exists(static group => group.IsStored) ? " with a data directory" : "";
+            var withDisk = degradedGroups.Exists(static group => group.IsPersisted) ? " with a data directory" : "";
             _problems.Add(new Problem(
                 Level.Degraded,
                 FormatGroupSentence(degradedGroups, $"has {first.PresentVoterCount} of {first.TargetVoterCount} voters.", "are missing voters."),
@@ -256,7 +256,7 @@ internal sealed partial class HealthAnalyzer
 
             // The other replicas may be running but undiscovered, if a member cannot reach its configured seed nodes.
             var seedFaults = _overview.Faults.Where(fault => fault.Data.IsSeedFault && IsMember(groups[0], fault.Node)).ToList();
-            var (cause, fix) = seedFaults.Count > 0 ? DescribePeerFaults(seedFaults) : ("", "");
+            var (cause, fix) = seedFaults.Count > 0 ? DescribeSeedFaults(seedFaults) : ("", "");
             _problems.Add(new Problem(
                 Level.Degraded,
                 FormatGroupSentence(groups, "has not been bootstrapped yet.", "have not been bootstrapped yet."),
@@ -330,9 +330,9 @@ internal sealed partial class HealthAnalyzer
     private void FindFlappingLeaders()
     {
         // Exclude leadership transfers at shutdown, which a rolling update can cause once per replica.
-        var departureTimes = GetRecentEvents(NodeEventKind.Left, LeaderChangeWindow + HandoverWindow)
+        var departureTimes = GetRecentEvents(NodeEventKind.Left, LeaderChangeWindow + PlannedTransferWindow)
             .ToLookup(static item => item.Data.Peer, static item => item.At);
-        bool HasLeftAround(PeerId node, EventView change) => departureTimes[node].Any(leftAt => (leftAt - change.At).Duration() < HandoverWindow);
+        bool HasLeftAround(PeerId node, EventView change) => departureTimes[node].Any(leftAt => (leftAt - change.At).Duration() < PlannedTransferWindow);
         var changes = GetRecentEvents(NodeEventKind.NewLeader, LeaderChangeWindow)
             .Where(item => item.Data.OtherPeer is { } previousLeader && !HasLeftAround(previousLeader, item))
             .ToLookup(static item => item.Data.Subject);

@@ -139,7 +139,7 @@ internal sealed partial class HealthAnalyzer
         var degradedGroups = affectedGroups.FindAll(IsDegraded);
         var groupsWithoutMembers = affectedGroups.FindAll(group => group.Members.All(member => IsUnresponsive(member.Node)));
         var singleCopyGroups = affectedGroups // not stored on disk, and only one member is left
-            .FindAll(group => group is { Quorum: 0, IsStored: false } && group.Members.Count(member => !IsUnresponsive(member.Node)) == 1);
+            .FindAll(group => group is { Quorum: 0, IsPersisted: false } && group.Members.Count(member => !IsUnresponsive(member.Node)) == 1);
         var streamsWithoutProducer = _overview.Streams
             .Where(stream => stream is { Producers.Count: > 0, Consumers.Count: > 0 } && stream.Producers.All(IsUnresponsive)).ToList();
 

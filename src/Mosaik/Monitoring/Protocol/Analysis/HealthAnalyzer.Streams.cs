@@ -17,7 +17,7 @@ internal sealed partial class HealthAnalyzer
     private static readonly TimeSpan RecentWindow = TimeSpan.FromSeconds(3);
 
     /// <summary>Replaces <see cref="RecentWindow"/> for a consumer that is still falling behind.</summary>
-    private static readonly TimeSpan MaxMissInterval = TimeSpan.FromMinutes(1);
+    private static readonly TimeSpan FallingBehindWindow = TimeSpan.FromMinutes(1);
 
     /// <summary>
     /// An event younger than this indicates an ongoing problem. Nodes repeat an event about once a minute while its problem persists.
@@ -35,7 +35,7 @@ internal sealed partial class HealthAnalyzer
             from consumer in stream.Consumers
             let timeSinceLastMiss = (_overview.At - consumer.LastMissPeriod?.Last) ?? TimeSpan.MaxValue
             let isFallingBehind = consumer.ReadRate < MinReadRatio * stream.Rate // false if either rate is unknown
-            where timeSinceLastMiss < RecentWindow || (timeSinceLastMiss < MaxMissInterval && isFallingBehind)
+            where timeSinceLastMiss < RecentWindow || (timeSinceLastMiss < FallingBehindWindow && isFallingBehind)
             where _nodes.ContainsKey(consumer.Node) && !IsUnresponsive(consumer.Node) // other rules report outages and broken paths
             where !stream.Producers.Any(producer => _brokenPaths.IsBrokenBetween(producer, consumer.Node))
             group (Stream: stream, Consumer: consumer) by consumer.Node;

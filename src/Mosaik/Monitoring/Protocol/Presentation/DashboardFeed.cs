@@ -25,14 +25,14 @@ internal sealed class DashboardFeed(IReadOnlyList<(string Key, double?[] Values)
 {
     private JsonTree? _lastSentDocument;
     private DateTimeOffset _lastSentAt;
-    private string _fingerprint = "";
+    private string _lastSentFingerprint = "";
 
     /// <summary>Returns the next patch as one line of JSON. <c>{}</c> means that nothing has changed.</summary>
     public string CreateNextMessage(NetworkOverview overview)
     {
-        var fingerprint = ComputeFingerprint(overview);
+        var fingerprint = ComputeHealthFingerprint(overview);
         var areStatisticsFresh = (overview.At - _lastSentAt).Duration() < TimeSeriesHistory.SampleInterval;
-        if (_lastSentDocument is not null && fingerprint == _fingerprint && areStatisticsFresh)
+        if (_lastSentDocument is not null && fingerprint == _lastSentFingerprint && areStatisticsFresh)
             return "{}";
         var document = BuildDocument(overview);
         if (_lastSentDocument is null)
@@ -46,24 +46,24 @@ internal sealed class DashboardFeed(IReadOnlyList<(string Key, double?[] Values)
         var message = document.CreatePatch(_lastSentDocument ?? new JsonTree());
         _lastSentDocument = document;
         _lastSentAt = overview.At;
-        _fingerprint = fingerprint;
+        _lastSentFingerprint = fingerprint;
         return message;
     }
 
     /// <summary>Returns a fingerprint of the state whose changes must be sent immediately.</summary>
-    private static string ComputeFingerprint(NetworkOverview overview) => string.Join(
+    private static string ComputeHealthFingerprint(NetworkOverview overview) => string.Join(
         '\n',
         [
             .. overview.Health.Problems.Concat(overview.Health.Notices).Select(static problem => problem.Summary + problem.Fix),
             string.Concat(overview.Nodes.Select(static node => (char)('0' + node.State))), // one digit per node
-            .. overview.Groups.Select(static group => $"{group.Leader:S}{ToKey(group.PresentVoterCount)}"),
-            ToKey(overview.Streams.Count),
-            ToKey(overview.Paths.Count(static path => path.State == PeerProbeState.Unresponsive)),
-            ToKey(overview.Events.Select(static item => item.Number).DefaultIfEmpty().Max()),
-            ToKey(overview.IsSettled ? 1 : 0), // whether the initial discovery of nodes is complete
+            .. overview.Groups.Select(static group => $"{group.Leader:S}{FormatNumber(group.PresentVoterCount)}"),
+            FormatNumber(overview.Streams.Count),
+            FormatNumber(overview.Paths.Count(static path => path.State == PeerProbeState.Unresponsive)),
+            FormatNumber(overview.Events.Select(static item => item.Number).DefaultIfEmpty().Max()),
+            FormatNumber(overview.IsSettled ? 1 : 0), // whether the initial discovery of nodes is complete
         ]);
 
-    private static string ToKey(long number) => number.ToString(CultureInfo.InvariantCulture);
+    private static string FormatNumber(long number) => number.ToString(CultureInfo.InvariantCulture);
 
     private static double? Round(double? number) => number is { } value ? Phrases.Round(value) : null;
 
@@ -142,23 +142,23 @@ internal sealed class DashboardFeed(IReadOnlyList<(string Key, double?[] Values)
     private JsonTree BuildDocument(NetworkOverview overview)
     {
         var health = overview.Health;
-        var nodeKeys = overview.Nodes.ToDictionary(static node => node.Id, static node => ToKey(node.Number));
+        var nodeKeys = overview.Nodes.ToDictionary(static node => node.Id, static node => FormatNumber(node.Number));
         var problems = health.Problems.Concat(health.Notices).Index();
         var pathsBySource = overview.Paths.GroupBy(static path => path.From);
         var jobRows =
             from raftGroup in overview.Groups
             from consumerGroup in raftGroup.Queue?.ConsumerGroups.Index() ?? [] // Queue is null unless the group is a work queue
-            select (Key: $"{raftGroup.Id:S}/{ToKey(consumerGroup.Index)}", Json: ToJson(raftGroup.Name, consumerGroup.Item));
+            select (Key: $"{raftGroup.Id:S}/{FormatNumber(consumerGroup.Index)}", Json: ToJson(raftGroup.Name, consumerGroup.Item));
         return new JsonTree()
             .Add("at", overview.At).Add("network", overview.Network.Name ?? overview.Network.ToString("S", null))
             .Add("seenFrom", overview.WatcherName).Add("here", joinAddress).Add("settled", overview.IsSettled ? 1 : 0)
-            .Add("sentence", health.Headline).Add("quietSince", health.Level == Level.Healthy ? overview.HealthySince : null)
-            .Add("problems", JsonTree.FromItems(problems, static problem => ToKey(problem.Index), static problem => ToJson(problem.Item)))
+            .Add("sentence", health.Headline).Add("quietSince", health.Level == Level.Healthy ? overview.LastProblemAt : null)
+            .Add("problems", JsonTree.FromItems(problems, static problem => FormatNumber(problem.Index), static problem => ToJson(problem.Item)))
             .Add("nodes", JsonTree.FromItems(overview.Nodes, node => nodeKeys[node.Id], node => ToJson(node, health)))
             .Add("paths", JsonTree.FromItems(pathsBySource, paths => nodeKeys[paths.Key], paths => ToJson(paths, nodeKeys)))
             .Add("groups", JsonTree.FromItems(overview.Groups, static group => $"{group.Id:S}", group => ToJson(group, health, nodeKeys)))
             .Add("streams", JsonTree.FromItems(overview.Streams, static stream => $"{stream.Id:S}", stream => ToJson(stream, health, nodeKeys)))
             .Add("jobs", JsonTree.FromItems(jobRows, static row => row.Key, static row => row.Json))
-            .Add("events", JsonTree.FromItems(overview.MergedEvents, static item => ToKey(item.Number), ToJson));
+            .Add("events", JsonTree.FromItems(overview.MergedEvents, static item => FormatNumber(item.Number), ToJson));
     }
 }

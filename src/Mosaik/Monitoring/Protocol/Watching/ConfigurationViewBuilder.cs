@@ -15,16 +15,16 @@ internal static class ConfigurationViewBuilder
     public static List<FaultView> BuildFaults(IEnumerable<StatusSample> reports, NodeViewBuilder builder) =>
     [
         .. from report in reports
-           from fault in report.Status.Details?.Configuration?.Faults ?? []
+           from fault in report.Report.Details?.Configuration?.Faults ?? []
            where Enum.IsDefined(fault.Kind)
-           let age = report.Status.Uptime > fault.FirstSeenAt ? report.Status.Uptime - fault.FirstSeenAt : TimeSpan.Zero
-           select new FaultView(report.Status.Peer, fault, builder.ToWallClock(report.ReceivedAt - age)),
+           let age = report.Report.Uptime > fault.FirstSeenAt ? report.Report.Uptime - fault.FirstSeenAt : TimeSpan.Zero
+           select new FaultView(report.Report.Peer, fault, builder.ToWallClock(report.ReceivedAt - age)),
     ];
 
     public static List<SuspensionView> BuildSuspensions(List<ObservedNode> nodes, NodeViewBuilder builder) =>
     [
         .. from node in nodes
-           from suspendedGroup in node.CurrentSample?.Status.Details?.Configuration?.SuspendedGroups ?? []
+           from suspendedGroup in node.CurrentSample?.Report.Details?.Configuration?.SuspendedGroups ?? []
            let name = builder.ResolveName(suspendedGroup.Store, [suspendedGroup.Name])
            select new SuspensionView(node.Id, name.Length > 0 ? name : $"{suspendedGroup.Id:S}", suspendedGroup),
     ];

@@ -44,7 +44,7 @@ internal sealed class GroupViewBuilder
         _laggingMembers = [];
         var nodesByGroup =
             from node in nodes
-            from id in node.Entry.Groups.Union(node.CurrentSample?.Status.Groups.Select(static status => status.Id) ?? [])
+            from id in node.Entry.Groups.Union(node.CurrentSample?.Report.Groups.Select(static status => status.Id) ?? [])
             group node by id;
         var views = nodesByGroup.OrderBy(static group => group.Key).Select(group => BuildView(group.Key, [.. group], context)).ToList();
         var makeUnique = NodeViewBuilder.CreateDisambiguator(views.Select(static view => view.Name));
@@ -52,7 +52,7 @@ internal sealed class GroupViewBuilder
     }
 
     /// <summary>Returns the mean latency of the recent writes, or of all writes if there were no recent ones.</summary>
-    private static TimeSpan? GetMeanWriteLatency(GroupId id, List<Member> reportingMembers)
+    private static TimeSpan? GetMeanWriteLatency(GroupId id, List<ReportingMember> reportingMembers)
     {
         var count = reportingMembers.Sum(m => m.Node.Samples.GetRate(s => s.FindDetails(id)?.TimedWriteCount) ?? 0);
         var seconds = reportingMembers.Sum(m => m.Node.Samples.GetRate(s => s.FindDetails(id)?.TotalWriteLatency.TotalSeconds) ?? 0);
@@ -70,7 +70,7 @@ internal sealed class GroupViewBuilder
     /// over the voter's own report, because the voter may have restarted without its disk.
     /// </summary>
     private static List<(PeerId, bool?)> GetAbsentVoters(
-        GroupId id, IReadOnlyList<PeerId> voters, List<Member> reportingMembers, List<ObservedNode> nodes)
+        GroupId id, IReadOnlyList<PeerId> voters, List<ReportingMember> reportingMembers, List<ObservedNode> nodes)
     {
         var hasDiskByVoter = reportingMembers.SelectMany(static m => m.NodeDetails?.AbsentVoters ?? [])
             .Where(absentVoter => absentVoter.Group == id)
@@ -89,12 +89,12 @@ internal sealed class GroupViewBuilder
     /// Counts the voters that are present, that is, reachable from a member. The member's own count can be too high, because its connection
     /// to a failed voter stays open for several seconds. The count is therefore capped by what monitoring has observed.
     /// </summary>
-    private static int CountReachableVoters(Member member, IReadOnlyList<PeerId> voters, BuildContext context) => Math.Min(
+    private static int CountPresentVoters(ReportingMember member, IReadOnlyList<PeerId> voters, BuildContext context) => Math.Min(
         voters.Count(voter => context.RunningNodes.Contains(voter) && !context.BrokenPaths.IsBrokenBetween(member.Node.Id, voter)),
         member.Details?.PresentVoterCount ?? int.MaxValue);
 
     /// <summary>Whether a member is waiting for more replicas in order to bootstrap the group.</summary>
-    private static bool AwaitsBootstrap(Member member)
+    private static bool AwaitsBootstrap(ReportingMember member)
     {
         var isEmpty = member.Status is { Leader: null, LogEnd.Value: 0, Persistence: null or { Voters.Count: 0 } };
         var lacksVoters = member.Details is { } details && details.PresentVoterCount < details.Quorum;
@@ -105,7 +105,7 @@ internal sealed class GroupViewBuilder
         return isEmpty && lacksVoters && mayBootstrap;
     }
 
-    private static (int Present, int Needed)? GetBootstrapProgress(List<Member> reportingMembers, int memberCount)
+    private static (int Present, int Needed)? GetBootstrapProgress(List<ReportingMember> reportingMembers, int memberCount)
     {
         if (reportingMembers.Count != memberCount || !reportingMembers.TrueForAll(AwaitsBootstrap))
             return null;
@@ -113,7 +113,7 @@ internal sealed class GroupViewBuilder
         return bestConnected is null ? null : (bestConnected.PresentVoterCount, bestConnected.Quorum);
     }
 
-    private static int GetTargetVoterCount(Member? representative, int voterCount, int presentCount)
+    private static int GetTargetVoterCount(ReportingMember? representative, int voterCount, int presentCount)
     {
         if (representative?.Configuration is { TargetVoterCount: > 0 } configuration)
             return Math.Max(configuration.TargetVoterCount, presentCount); // avoids showing "4 of 3" while there are surplus voters
@@ -123,7 +123,7 @@ internal sealed class GroupViewBuilder
     }
 
     /// <summary>Returns when the last member lost its leader, or null if a member has a leader or the time is unknown.</summary>
-    private static DateTimeOffset? GetLeaderlessSince(List<Member> reportingMembers, BuildContext context)
+    private static DateTimeOffset? GetLeaderlessSince(List<ReportingMember> reportingMembers, BuildContext context)
     {
         if (reportingMembers.Count == 0 || !reportingMembers.TrueForAll(static m => m is { Status.Leader: null, Details: not null }))
             return null;
@@ -131,16 +131,16 @@ internal sealed class GroupViewBuilder
     }
 
     // Prefers the member with the longest log, because a member that restarted without its state does not know the voters.
-    private static string? GetMissingVotersText(List<Member> reportingMembers) =>
+    private static string? GetMissingVotersText(List<ReportingMember> reportingMembers) =>
         reportingMembers.Where(static m => m.MissingVotersText is not null).MaxBy(static m => m.Status.LogEnd)?.MissingVotersText;
 
     private GroupView BuildView(GroupId id, List<ObservedNode> nodes, BuildContext context)
     {
-        var reportingMembers = new List<Member>();
+        var reportingMembers = new List<ReportingMember>();
         foreach (var node in nodes)
         {
             if (node.CurrentSample is { } sample && sample.FindGroup(id) is { } status)
-                reportingMembers.Add(new Member(node, status, sample.FindDetails(id), sample.ReceivedAt));
+                reportingMembers.Add(new ReportingMember(node, status, sample.FindDetails(id), sample.ReceivedAt));
         }
 
         var leader = reportingMembers.Where(static m => m.Status.Leader == m.Node.Id).MaxBy(static m => m.Status.Committed);
@@ -160,7 +160,7 @@ internal sealed class GroupViewBuilder
         // The voter set is empty if the group needs no quorum or is not bootstrapped yet.
         var voters = mostUpToDateMember?.Status.Persistence?.Voters ?? [];
         var membersWithVoterSet = reportingMembers.Where(static m => m.Status.Persistence is { Voters.Count: > 0 });
-        var presentCount = voters.Count == 0 ? 0 : membersWithVoterSet.Max(m => CountReachableVoters(m, voters, context));
+        var presentCount = voters.Count == 0 ? 0 : membersWithVoterSet.Max(m => CountPresentVoters(m, voters, context));
         var quorum = mostUpToDateMember?.Details is { Quorum: > 0 } details ? details.Quorum : (voters.Count / 2) + 1;
         var displayName = name.Length > 0 ? name : type.Split('<')[0]; // the type name without its generic arguments
         return new GroupView(id, displayName)
@@ -180,7 +180,7 @@ internal sealed class GroupViewBuilder
             LostStateVoterCount = mostUpToDateMember?.Details?.LostStateVoterCount ?? 0,
             MissingVotersText = leader is null ? GetMissingVotersText(reportingMembers) : null,
             AbsentVoters = GetAbsentVoters(id, voters, reportingMembers, nodes),
-            IsStored = voterStatuses.Count > 0 && voterStatuses.TrueForAll(static status => status.Persistence?.Disk is not null),
+            IsPersisted = voterStatuses.Count > 0 && voterStatuses.TrueForAll(static status => status.Persistence?.Disk is not null),
             CommitIndex = mostUpToDateMember?.Status.Committed.Value,
             Rate = commitRate is < MaxCommitRate ? commitRate : null,
             WriteLatency = GetMeanWriteLatency(id, reportingMembers),
@@ -216,11 +216,11 @@ internal sealed class GroupViewBuilder
     }
 
     /// <summary>A node whose current sample contains the group.</summary>
-    private sealed record Member(ObservedNode Node, GroupFigures Status, GroupDetails? Details, TimeSpan ReceivedAt)
+    private sealed record ReportingMember(ObservedNode Node, GroupFigures Status, GroupDetails? Details, TimeSpan ReceivedAt)
     {
         public GroupConfiguration? Configuration => Node.CurrentSample?.FindConfiguration(Status.Id);
 
-        public NodeDetails? NodeDetails => Node.CurrentSample?.Status.Details;
+        public NodeDetails? NodeDetails => Node.CurrentSample?.Report.Details;
 
         // The member's explanation of a missing quorum. Status.MissingVoters may be truncated, so the full text is preferred.
         public string? MissingVotersText =>

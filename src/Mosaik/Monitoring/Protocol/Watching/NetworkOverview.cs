@@ -60,7 +60,7 @@ internal sealed record NetworkOverview(NetworkId Network, DateTimeOffset At)
     public HealthAssessment Health { get; init; } = new([]);
 
     /// <summary>The time at which a problem was last observed, or null if no problem has been observed.</summary>
-    public DateTimeOffset? HealthySince { get; init; }
+    public DateTimeOffset? LastProblemAt { get; init; }
 
     /// <summary>Whether nodes were found and the initial discovery and polling are complete.</summary>
     public bool IsSettled { get; init; }
@@ -241,7 +241,7 @@ internal sealed record GroupView(GroupId Id, string Name)
     public IReadOnlyList<(PeerId Peer, bool? HasDisk)> AbsentVoters { get; init; } = [];
 
     /// <summary>Whether every voter that has sent a status report stores the group on disk.</summary>
-    public bool IsStored { get; init; }
+    public bool IsPersisted { get; init; }
 
     /// <summary>The highest commit index of any member.</summary>
     public ulong? CommitIndex { get; init; }

@@ -22,7 +22,7 @@ internal sealed class NodeSamples
 
     public void Add(NodeFigures report, TimeSpan receivedAt)
     {
-        if (report.Uptime < Newest?.Status.Uptime)
+        if (report.Uptime < Newest?.Report.Uptime)
         {
             Clear(); // the node has restarted, so its counters and event sequence numbers were reset
         }
@@ -48,7 +48,7 @@ internal sealed class NodeSamples
     {
         if (_samples is not [var first, .., var last] || counter(first) is not { } firstValue || counter(last) is not { } lastValue)
             return null;
-        var seconds = (last.Status.Uptime - first.Status.Uptime).TotalSeconds;
+        var seconds = (last.Report.Uptime - first.Report.Uptime).TotalSeconds;
         return seconds > 0 && lastValue >= firstValue ? (lastValue - firstValue) / seconds : null;
     }
 }
@@ -60,7 +60,7 @@ internal sealed class StatusSample(NodeFigures report, TimeSpan receivedAt)
     private Dictionary<GroupId, int>? _groupIndexes;
     private Dictionary<(StreamId, bool), int>? _streamIndexes;
 
-    public NodeFigures Status => report;
+    public NodeFigures Report => report;
 
     public TimeSpan ReceivedAt => receivedAt;
 

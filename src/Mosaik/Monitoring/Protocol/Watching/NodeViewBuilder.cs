@@ -88,7 +88,7 @@ internal sealed class NodeViewBuilder(DateTimeOffset epoch, TimeSpan now, IReadO
         }
 
         // A peer entry has only the ids of its tags. The names come from any node that reports them.
-        var tagNames = nodes.SelectMany(static node => node.Samples.Newest?.Status.Details?.Tags ?? [])
+        var tagNames = nodes.SelectMany(static node => node.Samples.Newest?.Report.Details?.Tags ?? [])
             .ToLookup(static tag => tag.Id, static tag => tag.Name);
         var makeUnique = CreateDisambiguator(nodes.Select(node => names.GetValueOrDefault(node.Id, "")));
         return nodes.ConvertAll(node => node with
@@ -147,7 +147,7 @@ internal sealed class NodeViewBuilder(DateTimeOffset epoch, TimeSpan now, IReadO
         from node in nodes
         let sample = node.CurrentSample
         where sample is not null
-        from probe in (sample.Status.Details?.Probes ?? []).DistinctBy(static probe => probe.Peer)
+        from probe in (sample.Report.Details?.Probes ?? []).DistinctBy(static probe => probe.Peer)
         select (node.Id, probe, sample.ReceivedAt - probe.Age);
 
     /// <summary>
@@ -158,7 +158,7 @@ internal sealed class NodeViewBuilder(DateTimeOffset epoch, TimeSpan now, IReadO
     private bool Replaces(ObservedNode node, ObservedNode crashedNode, IReadOnlyDictionary<PeerId, string> names)
     {
         var (entry, oldEntry) = (node.Entry, crashedNode.Entry);
-        var status = node.CurrentSample?.Status;
+        var status = node.CurrentSample?.Report;
         var lastResponseAt = crashedNode.PeerObservation.Reachability?.RespondedAt;
         var ranConcurrently = status is not null && lastResponseAt is not null && now - status.Uptime < lastResponseAt;
         if (entry.StartedAt <= oldEntry.UpdatedAt || ranConcurrently)
@@ -179,13 +179,13 @@ internal sealed class NodeViewBuilder(DateTimeOffset epoch, TimeSpan now, IReadO
     private NodeView CompleteView(ObservedNode node, EventAggregator events)
     {
         var (entry, reachability, path, rtt) = node.PeerObservation;
-        var status = node.CurrentSample?.Status;
+        var status = node.CurrentSample?.Report;
         var view = node.View with
         {
             Address = entry.Address.EndPoints.MinBy(static e => e.Address.GetAddressBytes().Length)?.ToString(), // prefer IPv4
             StartedAt = entry.StartedAt,
-            Configuration = node.Samples.Newest?.Status.Details?.Configuration,
-            Version = node.Samples.Newest?.Status.Version,
+            Configuration = node.Samples.Newest?.Report.Details?.Configuration,
+            Version = node.Samples.Newest?.Report.Version,
         };
         if (reachability?.GetOutageReason(now) is not { } reason)
         {
@@ -195,7 +195,7 @@ internal sealed class NodeViewBuilder(DateTimeOffset epoch, TimeSpan now, IReadO
                 Path = path,
                 Rtt = rtt,
                 Uptime = status?.Uptime ?? entry.UptimeAt(Now),
-                CpuPercent = reportsCpuTime ? 100 * node.Samples.GetRate(static s => s.Status.Details?.CpuTime.TotalSeconds) : null,
+                CpuPercent = reportsCpuTime ? 100 * node.Samples.GetRate(static s => s.Report.Details?.CpuTime.TotalSeconds) : null,
                 Quotas = status?.Details?.Quotas,
                 Findings = status?.Details?.Findings ?? [],
                 WorkingSetBytes = status?.Details?.WorkingSetBytes is > 0 and var memory ? memory : null,

@@ -14,7 +14,7 @@ internal static class StreamViewBuilder
     {
         var nodesByStream =
             from node in nodes
-            from id in node.Entry.Streams.Union(node.Samples.Newest?.Status.Streams.Select(static status => status.Id) ?? [])
+            from id in node.Entry.Streams.Union(node.Samples.Newest?.Report.Streams.Select(static status => status.Id) ?? [])
             group node by id;
         var views = nodesByStream.OrderBy(static stream => stream.Key).Select(stream => BuildView(stream.Key, [.. stream], builder)).ToList();
         var makeUnique = NodeViewBuilder.CreateDisambiguator(views.Select(static view => view.Name));

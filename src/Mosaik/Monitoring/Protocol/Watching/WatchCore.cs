@@ -72,7 +72,7 @@ internal sealed class WatchCore(NetworkId network, PeerId localId, string localN
 
         // Name the nodes. An absent voter cannot report its name, but the other members of its group remember it.
         var knownNodes = _nodes.Values.OrderBy(static node => node.Id).ToList();
-        foreach (var (_, voter) in knownNodes.SelectMany(static node => node.CurrentSample?.Status.Details?.AbsentVoters ?? []))
+        foreach (var (_, voter) in knownNodes.SelectMany(static node => node.CurrentSample?.Report.Details?.AbsentVoters ?? []))
             AddReportedName(voter.Member.PeerId, voter.Name ?? "");
         var nodes = builder.BuildNodes(knownNodes, _nodeNames, _events);
         var names = new Dictionary<PeerId, string>(_nodeNames);
@@ -90,7 +90,7 @@ internal sealed class WatchCore(NetworkId network, PeerId localId, string localN
             Streams = StreamViewBuilder.Build(nodes, builder),
             Groups = _groupViewBuilder.Build(nodes, paths, builder),
             Faults = ConfigurationViewBuilder.BuildFaults(reports, builder), // why nodes cannot connect
-            Conflicts = [.. nodes.SelectMany(static node => node.CurrentSample?.Status.Details?.Conflicts.Where(report => report.Node == node.Id) ?? [])],
+            Conflicts = [.. nodes.SelectMany(static node => node.CurrentSample?.Report.Details?.Conflicts.Where(report => report.Node == node.Id) ?? [])],
             Suspensions = ConfigurationViewBuilder.BuildSuspensions(nodes, builder), // open groups in which a node takes no part
             SeparateClusters = ConfigurationViewBuilder.FindClusters(nodes, catalogs ?? [], now),
             GetNodeName = id => names.GetValueOrDefault(id) ?? id.ToString("S", null),
@@ -113,9 +113,9 @@ internal sealed class WatchCore(NetworkId network, PeerId localId, string localN
         var health = HealthAnalyzer.Analyze(overview).WithStartTimesFrom(_lastOverview?.Health);
 
         // The network has been healthy since the last problem or the last unhealthy event, whichever is later. Max ignores nulls.
-        var lastProblemAt = health.Level > Level.Healthy ? overview.At : _lastOverview?.HealthySince;
+        var lastProblemAt = health.Level > Level.Healthy ? overview.At : _lastOverview?.LastProblemAt;
         var lastBadEventAt = overview.Events.FirstOrDefault(static item => item.Level > Level.Healthy)?.At;
-        return overview with { MergedEvents = mergedEvents, Health = health, HealthySince = new[] { lastProblemAt, lastBadEventAt }.Max() };
+        return overview with { MergedEvents = mergedEvents, Health = health, LastProblemAt = new[] { lastProblemAt, lastBadEventAt }.Max() };
     }
 
     private bool IsInitialPollingComplete(ObservedNode node) => node.View.State switch
@@ -125,7 +125,7 @@ internal sealed class WatchCore(NetworkId network, PeerId localId, string localN
         _ => true,
     };
 
-    private bool HasPendingProbe(ObservedNode node) => node.CurrentSample?.Status.Details is { } details
+    private bool HasPendingProbe(ObservedNode node) => node.CurrentSample?.Report.Details is { } details
         && details.Probes.Any(probe => probe.State == PeerProbeState.Pending && _nodes.ContainsKey(probe.Peer));
 
     private void UpdateNodes(IReadOnlyList<PeerObservation> observations, NodeViewBuilder builder, TimeSpan now)

@@ -71,13 +71,13 @@ internal sealed class PortGuessSchedule(PeerId localId)
             _hasInboundAttempt = false;
         _cooldownUntil = TimeMath.Max(now, _cooldownUntil) + (sentDatagrams * CooldownPerDatagram);
         var entry = GetOrAddEntry(peer);
-        entry.Delay = outcome switch
+        entry.Backoff = outcome switch
         {
             PortGuessOutcome.Found => TimeSpan.Zero,
-            PortGuessOutcome.Busy => Clamp(2 * entry.Delay, InitialBusyDelay, TimeMath.Max(entry.Delay, MaxBusyDelay)), // never shrinks
-            _ => Clamp(6 * entry.Delay, InitialRetryDelay, MaxRetryDelay),
+            PortGuessOutcome.Busy => Clamp(2 * entry.Backoff, InitialBusyDelay, TimeMath.Max(entry.Backoff, MaxBusyDelay)), // never shrinks
+            _ => Clamp(6 * entry.Backoff, InitialRetryDelay, MaxRetryDelay),
         };
-        entry.NextAttemptAt = now + (outcome == PortGuessOutcome.Found ? InitialRetryDelay : entry.Delay);
+        entry.NextAttemptAt = now + (outcome == PortGuessOutcome.Found ? InitialRetryDelay : entry.Backoff);
         if (outcome != PortGuessOutcome.Missed)
             return;
         entry.Path = null;
@@ -103,7 +103,7 @@ internal sealed class PortGuessSchedule(PeerId localId)
     {
         public IPEndPoint? Path { get; set; }
 
-        public TimeSpan Delay { get; set; }
+        public TimeSpan Backoff { get; set; }
 
         public TimeSpan NextAttemptAt { get; set; }
 

@@ -18,14 +18,14 @@ internal sealed class PortMappingCore
     public static readonly TimeSpan RequestedLifetime = TimeSpan.FromMinutes(10);
 
     /// <summary>The delay after the first failed attempt. It doubles with each further failure.</summary>
-    public static readonly TimeSpan InitialDelay = TimeSpan.FromMinutes(1);
+    public static readonly TimeSpan InitialRetryDelay = TimeSpan.FromMinutes(1);
 
-    public static readonly TimeSpan MaxDelay = TimeSpan.FromMinutes(30);
+    public static readonly TimeSpan MaxRetryDelay = TimeSpan.FromMinutes(30);
 
     /// <summary>The minimum lifetime of a granted mapping. A shorter lifetime would need too many renewals.</summary>
     private static readonly TimeSpan MinLifetime = TimeSpan.FromSeconds(10);
 
-    private const int MaxDatagramAttempts = 3;
+    private const int MaxSendsPerDatagram = 3;
 
     private static readonly TimeSpan InitialDatagramTimeout = TimeSpan.FromMilliseconds(250);
     private static readonly TimeSpan HttpTimeout = TimeSpan.FromSeconds(3);
@@ -92,7 +92,7 @@ internal sealed class PortMappingCore
     /// <summary>Called when the request could not be sent or timed out.</summary>
     public void OnNoResponse(TimeSpan now)
     {
-        if (ActiveProtocol.CurrentRequest is RouterRequest.Http || ++_timeoutCount == MaxDatagramAttempts)
+        if (ActiveProtocol.CurrentRequest is RouterRequest.Http || ++_timeoutCount == MaxSendsPerDatagram)
             ApplyStep(now, new MappingStep.Refused("no answer"));
     }
 
@@ -188,7 +188,7 @@ internal sealed class PortMappingCore
 
     private void Fail(TimeSpan now, string reason)
     {
-        _retryDelay = _retryDelay == TimeSpan.Zero ? InitialDelay : Min(2 * _retryDelay, MaxDelay);
+        _retryDelay = _retryDelay == TimeSpan.Zero ? InitialRetryDelay : Min(2 * _retryDelay, MaxRetryDelay);
         EndAttempt(mappedAddress: null, reason, nextAttemptAt: now + _retryDelay);
     }
 

@@ -81,7 +81,7 @@ internal sealed class BroadcastRouter
         {
             foreach (var sendingLink in _sendingLinks)
             {
-                if (!sendingLink.IsAddressable || peers.Contains(sendingLink.Link.RemoteId))
+                if (!sendingLink.SupportsAddressedMessages || peers.Contains(sendingLink.Link.RemoteId))
                     recipients.Add(sendingLink.Backlog);
             }
         }
@@ -133,7 +133,7 @@ internal sealed class BroadcastRouter
     /// <summary>Handles a control message. Unknown message kinds are ignored, so that later releases can add more.</summary>
     public void OnMessage(SendingLink sendingLink, ReadOnlySpan<byte> bytes)
     {
-        if (_subscriber is null || !sendingLink.IsAddressable)
+        if (_subscriber is null || !sendingLink.SupportsAddressedMessages)
             return;
         if (ControlMessage.Decode(bytes) is not { } message || message.Kind == ControlKind.Probe)
             return; // the transport acknowledges a failure detector's probe
@@ -143,9 +143,9 @@ internal sealed class BroadcastRouter
 
             // Subscription updates and lease grants are for this node as a sender. All other kinds are for this node as a subscriber.
             if (message.Kind == ControlKind.Update)
-                sendingLink.Route.OnUpdate(message);
+                sendingLink.Route.OnBitmapUpdate(message);
             else if (message.Kind == ControlKind.LeaseGrant)
-                sendingLink.Route.OnGrant(message, now);
+                sendingLink.Route.OnLeaseGrant(message, now);
             else if (FindReceivingLink(sendingLink.Link.RemoteId) is { SenderSession: { } session })
                 _subscriber.OnMessage(session, message, now); // an acknowledgement or a lease request
             ApplyEffects();
@@ -216,7 +216,7 @@ internal sealed class BroadcastRouter
 
         foreach (var sendingLink in _sendingLinks)
         {
-            if (sendingLink.Route.HasMessage)
+            if (sendingLink.Route.HasControlMessage)
                 FindReceivingLink(sendingLink.Link.RemoteId)?.Wake.Set();
         }
 
@@ -237,8 +237,8 @@ internal sealed class BroadcastRouter
         {
             if (receivingLink.SenderSession is not { } session)
                 return null; // the broadcast has no topics
-            var sendingLink = _sendingLinks.Find(other => other.Route.HasMessage && other.Link.RemoteId == receivingLink.Link.RemoteId);
-            return sendingLink?.Route.TakeMessage(_context.Now) ?? Subscriber.TakeMessage(session);
+            var sendingLink = _sendingLinks.Find(other => other.Route.HasControlMessage && other.Link.RemoteId == receivingLink.Link.RemoteId);
+            return sendingLink?.Route.TakeControlMessage(_context.Now) ?? Subscriber.TakeMessage(session);
         }
     }
 
@@ -255,7 +255,7 @@ internal sealed class BroadcastRouter
     }
 
     /// <summary>A connection on which this node sends, with its send queue (<c>Backlog</c>) and the peer's subscriptions (<c>Route</c>).</summary>
-    internal sealed record SendingLink(Link Link, Backlog Backlog, bool IsAddressable, RouteCore Route);
+    internal sealed record SendingLink(Link Link, Backlog Backlog, bool SupportsAddressedMessages, RouteCore Route);
 
     /// <summary>A connection on which this node listens. Its reverse direction carries the control messages for that peer.</summary>
     private sealed class ReceivingLink(BroadcastRouter router, Link link, Signal wake, SubscriberCore.SenderSession? session) : IBackChannel

@@ -175,7 +175,7 @@ internal sealed class BroadcastSender<T> : IConnectionFraming, IDatumCodec<Array
 
         // With isComplete, the listener knows that any sequence numbers it did not receive were for other nodes, and reports no gap.
         public byte[] CreateFinalMessage(bool hasDiscardedMessages) =>
-            sender.CreateDepartureFrame(isComplete: sendingLink.IsAddressable && !hasDiscardedMessages);
+            sender.CreateDepartureFrame(isComplete: sendingLink.SupportsAddressedMessages && !hasDiscardedMessages);
 
         public void OnClosed(CloseCode? remoteCode)
         {

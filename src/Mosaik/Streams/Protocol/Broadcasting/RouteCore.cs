@@ -21,7 +21,7 @@ internal sealed class RouteCore
     private bool _isAckPending, _isLeaseRequestPending;
 
     /// <summary>Whether an acknowledgement or a lease request is waiting to be sent.</summary>
-    public bool HasMessage => _isAckPending || _isLeaseRequestPending;
+    public bool HasControlMessage => _isAckPending || _isLeaseRequestPending;
 
     /// <summary>Whether a message for these topics must be sent on the connection.</summary>
     public bool MustSend(ReadOnlySpan<Topic> topics, TimeSpan now) => now >= _leaseExpiresAt || IsLikelySubscribed(topics);
@@ -41,7 +41,7 @@ internal sealed class RouteCore
         return _bitmapVersion == 0;
     }
 
-    public void OnUpdate(ControlMessage update)
+    public void OnBitmapUpdate(ControlMessage update)
     {
         _connectionEpoch = update.Epoch;
         foreach (var (index, bits) in update.Words)
@@ -59,7 +59,7 @@ internal sealed class RouteCore
         _isAckPending = true;
     }
 
-    public void OnGrant(ControlMessage grant, TimeSpan now)
+    public void OnLeaseGrant(ControlMessage grant, TimeSpan now)
     {
         // A grant's value echoes the time of the request, in ticks of this node's clock.
         if (grant.Epoch == _connectionEpoch && grant.Value <= (ulong)now.Ticks)
@@ -78,7 +78,7 @@ internal sealed class RouteCore
     }
 
     /// <summary>Dequeues the next control message for the listener, or returns null.</summary>
-    public ControlMessage? TakeMessage(TimeSpan now)
+    public ControlMessage? TakeControlMessage(TimeSpan now)
     {
         if (_isAckPending)
         {

@@ -13,10 +13,10 @@ namespace Mosaik.Groups.Driver.Bonds.Heartbeats;
 /// </remarks>
 internal sealed class SharedHeartbeatMonitor(GroupContext context, BondConnection bond, SharedConnection connection) : IBondHeartbeat
 {
-    private readonly HeartbeatCore _core = new(context.Options.Consensus, context.Random, context.Now);
+    private readonly HeartbeatCore _failureDetector = new(context.Options.Consensus, context.Random, context.Now);
     private readonly SharedHeartbeat _heartbeat = context.NodeContext.SharedHeartbeats.Acquire(connection, context.Options.Consensus);
     private bool _hasMissedHeartbeat;
-    private bool _wasUsed;
+    private bool _hasQueuedSinceTick;
 
     public BondConnection Bond => bond;
 
@@ -29,7 +29,7 @@ internal sealed class SharedHeartbeatMonitor(GroupContext context, BondConnectio
 
     public void Start() => _heartbeat.Add(this);
 
-    public void OnMessageQueued() => Volatile.Write(ref _wasUsed, true);
+    public void OnMessageQueued() => Volatile.Write(ref _hasQueuedSinceTick, true);
 
     public void OnWriteCompleted()
     {
@@ -41,12 +41,12 @@ internal sealed class SharedHeartbeatMonitor(GroupContext context, BondConnectio
     /// <param name="lastReceivedAt">When the connection last received any data.</param>
     public void Tick(TimeSpan now, TimeSpan lastReceivedAt)
     {
-        IdleIntervalCount = Interlocked.Exchange(ref _wasUsed, false) ? 0 : IdleIntervalCount + 1;
+        IdleIntervalCount = Interlocked.Exchange(ref _hasQueuedSinceTick, false) ? 0 : IdleIntervalCount + 1;
 
         // A bond that has paused reading consumes part of the shared connection's flow control window. Use the bond's own last read time,
         // so that the bond times out before it stalls the other bonds.
-        var hasTimedOut = _core.CheckTimeout(now, Bond.IsReadPaused ? context.NodeContext.ToElapsedTime(Bond.LastReadTimestamp) : lastReceivedAt);
-        Volatile.Write(ref _hasMissedHeartbeat, _core.MissedCount > 0);
+        var hasTimedOut = _failureDetector.CheckTimeout(now, Bond.IsReadPaused ? context.NodeContext.ToElapsedTime(Bond.LastReadTimestamp) : lastReceivedAt);
+        Volatile.Write(ref _hasMissedHeartbeat, _failureDetector.MissedCount > 0);
 
         // An idle group pauses its Raft timers and relies on this heartbeat. Wake the group if the peer has acknowledged no heartbeat for an
         // election timeout. That timeout is extended while many groups are starting.

@@ -19,16 +19,16 @@ internal sealed class RedoLog(IDisk dataDirectory, int fileLength) : IDisposable
     private readonly byte[] _content = new byte[fileLength];
     private readonly List<RedoRecord> _records = [];
     private IDiskFile? _file;
-    private BatchHeader _header;
-    private int _position;
+    private BatchHeader _outerHeader;
+    private int _outerBatchOffset;
 
     /// <summary>The records that were added since <see cref="Begin"/>.</summary>
     public IReadOnlyList<RedoRecord> Records => _records;
 
     /// <summary>The unused space. The caller serializes a group's batch at its start, and then calls <see cref="Add"/>.</summary>
-    public Memory<byte> FreeSpace => _content.AsMemory(Math.Min(BodyEnd + RedoRecord.HeaderLength, _content.Length));
+    public Memory<byte> FreeSpace => _content.AsMemory(Math.Min(OuterBodyEnd + RedoRecord.HeaderLength, _content.Length));
 
-    private int BodyEnd => _position + BatchHeader.Length + _header.BodyLength;
+    private int OuterBodyEnd => _outerBatchOffset + BatchHeader.Length + _outerHeader.BodyLength;
 
     /// <summary>
     /// Empties the log and sets the fence, which must not be set yet. The fence marks the data directory, so that older releases, which cannot
@@ -45,8 +45,8 @@ internal sealed class RedoLog(IDisk dataDirectory, int fileLength) : IDisposable
             _file = dataDirectory.OpenFile(FileName);
         }
 
-        _header = new BatchHeader { Salt = salt, Number = 1, BatchCount = 1 };
-        _position = JournalBlock.Size; // the first block holds the segment header
+        _outerHeader = new BatchHeader { Salt = salt, Number = 1, BatchCount = 1 };
+        _outerBatchOffset = JournalBlock.Size; // the first block holds the segment header
         new SegmentHeader { FirstBatch = 1, Salt = salt, Length = _content.Length }.Write(_content);
         _file.Write(0, _content.AsSpan(0, JournalBlock.Size));
         _file.Flush();
@@ -56,24 +56,24 @@ internal sealed class RedoLog(IDisk dataDirectory, int fileLength) : IDisposable
     /// <summary>Adds a record whose batch is at the start of <see cref="FreeSpace"/>.</summary>
     public void Add(RedoRecord record)
     {
-        record.WriteHeader(_content.AsSpan(BodyEnd));
-        var bodyLength = _header.BodyLength + RedoRecord.HeaderLength + record.Batch.Length;
-        _header = _header with { BodyLength = bodyLength };
+        record.WriteHeader(_content.AsSpan(OuterBodyEnd));
+        var bodyLength = _outerHeader.BodyLength + RedoRecord.HeaderLength + record.Batch.Length;
+        _outerHeader = _outerHeader with { BodyLength = bodyLength };
         _records.Add(record);
     }
 
     /// <summary>Makes the added records durable. After an exception, no record may be added until the next <see cref="Begin"/>.</summary>
     public void Flush()
     {
-        if (_header.BodyLength == 0)
+        if (_outerHeader.BodyLength == 0)
             return;
         var log = _file ?? throw new InvalidOperationException("The redo log is closed.");
-        var bytes = _content.AsSpan(_position, (int)BatchHeader.GetBatchSize(_header.BodyLength));
-        _header.Write(bytes);
-        log.Write(_position, bytes);
+        var bytes = _content.AsSpan(_outerBatchOffset, (int)BatchHeader.GetBatchSize(_outerHeader.BodyLength));
+        _outerHeader.Write(bytes);
+        log.Write(_outerBatchOffset, bytes);
         log.Flush();
-        _header = _header with { Number = _header.NextNumber, BodyLength = 0 };
-        _position += bytes.Length;
+        _outerHeader = _outerHeader with { Number = _outerHeader.NextNumber, BodyLength = 0 };
+        _outerBatchOffset += bytes.Length;
     }
 
     /// <summary>Removes the fence. The groups' own segments must have been fsynced for all <see cref="Records"/>.</summary>

@@ -20,7 +20,7 @@ internal sealed class AvailableProgressTracker(PeerId leaderId, LogCursor lastEn
     private ulong[] _sortedIndexes = [];
     private ulong _quorumIndex;
     private ulong _minMatchIndex;
-    private bool _isStale = true;
+    private bool _needsRecalculation = true;
 
     public override int Count => _members.Count;
 
@@ -65,7 +65,7 @@ internal sealed class AvailableProgressTracker(PeerId leaderId, LogCursor lastEn
             _members[position] = (peer, index);
         else
             return;
-        _isStale = true;
+        _needsRecalculation = true;
     }
 
     private void Remove(PeerId peer)
@@ -74,12 +74,12 @@ internal sealed class AvailableProgressTracker(PeerId leaderId, LogCursor lastEn
         if (position < 0)
             return;
         _members.RemoveAt(position);
-        _isStale = true;
+        _needsRecalculation = true;
     }
 
     private void Recalculate()
     {
-        if (!_isStale)
+        if (!_needsRecalculation)
             return;
         var count = _members.Count;
         if (_sortedIndexes.Length < count)
@@ -91,7 +91,7 @@ internal sealed class AvailableProgressTracker(PeerId leaderId, LogCursor lastEn
         // The highest index that a majority, count / 2 + 1 members, has reached.
         _quorumIndex = count == 0 ? 0 : _sortedIndexes[count - ((count / 2) + 1)];
         _minMatchIndex = count == 0 ? 0 : _sortedIndexes[0];
-        _isStale = false;
+        _needsRecalculation = false;
     }
 
     private int IndexOf(PeerId peer)

@@ -14,13 +14,13 @@ namespace Mosaik.Groups.Protocol.Raft.Available;
 /// they have a recently established bond (connection), so the tie-break cannot block a leader permanently.
 /// </remarks>
 internal sealed class PartitionTieBreak(
-    RaftSettings settings, StepContext step, BondTable bonds, RaftLog log, BootstrapHistory history, SyncProvider provider)
+    RaftSettings settings, StepContext step, BondTable bonds, RaftLog log, BootstrapHistory bootstrapHistory, SyncProvider syncProvider)
 {
     /// <summary>How long a bond counts as new. This exceeds the time that the sides need to agree on a leader.</summary>
     private static readonly TimeSpan NewBondPeriod = TimeSpan.FromSeconds(10);
 
     // Majority mode lets only one side commit, and legacy peers (such as Rust nodes) do not support the tie-break.
-    private bool IsApplicable => !settings.IsMajorityMode && !history.HasHadLegacyPeer && !log.Committed.Index.IsZero;
+    private bool IsApplicable => !settings.IsMajorityMode && !bootstrapHistory.HasHadLegacyPeer && !log.Committed.Index.IsZero;
 
     /// <summary>
     /// The number of members on this node's side. New bonds are excluded, so that the other side is not counted when the partition heals.
@@ -64,7 +64,7 @@ internal sealed class PartitionTieBreak(
     /// </summary>
     private bool HasDiverged(IReadOnlyList<LogCursor> remoteTerms, UniqueId? lineage)
     {
-        if (history.IsDifferentLineage(lineage))
+        if (bootstrapHistory.IsDifferentLineage(lineage))
             return true;
         var localTerms = GetTermHistory(); // in both lists, element 0 is the last committed entry
         return LacksEntry(localTerms, remoteTerms[0]) && LacksEntry(remoteTerms, localTerms[0]);
@@ -83,7 +83,7 @@ internal sealed class PartitionTieBreak(
     {
         // Prefer the term history kept for snapshot transfers, because the entries from the start of a long partition may already be
         // compacted.
-        if (provider.Terms is { } terms && terms.Last == log.Committed)
+        if (syncProvider.Terms is { } terms && terms.Last == log.Committed)
             return [.. terms.TermEnds.TakeLast(PartitionSide.MaxTerms).Reverse()];
         List<LogCursor> termEnds = [log.Committed];
         while (termEnds.Count < PartitionSide.MaxTerms && termEnds[^1] is { Term.IsZero: false } oldest)

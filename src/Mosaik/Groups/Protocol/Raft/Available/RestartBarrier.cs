@@ -14,8 +14,8 @@ internal sealed class RestartBarrier(RaftSettings settings, StepContext step, Bo
 {
     private TimeSpan _deadline; // when this node stops waiting for its peers; zero if it does not wait
     private bool _hasFollowedLeader;
-    private bool _havePeersChanged; // at the next commit
-    private bool _hasRaisedEvent;
+    private bool _mustUpdateKnownPeers; // at the next commit
+    private bool _hasReportedWaiting;
 
     /// <summary>
     /// The peers with a data directory that were connected at the last commit, in ascending order. The list is replaced when it changes.
@@ -34,12 +34,12 @@ internal sealed class RestartBarrier(RaftSettings settings, StepContext step, Bo
         var mustWaitForData = lastEntry.Index.IsZero && !settings.AllowBootstrap && !_hasFollowedLeader;
         if (!isWaiting && !mustWaitForData)
             return true;
-        if (_hasRaisedEvent)
+        if (_hasReportedWaiting)
             return false;
         step.RaiseEvent(isWaiting
             ? new RaftEvent.WaitsForKnownPeers([.. KnownPeers.Where(peer => !bonds.Contains(peer))])
             : new RaftEvent.WaitsForData());
-        _hasRaisedEvent = true;
+        _hasReportedWaiting = true;
         return false;
     }
 
@@ -61,10 +61,10 @@ internal sealed class RestartBarrier(RaftSettings settings, StepContext step, Bo
     public void OnElected()
     {
         _deadline = TimeSpan.Zero;
-        _havePeersChanged = true;
+        _mustUpdateKnownPeers = true;
     }
 
-    public void OnBondsChanged() => _havePeersChanged = true;
+    public void OnBondsChanged() => _mustUpdateKnownPeers = true;
 
     /// <summary>
     /// Updates <see cref="KnownPeers"/> after a commit. A disconnect alone must not remove a peer: until this node commits without that
@@ -72,9 +72,9 @@ internal sealed class RestartBarrier(RaftSettings settings, StepContext step, Bo
     /// </summary>
     public void OnCommitted()
     {
-        if (!_havePeersChanged || settings.IsMajorityMode)
+        if (!_mustUpdateKnownPeers || settings.IsMajorityMode)
             return;
-        _havePeersChanged = false;
+        _mustUpdateKnownPeers = false;
 
         // A peer without a disk is not worth waiting for: it is either running and will connect soon, or has lost its state.
         var connectedPeers = bonds.Where(static bond => bond.IsDurable).Select(static bond => bond.Peer).ToList();

@@ -83,11 +83,11 @@ internal sealed class Leadership
     // ensures that no uncommitted change from an earlier leader can still take effect.
     private bool IsConfigCommitted => _log.Committed.Term == _term && _log.Configs.LastIndex <= _log.Committed.Index.Value;
 
-    private bool IsHandoverPending => _isTransferringLeadership || _departure.IsAnyAwaitingRelease;
+    private bool IsTransferOrReleasePending => _isTransferringLeadership || _departure.IsAnyAwaitingRelease;
 
     private bool HasCommittedPastConfig => _log.Committed.Index.Value > _log.Configs.LastIndex;
 
-    private bool IsMembershipStable => _settings.IsMajorityMode && !IsHandoverPending && HasCommittedPastConfig && _progress.AreAllVotersPresent;
+    private bool IsMembershipStable => _settings.IsMajorityMode && !IsTransferOrReleasePending && HasCommittedPastConfig && _progress.AreAllVotersPresent;
 
     /// <summary>Sends the first messages of the term.</summary>
     public void Start()
@@ -191,7 +191,7 @@ internal sealed class Leadership
         _reads.FailExpired();
         if (_step.Now < _replicator.NextHeartbeatAt)
             return true;
-        var isBusy = QueuedCount > 0 || IsHandoverPending;
+        var isBusy = QueuedCount > 0 || IsTransferOrReleasePending;
         if (isBusy || !Quiescence.TryBegin())
             _replicator.BroadcastHeartbeat();
         _progress.OnHeartbeat(_log.Committed.Index.Value);

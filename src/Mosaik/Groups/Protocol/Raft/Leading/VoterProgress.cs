@@ -25,9 +25,9 @@ internal sealed class VoterProgress(TimeSpan electedAt)
         if (GetOrAddEntry(member) is not { } entry)
             return;
         entry.LastContactAt = entry.LastResponseAt = now;
-        entry.Round = Math.Max(entry.Round, round);
+        entry.HighestAcknowledgedRound = Math.Max(entry.HighestAcknowledgedRound, round);
         if (round > 0)
-            entry.FirstRound ??= round;
+            entry.FirstAcknowledgedRound ??= round;
     }
 
     /// <summary>
@@ -48,7 +48,7 @@ internal sealed class VoterProgress(TimeSpan electedAt)
 
     public ulong GetMatchIndex(GroupMember member) => _entries.TryGetValue(member, out var entry) ? entry.MatchIndex : 0;
 
-    public ulong GetRound(GroupMember member) => _entries.TryGetValue(member, out var entry) ? entry.Round : 0;
+    public ulong GetRound(GroupMember member) => _entries.TryGetValue(member, out var entry) ? entry.HighestAcknowledgedRound : 0;
 
     public TimeSpan? GetLastContactTime(GroupMember member) => _entries.TryGetValue(member, out var entry) ? entry.LastContactAt : null;
 
@@ -60,7 +60,7 @@ internal sealed class VoterProgress(TimeSpan electedAt)
     /// voter) connected. This proves that both were running at the same time.
     /// </summary>
     public bool HasRespondedSinceStandbyConnected(GroupMember member, GroupMember standby) =>
-        _entries.GetValueOrDefault(standby)?.FirstRound is { } standbyFirstRound && GetRound(member) >= standbyFirstRound;
+        _entries.GetValueOrDefault(standby)?.FirstAcknowledgedRound is { } standbyFirstRound && GetRound(member) >= standbyFirstRound;
 
     /// <summary>Stops tracking a member that is disconnected and is not in the voter set.</summary>
     public void Remove(GroupMember member) => _entries.Remove(member);
@@ -78,8 +78,8 @@ internal sealed class VoterProgress(TimeSpan electedAt)
     private sealed class Entry
     {
         public ulong MatchIndex;
-        public ulong Round;
-        public ulong? FirstRound;
+        public ulong HighestAcknowledgedRound;
+        public ulong? FirstAcknowledgedRound;
         public TimeSpan? LastContactAt;
         public TimeSpan? LastResponseAt;
     }

@@ -83,7 +83,7 @@ internal sealed class VoterReplacement(
         foreach (var member in voterSet.Members)
             availableCount += departure.GetPhase(member) == DeparturePhase.None ? 1 : 0;
         foreach (var bond in bonds)
-            availableCount += IsCaughtUpStandby(bond, voterSet, commitIndex) && _selection.MayEnlarge(bond, voterSet) ? 1 : 0;
+            availableCount += IsCaughtUpStandby(bond, voterSet, commitIndex) && _selection.CountsTowardLargerTarget(bond, voterSet) ? 1 : 0;
         return desiredSize < size || availableCount >= desiredSize ? CreateResizeEntry(voterSet, desiredSize) : null;
     }
 
@@ -242,7 +242,7 @@ internal sealed class VoterReplacement(
         // 3. A leaving voter. In cases 1 to 3, an absent or leaving voter with a disk goes before a voter without a disk.
         choice ??= FindLeavingVoter(removableVoters);
         if (choice is { } first && !_selection.HasDisk(first.Member))
-            choice = FindMissingDurableVoter(removableVoters) ?? choice;
+            choice = FindAbsentOrLeavingDurableVoter(removableVoters) ?? choice;
 
         // 4. The worst-ranked voter, but only if all are present. Otherwise wait until the absent voter returns or is lost.
         if (choice is null && isAnyAbsent)
@@ -257,7 +257,7 @@ internal sealed class VoterReplacement(
 
     // A new voter with a disk should preferably replace an absent or leaving voter with a disk. Voters without a disk can be replaced by
     // any standby.
-    private (GroupMember, VoterRemoval)? FindMissingDurableVoter(GroupMember[] removableVoters)
+    private (GroupMember, VoterRemoval)? FindAbsentOrLeavingDurableVoter(GroupMember[] removableVoters)
     {
         foreach (var member in removableVoters)
         {

@@ -13,7 +13,7 @@ namespace Mosaik.Groups.Protocol.Raft.Leaving;
 internal sealed class CarriedCalls(RaftSettings settings, StepContext step, PendingCalls pendingCalls)
 {
     private Handover? _latestHandover;
-    private Handover? _pendingHandover;
+    private Handover? _handoverWithCalls;
 
     /// <summary>The deadline for electing a successor; <see cref="TimeSpan.MaxValue"/> if no handover was announced recently.</summary>
     public TimeSpan Deadline { get; private set; } = TimeSpan.MaxValue;
@@ -21,7 +21,7 @@ internal sealed class CarriedCalls(RaftSettings settings, StepContext step, Pend
     public bool IsHandoverAnnounced => _latestHandover is not null;
 
     /// <summary>The term in which the carried calls were submitted, or null if no calls are being carried.</summary>
-    public Term? Term => _pendingHandover?.Term;
+    public Term? Term => _handoverWithCalls?.Term;
 
     /// <summary>Records that the leader of the current term is transferring leadership.</summary>
     /// <param name="term">The current term.</param>
@@ -38,30 +38,30 @@ internal sealed class CarriedCalls(RaftSettings settings, StepContext step, Pend
     /// <summary>Handles the old leader's final heartbeat if it arrives after the successor's RequestVote.</summary>
     public void OnLateHeartbeat(Term term, BondView bond, LogIndex lastIndex)
     {
-        if (_pendingHandover is { } handover && handover.Term == term && handover.LeaderBond == bond)
+        if (_handoverWithCalls is { } handover && handover.Term == term && handover.LeaderBond == bond)
             handover.LastAcknowledgedIndex = lastIndex;
     }
 
     /// <summary>Returns the old leader's term if carried calls are waiting for acknowledgements on this connection; otherwise null.</summary>
-    public Term? GetAwaitedAckTerm(BondView bond) => _pendingHandover?.LeaderBond == bond ? _pendingHandover.Term : null;
+    public Term? GetAwaitedAckTerm(BondView bond) => _handoverWithCalls?.LeaderBond == bond ? _handoverWithCalls.Term : null;
 
     /// <summary>
     /// Keeps the pending calls when the leader changes. Returns false if no transfer was announced, in which case the calls must fail.
     /// </summary>
     public bool TryCarry(Term term)
     {
-        if (_pendingHandover is null && _latestHandover?.Term != term)
+        if (_handoverWithCalls is null && _latestHandover?.Term != term)
             return false;
         pendingCalls.RedirectQueries(step.Effects); // queries are always safe to repeat
-        if (_pendingHandover is null && pendingCalls.Count > 0)
-            _pendingHandover = _latestHandover;
+        if (_handoverWithCalls is null && pendingCalls.Count > 0)
+            _handoverWithCalls = _latestHandover;
         return true;
     }
 
     /// <summary>Records the last index of the old term in the successor's log. Call this method before the log is compacted.</summary>
     public void RecordSurvivingEntries(EntrySearch? survivingEntries)
     {
-        if (_pendingHandover is { } handover)
+        if (_handoverWithCalls is { } handover)
             handover.LastSurvivingIndex ??= survivingEntries?.FindLastIndex(handover.Term);
     }
 
@@ -71,19 +71,19 @@ internal sealed class CarriedCalls(RaftSettings settings, StepContext step, Pend
     /// </summary>
     public void EndStep()
     {
-        if (_pendingHandover is { LeaderBond: { } bond, LastSurvivingIndex: { } surviving, LastAcknowledgedIndex: { } acknowledged }
+        if (_handoverWithCalls is { LeaderBond: { } bond, LastSurvivingIndex: { } surviving, LastAcknowledgedIndex: { } acknowledged }
             && surviving <= acknowledged)
-            pendingCalls.RedirectCommands(bond, step.Effects);
+            pendingCalls.RedirectCalls(bond, step.Effects);
         if (step.Now >= Deadline)
         {
-            if (_pendingHandover is not null)
+            if (_handoverWithCalls is not null)
                 pendingCalls.FailAll(step.Effects);
             _latestHandover = null;
             Deadline = TimeSpan.MaxValue;
         }
 
         if (pendingCalls.Count == 0)
-            _pendingHandover = null;
+            _handoverWithCalls = null;
     }
 
     private sealed class Handover(Term term, BondView? leaderBond)

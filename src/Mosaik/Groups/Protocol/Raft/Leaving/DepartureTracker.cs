@@ -141,7 +141,7 @@ internal sealed class DepartureTracker(RaftSettings settings, StepContext step, 
         if (Phase != DeparturePhase.Announced)
             return;
         var voterSet = configs.Current;
-        if (settings.IsMajorityMode && (voterSet is null || CountPresentNonFinalVoters(voterSet) < configs.QuorumSize))
+        if (settings.IsMajorityMode && (voterSet is null || CountConnectedNonFinalVoters(voterSet) < configs.QuorumSize))
         {
             MarkFinal();   // no membership change can be committed, with or without this node
             return;
@@ -178,7 +178,7 @@ internal sealed class DepartureTracker(RaftSettings settings, StepContext step, 
             MarkFinal();
     }
 
-    private int CountPresentNonFinalVoters(VoterSet voterSet) =>
+    private int CountConnectedNonFinalVoters(VoterSet voterSet) =>
         voterSet.Members.Count(member => GetPhase(member) is { } phase && phase < DeparturePhase.Final);
 
     private bool IsMembershipChanging(VoterSet voterSet) => voterSet != configs.Committed || voterSet.Count > settings.GetTargetSize(voterSet);
@@ -190,21 +190,21 @@ internal sealed class DepartureTracker(RaftSettings settings, StepContext step, 
             return false;
         if (IsMembershipChanging(voterSet) || ShouldPreserveQuorum)
             return true;
-        if (bonds.Any(this, static (self, bond) => self.IsStandby(bond) || self.DependsOnRelease(bond)))
+        if (bonds.Any(this, static (self, bond) => self.CanReplaceThisNode(bond) || self.IsQuorumAtRiskFor(bond)))
             return true;
         return Selection.ExpectsReplacement(settings.Member) || Selection.FindVoterToDrop(voterSet) is not null;
     }
 
     // Whether a staying member could permanently lose its quorum if this node stopped without a release. That risk exists if voters have
     // no disk, because they restart without their state. SupportsReducedVoterSets means that the member's version can shrink the voter set.
-    private bool DependsOnRelease(BondView bond) =>
+    private bool IsQuorumAtRiskFor(BondView bond) =>
         Selection.NeedsPermissionToStop(settings.Member) && bond is { IsStayingVoterOrStandby: true, SupportsReducedVoterSets: true };
 
-    private bool IsStandby(BondView bond) => bond.IsStayingVoterOrStandby && !HasVote(bond.Member) && Selection.MayReplace(bond, settings.Member);
+    private bool CanReplaceThisNode(BondView bond) => bond.IsStayingVoterOrStandby && !HasVote(bond.Member) && Selection.MayReplace(bond, settings.Member);
 
     // A legacy leader replaces a voter only after the voter has stopped. Leaving voters therefore stop one at a time, in id order. Each
     // waits until the remaining voters plus one standby can commit the entry that adds the standby. The new set has Count + 1 voters.
     private bool IsNextToLeave(VoterSet voterSet) => !IsMembershipChanging(voterSet)
-        && CountPresentNonFinalVoters(voterSet) > (voterSet.Count + 1) / 2
+        && CountConnectedNonFinalVoters(voterSet) > (voterSet.Count + 1) / 2
         && !voterSet.Members.Any(member => member < settings.Member && GetPhase(member) == DeparturePhase.Announced);
 }

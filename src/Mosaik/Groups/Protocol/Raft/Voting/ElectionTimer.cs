@@ -14,12 +14,12 @@ namespace Mosaik.Groups.Protocol.Raft.Voting;
 internal sealed class ElectionTimer(
     RaftSettings settings, StepContext step, BondTable bonds, IRaftMachine machine, QuorumPolicy quorumPolicy, RandomSource random)
 {
-    private const int OutsideVoterSetFactor = 3;
-    private const int MaxOutsiderElections = 4;
-    private const int MaxAbortedCatchUps = 4;
+    private const int OutsiderTimeoutFactor = 3;
+    private const int MaxOutsiderBackoffSteps = 4;
+    private const int MaxCatchUpBackoffSteps = 4;
     private const int CrashTimeoutDivisor = 50;
     private const int ShortTimeoutJitterDivisor = 4;
-    private static readonly TimeSpan MinShortenedRange = TimeSpan.FromMilliseconds(100);
+    private static readonly TimeSpan MinShortenedJitter = TimeSpan.FromMilliseconds(100);
 
     private TimeSpan _joinedAt;
     private TimeSpan _firstCandidacyDelay = settings.BootstrapDelay;
@@ -58,7 +58,7 @@ internal sealed class ElectionTimer(
 
     private bool IsBootstrapDelaySkipped => _firstCandidacyDelay == TimeSpan.Zero;
 
-    private double TimeoutFactor => (double)machine.Preference.Factor * (IsOutsider ? OutsideVoterSetFactor : 1);
+    private double TimeoutFactor => (double)machine.Preference.Factor * (IsOutsider ? OutsiderTimeoutFactor : 1);
 
     /// <summary>Starts the timer when the node joins the group. A node that already knows the voter set skips the bootstrap delay.</summary>
     public void Start(bool knowsVoterSet = false)
@@ -97,7 +97,7 @@ internal sealed class ElectionTimer(
     /// </summary>
     public void Shorten()
     {
-        var max = Max(settings.ElectionTimeoutJitter, MinShortenedRange);
+        var max = Max(settings.ElectionTimeoutJitter, MinShortenedJitter);
         var shortDeadline = step.Now + (GetRandomDelay(max) * TimeoutFactor);
         shortDeadline = Max(shortDeadline, EarliestCandidacyAt);
         if (shortDeadline < Deadline)
@@ -118,7 +118,7 @@ internal sealed class ElectionTimer(
     public void Postpone(TimeSpan until) => Deadline = Max(Deadline, until);
 
     /// <summary>Brings the deadline forward to the earliest time at which this node may start its first election.</summary>
-    public void FireWhenAllowed()
+    public void AdvanceToEarliestCandidacy()
     {
         // Only ever move the deadline earlier, because this method can be called repeatedly during the bootstrap delay.
         var earliest = EarliestCandidacyAt;
@@ -127,7 +127,7 @@ internal sealed class ElectionTimer(
     }
 
     /// <summary>Rearms a timer that fired too early, which can happen if the leadership preference changed after it was started.</summary>
-    public void WaitUntilAllowed() => Deadline = EarliestCandidacyAt;
+    public void RearmAtEarliestCandidacy() => Deadline = EarliestCandidacyAt;
 
     public void Stop() => Deadline = TimeSpan.MaxValue;
 
@@ -135,7 +135,7 @@ internal sealed class ElectionTimer(
     public void OnCandidacy() => _hasCampaigned = true;
 
     /// <summary>Increases the backoff after this node was elected from outside the voter set and stepped down.</summary>
-    public void OnOutsiderStepDown() => _outsiderElections = Math.Min(_outsiderElections + 1, MaxOutsiderElections);
+    public void OnOutsiderStepDown() => _outsiderElections = Math.Min(_outsiderElections + 1, MaxOutsiderBackoffSteps);
 
     /// <summary>Resets the outsider backoff, because a member of the voter set has become the leader.</summary>
     public void OnVoterElected() => _outsiderElections = 0;
@@ -144,7 +144,7 @@ internal sealed class ElectionTimer(
     /// Increases the backoff after an aborted catch-up. An election by this lagging node would needlessly depose a leader that other
     /// members still follow.
     /// </summary>
-    public void OnCatchUpAborted() => _abortedCatchUps = Math.Min(_abortedCatchUps + 1, MaxAbortedCatchUps);
+    public void OnCatchUpAborted() => _abortedCatchUps = Math.Min(_abortedCatchUps + 1, MaxCatchUpBackoffSteps);
 
     /// <summary>
     /// Cancels the bootstrap delay once this node has caught up with a leader. An explicitly configured delay (<c>MayStartEarly</c> is false)

@@ -25,7 +25,7 @@ internal sealed class MajorityQuorumPolicy(
     private readonly BootstrapQuorum _bootstrapRule = new(settings, configs);
     private bool _hasVoterRole = settings.IsVoter;
     private Term _termToExceed; // the highest term of another candidate that cannot win; this node's next campaign uses a higher term
-    private TimeSpan _nextSurplusReportAt;
+    private TimeSpan _nextTooManyVotersReportAt;
     private TimeSpan _nextNoQuorumReportAt;
 
     public override bool IsVoter => _hasVoterRole;
@@ -224,9 +224,9 @@ internal sealed class MajorityQuorumPolicy(
 
     private void ReportTooManyVoters(int count, int limit)
     {
-        if (step.Now < _nextSurplusReportAt)
+        if (step.Now < _nextTooManyVotersReportAt)
             return;
-        _nextSurplusReportAt = step.Now + ReportInterval;
+        _nextTooManyVotersReportAt = step.Now + ReportInterval;
         step.RaiseEvent(new RaftEvent.TooManyVoters(count, limit));
     }
 }

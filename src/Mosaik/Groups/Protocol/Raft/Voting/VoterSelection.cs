@@ -42,7 +42,7 @@ internal sealed class VoterSelection(RaftSettings settings, BondTable bonds, Con
     public bool MayReplace(BondView standby, GroupMember voter) => standby.IsDurable || !HasDisk(voter);
 
     /// <summary>Whether a standby counts as available when the target size is raised. If all voters have disks, it needs a disk too.</summary>
-    public bool MayEnlarge(BondView standby, VoterSet voterSet) => voterSet.Members.Any(voter => MayReplace(standby, voter));
+    public bool CountsTowardLargerTarget(BondView standby, VoterSet voterSet) => voterSet.Members.Any(voter => MayReplace(standby, voter));
 
     /// <summary>
     /// Whether a standby may join a voter set that is below its target size. Unless the set is reduced, a diskless standby may join only if
@@ -81,7 +81,7 @@ internal sealed class VoterSelection(RaftSettings settings, BondTable bonds, Con
         IsLeaving: departure.GetPhase(member) is > DeparturePhase.None,
         LacksDisk: !HasDisk(member),
         IsFollower: member != settings.Member,
-        ZonePeerCount: CountZonePeers(member, voterSet),
+        ZonePeerCount: CountOtherVotersInZone(member, voterSet),
         Member: member);
 
     /// <summary>Chooses the first voter set, which need not contain the leader.</summary>
@@ -111,7 +111,7 @@ internal sealed class VoterSelection(RaftSettings settings, BondTable bonds, Con
 
     /// <summary>Whether a member that was just added is a better voter than another member of the enlarged set.</summary>
     public bool IsBetterVoter(GroupMember addedVoter, GroupMember voter, VoterSet voterSet) =>
-        HasDisk(addedVoter) == HasDisk(voter) ? CountZonePeers(voter, voterSet) > CountZonePeers(addedVoter, voterSet) : HasDisk(addedVoter);
+        HasDisk(addedVoter) == HasDisk(voter) ? CountOtherVotersInZone(voter, voterSet) > CountOtherVotersInZone(addedVoter, voterSet) : HasDisk(addedVoter);
 
     /// <summary>
     /// Returns the members that may be removed from an oversized voter set. A voter with a disk may be removed only if a voter with a disk
@@ -145,7 +145,7 @@ internal sealed class VoterSelection(RaftSettings settings, BondTable bonds, Con
         // Drop one of the eligible members, provided that all other voters could lead the reduced set. False sorts first, so the order is:
         // disconnected or Final, then Announced, then diskless. Among equal voters, this node is dropped last.
         return voterSet.Members.Except(eligibleMembers).All(CanLeadReducedSet)
-            ? eligibleMembers.MinBy(member => (IsBeforeFinalDeparture(member), IsStaying(member), HasDisk(member), member == settings.Member))
+            ? eligibleMembers.MinBy(member => (IsStayingOrAnnounced(member), IsStaying(member), HasDisk(member), member == settings.Member))
             : null;
     }
 
@@ -163,18 +163,18 @@ internal sealed class VoterSelection(RaftSettings settings, BondTable bonds, Con
         // - All diskless voters, if a voter with a disk has announced its shutdown. The voters with disks then form a quorum when it returns.
         var keepsOnlyDisks = voterSet.Members.Any(member => HasDisk(member) && departure.GetPhase(member) == DeparturePhase.Announced);
         return [.. voterSet.Members.Where(member => HasDisk(member)
-            ? !IsBeforeFinalDeparture(member)
+            ? !IsStayingOrAnnounced(member)
             : keepsOnlyDisks || !IsStaying(member))];
     }
 
     private bool IsStaying(GroupMember member) => departure.GetPhase(member) == DeparturePhase.None;
 
-    private bool IsBeforeFinalDeparture(GroupMember member) => departure.GetPhase(member) is { } phase && phase < DeparturePhase.Final;
+    private bool IsStayingOrAnnounced(GroupMember member) => departure.GetPhase(member) is { } phase && phase < DeparturePhase.Final;
 
     // A leader that runs an earlier release would acknowledge writes that too few voters have stored. Find returns null for this node.
     private bool CanLeadReducedSet(GroupMember member) =>
-        IsBeforeFinalDeparture(member) && bonds.Find(member) is null or { SupportsReducedVoterSets: true };
+        IsStayingOrAnnounced(member) && bonds.Find(member) is null or { SupportsReducedVoterSets: true };
 
-    private int CountZonePeers(GroupMember member, VoterSet voterSet) =>
+    private int CountOtherVotersInZone(GroupMember member, VoterSet voterSet) =>
         _zones.CountOtherVotersInZone(member, voterSet, countsSelf: departure.Phase == DeparturePhase.None);
 }
