@@ -150,15 +150,13 @@ internal sealed class StreamMetrics
 
     private void AdjustGauge(GuardedGauge gauge, Dictionary<StreamId, long> counts, StreamId stream, in TagList labels, int delta)
     {
-        long count;
         lock (_lock)
         {
-            count = counts.GetValueOrDefault(stream) + delta;
+            var count = counts.GetValueOrDefault(stream) + delta;
             counts[stream] = count;
             if (count == 0)
                 counts.Remove(stream);
+            gauge.Record(count, labels); // under the lock, so that the last recorded value is the current count
         }
-
-        gauge.Record(count, labels);
     }
 }
