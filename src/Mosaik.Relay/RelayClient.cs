@@ -80,7 +80,7 @@ internal sealed class RelayClient : IAsyncDisposable
         ArgumentOutOfRangeException.ThrowIfNotEqual(destination.Length, RelayFrame.IdLength, nameof(destination));
         var isBatch = segmentSize > 0 && segmentSize < datagrams.Length;
 
-        // A large batch is split into several frames, each with a whole number of datagrams.
+        // A large batch is split into several frames, but never within a datagram.
         var maxBytesPerFrame = isBatch ? RelayFrame.MaxDatagramBytes / segmentSize * segmentSize : RelayFrame.MaxDatagramBytes;
         if (datagrams.IsEmpty || maxBytesPerFrame == 0 || (!isBatch && datagrams.Length > maxBytesPerFrame))
             return false;

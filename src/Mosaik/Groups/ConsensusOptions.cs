@@ -36,11 +36,9 @@ public sealed record ConsensusOptions
     /// <summary>
     /// How long a follower waits without hearing from the leader before it starts an election. The default is
     /// <see cref="GroupsOptions.ElectionTimeout"/> if that option is set.
-    /// </summary>
-    /// <remarks>
     /// If neither option is set, the timeout is two heartbeat intervals, clamped to between 1 and 2 s. It is always 2 s if some members lack
     /// Raft pre-vote, as Rust nodes and older releases do.
-    /// </remarks>
+    /// </summary>
     public TimeSpan ElectionTimeout
     {
         get => _electionTimeout ?? InheritedElectionTimeout ?? TimeSpan.FromSeconds(Math.Clamp(2 * HeartbeatInterval.TotalSeconds, 1, 2));

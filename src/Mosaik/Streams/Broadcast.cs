@@ -41,8 +41,8 @@ public sealed partial class Broadcast<T> : IAsyncEnumerable<BroadcastMessage<T>>
         _participants = new BroadcastParticipants(context, stream, new PeerRules(context, stream.Describe(), options.AcceptIf, options.Tickets));
         _sender = new BroadcastSender<T>(streams, context, stream, codec, options, _router, _participants);
         try
-            // The mismatch identifies this stream in another serialization format, so that nodes that use the wrong format are reported.
         {
+            // The mismatch identifies this stream in another serialization format, so that nodes that use the wrong format are reported.
             _receiver = new BroadcastListener<T>(streams, context, stream, codec, options, mismatch, _router, _participants);
         }
         catch

@@ -4,7 +4,7 @@ using Mosaik.Waiting;
 namespace Mosaik.Caching.Protocol;
 
 /// <summary>
-/// The protocol of a leaderless, last-write-wins cache on one node (docs/protocol/cache.md), without I/O. It tolerates lost, delayed,
+/// The protocol of a multi-writer, last-write-wins cache on one node (docs/protocol/cache.md), without I/O. It tolerates lost, delayed,
 /// duplicated and reordered messages. This file handles local writes and timeouts.
 /// </summary>
 /// <remarks>

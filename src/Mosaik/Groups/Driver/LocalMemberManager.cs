@@ -201,7 +201,7 @@ internal sealed class LocalMemberManager(
             status = status with { State = RaftState.Running, Suspension = FencedSuspension };
         else if (_discard is not null)
             status = status with { State = RaftState.Running, Suspension = HistoryReplacedSuspension };
-        else if (core.IsUnloaded) // the data was freed to make room for a snapshot
+        else if (core.IsUnloaded) // the data was discarded to free memory for a snapshot
             status = status with { Suspension = GroupSuspension.Unloaded };
 
         if (context.IsSuspended)

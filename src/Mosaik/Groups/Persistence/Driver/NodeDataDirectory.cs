@@ -73,7 +73,9 @@ internal sealed class NodeDataDirectory(
             var flusher = new SharedFlusher(disk, overrides.Limits, workers.Start, time ?? TimeProvider.System, random, logger);
             var directory = new NodeDataDirectory(groupsDirectory, directoryLock, key, overrides.Limits, scheduler)
             {
-                Root = disk, Workers = workers, Flusher = flusher,
+                Root = disk,
+                Workers = workers,
+                Flusher = flusher,
             };
             directoryLock = null; // the new object owns the lock now
             return directory;

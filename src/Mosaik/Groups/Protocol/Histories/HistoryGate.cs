@@ -161,7 +161,7 @@ internal sealed class HistoryGate(RaftCore core, GroupMember self, ILogStore log
     {
         if (IsFenced || PendingDiscard is not null)
             return "its history conflicts with another one, which must be resolved first";
-        // IsUnloaded: the state machine has freed its data to make room for an incoming snapshot.
+        // IsUnloaded: the state machine has discarded its data to free memory for an incoming snapshot.
         if (!core.CanVote || core.Voters.Count == 0 || core.State != RaftState.Running || core.IsUnloaded)
             return "this node is a learner or has no usable copy of the data";
         if (core.CanReachQuorum)

@@ -36,7 +36,7 @@ internal sealed partial class GroupQuota(GroupContext context, ILargeState? mach
     private MemberUsage? _leaderUsage;
     private PeerId? _leader;
     private bool _isOnline, _isLearner;
-    private bool _hasFreedStateForSnapshot; // the state machine has discarded its data to make room for an incoming snapshot
+    private bool _hasFreedStateForSnapshot; // the state machine has discarded its data to free memory for an incoming snapshot
 
     public GroupSize Size => new(GroupSize.GetKey(context.GroupId), Volatile.Read(ref _stateBytes), Volatile.Read(ref _snapshotBytes));
 

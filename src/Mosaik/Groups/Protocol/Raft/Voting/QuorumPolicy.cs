@@ -11,7 +11,7 @@ namespace Mosaik.Groups.Protocol.Raft.Voting;
 /// </summary>
 /// <remarks>
 /// An <i>observer</i> is a member that prefers not to lead. If it repeatedly rejects candidates whose logs are behind its own, the group
-/// could stay leaderless. The observer then either campaigns as a <i>last resort</i>, or abstains so that such a candidate can win.
+/// could stay without a leader. The observer then either campaigns as a <i>last resort</i>, or abstains so that such a candidate can win.
 /// </remarks>
 internal abstract class QuorumPolicy(IRaftMachine machine)
 {
