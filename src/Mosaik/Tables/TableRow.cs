@@ -14,28 +14,30 @@ public sealed class TableRow<TKey, TValue>
     private const int KeyPart = 0, ValuePart = 1; // the encoded fields of a TableItem
 
     private readonly ValueCodec<TValue> _codec;
+    private readonly bool _bypassesDecodeCache;
 
-    // Null while all reads of this row have found their objects in the node's cache of decoded values. This keeps the rows of a scan small.
-    private DecodedParts? _decoded;
+    // The decoded key and value. Without these fields, reading a property twice would count as two reads in the node's cache of decoded
+    // values, so a scan would mark every row as frequently used.
+    private object? _key, _value;
 
     // A row that bypasses the node's shared cache decodes its own copy, so the caller may modify the value.
     internal TableRow(TableItem item, ValueCodec<TValue> codec, bool bypassesDecodeCache)
     {
         Item = item;
         _codec = codec;
-        _decoded = bypassesDecodeCache ? new() { BypassesCache = true } : null;
+        _bypassesDecodeCache = bypassesDecodeCache;
         (item as PendingItem)?.OnReturnedToApplication(); // a pending item is a write that is not committed yet
     }
 
     /// <summary>Gets the key.</summary>
-    public TKey Key => _decoded is null && Item.FindHot(isKey: true) is TKey key ? key : DecodeKey();
+    public TKey Key => FindDecoded(ref _key, isKey: true) is TKey key ? key : Memoize(ref _key, DecodeKey());
 
     /// <summary>
     /// Gets the value. Rows from synchronous reads share the value object with other readers on this node. Modify it only if the row came
     /// from a transaction or from <c>GetAsync</c>.
     /// </summary>
     /// <exception cref="CollectionDecodingException">This version of the application cannot decode the value.</exception>
-    public TValue Value => _decoded is null && Item.FindHot(isKey: false) is TValue value ? value : DecodeValue();
+    public TValue Value => FindDecoded(ref _value, isKey: false) is TValue value ? value : Memoize(ref _value, DecodeValue());
 
     /// <summary>
     /// Gets the revision of the row's last write, for compare-and-swap. Inside a transaction, it is 0 for a row that the transaction has
@@ -60,42 +62,32 @@ public sealed class TableRow<TKey, TValue>
     /// <returns>The string representation.</returns>
     public override string ToString() => $"[{Key}, {Value}]";
 
-    private TKey DecodeKey()
+    // The fast path of a scan: the item itself references a frequently read object.
+    [MethodImpl(MethodImplOptions.AggressiveInlining)]
+    private object? FindDecoded(ref object? slot, bool isKey)
     {
-        if (_decoded?.Key is TKey knownKey)
-            return knownKey;
-        var key = _decoded is { BypassesCache: true }
-            ? CanonicalCodec<TKey>.Instance.Decode(Item.GetPart(KeyPart))
-            : StoredItemReader.DecodeKey<TKey>(Item, KeyPart, _codec.Cache);
-        if (RuntimeHelpers.IsReferenceOrContainsReferences<TKey>())
-            (_decoded ??= new()).Key = key;
-        return key;
+        if (slot is null && !_bypassesDecodeCache && Item.FindHot(isKey) is { } hot)
+            slot = hot;
+        return slot;
     }
+
+    private TKey DecodeKey() => _bypassesDecodeCache
+        ? CanonicalCodec<TKey>.Instance.Decode(Item.GetPart(KeyPart))
+        : StoredItemReader.DecodeKey<TKey>(Item, KeyPart, _codec.Cache);
 
     private TValue DecodeValue()
     {
-        if (_decoded?.Value is TValue knownValue)
-            return knownValue;
-        var isDecoded = _decoded is { BypassesCache: true }
+        var isDecoded = _bypassesDecodeCache
             ? _codec.TryDecode(Item.GetPart(ValuePart), out var value)
             : StoredItemReader.TryGetValue(Item, ValuePart, _codec, out value);
-        if (!isDecoded)
-            throw _codec.CreateDecodingException(Item.GetPart(ValuePart), Key);
-        if (RuntimeHelpers.IsReferenceOrContainsReferences<TValue>())
-            (_decoded ??= new()).Value = value;
-        return value!; // decoding has set the value
+        return isDecoded ? value! : throw _codec.CreateDecodingException(Item.GetPart(ValuePart), Key); // decoding has set the value
     }
 
-    /// <summary>
-    /// The objects that this row has decoded. Without them, reading a property twice would count as two reads in the node's cache, so a scan
-    /// would mark every row as frequently used.
-    /// </summary>
-    private sealed class DecodedParts
+    [MethodImpl(MethodImplOptions.AggressiveInlining)]
+    private static T Memoize<T>(ref object? slot, T decodedValue)
     {
-        public bool BypassesCache { get; init; }
-
-        public object? Key { get; set; }
-
-        public object? Value { get; set; }
+        if (RuntimeHelpers.IsReferenceOrContainsReferences<T>())
+            slot = decodedValue;
+        return decodedValue;
     }
 }
