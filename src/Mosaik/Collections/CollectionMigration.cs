@@ -10,7 +10,7 @@ namespace Mosaik.Collections;
 /// <para>
 /// The items are copied once per cluster, as soon as no running replica writes to the source any more. A copy that is interrupted resumes.
 /// Until it is complete, reads and writes of the new collection throw <see cref="CollectionOfflineException"/>. The source keeps its
-/// items, and rejects writes from the start of the copy. It accepts writes again only if all replicas return to the earlier release.
+/// items, and rejects writes from the start of the copy. It accepts writes again once all replicas have been rolled back.
 /// </para>
 /// <para>The conversion function can run several times and on any replica, so it must have no side effects.</para>
 /// </remarks>

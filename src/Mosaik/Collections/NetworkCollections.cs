@@ -103,7 +103,7 @@ public sealed partial class NetworkCollections
         var definition = new ServiceDefinition(kind, store, types, typeNames);
         var idWithoutSafety = kind.ComputeBaseId(store, typeNames, options);
 
-        // Choose this node's Raft role. Only a writer can vote and lead.
+        // Choose this node's Raft role. In a collection with a quorum, only a writer can vote and lead.
         var mayLead = isWriter && options is { Preference.IsObserver: false, Role: not GroupRole.Learner };
         LeadershipPreference? writerPreference = mayLead ? options.Preference : null;
         var role = mayLead ? GroupRole.Voter : GroupRole.Learner;

@@ -53,7 +53,7 @@ internal sealed class CollectionMachine(
     public void ApplyInPlace(ReadOnlySpan<ReadOnlyMemory<byte>> commands, Span<bool> replies, in ApplyContext context) =>
         replica.Apply(commands, new LogCursor(context.Term, context.Committed.Index.Next), replies);
 
-    /// <summary>Empties the replica by installing an empty snapshot. Called when this member discards its log for a conflicting log.</summary>
+    /// <summary>Empties the replica. Called only for a collection with a quorum, when this member discards its log to adopt another.</summary>
     public void Reset() => replica.Install(items: default, LogCursor.Zero, new PendingSnapshotInstall(default, []));
 
     /// <summary>Republishes the state with a higher revision after a restore, so that the revisions of discarded writes are not reused.</summary>
@@ -62,7 +62,7 @@ internal sealed class CollectionMachine(
     /// <summary>Releases the items to free memory for an incoming snapshot.</summary>
     public bool TryUnload() => replica.TryUnload();
 
-    /// <summary>Whether a command holds no application data. After a split brain, a log with only such commands may be discarded.</summary>
+    /// <summary>A snapshot request is not application data, so a log with only such commands may be discarded in a conflict.</summary>
     public bool IsHousekeeping(ReadOnlySpan<byte> command) => command is [var tag, ..] && tag == replica.Core.SnapshotCommandTag;
 
     public int GetFeatureLevel(ReadOnlySpan<byte> command, IDatumCodec<byte[]> codec) => 1; // level 2 adds a read-only mode, but no commands

@@ -3,8 +3,7 @@ using System.Runtime.InteropServices;
 namespace Mosaik.Collections.Persistent;
 
 // Removes a range from a copy-on-write B+tree in O(log n): it splits the tree at both ends of the range, and joins the two outer parts.
-// A node has Length slots in use, which hold items in a leaf and children in an inner node.
-// target.InsertFrom(targetSlot, source, sourceStart, length) copies slots between nodes.
+// A node's slots hold items in a leaf, and children in an inner node.
 internal sealed partial class TreeEditor<T>
 {
     public void RemoveRange(int start, int length)

@@ -7,11 +7,9 @@ namespace Mosaik.Collections.Persistent;
 /// therefore almost as cheap as in a mutable tree, and <see cref="Freeze"/> copies nothing.
 /// </summary>
 /// <remarks>
-/// <para>A node has <c>Length</c> slots in use, which hold items in a leaf and children in an inner node. Its <c>Count</c> is the number of
-/// items in its subtree. Every node is at least half full, except on the tree's edges, so that appends and prepends can fill their leaves.</para>
-/// <para>A rank is an item's 64-bit sort key. An inner node caches each child's count and first rank, and <c>RefreshChild</c> updates both.
-/// A probe is a search key that can compare itself with items.</para>
-/// <para>A <see cref="TreePath"/> holds one slot index per level, starting at the root. Only frozen versions are thread-safe.</para>
+/// <para>Every node is at least half full, except on the tree's edges, so that appends and prepends can fill their leaves.</para>
+/// <para>A rank is an item's 64-bit sort key. An inner node caches each child's item count and first rank.</para>
+/// <para>The editor is not thread-safe. Frozen versions are.</para>
 /// </remarks>
 /// <param name="getWeight">Returns the weight of an item, such as its size in bytes. It may be null if <see cref="Weight"/> is not needed.</param>
 internal sealed partial class TreeEditor<T>(Func<T, int>? getWeight = null)

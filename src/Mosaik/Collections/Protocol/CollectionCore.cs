@@ -71,7 +71,8 @@ internal abstract partial class CollectionCore
     {
         Restore(state);
 
-        // Only the difference matters, so avoid summing the sizes of the existing items. A single item is cheap to sum.
+        // Only the difference matters, so avoid summing the sizes of the existing items.
+        // A single item needs its real size, because a register's write clears the tree, which resets the weight.
         if (Count > 1)
             Items.Weight = 0;
         var bytesBefore = HeapBytes;

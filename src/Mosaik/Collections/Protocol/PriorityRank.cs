@@ -5,7 +5,7 @@ namespace Mosaik.Collections.Protocol;
 /// compares ranks first, and needs the slower comparison of whole entries only if the ranks are equal.
 /// </summary>
 /// <remarks>
-/// Both values cannot fit, so the layout favors priorities near zero. A signed priority is encoded with an offset, which puts its zero at 2^63.
+/// Both do not fit in full, so the layout favors priorities near zero. A signed priority is encoded with an offset, which puts its zero at 2^63.
 /// <code>
 /// top 2 bits  encoded priority   remaining 62 bits
 /// 0           near 0             exact: 40 bits of priority, 22 bits of key hash

@@ -3,10 +3,7 @@ using Mosaik.Codecs.Protocol;
 namespace Mosaik.Collections.Protocol;
 
 /// <summary>The deterministic state machine of a register, which holds at most one value. The last write wins.</summary>
-/// <remarks>
-/// All collections store a sorted list of items, each made of parts such as a key and a value. A register has at most one item, whose only
-/// part (part 0) is the value.
-/// </remarks>
+/// <remarks>A register has at most one stored item, whose only part (part 0) is the value.</remarks>
 /// <param name="valueNormalizer">Lets a compare-and-swap match different encodings of a value. If null, only identical bytes match.</param>
 internal sealed class RegisterCore(CanonicalCodec? valueNormalizer) : CollectionCore
 {

@@ -13,7 +13,7 @@ namespace Mosaik.Collections.Protocol;
 /// </summary>
 /// <remarks>
 /// A lagging member catches up by requesting a snapshot through the log. The other members take the snapshot when they apply the request,
-/// unless it is older than <paramref name="maxRequestAge"/>. The wall clock is used only for that age.
+/// unless it is older than <paramref name="maxRequestAge"/>. The wall clock is used only to timestamp requests and check their age.
 /// </remarks>
 internal sealed class Replica(CollectionCore core, PeerId localPeer, Func<DateTimeOffset> clock, TimeSpan maxRequestAge)
 {
@@ -79,7 +79,7 @@ internal sealed class Replica(CollectionCore core, PeerId localPeer, Func<DateTi
     }
 
     /// <summary>
-    /// Releases the items to free memory for an incoming snapshot. Returns false if there are too few items for that to be worthwhile.
+    /// Releases the items to free memory for an incoming snapshot. Returns false, and keeps the state, if there is at most one item.
     /// </summary>
     public bool TryUnload()
     {

@@ -38,7 +38,7 @@ internal sealed class VecCore : CollectionCore
 
     public override uint SnapshotCommandTag => (uint)Command.TakeSnapshot;
 
-    public override int PackedPartCount => 1; // the number of parts per item
+    public override int PackedPartCount => 1;
 
     /// <summary>
     /// Returns at most <paramref name="maxCount"/> commands that turn one list into another: one Truncate to their common prefix, and then a

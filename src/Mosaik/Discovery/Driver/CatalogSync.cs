@@ -43,7 +43,7 @@ internal static class CatalogSync
             if (!await driver.TryBeginSendingSnapshotAsync(start.SyncId, deadline.Token).ConfigureAwait(false))
             {
                 await CloseAsync(link).ConfigureAwait(false);
-                return; // the sync is postponed, so that a seed node is not overloaded by all nodes at once
+                return; // the sync is retried later, so that a seed node is not overloaded by all nodes at once
             }
 
             // An observer (a read-only node) sends only its own entry. Sending its whole catalog could change which nodes the peer knows.

@@ -23,8 +23,7 @@ internal sealed partial class DiscoveryDriver
             _metrics.RecordUpsertResult(result);
         _metrics.OnDeparted(effects.RemovedSignedCount);
 
-        // Before missing peers are dialed, put their last known addresses back into the address book. RetainSigned keeps addresses from
-        // a signed entry for a few minutes.
+        // Before missing peers are dialed, put their last known addresses back into the address book.
         if (effects.RestoredAddresses.Count > 0)
         {
             EndpointAddress[] restoredAddresses = [.. effects.RestoredAddresses];

@@ -12,8 +12,7 @@ namespace Mosaik.Discovery.Driver;
 
 /// <summary>
 /// DHT discovery through the <see cref="SharedRecord"/>, a single DHT item that lists some of the network's nodes. This class polls the
-/// record for peers, and periodically adds this node to it. A node is <i>isolated</i> while it has no gossip neighbor. An <i>observer</i> is
-/// a read-only node, which never publishes itself.
+/// record for peers, and periodically adds this node to it. An observer (a read-only node) never publishes itself.
 /// </summary>
 internal sealed class SharedRecordSearch(LocalNode node, DiscoveryDriver discovery, DhtOptions options, ILogger logger)
     : DhtSearch(node, discovery, options, logger)

@@ -44,7 +44,7 @@ internal sealed record MigrationHandles(CollectionReader Source, RegisterReader<
             .Where(static group => !group.HasFlags(GroupStateFlags.Suspended))
             .Select(static group => group.Peer);
 
-        // Earlier releases and Rust nodes state no role: their handshake has no Extension, and their groups are Inferred. Assume that they write.
+        // Earlier releases and Rust nodes advertise no role, so their groups are Inferred. Assume that they write.
         var bondedWriters = collection.Group.Bonds
             .Where(static bond => bond.Connection.Extension is not { Role: GroupRole.Learner })
             .Select(static bond => (PeerId?)bond.PeerId);

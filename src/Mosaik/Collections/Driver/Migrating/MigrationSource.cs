@@ -32,7 +32,7 @@ internal sealed class MigrationSource(CollectionReader source, GroupsContext con
 
     private CollectionInstance Instance => source.SharedInstance;
 
-    // A definition is a group's name and settings. includeInferred also matches peers that announce only the group's id.
+    // includeInferred also matches peers that announce only the group's id.
     private bool IsBootstrappedOnAnyPeer => context.Definitions.PeerDefinitionCache.Find(Instance.Group.Definition, includeInferred: true)
         .Exists(static peer => peer.HasFlags(GroupStateFlags.Bootstrapped));
 

@@ -71,7 +71,7 @@ internal sealed class Migrator : IAsyncDisposable
         _initialHandles = _handles = handles;
         _tasks = new TaskSet(context.Scheduler);
         _startedAt = context.Now;
-        _source = new MigrationSource(handles.Source, context) { RequiresSeal = true }; // once sealed, the source must stay sealed
+        _source = new MigrationSource(handles.Source, context) { RequiresSeal = true };
         _readiness = new MigrationReadiness(target, handles, Gate);
         context.Discovery.Driver.Readiness.Add(_readiness);
 
@@ -164,7 +164,7 @@ internal sealed class Migrator : IAsyncDisposable
     {
         var wasSealed = _source.IsSealed;
 
-        // A settled replica has caught up with its leader. A revision is a position in a collection's log.
+        // A settled replica has caught up with its leader.
         var isRecordCurrent = handles.ProgressRegister.SharedInstance.Group.When.Status.Current.Core.IsSettled;
         var record = handles.ReadRecord();
         Gate.IsCopyComplete = record is { IsComplete: true } && _target.ContainsRevision(record.TargetRevision);
@@ -303,7 +303,7 @@ internal sealed class Migrator : IAsyncDisposable
     private async Task SealSourceAsync(MigrationHandles handles)
     {
         if (handles.ReadRecord() is null)
-            DryRun(handles.Source); // test the conversion first, because sealing irreversibly raises the source's state machine version
+            DryRun(handles.Source); // test the conversion first, because sealing irreversibly raises the source's feature level
         var blocker = await _source.RequestSealAsync().ConfigureAwait(false);
         var detail = blocker is null ? "which needs a leader and a complete voter set" : $"but {blocker}";
         var reason = $"its source {SourceId:N} has to be sealed first, {detail}";

@@ -11,8 +11,7 @@ namespace Mosaik.Collections.Protocol.Merging;
 /// <remarks>
 /// <para>When a network partition heals, one side's log wins, and a member of the other side merges its rolled-back entries into that log.
 /// A state therefore reflects its own log plus merged entries of other logs.</para>
-/// <para>The merging member reports its progress in special log entries, the <i>markers</i>. Claim starts a merge, Takeover continues another
-/// member's merge, and Done completes it. A Versions marker only describes the keys that follow, and reports no progress.</para>
+/// <para>The merging member records the start and the completion of its merge in log entries called <i>markers</i>.</para>
 /// <para>A <see cref="VersionVector"/> describes a set of entries by the last index of each term. Logs that were bootstrapped separately all
 /// start with term 1, so each bootstrap has an id, the <i>lineage</i>, that tells their entries apart.</para>
 /// </remarks>

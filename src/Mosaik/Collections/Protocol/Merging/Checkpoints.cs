@@ -10,7 +10,7 @@ namespace Mosaik.Collections.Protocol.Merging;
 /// <remarks>
 /// A checkpoint is normally released when compaction removes the entries that follow it. A partition can last longer than that. So when a
 /// member becomes unreachable, a checkpoint from shortly before is <i>pinned</i> for that member: until the pin expires, the checkpoint
-/// survives compaction, with a saved copy of the entries that follow it. Checkpoints are cheap, because they share unchanged items.
+/// survives compaction, with a saved copy of the entries that follow it. Checkpoints share unchanged items.
 /// A state's <c>Revision</c> is the index of its last log entry.
 /// </remarks>
 internal sealed class Checkpoints(SnapshotSyncOptions options)

@@ -11,14 +11,13 @@ namespace Mosaik.Collections.Protocol.Merging;
 /// the other side's log wins, the local entries after the fork point must be merged into that log.
 /// </summary>
 /// <remarks>
-/// <para>Between .NET members, the fork point is exact. They exchange <i>term histories</i>, which list the last entry of each term
+/// <para>Between .NET members, the fork point is normally exact. They exchange <i>term histories</i>, which list the last entry of each term
 /// (<c>CausalHistory.Terms</c>). That works because a term with a .NET leader is <i>unique</i>: no other leader has used it.</para>
 /// <para>Members that run the Rust implementation (<i>legacy peers</i>) send no term history, and two Rust leaders can use the same term.
 /// The <c>On…</c> methods therefore track the last local entry that could have reached the <i>lost peers</i>, which are the members that a
 /// partition has cut off. <see cref="Estimate"/> uses that entry as an upper bound.</para>
 /// <para>For example, a partition starts at index 100, and this node's side continues to 120. Later, a Rust leader from the other side
 /// sends a snapshot. The lost peers can have received at most entry 100, so entries 101 to 120 must be merged.</para>
-/// <para><c>host</c> is this node's Raft core, a <i>bond</i> is the connection to a member, and a cursor is an entry's term and index.</para>
 /// </remarks>
 internal sealed class ForkEstimator
 {
@@ -45,7 +44,7 @@ internal sealed class ForkEstimator
     private bool _hasStarted;
     private bool _hasCommitted;
 
-    /// <summary>Whether a bond is so recent that the peer's log may still turn out to have diverged.</summary>
+    /// <summary>Whether a bond (a connection to a member) is so recent that the peer's log may still turn out to have diverged.</summary>
     public static bool IsNewBond(BondView bond, TimeSpan now) => now < bond.EstablishedAt + NewBondMaxAge;
 
     /// <summary>

@@ -14,8 +14,6 @@ namespace Mosaik.Collections.Protocol.Merging;
 /// <para>A merge copies values from another log in two steps. One log entry <i>announces</i> their versions (<see cref="OnAnnounced"/>). Then
 /// <i>merge commands</i> write the values (<see cref="OnWritten"/>), which keep their announced origins instead of counting as new writes.
 /// See docs/protocol/collections.md#versions.</para>
-/// <para>A delayed merge can announce a <i>stale</i> value: one that this log has already replaced with a newer write. Its merge command
-/// still overwrites the newer value. <see cref="KeyState.StaleOverwrite"/> remembers that value, so that the key can be repaired.</para>
 /// </remarks>
 internal sealed class KeyVersions
 {
@@ -51,6 +49,7 @@ internal sealed class KeyVersions
             var origin = version[^1];
 
             // The announced value is stale if this log has already seen its origin, followed by a write that the version does not cover.
+            // Its merge command may still overwrite the newer value, which StaleOverwrite then keeps so that the key can be repaired.
             var isStale = origin.IsCoveredBy(state.SeenWrites) && state.GetWritesSince(origin).Any(write => !write.IsCoveredBy(version));
             _announcedVersions[keyHash] = (version, isStale);
             if (state.IsOlderThan(version))

@@ -8,8 +8,7 @@ namespace Mosaik.Collections.Protocol.Merging;
 /// A three-way merge of a keyed collection after a network partition in which both sides accepted writes. The other side's (remote) log has
 /// won, so the local log was rolled back, and this class writes the lost local changes again. For example, if both sides started with
 /// {a: 1}, the local side added b, and the remote side added c, the merge proposes "add b".
-/// <para>The <i>fork</i> is the last entry that both logs share. The <i>base</i> is the entry after which the unmerged local changes start.
-/// The two are the same, unless an earlier merge has already covered part of the local log.</para>
+/// <para>The <i>fork</i> is the last entry that both logs share. The <i>base</i> is the fork, or the last local entry already merged.</para>
 /// </summary>
 /// <remarks>
 /// <list type="number">
@@ -20,8 +19,7 @@ namespace Mosaik.Collections.Protocol.Merging;
 /// <item><see cref="BuildNextBatch"/> proposes the pending changes as commands, tagged to tell them from the application's commands.</item>
 /// <item><see cref="OnCommitted"/> updates the preview, because the application and other members keep writing meanwhile.</item>
 /// </list>
-/// <para>An item holds a key and its value. A <c>key</c> parameter is any item with that key, such as a change's <c>LatestItem</c>. A null item
-/// means that the key is absent. <c>Core.Find(key)</c> searches the preview, and <c>Core.Find(items, key)</c> searches the given items.</para>
+/// <para>A <c>key</c> parameter is any item with that key. A null item means that the key is absent.</para>
 /// <para>Methods that return <c>IEnumerable&lt;int&gt;</c> are coroutines: they yield each step's cost, so that the caller can pause.</para>
 /// </remarks>
 internal abstract class KeyedMerge(CollectionCore core, PeerId localPeer, MergeScope scope, MergeReplay replay) : Merge(core, localPeer, scope, replay)
@@ -228,8 +226,7 @@ internal abstract class KeyedMerge(CollectionCore core, PeerId localPeer, MergeS
             }
             else if (mayBeFromMerge && IsStale(entry, key, change.After) && Core.CanReplace(change.After))
             {
-                // Merge commands are unconditional, so a delayed one has overwritten a newer write. Propose the newer write again. CanReplace
-                // excludes write-once values, for which that is impossible.
+                // Commands cannot check versions, so a delayed merge command has overwritten a newer write. Propose the newer write again.
                 PostponeTakeover();
                 _pendingKeys.Enqueue(key);
                 _lateChangeKeyHashes.Add(HashKey(key));

@@ -13,8 +13,8 @@ namespace Mosaik.Collections.Protocol.Merging;
 /// <para>Every member of the losing side creates a merge, but only one member, the <i>proposer</i>, proposes the changes. The members
 /// coordinate through <i>markers</i>, log entries that change no data:</para>
 /// <list type="number">
-/// <item>Each member appends a Claim marker. The sender of the first one becomes the proposer.</item>
-/// <item>The proposer proposes the changes in batches. A Versions marker before a batch lists the writes that it has seen for each key.</item>
+/// <item>While there is no proposer, each member appends a Claim marker. The sender of the first one becomes the proposer.</item>
+/// <item>The proposer proposes the changes in batches. Except in a list, a Versions marker precedes each batch.</item>
 /// <item>The other members drop their changes as they see them committed. They replace a stalled proposer with a Takeover marker.</item>
 /// <item>The proposer appends a Done marker.</item>
 /// </list>

@@ -9,7 +9,7 @@ using Mosaik.Waiting;
 namespace Mosaik.Collections.Protocol.Merging;
 
 /// <summary>
-/// Keeps a replicated collection from losing writes after a network partition (docs/protocol/collections.md#merging). Under
+/// Keeps what a collection needs to merge its writes after a network partition (docs/protocol/collections.md#merging). Under
 /// <c>Safety.Available</c>, both sides accept writes, and afterwards one side's log replaces the other. Suppose that both logs share entries
 /// 1 to 10, and the local log, which ends at 14, loses. Entry 10 is then the <i>fork point</i>, entries 11 to 14 are rolled back, and this
 /// class creates a <see cref="Merge"/> that proposes their changes again.
@@ -17,7 +17,8 @@ namespace Mosaik.Collections.Protocol.Merging;
 /// <remarks>
 /// <para>The winning log arrives as a snapshot, optionally with a <i>suffix</i>: that log's entries after the fork point. The caller then runs
 /// <see cref="PrepareInstallation"/>, <see cref="OnSnapshotInstalling"/> and <see cref="OnSnapshotInstalled"/>, in this order.</para>
-/// <para>At all other times, this class records what a merge would need. The parameter <c>host</c> is always the local Raft member.</para>
+/// <para>At all other times, this class records what a merge would need. It also holds back new writes that could overtake the
+/// rolled-back changes.</para>
 /// </remarks>
 internal sealed class MergeHistory(Func<CollectionCore> createCore, PeerId localPeer, SnapshotSyncOptions options, Action<Merge> startMerge)
 {
@@ -90,7 +91,6 @@ internal sealed class MergeHistory(Func<CollectionCore> createCore, PeerId local
         Estimator.OnCommitted(host);
     }
 
-    /// <summary>Called as time passes.</summary>
     public void OnAdvance(ISyncHost host)
     {
         Estimator.OnAdvance(host);

@@ -11,7 +11,6 @@ namespace Mosaik.Collections.Protocol.Merging;
 /// <remarks>
 /// <para>Example: the logs agree up to entry 100, the <i>fork point</i>. The local log ends at 120, and another member has already merged it
 /// up to 110, the <i>merge base</i>. Entries 111 to 120 remain to be merged.</para>
-/// <para>Freezing the state machine captures its current state, whose revision is the log index.</para>
 /// </remarks>
 /// <param name="core">The scratch state machine.</param>
 /// <param name="scope">The fork point, the merge base and the ids (lineages) of the two logs.</param>

@@ -3,23 +3,21 @@ using Mosaik.Primitives;
 namespace Mosaik.Collections.Protocol.Merging;
 
 /// <summary>
-/// Merges a keyed collection after a network partition in which both sides accepted writes. Raft keeps the other side's (remote) log and
-/// rolls back this side's (local) log. This class finds the keys whose local value is newer, so that the base class can write them again.
+/// Merges a keyed collection after a network partition in which both sides accepted writes. The other side's (remote) log wins, and
+/// this side's (local) log is rolled back. This class finds the keys whose local value is newer, and the base class writes them again.
 /// </summary>
 /// <remarks>
-/// <para>A write is identified by (term, index). In each log, a key's <i>version</i> consists of <c>Origin</c>, the write that produced
-/// the value, and <c>SeenWrites</c>, the last write to the key in each term. For example, SeenWrites [(3, 10), (5, 14)] <i>covers</i> (has
-/// seen) the write (3, 8), but not (3, 11). A value is newer if its log has seen the other value's origin. If neither log has, or the
-/// required entries are no longer retained, the values are <i>concurrent</i>. A local change that is discarded is a <i>conflict</i>.</para>
-/// <para>The steps are:</para>
-/// <para>1. <see cref="FindChanges"/> replays both logs to compute the versions.</para>
-/// <para>2. <see cref="Resolve"/> picks each key's value. The results form the <i>preview</i> (<c>Core</c>), the state that the collection
-/// will have after the merge. A key is pending while its preview differs from its committed value.</para>
-/// <para>3. The base class proposes the pending values as batches of merge commands. A <i>marker</i>, a log entry that changes no data,
-/// precedes each batch and <i>announces</i> the original versions, so that the copied values do not look like new writes.</para>
-/// <para>4. Meanwhile, the application and other members' merges keep writing to the log. <see cref="OnMarker"/>, <see cref="IsStale"/>
-/// and <see cref="ApplyToPreview"/> handle their entries, so that an overwritten value never reappears.</para>
-/// <para><c>Scope.LocalEntries</c> and <c>Scope.RemoteEntries</c> are the writes that each side's state included when the merge began.</para>
+/// <para>A key's <i>version</i> (see <see cref="KeyVersions"/>) lists the writes that a log has seen, including the <i>origin</i>, the write
+/// that produced the value. A value is newer if only its log has seen the other value's origin, and concurrent if neither log has. If the
+/// required entries are no longer retained, the values are treated as concurrent, and the merge is reported as incomplete.</para>
+/// <list type="number">
+/// <item><see cref="FindChanges"/> replays both logs to compute the versions.</item>
+/// <item><see cref="Resolve"/> picks each key's value. The results form the <i>preview</i> (<c>Core</c>), the state after the merge.</item>
+/// <item>The base class proposes the values in batches. A <see cref="MergeMarker"/> before each batch announces the original versions, so
+/// that the copied values do not look like new writes.</item>
+/// <item>Meanwhile, the application and other members' merges keep writing to the log. <see cref="OnMarker"/>, <see cref="IsStale"/>
+/// and <see cref="ApplyToPreview"/> handle their entries, so that the newer value prevails.</item>
+/// </list>
 /// </remarks>
 internal sealed class VersionedMerge(CollectionCore core, PeerId localPeer, MergeScope scope, MergeReplay replay)
     : KeyedMerge(core, localPeer, scope, replay)

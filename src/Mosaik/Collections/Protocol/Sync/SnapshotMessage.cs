@@ -11,12 +11,12 @@ namespace Mosaik.Collections.Protocol.Sync;
 
 /// <summary>
 /// The messages with which a lagging member of a collection requests and fetches a snapshot. A snapshot is identified by the last log entry
-/// that it includes. The member sends a <see cref="Request"/>, receives an <see cref="Offer"/> from each member that can serve it, and then
-/// sends a <see cref="Fetch"/> for each <see cref="Chunk"/>.
+/// that it includes (the "anchor" in docs/protocol/collections.md). The member sends a <see cref="Request"/>, receives an <see cref="Offer"/>
+/// from each member that can serve it, and then sends a <see cref="Fetch"/> for each <see cref="Chunk"/>.
 /// </summary>
 /// <remarks>
 /// .NET members append optional type-length-value (TLV) fields. Rust members do not support these extensions. One field has the voter set.
-/// The others are needed to merge two logs after a network partition:
+/// The others are needed to compare two logs, and to merge them after a network partition:
 /// <list type="bullet">
 /// <item><c>Lineage</c> is the id of the bootstrap that started the sender's log.</item>
 /// <item><c>CausalHistory</c> summarizes which log entries the sender's state reflects.</item>

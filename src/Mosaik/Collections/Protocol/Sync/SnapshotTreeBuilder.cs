@@ -42,7 +42,7 @@ internal sealed class OrderedSnapshotBuilder(CollectionCore core, bool shouldPac
     private readonly TreeBuilder<StoredItem> _items = new();
     private readonly CanonicalCodec? _keyCodec = core.KeyCodec; // null if the items have no keys, as in a list
 
-    // The fields per item: 2 for a map (key and value) and 1 for a set. It is 0 for a collection that does not support packing.
+    // The fields per item: 2 for a map (key and value) and 1 for a set or list. It is 0 for a collection that does not support packing.
     private readonly int _packedPartCount = core.PackedPartCount;
     private readonly byte[] _block = new byte[TreeNode.Capacity * SmallItem.MaxCopiedLength]; // the packed items of the current leaf
     private int _blockLength;
