@@ -9,7 +9,7 @@ public sealed partial class Network
 {
     // When each shutdown phase must have finished, as a fraction of ShutdownTimeout since the start of the shutdown.
     private const double BroadcastDeliveryFraction = 0.4; // deliver the broadcasts that were already sent
-    private const double VoteHandoverFraction = 0.5; // let other members replace this node as a Raft voter (done by the groups subsystem)
+    private const double VoteHandoverFraction = 0.5; // hand over the Raft votes; each group measures this from the start of its handover
     private const double DepartureFraction = 0.8; // drain the queues, and notify the peers
     private const double DisposalFraction = 0.95; // dispose the subsystems; the rest of the time is for the transport
 

@@ -225,7 +225,7 @@ public sealed partial class Network : IAsyncDisposable, IDisposable
         }
     }
 
-    /// <summary>Waits until the node is online, which requires an address and, if relays are configured, a relay connection.</summary>
+    /// <summary>Waits until the node is online, which requires a usable address. Completes immediately if it already is.</summary>
     /// <param name="cancellationToken">A token that cancels the wait.</param>
     /// <returns>A task that completes when the node is online.</returns>
     /// <exception cref="NetworkClosedException">The node stopped before it came online.</exception>

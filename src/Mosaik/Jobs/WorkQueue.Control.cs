@@ -4,17 +4,21 @@ using Mosaik.Groups;
 namespace Mosaik.Jobs;
 
 // The methods that inspect and manage jobs. Each consumer group processes a job independently, so a job has one state per group.
-// The queue gives every job a number; the id is optional and comes from the application. DriverOrThrow throws if this handle is disposed.
+// The queue gives every job a number; the id is optional and comes from the application.
 public sealed partial class WorkQueue<T>
 {
     private const int AllJobs = 0; // passed instead of a job's number
 
     /// <summary>Reads the current status of a job. The read is linearizable, and costs one consensus round trip.</summary>
-    /// <remarks>If consumer groups differ, the first of these states is reported: running, waiting, delayed, dead letter, discarded, canceled.</remarks>
+    /// <remarks>
+    /// If consumer groups differ, the first of these states is reported: running, waiting, delayed, dead letter, discarded, canceled.
+    /// </remarks>
     /// <param name="id">The job's <see cref="JobOptions.Id"/>.</param>
     /// <param name="cancellationToken">Cancels the wait.</param>
     /// <returns>Null if the id is unknown. A finished job is known for <see cref="WorkQueueOptions.DeduplicationWindow"/>.</returns>
-    /// <exception cref="GroupOfflineException">The queue had no quorum, or a member must be upgraded before the queue can use this feature.</exception>
+    /// <exception cref="GroupOfflineException">
+    /// The queue had no quorum, or a member must be upgraded before the queue can use this feature.
+    /// </exception>
     public ValueTask<JobStatus?> GetStatusAsync(string id, CancellationToken cancellationToken = default) =>
         DriverOrThrow.GetStatusAsync(id, cancellationToken);
 
@@ -35,7 +39,9 @@ public sealed partial class WorkQueue<T>
     public async ValueTask<bool> CancelAsync(string id, CancellationToken cancellationToken = default) =>
         await DriverOrThrow.CancelAsync(id, cancellationToken).ConfigureAwait(false) > 0;
 
-    /// <summary>Lists the jobs in one state from the local replica, which may be stale. Finished jobs are listed only while their id is known.</summary>
+    /// <summary>
+    /// Lists the jobs in one state from the local replica, which may be stale. Finished jobs are listed only while their id is known.
+    /// </summary>
     /// <param name="state">The state.</param>
     /// <param name="consumerGroup">The consumer group, or null for all groups. Jobs that have left the queue are not filtered by group.</param>
     /// <param name="limit">The maximum number of jobs on the page.</param>
@@ -87,7 +93,9 @@ public sealed partial class WorkQueue<T>
     /// <param name="cancellationToken">Cancels the wait. The call may still take effect.</param>
     /// <returns>A task that completes when a quorum has stored the change.</returns>
     /// <exception cref="InvalidOperationException">The consumer group does not exist.</exception>
-    /// <exception cref="GroupOfflineException">The queue had no quorum, or a member must be upgraded before the queue can use this feature.</exception>
+    /// <exception cref="GroupOfflineException">
+    /// The queue had no quorum, or a member must be upgraded before the queue can use this feature.
+    /// </exception>
     public ValueTask PauseAsync(string? consumerGroup = null, CancellationToken cancellationToken = default) =>
         DriverOrThrow.SetPausedAsync(isPaused: true, consumerGroup, cancellationToken);
 

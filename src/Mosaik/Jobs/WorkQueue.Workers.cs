@@ -14,7 +14,9 @@ public sealed partial class WorkQueue<T>
     /// <param name="options">The consumer group, concurrency and retry settings, or null for the defaults.</param>
     /// <param name="cancellationToken">Stops the worker. Jobs that outlast <see cref="WorkerOptions.DrainTimeout"/> go to other workers.</param>
     /// <returns>A task that completes when all handlers have returned. Cancellation completes it normally.</returns>
-    /// <exception cref="InvalidOperationException">This node already has a worker in the consumer group, or the queue has too many groups.</exception>
+    /// <exception cref="InvalidOperationException">
+    /// This node already has a worker in the consumer group, or the queue has too many groups.
+    /// </exception>
     /// <exception cref="MosaikException">The queue has failed on this node, for example because of a disk error.</exception>
     public Task ProcessAsync(Func<Job<T>, CancellationToken, Task> handler, WorkerOptions? options = null, CancellationToken cancellationToken = default)
     {

@@ -55,7 +55,9 @@ public sealed partial class WorkQueue<T> : IAsyncDisposable, IDisposable
     /// <param name="cancellationToken">Cancels the wait. The job may still be enqueued.</param>
     /// <returns>False if the job was not enqueued because its <see cref="JobOptions.Id"/> is a duplicate.</returns>
     /// <exception cref="WorkQueueFullException">The queue remained full for the whole <see cref="WorkQueueOptions.WriteTimeout"/>.</exception>
-    /// <exception cref="GroupOfflineException">The queue had no quorum within that time. <c>Outcome</c> says whether the job may still be enqueued.</exception>
+    /// <exception cref="GroupOfflineException">
+    /// The queue had no quorum within that time. <c>Outcome</c> says whether the job may still be enqueued.
+    /// </exception>
     /// <exception cref="DatumEncodingException">The payload cannot be serialized.</exception>
     /// <exception cref="DatumTooLargeException">The payload is too large.</exception>
     public async ValueTask<bool> EnqueueAsync(T value, JobOptions? options = null, CancellationToken cancellationToken = default)

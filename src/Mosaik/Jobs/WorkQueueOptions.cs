@@ -45,7 +45,9 @@ public sealed record WorkQueueOptions : ReplicationOptions
 
     // The next two properties hide those of the base class to give them the defaults of a queue. The base class still stores the values.
 
-    /// <summary>The safety mode, which must be Majority or Strict. If null (the default), it is derived from <see cref="NetworkOptions.Replicas"/>.</summary>
+    /// <summary>
+    /// The safety mode, which must be Majority or Strict. If null (the default), it is derived from <see cref="NetworkOptions.Replicas"/>.
+    /// </summary>
     [AffectsGroupId]
     public new Safety? Safety { get => ExplicitSafety; init => ExplicitSafety = value; }
 

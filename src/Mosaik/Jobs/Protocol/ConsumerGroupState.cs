@@ -212,6 +212,6 @@ internal enum JobListKind : byte
     /// <summary>The job has replaced a running job with the same id, and waits for that attempt to end.</summary>
     Successor,
 
-    /// <summary>The job is ready again after its worker crashed (its lease expired). Snapshots store it as <see cref="Ready"/>.</summary>
+    /// <summary>The job is ready again after its worker's lease expired. Snapshots store it as <see cref="Ready"/>.</summary>
     Interrupted,
 }

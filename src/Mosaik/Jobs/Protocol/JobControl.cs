@@ -3,7 +3,7 @@ using Mosaik.Jobs.Protocol.Schedules;
 
 namespace Mosaik.Jobs.Protocol;
 
-/// <summary>An administrative request to a work queue. Each <see cref="ControlVerb"/> lists the fields that it uses.</summary>
+/// <summary>An administrative request of feature level 2. Each <see cref="ControlVerb"/> lists the fields that it uses.</summary>
 internal sealed record JobControl(ControlVerb Verb)
 {
     public static JobControl Barrier { get; } = new(ControlVerb.Barrier);
@@ -49,9 +49,9 @@ internal enum ControlVerb : byte
     Cancel, // cancels the job with this Id
     Remove, // removes the jobs selected by Group, State and Number
     RunNow, // makes the jobs selected by Group and Number due
-    Pause, // pauses Group
+    Pause, // pauses Group, or the whole queue if Group is null
     Resume, // resumes Group
-    LimitConcurrency, // sets the queue's concurrency limit to Number
+    LimitConcurrency, // limits the running jobs of each consumer group to Number
     Forward, // enqueues Batch, which holds jobs from a transactional outbox
     ChangeSchedule, // applies Schedule to a recurring job
 }

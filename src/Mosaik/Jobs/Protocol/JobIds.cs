@@ -1,7 +1,8 @@
 namespace Mosaik.Jobs.Protocol;
 
 /// <summary>
-/// Tracks the ids that applications give their jobs, for deduplication and status queries. Times are Unix milliseconds.
+/// Tracks the ids that applications give their jobs, for deduplication and status queries. Times are Unix milliseconds, and sizes count two
+/// bytes per character.
 /// </summary>
 /// <remarks>
 /// <para>Each consumer group holds its own <i>copy</i> of a job. When the last copy leaves the queue, the id is <i>finished</i>. It is kept for

@@ -13,9 +13,7 @@ namespace Mosaik.Jobs.Protocol;
 /// <para>This class does no I/O. Its caller calls <see cref="Advance"/> after every input, and again at the deadline that the method returns.
 /// At <see cref="NextCommandAt"/>, the caller calls <see cref="TakeCommand"/>, retries the command until it is applied, and then calls
 /// <see cref="OnExecuted"/>.</para>
-/// <para>The feature level is the version of the command format. Level 2 adds an extension to each command, with subscriptions (the job types
-/// that workers want) and details of the jobs. Administrative requests have two encodings: <i>operations</i> work at both levels, whereas
-/// <i>controls</i> are part of the extension.</para>
+/// <para>The feature level is the version of the command format. Level 2 adds an extension to each command.</para>
 /// <para><c>TimeSpan</c> times are from the local monotonic clock; <c>time</c> is in Unix milliseconds.</para>
 /// </remarks>
 internal sealed partial class JobSessionCore
@@ -71,7 +69,7 @@ internal sealed partial class JobSessionCore
             var next = Min(_requests.GetNextSendTime(Replica), localProcess is null ? TimeSpan.MaxValue : GetRenewalTime(localProcess));
             if (_leaderSince is null)
                 return next;
-            var dueAt = Replica.NextDueAt; // of the next delayed job
+            var dueAt = Replica.NextDueAt; // when a delayed job becomes due or a dead letter expires
             if (dueAt != long.MaxValue)
             {
                 // The queue's time advances only when a command is applied, so the leader must send one. MaxLeaseMs just caps the wait.

@@ -38,7 +38,7 @@ internal sealed class LocalAttempt(Assignment assignment)
 
     public bool IsHandlerCanceled { get; set; }
 
-    /// <summary>Whether the handler was canceled because this process lost the lease. Its result can then no longer be recorded.</summary>
+    /// <summary>Whether the handler was canceled because this process lost its lease or the queue revoked the job.</summary>
     public bool IsLeaseLost { get; set; }
 
     /// <summary>Whether the application or an operator has canceled the job itself, and not just this attempt's handler.</summary>

@@ -2,7 +2,7 @@ namespace Mosaik.Jobs.Protocol;
 
 // Admits new jobs to the replicated state of a work queue. Enqueue ignores duplicates, checks the size limit of the queue and the quota of
 // each consumer group, stores the job, and returns a JobReply code. A job may replace an earlier job with the same id.
-// The limits arrive with each command, in the sender's AdmissionSettings. Time is the leader's timestamp on the command.
+// The size limit arrives with each command, in the sender's AdmissionSettings. Time is the leader's timestamp on the command.
 //
 // Each consumer group that subscribes to the job's type stores its own copy. Until the first group exists, a placeholder group with an
 // empty name stores the only copy.
@@ -57,7 +57,9 @@ internal sealed partial class QueueReplicaCore
     public ConsumerGroupState? FindFullestGroup(string? type, long maxBytes) => _groups.Where(group => group.Policy.Subscription.Includes(type))
         .MinBy(group => GetQuota(group, maxBytes) - group.Bytes);
 
-    /// <summary>Returns the size up to which publishers may fill a consumer group, or <see cref="long.MaxValue"/> if the group has no quota.</summary>
+    /// <summary>
+    /// Returns the size up to which publishers may fill a consumer group, or <see cref="long.MaxValue"/> if the group has no quota.
+    /// </summary>
     public long GetQuota(ConsumerGroupState group, long maxBytes) => group.Policy.Subscription switch
     {
         { MaxBytes: > 0 and var quota } => quota,
@@ -160,7 +162,8 @@ internal sealed partial class QueueReplicaCore
     private bool HasUnfinishedCopy(IdEntry entry) => entry.CopyCount > _groups.Count(group => group.DeadLetters.ContainsKey(entry.Number));
 
     // A new job waits in the Successor list while the job that it replaces is still running, so that the two never overlap. The wait is
-    // unnecessary if both jobs have the same ordering key, because such jobs already run one at a time, in order.
+    // unnecessary if both jobs have the same ordering key, which already prevents an overlap and also keeps the new job's position among that
+    // key's jobs.
     private bool MustWaitForReplacedJob(ConsumerGroupState group, StoredJob job, string id) => FindRunning(id).Exists(attempt =>
         attempt.Group == group.Name && (new JobBody(job.Body).Key.IsEmpty || !JobBody.OrderingKeyComparer.Equals(attempt.Job.Body, job.Body)));
 

@@ -9,8 +9,7 @@ namespace Mosaik.Jobs.Protocol;
 // 4. If the process stops renewing its lease instead, ExpireLease counts a crash against each of its jobs.
 //
 // A withdrawn job was canceled or replaced while running, and is not retried. Its replacement, the successor, waits for the attempt to end.
-// Jobs with the same ordering key run one at a time, and ReleaseKey lets the next job with that key run.
-// Time is the queue's replicated clock in Unix milliseconds. Of the AdmissionSettings, only the queue's size limit is used here.
+// Time is the queue's replicated clock in Unix milliseconds.
 internal sealed partial class QueueReplicaCore
 {
     /// <summary>
@@ -129,7 +128,7 @@ internal sealed partial class QueueReplicaCore
         group.AddToList(JobListKind.DeadLetters, UpdateJob(group, job, Time, history));
         group.ReleaseKey(job);
         if (job.ReadId() is { } id)
-            FinishedIds.Add(id); // the ids of the jobs that the current command has finished
+            FinishedIds.Add(id);
     }
 
     /// <summary>Returns how many more jobs the pause and the concurrency limit allow a group to run.</summary>

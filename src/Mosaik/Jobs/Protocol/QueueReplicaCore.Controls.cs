@@ -7,8 +7,7 @@ namespace Mosaik.Jobs.Protocol;
 // (docs/protocol/jobs.md#feature-level-2).
 // - A control is an administrative request, such as cancel or pause.
 // - A subscription lists the job types that a consumer group receives. It is merged from the subscriptions of the group's workers.
-// Every consumer group has its own copy of each job. A job has a number, assigned by the queue, and optionally an id, chosen by the
-// application. A running attempt (an Assignment) cannot be deleted, so it is withdrawn: marked so that the job is not retried.
+// A running attempt (an Assignment) cannot be deleted, so it is withdrawn: marked so that the job is not retried.
 internal sealed partial class QueueReplicaCore
 {
     /// <summary>

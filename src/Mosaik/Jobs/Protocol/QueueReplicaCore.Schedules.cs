@@ -6,8 +6,8 @@ namespace Mosaik.Jobs.Protocol;
 // This part of the work queue's state machine stores cron schedules (docs/protocol/schedules.md). Nodes evaluate the cron expressions, and
 // propose a ScheduleChange: a compare-and-swap of one schedule. If its RunAt time is not 0, the change also enqueues the job for that time.
 //
-// "Level one" is the storage format of older Mosaik versions, which keeps a schedule as several records in _levelOneSchedules. The first
-// change to such a schedule replaces its records with one StoredSchedule.
+// Feature level 1, which older Mosaik versions can read, keeps a schedule as several records in _levelOneSchedules. The first change at level 2
+// replaces those records with one StoredSchedule.
 internal sealed partial class QueueReplicaCore
 {
     private ImmutableSortedDictionary<string, StoredSchedule> _storedSchedules =

@@ -7,14 +7,11 @@ namespace Mosaik.Jobs.Protocol;
 
 // Saves and loads the Raft snapshot of a work queue (docs/protocol/jobs.md#snapshots).
 //
-// Each consumer group has its own copy of every job. The queue gives each job a Number. The application may also give it an Id, which
-// the queue remembers (IdEntry) in order to reject duplicates.
-//
 // The format has two versions, feature levels 1 and 2. A snapshot is a sequence of chunks:
 // 1. The client sessions, which deduplicate retried commands.
 // 2. SavedChunks: a header, each worker process with its running jobs, and the job lists of each consumer group.
-// 3. At level 1: SavedChunks with the remembered ids.
-//    At level 2: SavedExtensions with the remembered ids and all state that level 2 adds. Each starts with CommandExtension.Marker.
+// 3. At level 1: SavedChunks with the job ids that are kept for deduplication.
+//    At level 2: SavedExtensions with those ids and all state that level 2 adds. Each starts with CommandExtension.Marker.
 internal sealed partial class QueueReplicaCore
 {
     private const int TargetChunkBytes = 256 * 1024;
@@ -74,7 +71,7 @@ internal sealed partial class QueueReplicaCore
     }
 
     /// <summary>
-    /// Frees memory by dropping the jobs that are not running, because a snapshot is about to replace this replica. Returns false if the
+    /// Frees memory by dropping the waiting and delayed jobs, because a snapshot is about to replace this replica. Returns false if the
     /// queue has no jobs.
     /// </summary>
     public bool TryUnload()

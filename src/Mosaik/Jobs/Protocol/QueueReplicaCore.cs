@@ -8,10 +8,7 @@ namespace Mosaik.Jobs.Protocol;
 /// <summary>
 /// The replicated state machine of a work queue (docs/protocol/jobs.md). Each <i>consumer group</i> has its own backlog of jobs. A worker
 /// process is identified by its session id. Its heartbeat renews its lease and <i>offers</i> capacity to consumer groups.
-/// <para>One command batches all that a process has to send: its heartbeat, job results (<i>settlements</i>), new jobs, expired leases and
-/// administrative requests. Its <c>AdmissionSettings</c> are the sender's queue size limit, deduplication window and consumer groups.</para>
-/// <para>The command format has two versions, called <i>feature levels</i>. Level 1 has the basic administrative requests
-/// (<c>Operations</c>). Level 2 adds an <c>Extension</c> with further requests (<c>Controls</c>), such as cancel and pause.</para>
+/// The command format (<see cref="JobCommand"/>) has two versions, called <i>feature levels</i>.
 /// </summary>
 /// <param name="maxDueJobsPerCommand">The maximum number of delayed jobs per consumer group that become ready when one command is applied.</param>
 internal sealed partial class QueueReplicaCore(int maxDueJobsPerCommand = JobLimits.MaxBatchItems)
@@ -92,7 +89,7 @@ internal sealed partial class QueueReplicaCore(int maxDueJobsPerCommand = JobLim
 
         var results = ApplyRequests(command, sender, allGroupsExist);
 
-        // Remove idle and expired processes.
+        // Remove the processes that have left or whose leases have expired.
         if (sender is { Heartbeat.Offers: [], RunningJobs.Count: 0 })
             _processes.Remove(sender.Session); // the process has no workers and no running jobs
         foreach (var expiration in command.Expirations)
@@ -138,7 +135,7 @@ internal sealed partial class QueueReplicaCore(int maxDueJobsPerCommand = JobLim
         var hasPlaceholderToRename = _groups is [{ Name: "" }];
         if (!hasPlaceholderToRename)
         {
-            // A new group receives all job types. TypeRetentionDeadline and FormerTypes matter only when it unsubscribes from a type.
+            // A new group receives all job types.
             var policy = new GroupPolicy(Subscription.Unrestricted, TypeRetentionDeadline: null, IsPaused, FormerTypes: []);
             _groups.Add(new ConsumerGroupState(new ConsumerGroupCounters()) { Policy = policy });
         }

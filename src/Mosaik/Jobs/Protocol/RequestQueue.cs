@@ -23,8 +23,8 @@ internal sealed class RequestQueue(long maxQueueBytes, TimeSpan requestTimeout, 
 
     private const int MaxWaitingAdminRequests = 64 * JobLimits.MaxBatchItems;
 
-    // A canceled request stays in its batch as a no-op, so that the results keep their positions. The no-ops are a recurring job that is
-    // never due, the removal of a dead letter that does not exist, and JobControl.Barrier.
+    // A canceled request stays in its batch as a no-op, so that the results keep their positions. All releases ignore a recurring job that is
+    // not due, and the removal of a dead letter that does not exist. A canceled control becomes JobControl.Barrier.
     private static readonly NewJob NoOpJob = new(JobBody.Encode([]), DelayMs: 0, new ScheduleOccurrence("", "", Time: long.MaxValue));
     public static readonly QueueOperation NoOpOperation = new(Verb.Remove, Name: "", Number: -1, Definition: "");
 

@@ -93,7 +93,7 @@ internal sealed class PeerProber(NetworkDiscovery discovery, NetworkStreams stre
 
     /// <summary>
     /// Selects the peers to probe, in this order of priority: group members, peers that have stopped answering probes, connected peers, and
-    /// stream producers that a local consumer is waiting for. A peer must be in the catalog (the membership list).
+    /// stream producers that a local consumer is waiting for. An unresponsive peer thus stays selected after its connection closes.
     /// </summary>
     private void SelectPeers()
     {

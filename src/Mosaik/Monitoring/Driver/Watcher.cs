@@ -150,7 +150,7 @@ internal sealed class Watcher : IAsyncDisposable
         {
             _core.OnReport(localReport, now);
             var wallTime = _node.Links.TimeProvider.GetUtcNow();
-            var otherNodesCatalogs = _discovery.Driver.Poller?.Catalogs; // only a node that does not gossip downloads these
+            var otherNodesCatalogs = _discovery.Driver.Poller?.Catalogs; // only an observer (a read-only node) downloads these
             return _core.BuildOverview(observations, now, wallTime, otherNodesCatalogs);
         }
     }

@@ -70,7 +70,8 @@ internal sealed class AddressFinder(
                 if (results.Count > 0 || networkChanged)
                     onResults(results);
 
-                // Until the first response, retry sooner. Back off only if there were peers to ask.
+                // Until the first response, retry sooner: there may be no peers yet, or none that supports this protocol. Back off only if
+                // there were peers to ask.
                 if (results.Count > 0 || delay * 2 > QueryInterval)
                     delay = QueryInterval;
                 else if (queriedPeers.Count > 0)

@@ -16,7 +16,7 @@ namespace Mosaik.Jobs.Protocol.Schedules;
 /// </para>
 /// <para>
 /// A declarer is <i>gone</i> if it is disconnected or has missed an occurrence. This node then takes over: it stores its own rule or, if it
-/// declares none, retires the schedule. A retired schedule (<c>RetiredAt</c> is not 0) is kept but does not run.
+/// declares none, retires the schedule. A retired schedule (<c>RetiredAt</c> is not 0) does not run, but is kept in case of a rollback.
 /// </para>
 /// </remarks>
 /// <param name="localNodeHash">The hash of this node's id.</param>

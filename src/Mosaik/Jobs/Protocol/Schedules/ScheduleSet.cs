@@ -21,7 +21,7 @@ internal sealed class ScheduleSet(ImmutableSortedDictionary<string, StoredSchedu
             .Select(static schedule => KeyValuePair.Create(schedule.Name, schedule)));
 
     /// <summary>Returns whether a change needs a new record for which level 1 has no space. A run reuses the record of the previous run.</summary>
-    /// <remarks>At its limit, level 1 would evict its oldest record. The check also reserves space for the changes that are in flight.</remarks>
+    /// <remarks>At its limit, level 1 evicts its oldest record, which would lose an occurrence. Changes in flight need space too.</remarks>
     public bool ExceedsLevelOneCapacity(ScheduleChange change)
     {
         // The change enqueues a run, and the schedule has run before. A time of 0 means none.

@@ -2,9 +2,9 @@ using System.Runtime.InteropServices;
 
 namespace Mosaik.Jobs.Protocol.Schedules;
 
-/// <summary>The replicated state of a work queue's cron schedule (docs/protocol/schedules.md). Times are Unix milliseconds.</summary>
+/// <summary>The replicated state of a work queue's cron schedule (docs/protocol/schedules.md).</summary>
 /// <remarks>
-/// <para>An occurrence is a time that matches the cron expression. A schedule that is created at run time stores the job to enqueue.
+/// <para>Times are Unix milliseconds on the voters' wall clocks. A schedule that is created at run time stores the job to enqueue.
 /// A "declared" schedule is defined in application code, and one of the application's nodes records that declaration here.</para>
 /// <para>The feature level is the version of the queue's commands. Level 2 stores this record as a whole. At level 1, it is assembled from
 /// an occurrence record and a declaration record.</para>

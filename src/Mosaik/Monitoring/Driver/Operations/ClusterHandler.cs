@@ -16,8 +16,8 @@ using Mosaik.Services.Protocol;
 namespace Mosaik.Monitoring.Driver.Operations;
 
 /// <summary>
-/// Serves an operator's requests to repair or export a Raft group, one per connection (docs/protocol/cluster.md). The client needs the
-/// same group key as a joining member.
+/// Serves an operator's requests to repair or export a Raft group, one per connection (docs/protocol/cluster.md). Except to list the groups,
+/// the client needs the same group key as a joining member.
 /// <para>A history is one continuous log of a group; after a split brain, each side has its own. A request names the history that it
 /// expects, so that a request based on an outdated report is rejected.</para>
 /// </summary>

@@ -9,7 +9,7 @@ namespace Mosaik.Monitoring.Driver.Operations;
 /// <summary>
 /// Serves <c>mosaik backup restore</c> for one Raft group (docs/protocol/cluster.md#point-in-time-restore). Every request first creates a plan,
 /// which holds either the point in the backup to restore, or the reason why the group is excluded. A Restore request then rolls the group back
-/// to that point. Any other request only verifies the point and returns the plan. A refusal is the error message for the operator.
+/// to that point. Any other request only verifies the point and returns the plan.
 /// </summary>
 internal static class RestoreRequestHandler
 {

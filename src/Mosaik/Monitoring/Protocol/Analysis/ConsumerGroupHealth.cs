@@ -3,7 +3,7 @@ using Mosaik.Jobs;
 
 namespace Mosaik.Monitoring.Protocol.Analysis;
 
-/// <summary>Detects consumer groups of a work queue that do not complete their jobs. Each finding has a summary, cause, impact and fix.</summary>
+/// <summary>Detects consumer groups of a work queue that do not complete their jobs.</summary>
 internal static class ConsumerGroupHealth
 {
     public const double NearlyFullRatio = 0.9;

@@ -5,7 +5,7 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Monitoring.Protocol.Analysis;
 
-/// <summary>Formats cluster events for operators. An event is about a peer, a subject (a group or stream) or both; its reporters observed it.</summary>
+/// <summary>Formats cluster events for operators. An event is about a peer, a subject (a group or stream) or both.</summary>
 /// <param name="overview">Provides the names of nodes, groups and streams.</param>
 /// <param name="events">All recent events, which are searched for the cause of a leader change.</param>
 /// <param name="localId">The local node.</param>

@@ -4,8 +4,7 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Monitoring.Protocol.Analysis;
 
-// Health rules for settings that prevent nodes from connecting: network keys, identities, peer names, clocks and network names. Each rule
-// reads _overview (the status reports of all nodes), and adds a Problem: a level, summary, cause, impact and fix.
+// Health rules for settings that prevent nodes from connecting: network keys, identities, peer names, clocks and network names.
 //
 // Most rules start from faults, which are failed connections. fault.Node reports the failure. The other side has the address or DNS name
 // fault.Data.Target and, if known, the id fault.Data.Peer. A seed is a peer that is configured in Mosaik:Peers.

@@ -5,7 +5,6 @@ using Mosaik.Primitives;
 namespace Mosaik.Monitoring.Protocol.Analysis;
 
 // Health rules for nodes that disagree on a Raft group's definition (its types and options), and for voters that lack disks or share a zone.
-// Each rule reads _overview (the status reports of all nodes), and adds a Problem: a level, summary, cause, impact and fix.
 //
 // Example: two nodes open "stock" as Map<string, int> (the baseline), and a third opens it as Map<string, long> (an outlier). The third node
 // normally suspends its group: the group stays offline there, instead of starting a second, empty copy.
@@ -64,7 +63,7 @@ internal sealed partial class HealthAnalyzer
     private static IEnumerable<Conflict> FindConflicts(List<Definition> definitions)
     {
         var runningDefinitions = definitions.FindAll(static definition => definition.Group is not null);
-        var baseline = runningDefinitions.MaxBy(static definition => ( // compared in this order
+        var baseline = runningDefinitions.MaxBy(static definition => (
             HasVoters: definition.Group is { Voters.Count: > 0 },
             HasData: definition.Group?.CommitIndex > 0,
             NodeCount: definition.Nodes.Count,
@@ -237,7 +236,7 @@ internal sealed partial class HealthAnalyzer
 
     /// <summary>
     /// A definition of a group, and the nodes that use it. <c>Store</c> is a collection's id, or null for a custom state machine.
-    /// <c>VoterCount</c> is 0 if the group needs no quorum.
+    /// <c>VoterCount</c> is 0 if the group needs no quorum. <c>Name</c> is the id if a collection keeps its name secret.
     /// </summary>
     private sealed record Definition(string Name, string Type, StoreId? Store, int VoterCount, List<PeerId> Nodes)
     {

@@ -40,7 +40,7 @@ internal sealed partial class HealthAnalyzer
     }
 
     /// <summary>
-    /// Whether a data migration has failed on every member of a group. Such members fail their readiness checks, which halts the rolling
+    /// Whether a data migration has stopped on every member of a group. Such members fail their readiness checks, which halts the rolling
     /// update, so no more members will start.
     /// </summary>
     private bool IsHaltedByMigration(GroupView group) => group.Members.All(member => HasFinding(member.Node, "migration-stopped"));

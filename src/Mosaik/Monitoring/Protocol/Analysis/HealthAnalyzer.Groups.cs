@@ -7,11 +7,9 @@ using Mosaik.Primitives;
 namespace Mosaik.Monitoring.Protocol.Analysis;
 
 // Diagnoses Raft groups that cannot accept writes or are close to losing their quorum, for "mosaik status" and the health checks.
-// Each rule (a void Find method) reads _overview, the status reports of all nodes, and adds a Problem(level, summary, cause, impact, fix).
 // A problem "explains" the groups in its Subjects, and later rules look at the UnexplainedGroups, so that one failure is reported only once.
 // A "degraded" group is missing voters but still has its quorum. A "suspended" member rejects calls, although its node is running.
-// A member's Status is null if it has no current report. A voter has a "disk" if it stores the group in a data directory.
-// FormatGroupSentence(groups, singular, plural) returns the groups' names followed by the matching ending, or "" if there are no groups.
+// A member's Status is null if it has no current report.
 internal sealed partial class HealthAnalyzer
 {
     private const int MaxLeaderChanges = 5;

@@ -8,10 +8,7 @@ namespace Mosaik.Monitoring.Protocol.Analysis;
 // this analysis. It polls all nodes, which also probe each other, and collects the results in _overview. A node is "unresponsive" if it
 // answers neither the watcher nor the other nodes.
 //
-// Each rule (a Find method) adds at most one Problem(level, summary, cause, impact, fix), whose Subjects are the affected groups and streams.
 // A rule skips the nodes and groups that an earlier rule has "explained". A "degraded" group is missing voters but still has its quorum.
-//
-// FormatGroupSentence(groups, singular, plural) returns the groups' names followed by the matching ending, or "" if there are no groups.
 internal sealed partial class HealthAnalyzer
 {
     private const string CheckNetworkHint = "check firewalls, network policies and routes";
@@ -138,7 +135,7 @@ internal sealed partial class HealthAnalyzer
         var groupsWithoutQuorum = affectedGroups.FindAll(group => LacksQuorum(group) && group.Voters.Any(IsUnresponsive));
         var degradedGroups = affectedGroups.FindAll(IsDegraded);
         var groupsWithoutMembers = affectedGroups.FindAll(group => group.Members.All(member => IsUnresponsive(member.Node)));
-        var singleCopyGroups = affectedGroups // not stored on disk, and only one member is left
+        var singleCopyGroups = affectedGroups
             .FindAll(group => group is { Quorum: 0, IsPersisted: false } && group.Members.Count(member => !IsUnresponsive(member.Node)) == 1);
         var streamsWithoutProducer = _overview.Streams
             .Where(stream => stream is { Producers.Count: > 0, Consumers.Count: > 0 } && stream.Producers.All(IsUnresponsive)).ToList();

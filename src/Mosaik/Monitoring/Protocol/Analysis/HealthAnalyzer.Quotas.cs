@@ -20,7 +20,7 @@ internal sealed partial class HealthAnalyzer
         var (fullestNode, (usage, fix)) = fullNodes.MaxBy(static node => node.Quota.Usage.Percent);
         var groups = _overview.Groups.Where(group => IsMember(group, fullestNode)).ToList();
 
-        // Only an older release reports its working set without quotas. A current release reports both or neither.
+        // A node without quotas runs an older release only if it reports a working set. A node that does not measure its process may omit both.
         var olderReleaseNodes = _overview.Nodes
             .Where(static node => node is { Quotas: null, WorkingSetBytes: not null })
             .Select(static node => node.Id)

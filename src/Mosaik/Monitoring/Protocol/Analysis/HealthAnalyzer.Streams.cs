@@ -4,8 +4,7 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Monitoring.Protocol.Analysis;
 
-// Health rules for stream consumers that lose messages, because they are too slow or cannot deserialize them. Each rule reads _overview,
-// the state of the network at the time _overview.At, and adds a Problem(level, summary, cause, impact, fix) for each case.
+// Health rules for stream consumers that lose messages, because they are too slow or cannot deserialize them.
 internal sealed partial class HealthAnalyzer
 {
     /// <summary>A consumer that reads less than this fraction of a stream's rate is falling behind.</summary>

@@ -15,10 +15,8 @@ namespace Mosaik.Monitoring.Protocol.Details;
 /// <remarks>
 /// <para>The sections have a fixed order. Each starts with a tag byte, which lets a reader detect an omitted section. If the name, the details
 /// or the configuration is missing, all later sections are omitted too.</para>
-/// <para><c>BeginList</c> writes a list's length and returns the items to write. <c>BeginSection</c> does the same after a tag byte, and writes
-/// nothing for an empty list.</para>
 /// <para>Fields have no tags, so the order of the arguments and initializers in each Read method is the wire order. A failed read does not
-/// throw: it marks the reader as invalid. <c>ReadPeerUnchecked</c> reads a peer id without validating it as a public key.</para>
+/// throw: it marks the reader as invalid.</para>
 /// </remarks>
 internal static class DetailsCodec
 {

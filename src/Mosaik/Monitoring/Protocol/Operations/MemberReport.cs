@@ -17,7 +17,7 @@ internal sealed record MemberReport(PeerId Node, GroupId Group, MemberReportFlag
     public string Name { get; init; } = "";
 
     /// <summary>
-    /// The hashed name of a collection or work queue; zero for other groups. The group key, which a node needs to join, is derived from it.
+    /// The hashed name of a collection or work queue; zero for other groups. The group key is derived from it.
     /// </summary>
     public StoreId Store { get; init; }
 

@@ -6,8 +6,7 @@ namespace Mosaik.Monitoring.Protocol.Watching;
 
 /// <summary>
 /// Collects the recent events of a whole network, and merges the reports that several nodes (the reporters) send for the same event. An
-/// event's <c>Peer</c> is the node that it concerns, its <c>Subject</c> is the group or stream, and <c>Number</c> is a count or code. The
-/// kind <c>Silent</c> starts a peer's outage, and <c>Back</c> ends it.
+/// event's <c>Peer</c> is the node that it concerns. The kind <c>Silent</c> starts a peer's outage, and <c>Back</c> ends it.
 /// </summary>
 internal sealed class EventAggregator(PeerId localId)
 {

@@ -11,7 +11,7 @@ namespace Mosaik.Monitoring.Protocol.Watching;
 /// with the highest commit index. Statistics come from a "representative": the leader if it reports, otherwise that same member.
 /// </summary>
 /// <remarks>
-/// A sample is one report with its time of receipt. A node's <c>CurrentSample</c> is its newest sample, or null if the node is down.
+/// A sample is one report with its time of receipt. A node's <c>CurrentSample</c> is its newest sample, or null unless its state is <c>Up</c>.
 /// For each group, a sample has a status (<see cref="GroupFigures"/>), and may also have details and a configuration.
 /// Members without a current sample are listed too, because each node also advertises its groups through discovery (<c>node.Entry</c>).
 /// </remarks>

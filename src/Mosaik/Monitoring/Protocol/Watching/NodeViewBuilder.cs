@@ -32,7 +32,8 @@ internal sealed class NodeViewBuilder(DateTimeOffset epoch, TimeSpan now, IReadO
         numbers.Aggregate(0L, static (sum, number) => sum + Math.Min(number, long.MaxValue - sum));
 
     /// <summary>
-    /// Returns a function from a name and an id to a unique name. A duplicate name gets the id's prefix, and an empty name becomes the id.
+    /// Returns a function from a name and an id to a unique name. A duplicate name gets the start of the id appended, and an empty name becomes
+    /// the id.
     /// </summary>
     public static Func<string, string, string> CreateDisambiguator(IEnumerable<string> names)
     {
