@@ -108,7 +108,6 @@ public sealed partial class PeerEntry
     }
 
     /// <summary>Adds or removes ids by splicing the encoded bytes, which avoids decoding an entry that may list thousands of streams.</summary>
-    /// <remarks><paramref name="getId"/> only applies the implicit conversion to <see cref="UniqueId"/>.</remarks>
     private PeerEntry UpdateIdList<T>(PeerEntryLayout.IdSpan list, ReadOnlySpan<T> items, Func<T, UniqueId> getId, bool isAdding, DateTimeOffset now)
     {
         var bytes = _bytes.Span;

@@ -8,7 +8,7 @@ namespace Mosaik.Discovery.Protocol;
 
 // The processing before and after every input to the discovery state machine, which does no I/O but lists the required actions in Effects.
 // The catalog holds the signed entry of each known peer, and a sync exchanges catalogs with one peer. An entry is fresh until it expires.
-// Its peer is then "missing", and this node tries to reconnect. _announceCore decides when to gossip this node's own entry.
+// A missing peer has disappeared without a leave notification, and this node tries to reconnect to it.
 internal sealed partial class DiscoveryCore
 {
     private DiscoveryTime _now; // the time of the current input

@@ -14,15 +14,14 @@ namespace Mosaik.Discovery.Protocol;
 /// </summary>
 /// <remarks>
 /// <para>Each node signs a peer entry that describes it, and collects the other nodes' entries in a catalog (<see cref="CatalogStore"/>).
-/// Entries spread in two ways. A node announces its own entry by gossip (<see cref="AnnounceCore"/>). To "join" a peer is to ask it to become
-/// a gossip neighbor. Two nodes also exchange their whole catalogs in a sync (<see cref="SyncTable"/>).</para>
+/// Entries spread in two ways. A node announces its own entry by gossip (<see cref="AnnounceCore"/>).
+/// Two nodes also exchange their whole catalogs in a sync (<see cref="SyncTable"/>).</para>
 /// <para>An entry is "fresh" until it expires, and keep-alives renew it. A node that stops gracefully announces its departure. A peer that
 /// disappears without a departure is "missing", and this node tries to reconnect to it.</para>
 /// <para>The driver calls <see cref="GoOnline"/> once. After each input it performs and clears the effects, and it calls
 /// <see cref="HandleTimeout"/> no later than <see cref="GetNextTimeout"/>. Input methods open a scope with <see cref="BeginInput"/>, which
 /// stores the time in <c>_now</c> and collects the effects when it is disposed.</para>
-/// <para>The core does not verify, sign or send anything. The driver verifies entries, runs syncs and pings, and reports their results.
-/// A node without gossip neighbors is "isolated". A "Rust peer" runs the Rust implementation of this protocol.</para>
+/// <para>The core does not verify, sign or send anything. The driver verifies entries, runs syncs and pings, and reports their results.</para>
 /// </remarks>
 internal sealed partial class DiscoveryCore
 {
@@ -284,7 +283,7 @@ internal sealed partial class DiscoveryCore
 
     /// <summary>
     /// Whether to postpone the first sync with a bootstrap peer, so that a bootstrap peer that starts late is not flooded by all nodes. Syncs
-    /// from a random sample of nodes are enough, because gossip delivers the other entries. A node therefore postpones the sync only if gossip
+    /// from about 32 random nodes are enough, because gossip delivers the other entries. A node therefore postpones the sync only if gossip
     /// can deliver its own entry.
     /// </summary>
     public bool ShouldDeferSync(long syncId) =>

@@ -33,7 +33,7 @@ internal sealed partial class GroupDriver
         return leaveTask;
     }
 
-    /// <summary>Runs phases 1 and 2 of a graceful leave. Later calls wait for the same operation.</summary>
+    /// <summary>Drains the calls and hands over the vote (phases 1 and 2). Later calls wait for the same operation.</summary>
     /// <param name="timeout">The maximum time to wait for a standby voter.</param>
     public Task HandOverVoteAsync(TimeSpan timeout)
     {

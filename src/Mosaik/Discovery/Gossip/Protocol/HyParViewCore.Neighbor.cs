@@ -4,8 +4,8 @@ namespace Mosaik.Discovery.Gossip.Protocol;
 
 // Handles the Neighbor and Disconnect messages. A Neighbor message serves both as a request to become neighbors and as the reply that
 // accepts. The two look the same, so the meaning is inferred: a message from a peer in _pendingPeers, which were sent a Neighbor message,
-// is a reply. _repliedTo is the subset of those peers to which this node's own message was a reply. The active view holds the neighbors,
-// and the passive view holds spare peers. emulatesIrohGossip disables the corrections that the Rust library iroh-gossip lacks.
+// is a reply. _repliedTo is the subset of those peers to which this node's own message was a reply.
+// emulatesIrohGossip disables the corrections that the Rust library iroh-gossip lacks.
 internal sealed partial class HyParViewCore
 {
     private void OnNeighbor(PeerId sender, NeighborMessage message)

@@ -8,7 +8,6 @@ namespace Mosaik.Discovery.Gossip.Protocol;
 // node sends it a Neighbor message until the peer sends one back. If this node's message was a reply, the peer is also in _repliedTo.
 //
 // After each input, the core checks the peers passed to MarkForCleanup, and discards their state if it is no longer needed.
-// Peer data is the encoded addresses of a peer.
 // Simulations set emulatesIrohGossip to behave exactly like the Rust library iroh-gossip.
 internal sealed partial class HyParViewCore
 {

@@ -293,7 +293,7 @@ internal sealed class CatalogStore
         newVersion: entry.Version,
         storedVersion: slot?.Signed?.Version,
         _tombstones.Find(entry.Id, nowMs),
-        State.GetTimeLimits(nowMs, entry.Entry.IsRustPeer)); // the Rust implementation refreshes less often, so its entries may be older
+        State.GetTimeLimits(nowMs, entry.Entry.IsRustPeer));
 
     private long GetExpiryMs(CatalogSlot slot) =>
         slot.Signed is { } signed ? _expiryPolicy.GetExpiryMs(slot, signed) : State.GetExpiryMs(slot.Unsigned!); // not null if Signed is null

@@ -9,7 +9,7 @@ namespace Mosaik.Discovery.Protocol.Syncing;
 // - AwaitingGossip: the peer's entry has not arrived by gossip, so sync after all.
 // - Synced: sync again in one of these cases:
 //   - Resync: the connection was lost.
-//   - Refresh: gossip is not used, so all peers are synced periodically.
+//   - Refresh: gossip does not carry this node's entry, so all peers are synced periodically.
 //   - Recheck: a bootstrap peer (a configured seed node) has no entry, or a peer that disappeared is still missing.
 // Timers are never removed. Instead, a peer's TimerGeneration changes, and timers of older generations are ignored.
 internal sealed partial class SyncTable

@@ -22,7 +22,7 @@ namespace Mosaik.Discovery.Protocol.Syncing;
 /// <para>An explicit <see cref="Request"/> bypasses the queues. It can share a running sync only until that sync sends its snapshot of the
 /// catalog, which guarantees that the snapshot includes the requester's changes.</para>
 /// </remarks>
-/// <param name="random">Selects the sample of learned peers.</param>
+/// <param name="random">Selects the sample of learned peers, and adds jitter to the timers.</param>
 /// <param name="refreshInterval">The interval of refresh syncs, or null if gossip makes them unnecessary.</param>
 internal sealed partial class SyncTable(RandomSource random, TimeSpan? refreshInterval)
 {
@@ -300,7 +300,7 @@ internal sealed partial class SyncTable(RandomSource random, TimeSpan? refreshIn
     private void OnNoNewPeersFound()
     {
         if (!UsesGossip || !_learnedQueue.RecordEmptySync())
-            return; // RecordEmptySync returns true only after enough such syncs
+            return;
         foreach (var id in _learnedQueue.Discard())
         {
             if (_peers.TryGetValue(id, out var peer) && peer is { Phase: SyncPhase.Queued, HasPriority: false })

@@ -4,8 +4,7 @@ namespace Mosaik.Groups.Backups.Driver;
 
 // Reports, for each group in a backup store, the time ranges that can be restored and any damage. A restore point is a snapshot plus the
 // log entries up to some time, so each snapshot covers the range from its own time to the end of the log that follows it. A group starts a
-// new Raft log at each bootstrap, restore or recovery. The snapshots and entries of one such log form an epoch. A BackupIndex is a group's
-// table of contents. To "plan" a restore is to select the objects that it needs, which throws if any are missing.
+// new Raft log at each bootstrap, restore or recovery. The snapshots and entries of one such log form an epoch.
 internal sealed partial class BackupReader
 {
     /// <summary>Lists the restore points of all groups. The method reads only names and metadata, so it does not detect damaged data.</summary>

@@ -81,7 +81,7 @@ internal sealed class GroupRestore(GroupBackup groupBackup, RestorePlanner plann
         Suspension = LoadingSuspension;
         context.Layouts?.AddBackupLayout(point.Snapshot?.Manifest.Layout); // registers the schema with which the backup was serialized
 
-        // A rollback gives up after a failed download if the other voters are still serving. Any other restore retries indefinitely.
+        // A rollback gives up on an unreachable store if the other voters are still serving. Any other restore keeps retrying.
         var client = reader.Client with { ShouldRetry = groupBackup.Rollback.AbandonsOnDownloadFailure ? null : LogAndRetry };
         groupBackup.StartBackgroundTask(() => LoadAsync(new BackupReader(client), point, state));
     }

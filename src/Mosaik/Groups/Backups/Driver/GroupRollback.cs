@@ -47,7 +47,7 @@ internal sealed partial class GroupRollback(GroupBackup group)
             return new RollbackPlan(Point: null, "it coordinates the running processes or holds their keys");
         if (status.IsSealed)
             return new RollbackPlan(Point: null, "a migration has made it read-only");
-        if (status.History is { AwaitsFirstWrite: true, RecoveryTerm.IsZero: true }) // a zero RecoveryTerm means that the history started empty
+        if (status.History is { AwaitsFirstWrite: true, RecoveryTerm.IsZero: true }) // RecoveryTerm is zero after a bootstrap
             return new RollbackPlan(Point: null, "it has never been written");
 
         var reader = GetReader();
@@ -60,7 +60,6 @@ internal sealed partial class GroupRollback(GroupBackup group)
 
         var point = await reader.FindRestorePointAsync(group.GroupDirectory, time, cancellationToken).ConfigureAwait(false);
 
-        // An epoch is a section of the backup that one history has written.
         var isHistoryBackedUp = status.History is { } history && point?.Index.FindEpoch(history) is not null;
         Require(isHistoryBackedUp, "the backup does not contain its current history yet; try again");
         var restoresEmptyState = point?.Snapshot is null;

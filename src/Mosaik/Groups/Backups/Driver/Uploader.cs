@@ -306,7 +306,7 @@ internal sealed partial class Uploader
         return ReportAndShouldRetry(error);
     }
 
-    /// <summary>Runs an action on the group's event loop. Throws to stop the uploader if the member has left the uploaded history.</summary>
+    /// <summary>Runs an action on the group's event loop. Throws to stop the uploader if the member no longer has the uploaded history.</summary>
     private async Task RunOnLoopAsync(Action action)
     {
         var hasRun = await _groupBackup.Context.Loop.InvokeAsync(() =>

@@ -8,12 +8,8 @@ namespace Mosaik.Groups.Backups.Protocol;
 /// section of the backup, an <i>epoch</i>: for example, epoch 1 before a restore and epoch 2 after it. Times are Unix milliseconds.
 /// </summary>
 /// <remarks>
-/// The index is parsed from the names of these objects in the store:
-/// <code>
-/// index/GROUP/EPOCH/history                          the epoch's record, which identifies its history
-/// index/GROUP/EPOCH/state-INDEX-TIME-HISTORY-NONCE   the manifest of a snapshot
-/// index/GROUP/EPOCH/floor-INDEX                      the retention floor: everything before this epoch and log index has expired
-/// </code>
+/// The index is parsed from the object names below <c>index/</c> (see <see cref="BackupNames"/>). Everything before the retention floor, an
+/// epoch and a log index, has expired.
 /// </remarks>
 internal sealed class BackupIndex
 {

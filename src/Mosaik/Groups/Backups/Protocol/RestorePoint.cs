@@ -4,7 +4,7 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Groups.Backups.Protocol;
 
-/// <summary>The files in a backup store that restore one Raft group to a point in time: a snapshot, and the log files after it.</summary>
+/// <summary>The objects in a backup store that restore one Raft group to a point in time: a snapshot, and the log objects after it.</summary>
 /// <remarks>
 /// Each bootstrap, recovery or restore of a group starts a new <i>history</i>, an independent Raft log. Each history uploads to its own section
 /// of the backup, an <i>epoch</i>. A history numbers its writes with <i>revisions</i>, which count up from its start time in microseconds.
@@ -20,7 +20,7 @@ internal sealed record RestorePoint(BackupIndex Index, BackupEpoch Epoch, long T
     /// <summary>The snapshot, or null if the point precedes the group's first write.</summary>
     public (SnapshotName Name, SnapshotManifest Manifest)? Snapshot { get; init; }
 
-    /// <summary>The log files after the snapshot. The last file may contain entries after <see cref="Time"/>.</summary>
+    /// <summary>The log objects after the snapshot. The last object may contain entries after <see cref="Time"/>.</summary>
     public IReadOnlyList<LogObjectName> Logs { get; init; } = [];
 
     /// <summary>Whether the entries after this point were never uploaded, and may include writes before the requested time.</summary>

@@ -65,7 +65,6 @@ internal sealed partial class BondConnection
         if (payload.IsEmpty)
             return false;
 
-        // More Raft messages will follow one from a .NET member, so the next ping may be skipped.
         HasRaftTraffic = SupportsExtensions && payload.Span[0] == BondMessage.Raft;
         switch (payload.Span[0])
         {

@@ -128,7 +128,7 @@ internal sealed partial class BondConnection
 
     public bool IsSendQueueEmpty => _sendQueue.IsEmpty;
 
-    /// <summary>Whether the last received message was a Raft message from a .NET member. More will follow, so a ping may be skipped.</summary>
+    /// <summary>Whether the last received message was a Raft message from a .NET member. More are expected, so a ping may be skipped.</summary>
     public bool HasRaftTraffic { get; private set; }
 
     /// <summary>The close code. It is valid once the bond is closed.</summary>

@@ -14,7 +14,6 @@ internal sealed partial class BondManager
 {
     private LayoutClaim? CreateLocalLayoutClaim() => _context.Layouts is { } layouts ? CreateLayoutClaim(layouts) : null;
 
-    // The peer's claim is in the extension, the optional part of its handshake.
     private bool HasCompatibleTypes(SignedPeerEntry peer, BondExtension? extension) =>
         _context.Layouts is not { } layouts || layouts.CheckCompatibility(peer, extension, CreateLayoutClaim(layouts));
 

@@ -16,7 +16,6 @@ namespace Mosaik.Groups.Driver.Bonds;
 // - Hinted: another member has reported the peer as a member.
 //
 // A target's entry must also contain valid tickets (credentials), unless the group has no ticket validators (Options.Tickets).
-// SignedPeerEntry.Entry is an entry's content without the signature.
 internal sealed partial class BondManager
 {
     private PeerVersion? _localEntryVersion;

@@ -15,8 +15,7 @@ namespace Mosaik.Groups.Driver.Bonds;
 /// <remarks>
 /// A bond is a <see cref="Link"/> (connection) on which the group's handshake has succeeded. The dial table (<see cref="BondTableCore"/>)
 /// decides which peers to dial and which duplicate bonds to close. This class executes those decisions, called effects.
-/// <para>A peer is dialed if there is evidence that it is a member. Either the peer is <i>listed</i>: its peer entry (its signed discovery
-/// record) names the group. Or the peer is <i>hinted</i>: another member has sent that entry in a handshake or a BondFormed message.</para>
+/// <para>A peer is dialed if its peer entry lists the group, or if another member reports it as a member (a <i>hint</i>).</para>
 /// <para>A handshake between .NET nodes includes an <i>extension</i> with each side's role and capabilities. Rust nodes send none.</para>
 /// <para>All methods run on the group's event loop unless noted otherwise. Connection attempts, handshakes, and the validation of peer entries
 /// and tickets (credentials) run in background tasks. The results are posted to the loop and checked again against the current state.</para>
@@ -237,7 +236,7 @@ internal sealed partial class BondManager
         AnnounceBond(bond);
         ImportEntries(bond.PeerId, entries);
         var evidence = GetOrAddEvidence(bond.PeerId);
-        evidence.Entry ??= bond.Peer; // Peer is the signed peer entry
+        evidence.Entry ??= bond.Peer;
         EvaluatePeer(bond.PeerId, evidence, contentChanged: false);
         _observer.OnBondUp(bond);
     }
@@ -309,7 +308,7 @@ internal sealed partial class BondManager
             capabilities |= BondExtension.ReportsClock;
         return FilterExtension(new BondExtension(capabilities, _role, _context.Incarnation)
         {
-            StartId = _context.StartId, // changes at every start, whereas the incarnation changes only if the member loses its state
+            StartId = _context.StartId, // distinguishes restarts with the same stored incarnation; null if none is stored
             Profile = _observer.Profile, // the settings from which the leader chooses voters, such as the zone
             Layouts = CreateLocalLayoutClaim(), // the schemas of the group's serialized types
             History = _observer.History,

@@ -24,7 +24,7 @@ internal sealed class MemberDiscoveryCheck(GroupContext context)
     /// <summary>Returns whether the catalog lists all members. If not, the loop is woken when the result may have changed.</summary>
     public bool IsComplete(CatalogState catalog)
     {
-        // The time left for the initial peer discovery. It is null, meaning unlimited, while none of the configured peers has responded.
+        // The time left for the initial peer discovery. It is null, meaning unlimited, while peers are configured but no catalog has arrived.
         var remaining = context.Discovery.Driver.InitialSync.GetRemainingTime();
         NextDeadline = remaining > TimeSpan.Zero ? context.Now + remaining : null;
         if (remaining != TimeSpan.Zero || MayHaveRustMembers(catalog))

@@ -11,12 +11,12 @@ namespace Mosaik.Groups.Driver.Definitions;
 /// Used only on the group's event loop.
 /// </summary>
 /// <remarks>
-/// <para>Each node announces its groups in its peer entry, a gossiped record. The catalog holds the entries that this node has received.
+/// <para>Each node announces its groups through discovery.
 /// <see cref="Evaluate"/> discards the announcements of dead nodes, and lets <see cref="BootstrapCheck"/> decide from the rest.</para>
 /// <para>Gossip may be incomplete, so a positive decision is delayed until this node has synced (exchanged) catalogs with a quorum of the
 /// <i>anchor</i>: another group that already runs on the same replicas. Without an anchor, it waits for the configured peers.</para>
 /// <para>A new group starts empty, from a backup, or from <i>seed data</i>. Seed data exists if the group used to run without a quorum
-/// (<c>Safety.Available</c>). One node <i>converts</i> the data stored at that time into the new group's initial state.</para>
+/// (<c>Safety.Available</c>). One node converts the data stored at that time into the new group's initial state.</para>
 /// </remarks>
 internal sealed class BootstrapGuard(GroupContext context)
 {
@@ -54,7 +54,6 @@ internal sealed class BootstrapGuard(GroupContext context)
         var options = context.Options;
         var elapsed = context.Now - _startedAt;
 
-        // Extension holds what a .NET member has said about itself in the connection's handshake.
         var connectedVoters = bonds.All.ToArray()
             .Where(bond => bond.Extension?.Role == GroupRole.Voter && context.Safety.AllowsVoter(bond.PeerId))
             .Select(static bond => bond.PeerId).ToList();

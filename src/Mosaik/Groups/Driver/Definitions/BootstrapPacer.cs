@@ -11,7 +11,7 @@ namespace Mosaik.Groups.Driver.Definitions;
 /// </summary>
 /// <remarks>
 /// The period in which the node creates many groups is a <i>burst</i>. During a burst, a node-wide queue lets only a limited number of groups
-/// campaign at a time. A group's <i>turn</i> starts when that queue admits it. Bonds are the connections to the group's other members.
+/// campaign at a time. A group's <i>turn</i> starts when that queue admits it.
 /// </remarks>
 internal sealed class BootstrapPacer(GroupContext context)
 {
@@ -33,7 +33,7 @@ internal sealed class BootstrapPacer(GroupContext context)
     /// <summary>Returns <paramref name="decision"/>, or a decision to wait if the election must not start yet.</summary>
     public BootstrapDecision Apply(BootstrapDecision decision, BondManager bonds, TimeSpan electionDeadline)
     {
-        // The permit Refuse means that the group already exists on another node. Wait means that this node must not campaign yet.
+        // The permit Refuse means that the group's data may exist on another node or in a backup. Wait only postpones the campaign.
         var mayBootstrap = decision.Permit != BootstrapPermit.Refuse && context.Options.AllowBootstrap;
         if (mayBootstrap && context.NodeContext.Definitions.Pacing.Burst is { IsActive: true } burst)
             context.Loop.Burst = burst; // the group joins the node's burst, which also extends its election timeout

@@ -55,7 +55,7 @@ internal sealed class DefinitionRegistry(NetworkDiscovery discovery, TimeProvide
     public StartupPacing Pacing { get; } = new(discovery.Driver.Node.Id, time);
 
     /// <summary>
-    /// A running group whose quorum this node must reach before it bootstraps another group, or null. This keeps the minority side of a
+    /// An existing group whose quorum this node must reach before it bootstraps another group, or null. This keeps the minority side of a
     /// partition from bootstrapping. The candidates are the bootstrapped groups that use the <c>Replicas</c> setting; the smallest id wins.
     /// </summary>
     public GroupDriver? Anchor

@@ -4,7 +4,6 @@ using Mosaik.Primitives;
 namespace Mosaik.Groups.Driver.Definitions;
 
 /// <summary>Log messages about finding a group by its name, and about rejoining it; event ids 4200 to 4229 and 4350 to 4369.</summary>
-/// <remarks>A node suspends a group, for example, if its definition (its settings) conflicts with an existing group of that name.</remarks>
 internal static partial class DefinitionsLog
 {
     [LoggerMessage(4200, LogLevel.Information,

@@ -8,7 +8,7 @@ namespace Mosaik.Groups.Driver.Bonds.Heartbeats;
 /// Detects that the peer of a bond has failed. A bond is one group's channel to another member.
 /// </summary>
 /// <remarks>
-/// The bonds of many groups can share one connection, and one <see cref="Heartbeats.SharedHeartbeat"/> then sends the pings for all of them.
+/// The bonds of many groups can share one connection, and one <see cref="Heartbeats.SharedHeartbeat"/> then sends the heartbeats for all of them.
 /// It calls <see cref="Tick"/> on each bond's monitor, so this class has no timer.
 /// </remarks>
 internal sealed class SharedHeartbeatMonitor(GroupContext context, BondConnection bond, SharedConnection connection) : IBondHeartbeat
@@ -24,7 +24,7 @@ internal sealed class SharedHeartbeatMonitor(GroupContext context, BondConnectio
 
     public bool HasMissedHeartbeat => Volatile.Read(ref _hasMissedHeartbeat);
 
-    /// <summary>The number of consecutive intervals in which the bond has queued no message. The longest-idle bond carries the pings.</summary>
+    /// <summary>The number of consecutive intervals in which the bond has queued no message. The longest-idle bond sends heartbeats.</summary>
     public long IdleIntervalCount { get; private set; }
 
     public void Start() => _heartbeat.Add(this);
@@ -48,8 +48,8 @@ internal sealed class SharedHeartbeatMonitor(GroupContext context, BondConnectio
         var hasTimedOut = _failureDetector.CheckTimeout(now, Bond.IsReadPaused ? context.NodeContext.ToElapsedTime(Bond.LastReadTimestamp) : lastReceivedAt);
         Volatile.Write(ref _hasMissedHeartbeat, _failureDetector.MissedCount > 0);
 
-        // An idle group pauses its Raft timers and relies on this heartbeat. Wake the group if the peer has acknowledged no heartbeat for an
-        // election timeout. That timeout is extended while many groups are starting.
+        // An idle group pauses its Raft timers and relies on this heartbeat. Wake the group if the peer has not confirmed receiving this
+        // node's messages for an election timeout. That timeout is extended while many groups are starting.
         var timing = context.Options.Consensus;
         if (hasTimedOut)
             Bond.Close(CloseCode.Timeout);
