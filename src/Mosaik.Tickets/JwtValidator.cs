@@ -211,7 +211,7 @@ public sealed record JwtValidator : ITicketValidator, ITicketWarningSource
         if (!token.TryGetTime("nbf", out var notBefore) || !token.TryGetTime("exp", out var expiresAt) || !token.TryGetTime("iat", out var issuedAt))
             return "has a time claim that is not a valid number of seconds since 1970";
         var now = DateTimeOffset.FromUnixTimeSeconds(TimeProvider.GetUtcNow().ToUnixTimeSeconds());
-        // A comparison with a missing claim or an unset limit (null) is false, so that check passes.
+        // A time comparison with null (a missing claim or an unset limit) is false, so required claims are checked separately.
         if (notBefore > now)
             return FormattableString.Invariant($"is not valid before {notBefore:u} (this node's time is {now:u})");
         if (expiresAt is null && !AllowNonExpiring)

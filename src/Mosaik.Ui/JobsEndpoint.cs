@@ -9,7 +9,8 @@ namespace Mosaik.Ui;
 
 /// <summary>
 /// Serves jobs and schedules to the dashboard. A POST performs an action. A GET returns the JSON that the <c>view</c> parameter selects, or
-/// the HTML page if there is no such parameter. Reads use the local replica of the work queue, so they need no quorum and change nothing.
+/// the HTML page if there is no such parameter. Reads use the local replica of the work queue, so they need no quorum and never raise
+/// the queue's feature level (the protocol version that its members must support).
 /// </summary>
 internal static class JobsEndpoint
 {

@@ -56,7 +56,7 @@ internal sealed class DatagramBuilder(
                 state.Level == EncryptionLevel.Initial ? handshake.Token : default, LengthSize, number, numberLength);
         // The header writer always writes version 1. A client that tests version negotiation starts with another version.
         if (!isApplication && handshake.IsClient && version != PacketHeader.Version1)
-            BinaryPrimitives.WriteUInt32BigEndian(remaining[1..], version); // overwrites the long header's Version field
+            BinaryPrimitives.WriteUInt32BigEndian(remaining[1..], version);
         payload = remaining[packet.Layout.HeaderLength..^PacketProtection.TagLength];
         return true;
     }

@@ -94,9 +94,9 @@ internal sealed class PathAddressManager(
         // Packets from the previous address may still be in flight. A client accepts them only shortly after its migration.
         if (migration.IsPreviousAddress(packet.Address) && (!isClient || migration.HasJustMigrated(now)))
             return true;
-        // The address is unknown. A client decrypts the packet only to detect a changed server address (see ShouldProcess).
-        // A server processes the packet, because a client that uses the Rust library iroh sends copies of its first packets from several
-        // addresses. The server does not count these copies toward the allowance or reply to their source.
+        // The address is unknown. A client decrypts the packet to detect a NAT traversal probe or a changed server address (ShouldProcess).
+        // A server processes the packet, because the client may have migrated. An iroh (Rust) client also sends copies of its first packets
+        // from several addresses. The server does not count these copies toward the allowance or reply to their source.
         packet.IsFromUnknownAddress = isClient;
         return (!isClient || _isMigrationAllowed) && _unknownAddressLimiter.TryAcquire(now);
     }

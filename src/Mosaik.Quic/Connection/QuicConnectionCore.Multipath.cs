@@ -10,8 +10,6 @@ namespace Mosaik.Quic.Connection;
 // Multipath support. One active path carries all data, and _ids, _addresses and _builder belong to that path. The other open paths are on
 // standby: they carry only ACKs, path validation and keep-alives. This file builds their packets, runs their timers and sends
 // hole-punching probes. PathManager decides which paths to use. It has one slot per path id, which holds a path while that path is open.
-// A Poll method builds a datagram if one is due, and returns whether it did. An off-path datagram goes to an address other than the path's
-// current address.
 internal sealed partial class QuicConnectionCore
 {
     private PathManager? _multipath;    // set when the handshake completes, if multipath was negotiated

@@ -11,6 +11,7 @@ namespace Mosaik.Quic.Connection;
 // 2. An "off-path" datagram, which validates another address of the peer. A path can migrate between addresses (_addresses).
 // 3. An MTU probe.
 // 4. A batch for the current address: datagrams (segments) that go to the socket together. All but the last have the same size.
+// One ACK covers everything received since the last poll.
 internal sealed partial class QuicConnectionCore
 {
     /// <summary>The maximum padding that is added to give a datagram the same size as the other datagrams in its batch.</summary>
@@ -81,7 +82,7 @@ internal sealed partial class QuicConnectionCore
     private bool PollBatch(TimeSpan now, Span<byte> buffer, out Transmit transmit)
     {
         var path = _addresses.Current;
-        // After a probe timeout (PTO, the retransmission timeout), use the minimum size, in case the path MTU has decreased.
+        // After a probe timeout (PTO), use the minimum size, in case the path MTU has decreased.
         var segmentSize = _loss.ProbeTimeoutCount == 0 ? path.MaxDatagramSize : PathState.MinDatagramSize;
         var limit = Math.Min(buffer.Length, Transmit.MaxBytes);
         var pacingBudget = path.Pacer.GetBudget(now, _loss.Rtt.Smoothed, _loss.Congestion.Window, segmentSize, _loss.Congestion.PacingRate);

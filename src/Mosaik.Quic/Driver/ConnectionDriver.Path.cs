@@ -3,9 +3,7 @@ using Mosaik.Quic.Paths;
 
 namespace Mosaik.Quic.Driver;
 
-// Path operations: migration, detection of an unresponsive path, and discovery of our public address. Core is the connection's state
-// machine, and Driver is the endpoint's driver, which runs the event loop (a turn is one run of that loop). Each call posts an operation to
-// the loop. The operation completes immediately, or waits for an event from Core.
+// Path operations: migration, detection of an unresponsive path, and discovery of our public address.
 internal sealed partial class ConnectionDriver
 {
     private readonly List<WaitUnresponsiveOperation> _unresponsiveWaiters = [];

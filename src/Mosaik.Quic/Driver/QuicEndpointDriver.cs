@@ -16,8 +16,7 @@ namespace Mosaik.Quic.Driver;
 /// </summary>
 /// <remarks>
 /// Public members are thread-safe, except for members whose comment says that they require the <see cref="DriverLock"/>. A turn is one
-/// iteration of the event loop. Normally a shared socket serves all peers. A dedicated socket serves one outgoing connection. A side socket
-/// serves one remote address, whose packets the local NAT forwards only to that socket's port.
+/// iteration of the event loop. <see cref="EndpointSockets"/> describes the shared, side and dedicated sockets.
 /// </remarks>
 internal sealed class QuicEndpointDriver : IEventLoopSteps
 {

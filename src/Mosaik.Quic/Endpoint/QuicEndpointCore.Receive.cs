@@ -9,7 +9,7 @@ namespace Mosaik.Quic.Endpoint;
 
 // Routes each received datagram to a connection by its destination connection id. If the id is unknown, an Initial packet may start a new
 // connection: HandleFirstInitial checks the endpoint's limits, validates the client's address, test-decrypts the packet, and only then
-// creates the connection. The TryQueue methods reply to a datagram without creating a connection.
+// creates the connection.
 internal sealed partial class QuicEndpointCore
 {
     /// <summary>The minimum destination id length in a client's first Initial packet (RFC 9000 §7.2).</summary>

@@ -2,8 +2,8 @@ using Mosaik.Quic.Congestion;
 
 namespace Mosaik.Quic.Recovery;
 
-// One timer serves two purposes (RFC 9002 §6.1.2, §6.2). If a packet is about to reach the time threshold for loss, the timer declares it
-// lost. Otherwise the timer is the probe timeout: it requeues the oldest unacknowledged frames, and doubles each time it expires.
+// One timer serves two purposes (RFC 9002 §6.1.2, §6.2). If a packet is outstanding although a later one was acknowledged, the timer declares
+// it lost at the time threshold. Otherwise it is the probe timeout, which requeues the oldest unacknowledged frames and then doubles.
 internal sealed partial class LossDetector
 {
     private TimeSpan ApplyBackoff(TimeSpan period) =>

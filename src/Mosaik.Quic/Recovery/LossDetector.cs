@@ -13,6 +13,7 @@ namespace Mosaik.Quic.Recovery;
 /// doubles each time it expires. A client keeps the probe timer running until the server has validated the client's address, because the
 /// anti-amplification limit may be blocking the server. ACKs and losses are reported to the <see cref="CongestionController"/> and the
 /// <see cref="ISentFrameHandler"/>. Adaptive reordering thresholds are not implemented.</para>
+/// <para>An ACK resets the probe backoff only after the peer has validated our address. Discarding a packet number space always resets it.</para>
 /// <para>Call <see cref="OnPacketSent"/> for each packet. For each ACK frame, call <see cref="BeginAck"/>, <see cref="ProcessAckRange"/> per
 /// range, then <see cref="EndAck"/>, and close the connection on any error. Call <see cref="OnTimeout"/> at <see cref="NextTimeout"/>.</para>
 /// </remarks>

@@ -4,7 +4,7 @@ using Mosaik.Quic.Crypto;
 
 namespace Mosaik.Quic.Tls;
 
-// Validates a ClientHello, negotiates the parameters, and responds. Every check rejects the hello by calling Fail, which records the alert
+// Validates a ClientHello, negotiates the parameters, and responds. A failed check rejects the hello by calling Fail, which records the alert
 // and returns false. See docs/protocol/quic.md#refused-handshakes.
 internal sealed partial class TlsServerHandshake
 {

@@ -23,7 +23,6 @@ internal ref struct FrameReader
 
     // The frame being read. It is a field, because ref safety rules prevent an out parameter.
     // Frame is a union: Field1 to Field3, Data and ExtraData depend on the frame type, and callers read them through named properties.
-    // CountOrOffset holds the number of padding bytes or ACK ranges, or else the offset of Data in the payload.
     private Frame _frame;
 
     public FrameReader(ReadOnlySpan<byte> payload, PacketType packetType, bool receiverIsServer, FrameExtensions extensions = default)

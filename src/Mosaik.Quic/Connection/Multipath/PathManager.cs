@@ -7,7 +7,7 @@ namespace Mosaik.Quic.Connection.Multipath;
 
 /// <summary>
 /// The multipath policy: opens and abandons paths and selects the active path (docs/protocol/paths.md). A multipath connection starts on a
-/// relayed path, and this class moves it to a direct path when hole punching finds one.
+/// relayed path, and this class moves it to a direct path when hole punching finds one. Created only if both sides negotiated multipath.
 /// </summary>
 /// <remarks>
 /// <para>Hole punching sends <em>probes</em> (PATH_CHALLENGE frames) to the peer's candidate addresses. A path is <em>validated</em> once
@@ -134,7 +134,7 @@ internal sealed class PathManager(
         }
         else if (!isClient)
         {
-            scheduler.Prober.Stop(address); // the hole is punched, and opening the path is up to the client
+            scheduler.Prober.Stop(address); // only the client opens paths
         }
         else if (_reachableAddress is null || address == scheduler.MigrationTarget)
         {

@@ -10,6 +10,7 @@ namespace Mosaik.Quic.Driver.Sockets;
 /// thread waits by polling instead of blocking (<see cref="AdaptivePolling"/>).</para>
 /// <para>A continuation is user code and may block this thread. The <see cref="ReceiveSupervisor"/> then starts a replacement thread, which
 /// takes over the socket and the buffers.</para>
+/// <para>If an error stops the loop while the socket is open, the <see cref="IDatagramReceiver"/> is notified.</para>
 /// </remarks>
 internal sealed class ReceiveLoop : IDisposable
 {

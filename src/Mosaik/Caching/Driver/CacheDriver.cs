@@ -22,7 +22,7 @@ namespace Mosaik.Caching.Driver;
 /// values that may be stale, and <i>refills</i> its cache by copying the entries of other nodes.</para>
 /// <para>Three loops run until the cache closes: one receives messages, one sends them, and one handles timeouts. The <i>catalog</i> is the
 /// node's gossiped list of peers, and shows which peers have this cache open. Such a peer becomes a <i>member</i> once cache messages flow
-/// in both directions. The <i>warm-up</i> ends when a new cache has found all members and finished its first refill.</para>
+/// in both directions. The <i>warm-up</i> ends when a new cache has found all members and finished any refill, or times out.</para>
 /// <para>Callers invoke the core directly under <c>_lock</c>, so that a write is immediately visible to reads. A cache hit takes no lock.
 /// Acquire <c>_sendLock</c> before <c>_lock</c>.</para>
 /// </remarks>

@@ -6,7 +6,6 @@ using Mosaik.Primitives;
 namespace Mosaik.Caching.Driver;
 
 /// <summary>The <c>mosaik.collections.cache.*</c> metrics of one cache.</summary>
-/// <remarks>A guarded instrument ignores exceptions from metric listeners. The format "S" prints an id in short form.</remarks>
 internal sealed class CacheMetrics
 {
     private readonly GuardedGauge _size, _bytes, _members;

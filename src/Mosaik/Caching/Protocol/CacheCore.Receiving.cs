@@ -170,7 +170,7 @@ internal sealed partial class CacheCore
 
     private void HandleRequests(RemoteWriter sender, CacheMessage message)
     {
-        // Requests that exceed the queue's limits are ignored. All queued keys together may be about as large as one value.
+        // Requests that exceed the queue's limits are ignored. All queued keys together may be about as large as the largest value.
         foreach (var lookup in message.LookupRequests)
         {
             if (_lookupRequestCount < CacheSettings.MaxPendingCount && _lookupRequestBytes < CacheSettings.MaxValueBytes)

@@ -210,7 +210,7 @@ internal sealed partial class CacheCore
                 // For a large value, send only the key and version now, which invalidates the old value. The new value follows in chunks.
                 if (includesValue && entry.Value?.Length > _settings.ChunkBytes && _writers.AllSupportExtensions)
                 {
-                    // A new write waits until its chunks are transferred. Nothing waits for a resend, which the sequence number 0 indicates.
+                    // An awaited write waits until its chunks are transferred. Nothing waits for a resend, which the sequence number 0 indicates.
                     var isSentInChunks = _chunkSender.TryAdd(recipient: null, entry, writeSequence: isResend ? 0 : sequenceNumber);
                     includesValue = !isSentInChunks;
                 }

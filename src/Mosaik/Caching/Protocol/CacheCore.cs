@@ -15,6 +15,8 @@ namespace Mosaik.Caching.Protocol;
 /// invalidates those values and refills its cache by copying the entries of other nodes.</para>
 /// <para>An eviction, a removal by prefix or a skip leaves no entry to compare versions with. Each is therefore reported to
 /// <see cref="RemoteWriterSet.OnWriteDropped"/>, so that a lagging node cannot bring back an older value.</para>
+/// <para>Invariant: once a node has applied or skipped a write, its value for that key is at least as new as the write, or is marked as possibly
+/// stale. A receiver can therefore use the sender's watermarks to decide whether to trust the sender's values.</para>
 /// </remarks>
 internal sealed partial class CacheCore
 {

@@ -138,7 +138,7 @@ internal sealed class CacheTable
             if (entry.Version.Timestamp < tombstoneCutoff)
                 Drop(entry);
             else
-                Put(new CacheEntry(entry.Key, entry.Version, null), entry, now); // an entry without a value is a tombstone
+                Put(new CacheEntry(entry.Key, entry.Version, null), entry, now); // a tombstone
         }
     }
 

@@ -145,7 +145,7 @@ internal static class CacheWire
 
     private static void WriteExtension(ref CacheFieldWriter output, CacheMessage message)
     {
-        output.WriteFlag(message.OmitsWatermarks); // WriterStatuses lists only the recipient
+        output.WriteFlag(message.OmitsWatermarks); // WriterStatuses lists at most the recipient
         output.WriteFlag(message.IsTransferring); // the sender is sending large values in chunks
         output.WriteFlag(message.RecipientId != 0); // 0 for a broadcast
         if (message.RecipientId != 0)

@@ -6,7 +6,7 @@ namespace Mosaik.Caching.Protocol;
 /// Reassembles large values from the chunks that <see cref="ChunkSender"/> sends. It buffers at most one value per sender. If a chunk is
 /// lost, the value is discarded, and the next read of its key fetches it from the other nodes.
 /// </summary>
-/// <param name="localWriterId">The id with which the local cache instance marks its writes. Messages addressed to other ids are ignored.</param>
+/// <param name="localWriterId">The id of the local cache instance. Messages addressed to other ids are ignored.</param>
 /// <param name="maxValueBytes">The maximum size of a value. Larger values are ignored.</param>
 internal sealed class ChunkAssembler(ulong localWriterId, int maxValueBytes)
 {

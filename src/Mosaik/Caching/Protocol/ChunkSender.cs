@@ -5,7 +5,7 @@ namespace Mosaik.Caching.Protocol;
 /// never have to wait for a whole value to be sent.
 /// </summary>
 /// <remarks>
-/// The recipients are the instances of this cache on other nodes. Each instance can also write, hence the name <see cref="RemoteWriter"/>.
+/// The recipients are the instances of this cache on other nodes.
 /// A recipient must acknowledge chunks if it is connected in both directions (<c>IsMember</c>) and supports chunks (<c>SupportsExtensions</c>).
 /// </remarks>
 internal sealed class ChunkSender(CacheSettings settings, CacheTable table, RemoteWriterSet writers)

@@ -3,9 +3,9 @@ using Mosaik.Collections.Protocol;
 namespace Mosaik.Caching.Protocol;
 
 /// <summary>
-/// Asks other nodes for a value after a local cache miss, and lets only one node compute a missing value (stampede protection).
-/// <para>Each node's copy of the cache is called a <i>writer</i>. A lookup waits only for <i>members</i>: the writers with which this node
-/// currently exchanges messages in both directions.</para>
+/// Asks other nodes for a value after a local cache miss, and lets only one node compute a missing value (stampede protection, using the
+/// Ricart-Agrawala algorithm).
+/// <para>A lookup waits only for <i>members</i>: the nodes with which this node currently exchanges messages in both directions.</para>
 /// <para>A lookup is either a plain read or a <i>claim</i>: a timestamped request to run the value factory. Each member sends the value,
 /// declines (it has no value), or responds "busy" (it is computing the value or has an earlier claim). Once all members have declined, a read
 /// is a miss, and a claim starts computing. A computation is <i>superseded</i> if its key may have been written in the meantime.</para>

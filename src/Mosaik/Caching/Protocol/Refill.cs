@@ -7,7 +7,7 @@ namespace Mosaik.Caching.Protocol;
 /// </summary>
 /// <remarks>
 /// A <see cref="RemoteWriter"/> stands for the cache on another node, and is a member while messages flow both ways. Only valid values, which
-/// no missed write can have changed, are counted and copied. A tick is one period of the cache's timer.
+/// no missed write can have changed, are counted and copied.
 /// </remarks>
 internal sealed class Refill(CacheSettings settings, RemoteWriterSet writers, CacheTable table)
 {

@@ -4,7 +4,7 @@ namespace Mosaik.Caching.Protocol;
 /// The sending side of a <see cref="Refill"/>, in which another node copies all values of this cache. The recipient requests the values in
 /// pages, numbered from 0. Each copy covers the keys that existed when its first page was sent.
 /// </summary>
-/// <remarks>A <see cref="RemoteWriter"/> stands for the cache on another node. A tick is one period of the cache's timer.</remarks>
+/// <remarks>A <see cref="RemoteWriter"/> stands for the cache on another node.</remarks>
 internal sealed class RefillServer(CacheSettings settings, CacheTable table, ChunkSender chunkSender)
 {
     /// <summary>The maximum number of concurrent copies. Further requests are ignored, and their senders retry.</summary>

@@ -8,8 +8,6 @@ namespace Mosaik.Caching.Protocol;
 /// and its known watermark is 7. A node's messages carry a <i>status</i> per writer, which reports the known watermark.
 /// </summary>
 /// <remarks>
-/// <para>A writer is either connected or disconnected. A disconnected writer may still be running, unless it <i>has left</i>, which means
-/// that it is known to have closed its cache.</para>
 /// <para>This class also keeps outdated values from coming back. A write is <i>dropped</i> when this node stores neither its value nor a
 /// tombstone for it, for example after an eviction. The write itself is not lost, but this node can no longer compare versions with it.</para>
 /// <para>Suppose A removes a key, B misses the removal, and this node evicts the tombstone. If B now sends its old value, nothing here shows
@@ -56,6 +54,7 @@ internal sealed class RemoteWriterSet(ulong localWriterId)
     public bool AllSupportExtensions => _writers.TrueForAll(static w => w.SupportsExtensions || !IsConnected(w));
 
     /// <summary>Marks the writers on the selected nodes as disconnected, and returns whether any of them was connected.</summary>
+    /// <remarks><paramref name="hasLeft"/> means that they are known to have closed their caches.</remarks>
     public bool Disconnect(Func<PeerId, bool> isSelectedNode, bool hasLeft)
     {
         var wasAnyConnected = false;

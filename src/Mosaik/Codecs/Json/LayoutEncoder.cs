@@ -58,7 +58,7 @@ internal sealed class LayoutEncoder(Layout layout, bool allowsRemovedMembers = f
 
         var value = unchecked((ulong)number);
         var isKnown = node.Kind == NodeKind.Enum
-            ? value == 0 || node.Members.Any(member => member.Tag == value) // 0 is the value of an uninitialized field
+            ? value == 0 || node.Members.Any(member => member.Tag == value)
             : (value & ~node.Members.Aggregate(0UL, static (mask, bit) => mask | bit.Tag)) == 0;
         return isKnown ? value : throw new FormatException($"{node.Name} has no value {text}");
     }

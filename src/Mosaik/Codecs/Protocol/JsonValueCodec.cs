@@ -14,7 +14,6 @@ namespace Mosaik.Codecs.Protocol;
 /// <remarks>
 /// <para>The <i>round-trip JSON</i> is a stored value, decoded and serialized again. A <see cref="JsonView"/> finds the unknown properties,
 /// which are missing from it. JSON that this version has just serialized serves as its own round-trip JSON.</para>
-/// <para>A read contract is the serializer's metadata for the value type. The underlying contract unwraps a nullable value type.</para>
 /// </remarks>
 internal sealed class JsonValueCodec<T>(DatumFormat format, JsonDatumCodec<T> codec, StoreId store) : ValueCodec<T>(format, store)
 {
