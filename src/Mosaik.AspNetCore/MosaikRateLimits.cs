@@ -137,7 +137,7 @@ public sealed partial class MosaikRateLimits
             _recentLimiters.Clear();
         _recentLimiters[bucket] = limiter;
 
-        // Other policies differ in their factory. Only the thread that replaces the first factory with null logs the warning.
+        // A different factory indicates another policy. Only the thread that replaces the first factory with null logs the warning.
         if (!_factories.TryGetValue(limit, out var firstFactory) && _factories.Count < MaxTrackedLimits)
             firstFactory = _factories.GetOrAdd(limit, optionsFactory);
         var isFromAnotherPolicy = firstFactory != optionsFactory || hasDuplicate;

@@ -23,7 +23,6 @@ namespace Mosaik.DistributedLock;
 public sealed class MosaikLockProvider
     : IDistributedLockProvider, IDistributedSemaphoreProvider, IDistributedReaderWriterLockProvider, IAsyncDisposable, IDisposable
 {
-    // PartitionHazard completes the error message "both sides of a network partition could ...".
     private static readonly DataType LockDataType = new("lock-group") { PartitionHazard = "grant the same lock", UsesLeaderTimestamps = true };
 
     private readonly ServiceRegistry _services; // the node's open replicated data types, which it shares by reference counting

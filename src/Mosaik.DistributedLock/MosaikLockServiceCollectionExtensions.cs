@@ -42,7 +42,7 @@ public static class MosaikLockServiceCollectionExtensions
             return new MosaikLockProvider(network, options, provider.GetService<ILogger<MosaikLockProvider>>());
         });
 
-        // Tell the node in advance that it will join a Raft group, because the provider joins only after the node has started.
+        // The provider joins its group only after the node has started. This marker lets AddMosaikCluster check the settings beforehand.
         services.AddSingleton(static provider => new GroupInUse(provider.GetRequiredService<IOptions<MosaikLockOptions>>().Value.NodeKey));
         services.AddSingleton<IDistributedLockProvider>(static provider => provider.GetRequiredService<MosaikLockProvider>());
 

@@ -85,7 +85,6 @@ public sealed partial class MosaikBuilder
         Add(kind, name, starter => open(starter.Network.Collections, StoreId.From(name), ReadCollectionOptions(starter, name, configure)));
 
     /// <summary>Reads a collection's options from the configuration, and then applies <paramref name="configure"/>.</summary>
-    /// <remarks><paramref name="starter"/> starts the host's node, and supplies its configuration section and options.</remarks>
     internal static CollectionOptions ReadCollectionOptions(NodeStarter starter, string name, Func<CollectionOptions, CollectionOptions>? configure)
     {
         var section = starter.Section.GetSection("Collections").GetSection(name);

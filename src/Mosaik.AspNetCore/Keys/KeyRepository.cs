@@ -278,7 +278,7 @@ internal sealed partial class KeyRepository(IServiceProvider provider, string na
 
     /// <summary>
     /// Waits for the map's keys and returns whether there are any. Returns false immediately if too few replicas have opened the map,
-    /// so that the warning about missing keys is not delayed.
+    /// because users are already being signed out and the warning must not wait.
     /// </summary>
     private async Task<bool> TryWaitForKeysAsync()
     {

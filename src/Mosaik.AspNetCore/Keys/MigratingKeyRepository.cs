@@ -41,7 +41,7 @@ internal sealed partial class MigratingKeyRepository(IXmlRepository previousRepo
     public void StoreElement(XElement element, string friendlyName)
     {
         previousRepository.StoreElement(element, friendlyName);
-        replicatedRepository.Import([element], areNew: true); // a new element is not logged as migrated
+        replicatedRepository.Import([element], areNew: true);
         replicatedRepository.NotifyChanged();
     }
 

@@ -28,7 +28,7 @@ internal sealed partial class Backplane
     }
 
     /// <summary>Asks the owner of a client connection to perform an operation. The connection id is the message's first target.</summary>
-    /// <returns>False if no reachable server hosts the connection.</returns>
+    /// <returns>False if no reachable server hosts the connection. A server that could not be asked is logged.</returns>
     /// <exception cref="TimeoutException">The outcome is unknown, because a possible owner does not respond.</exception>
     public async Task<bool> SendRequestAsync(RemoteRequest request, HubDatum message, CancellationToken cancellationToken)
     {

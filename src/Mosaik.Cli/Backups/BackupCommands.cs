@@ -34,7 +34,7 @@ internal static class BackupCommands
         var command = new Command(name, description) { Url, NodeOptions.Json };
         Key.AddTo(command);
         PreviousKey.AddTo(command);
-        command.SetAction((parseResult, cancellation) => // Ctrl+C reports "interrupted before the backup was read"
+        command.SetAction((parseResult, cancellation) =>
             GroupCommands.RunAsync("the backup was read", () => RunAsync(parseResult, verifiesData, cancellation)));
         return command;
     }

@@ -57,7 +57,7 @@ internal static class ClusterRecoverCommand
     private static bool HasLeader(MemberReport[] members) =>
         MemberReport.GetMembersWithData(members).Exists(static member => member.HasFlag(MemberReportFlags.HasLeader));
 
-    // A group is skipped if its plan allows no recovery, or if this session lacks the credentials to change it (FindBlocker).
+    // A group is skipped if its plan allows no recovery, a credential is missing, or a running member does not respond.
     private static async Task<List<GroupRecovery>> PlanAsync(ClusterSession session, CancellationToken cancellation) =>
     [
         .. from members in await session.QueryMembersAsync(session.Context.ParseResult.GetValue(ClusterCommands.Group), cancellation)

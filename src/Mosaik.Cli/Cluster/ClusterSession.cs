@@ -11,7 +11,7 @@ using Mosaik.Primitives;
 namespace Mosaik.Cli.Cluster;
 
 /// <summary>
-/// Finds the running nodes of a network and queries their Raft groups, for the <c>mosaik cluster</c> commands that inspect and repair them.
+/// Finds the running nodes of a network and queries their quorum-based groups, for the commands that repair, restore or export them.
 /// </summary>
 /// <remarks>Changing a protected group needs a credential: the secret for a collection, or the group key for any other group.</remarks>
 internal sealed class ClusterSession(CommandContext context, TimeSpan defaultTimeout, UniqueId? collectionSecret, GroupKey? groupKey) : IAsyncDisposable

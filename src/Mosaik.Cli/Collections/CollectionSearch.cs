@@ -94,7 +94,7 @@ internal sealed class CollectionSearch(CommandContext commandContext, string nam
     private CollectionShape EnsureSupported(CollectionShape shape, Catalog catalog, GroupId id)
     {
         // The CLI's node holds a replica of the collection, so it must sort and compare values exactly as the other members do.
-        // It cannot do that for application-defined types (RawType).
+        // It cannot do that for a type that it knows only by name (RawType).
         if (shape.Kind == CollectionKind.PriorityQueue && shape.Types[0] is RawType priority)
             throw new ToolException($"the priorities of the queue '{name}' are of type {priority.Name}; only string, bool and integer priorities are supported");
         if (!shape.HasOnlyBuiltInTypes

@@ -22,7 +22,7 @@ internal sealed record CollectionShape(DataType Kind, TextType[] Types)
     /// <summary>The type names that are used to derive the collection's id.</summary>
     public string[] WireNames => Array.ConvertAll(Types, static type => type.WireName);
 
-    public bool HasOnlyBuiltInTypes => !Array.Exists(Types, static type => type is RawType); // a RawType is defined by the application
+    public bool HasOnlyBuiltInTypes => !Array.Exists(Types, static type => type is RawType); // a RawType is any type that is not built into the CLI
 
     /// <summary>Returns the collection kind for a CLI command name, such as "map".</summary>
     public static DataType GetKind(string command) => command == "queue" ? CollectionKind.PriorityQueue : Kinds.First(kind => kind.Name == command);

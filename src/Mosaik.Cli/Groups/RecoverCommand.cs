@@ -21,7 +21,7 @@ internal static class RecoverCommand
         {
             GroupCommands.Group, GroupCommands.DataDirectory, ClusterCommands.Yes,
         };
-        command.SetAction(static (parseResult, cancellation) => // Ctrl+C reports "interrupted before anything was changed"
+        command.SetAction(static (parseResult, cancellation) =>
             GroupCommands.RunAsync("anything was changed", () => RunAsync(parseResult, cancellation)));
         return command;
     }

@@ -75,7 +75,7 @@ internal static partial class JobsCommand
     }
 
     // The replica has just caught up with the leader, so a local read is current. A query to the leader is avoided, because it would
-    // upgrade the queue to a protocol version that all members must then support.
+    // raise the queue's feature level (the version of the state machine that all members must support).
     private static JobStatus GetRequiredJob(JobDriver queue, string id) => queue.Read(replica => JobQueries.FindStatus(replica, id))
         ?? throw new ToolException(
             $"the work queue '{queue.Name}' has no job with the id '{id}'; a finished job is kept only for the DeduplicationWindow");

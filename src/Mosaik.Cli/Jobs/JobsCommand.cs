@@ -134,7 +134,7 @@ internal static partial class JobsCommand
         try
         {
             // If the queue has a secret, its members do not announce the job type, so assume JSON. The user has specified no type
-            // (isExplicit is empty), so any announced type is accepted.
+            // (isTypeSpecified is empty), so any announced type is accepted.
             var assumedShape = new CollectionShape(QueueType.Instance, [new RawType(DatumFormat.Json().WireName ?? "")]);
             var (shape, safety) = await new CollectionSearch(context, name, assumedShape, isTypeSpecified: []) { Secret = secret }.FindAsync(timeout.Token);
             var options = new WorkQueueOptions { Safety = safety, Secret = secret, Role = GroupRole.Learner, IsStored = false };

@@ -16,7 +16,7 @@ internal static class OverviewRenderer
 {
     private const string Unknown = "-";
 
-    /// <summary>Renders the lines that fit. Without a screen state, shows all tables with unhealthy rows first.</summary>
+    /// <summary>Renders the lines that fit, and a count of omitted rows. Without a screen state, shows all tables, unhealthy rows first.</summary>
     public static IReadOnlyList<string> RenderLines(
         NetworkOverview overview, int width = int.MaxValue, int height = int.MaxValue, ScreenState? screen = null)
     {

@@ -4,10 +4,10 @@ namespace Mosaik.DistributedLock.Protocol;
 // A Claim is the local state of one acquire call, and its request number identifies it in the table. _unsentRequests has the numbers of
 // the claims whose acquire or release must still be sent.
 //
-// A claim is abandoned when its caller times out. If the table still grants it the lock, the grant is wasted: the lock is blocked until the
+// A claim is abandoned when its caller stops waiting. If the table still grants the lock, the grant is wasted: the lock is blocked until the
 // release is committed. Under overload, every waiter could time out just before its turn. A wasted grant therefore marks the lock as
 // congested. For a congested lock, the session sends only a few new waiters, and gives them the queue positions of abandoned claims.
-// The table itself does not do this, because its rules must stay the same as in older releases (docs/protocol/locks.md#overload).
+// The table itself does not do this, because changing its rules would prevent rolling back an upgrade (docs/protocol/locks.md#overload).
 internal sealed partial class LockSessionCore
 {
     private const int MaxBatchSize = 1024;

@@ -7,7 +7,7 @@ namespace Mosaik.DistributedLock.Protocol;
 /// <summary>
 /// The replicated state machine of the locks: the holder and the waiters of each lock. Every request belongs to a session, which represents
 /// one process and has a lease. The table has no timers. A process that sees another session's lease lapse submits an Expire command. Every
-/// other command renews its own session's lease.
+/// other command renews its own session's lease. Only the fencing tokens depend on a clock.
 /// </summary>
 /// <param name="observer">Notifies the local process of grants, dropped requests and lease changes.</param>
 /// <param name="capacity">The maximum number of requests.</param>

@@ -15,8 +15,8 @@ namespace Mosaik.EntityFrameworkCore.Driver;
 /// (<see cref="ReadAsync"/>), enqueues it in a work queue, and acknowledges it, which deletes the rows.
 /// </summary>
 /// <remarks>
-/// <para>Each job row has an <i>address</i> that names its destination: the queue's name, the queue's id and a suffix of the cluster's id.
-/// The address is stored in the column Queue.</para>
+/// <para>Each job row has an <i>address</i> that names its destination: the queue's name, a prefix of its id and a suffix of the cluster's id.
+/// The address is stored in the column Queue, and passed in string parameters named <c>queue</c>.</para>
 /// <para>A second table has one <i>cursor</i> per address: a random id of this outbox (column Source) and a token that identifies the last
 /// acknowledged batch. Acknowledging is a compare-and-swap on the cursor, so only one of several concurrent forwarders succeeds.</para>
 /// <para>Rows are EF Core property bags. <see cref="OutboxSchema"/> defines their column names, as in <c>row[Queue]</c>.</para>
@@ -81,7 +81,7 @@ internal sealed class SqlOutboxStore(IServiceProvider provider, Type contextType
         .GroupBy(row => (string)row[Queue]).Select(rows => new { rows.Key, Oldest = rows.Min(row => (long)row[CreatedAt]) })
         .ToDictionaryAsync(static queue => queue.Key, static queue => queue.Oldest, StringComparer.Ordinal, cancellationToken));
 
-    /// <summary>Reads the oldest jobs with the address <paramref name="queue"/>. Returns null if there is nothing to forward.</summary>
+    /// <summary>Reads the oldest jobs with the address <paramref name="queue"/>. Returns null if there are none or the cursor has moved.</summary>
     public ValueTask<OutboxPage?> ReadAsync(string queue, int maxRows, CancellationToken cancellationToken) => RunInScopeAsync(async db =>
     {
         // Read the sizes first, so that the database does not send hundreds of large jobs of which only one fits into the batch.

@@ -35,6 +35,7 @@ internal sealed class NodeHealthCheck(NodeStarter starter, Func<NodeStarter, Net
         });
 
     /// <summary>Creates an additional readiness check for a single component (such as a collection) of the default node.</summary>
+    /// <remarks><see cref="CreateReadinessCheck"/> also covers that component.</remarks>
     public static HealthCheckRegistration CreateComponentCheck(string checkName, string kind, string name) =>
         CreateRegistration(checkName, tag: "ready", MosaikBuilder.RootSection, (_, network) =>
         {

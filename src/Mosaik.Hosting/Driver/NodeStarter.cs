@@ -18,7 +18,7 @@ namespace Mosaik.Hosting.Driver;
 /// </summary>
 /// <remarks>
 /// <para>The node's options come from the configuration, and then from the application's callbacks. If <c>AddMosaikCluster</c> was called
-/// (<c>registration.IsCluster</c>), its safe defaults, the presets, are applied last.</para>
+/// (<c>registration.IsCluster</c>), its presets (checks and safe defaults) are applied last.</para>
 /// <para>The registration holds what the application declared for this node, including its components (groups, collections and streams).
 /// A host can have several nodes. <c>registration.Key</c> is the node's dependency injection key, or null for the default node.</para>
 /// </remarks>

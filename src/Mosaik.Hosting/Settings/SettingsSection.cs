@@ -28,7 +28,8 @@ internal readonly struct SettingsSection(IConfiguration? configuration, string p
         return text is "" ? throw CreateException(name, "is empty; remove it or give a value") : text;
     }
 
-    /// <summary>Returns a parsed value, or the default if the setting is absent. The parser throws if the text is invalid.</summary>
+    /// <summary>Returns a parsed value, or the default if the setting is absent.</summary>
+    /// <remarks>For invalid text, the parser must throw <see cref="FormatException"/> or <see cref="ArgumentException"/>.</remarks>
     public T GetValue<T>(string name, Func<string, T> parse, T defaultValue) => GetString(name) is { } text ? ParseValue(name, text, parse) : defaultValue;
 
     /// <summary>

@@ -6,7 +6,7 @@ namespace Mosaik.Mainline.Protocol;
 
 /// <summary>A Mainline DHT node (BEP 5, 42, 43, 44). It looks up and publishes mutable items and, in server mode, answers queries.</summary>
 /// <remarks>
-/// <para>A lookup finds the nodes closest to a target (a node id or an item's key), and collects their write tokens. A publication runs a
+/// <para>A lookup finds the nodes closest to a target (a node id or an item's DHT key), and collects their write tokens. A publication runs a
 /// lookup, or reuses a recent one, and then sends a put with the token to each of those nodes.</para>
 /// <para>This class does no I/O. The caller passes in received datagrams and the current time, and sends the datagrams in
 /// <see cref="Outgoing"/>. Results are delivered through callbacks.</para>

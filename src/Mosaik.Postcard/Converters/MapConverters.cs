@@ -221,7 +221,7 @@ internal sealed class MapReader<TKey, TValue>(PostcardConverter<TKey> keyConvert
         else if (isFirst || WireOrder<TKey>.Comparer.Compare(state.PreviousKey, k) < 0)
             inOrder = true;
         else
-            inOrder = reader.Fail(PostcardError.NotCanonical, start); // records the error and returns false
+            inOrder = reader.Fail(PostcardError.NotCanonical, start);
         state = new() { PreviousStart = start, PreviousEnd = reader.Position, PreviousKey = k };
         return inOrder;
     }

@@ -11,8 +11,7 @@ namespace Mosaik.Postcard.Layouts;
 /// each release must be able to read the other's data. A Message is sent by the other release, so only this release must read it.</para>
 /// <para>Fields are encoded by position, without names. For example, a stored Order(Id) may become Order(Id, Note = null), but not
 /// Order(Note, Id). Only the outermost record can gain or lose fields, because only the end of the data reveals a missing field.</para>
-/// <para>A node's members are its fields, cases or element types. A layout also records history: a member <c>IsRemoved</c> if only
-/// other releases had it, and <c>MayBeAbsent</c> if some release lacked it.</para>
+/// <para>A member <c>IsRemoved</c> if only other releases had it, and <c>MayBeAbsent</c> if some release lacked it.</para>
 /// </remarks>
 /// <param name="localLayout">This release's layout.</param>
 /// <param name="otherLayout">The layout that was stored with the data or received from a peer.</param>

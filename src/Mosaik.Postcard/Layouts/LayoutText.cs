@@ -4,10 +4,6 @@ using System.Text;
 namespace Mosaik.Postcard.Layouts;
 
 /// <summary>Formats type schemas (<see cref="Layout"/>) as human-readable text.</summary>
-/// <remarks>
-/// A layout lists types as nodes, which refer to each other by index. Its roles are the named top-level types. Enums and unions are "tagged":
-/// a number (the tag) identifies each of their members.
-/// </remarks>
 internal static class LayoutText
 {
     private const int MaxShownDepth = 4;

@@ -21,7 +21,7 @@ internal readonly record struct Dependency(ulong Id, ulong Generation)
 /// <summary>
 /// Invalidates HybridCache values on all servers. Every key and tag has a generation, stored in a Mosaik cache that all servers share. A
 /// value remembers the generations that it was loaded under, so removing a generation invalidates the value. Evicting or losing a generation
-/// therefore causes a miss, never a stale value.
+/// therefore causes a miss, never a stale value, and the shared cache's size limit bounds the memory usage.
 /// <para>The L2 cache (such as Redis) has no generations. It stores a <i>removal mark</i> per tag: the time of the tag's last removal, which
 /// invalidates older entries. The servers also use the shared cache to agree on these times.</para>
 /// </summary>

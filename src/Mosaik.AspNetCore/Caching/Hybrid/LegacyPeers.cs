@@ -54,7 +54,7 @@ internal sealed class LegacyPeers : IAsyncDisposable
         {
             await foreach (var message in _broadcast.WithCancellation(CancellationToken.None).ConfigureAwait(false))
             {
-                // Skip messages from non-legacy servers; only they send ClearAllMessage. Datum is the text, and a gap marks lost messages.
+                // Skip messages from non-legacy servers; only they send ClearAllMessage.
                 if (_generations.AreSharedWith(message.From) || message.Datum == ClearAllMessage)
                     continue;
                 if (!message.IsGap && message.Datum is [var kind, .. var name] && Enum.IsDefined((InvalidationKind)kind))

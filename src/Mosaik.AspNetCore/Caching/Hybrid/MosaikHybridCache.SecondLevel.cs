@@ -12,17 +12,13 @@ namespace Mosaik.AspNetCore.Caching.Hybrid;
 /// mark invalidates them too, because L2 may have evicted it. A server that writes an entry therefore also writes ("restores") the missing
 /// marks, even for tags that were never removed. Every entry implicitly has the wildcard tag.
 /// </para>
-/// <para>
-/// A <see cref="Dependency"/> is the id of a key or tag together with one of its generations. A legacy server runs a release without
-/// generations, and uses invalidation messages instead. <c>PublishAsync</c> awaits a generation change and also sends such a message.
-/// </para>
 /// </content>
 internal sealed partial class MosaikHybridCache
 {
     /// <summary>Writes beyond this limit are skipped, so that they do not pile up while the L2 cache is stalled.</summary>
     private const int MaxBackgroundWrites = 4096;
 
-    /// <summary>The longest time from an L2 removal by a legacy server to its invalidation message.</summary>
+    /// <summary>The longest time from an L2 removal by a legacy server (<see cref="LegacyPeers"/>) to its invalidation message.</summary>
     private static readonly TimeSpan MaxLegacyDelay = TimeSpan.FromSeconds(10);
 
     private static readonly TimeSpan RepairDelay = TimeSpan.FromSeconds(1);

@@ -30,7 +30,7 @@ internal sealed partial class MosaikHybridCache
             return;
         var request = CreateRequest(key, EntrySettings.Resolve(options, _options.DefaultEntryOptions), tags);
 
-        // 1. Serialize the value, and decide where to store it. If that fails, payload stays null and the old value is only invalidated.
+        // 1. Serialize the value, and decide where to store it. If serialization fails, the old value is only invalidated.
         Payload<T>? payload = null;
         byte[]? bytes = null;
         try
@@ -45,7 +45,7 @@ internal sealed partial class MosaikHybridCache
         if (request.CanWriteSharedValues && !_sharedValues.IsEnabled && !Interlocked.Exchange(ref _hasWarnedOfOpenNetwork, true))
             HybridLog.OpenNetwork(_logger); // values are not replicated in a network that accepts unknown peers
 
-        // IsShareable says whether the call lets the value leave this server, either to L2 or to the shared values.
+        // CanWriteSharedValues also decides whether the value may be stored in L2.
         var isSharingAllowed = payload is not null && request.CanWriteSharedValues;
         var shouldStoreInL2 = isSharingAllowed && request.L2 is not null && FitsSecondLevel(bytes);
         var willShareValue = shouldStoreInL2 || (isSharingAllowed && _sharedValues.IsEnabled && SurvivesSerialization(value, bytes));

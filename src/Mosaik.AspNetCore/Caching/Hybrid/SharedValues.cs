@@ -18,7 +18,7 @@ internal sealed record SharedValue(ulong TypeDigest, Dependency[] TagGenerations
 /// <remarks>
 /// Every key and tag has a <i>generation</i>: a unique number that is replaced on each invalidation. A <see cref="Dependency"/> pairs the id
 /// of a key or tag with its generation. Values are stored by generation instead of by key. An invalidation thus makes the old value
-/// unreachable without touching this cache.
+/// unreachable without touching this cache, so even a server that does not open this cache can invalidate a value.
 /// </remarks>
 /// <param name="cache">The replicated cache from generation to value, or null if replication is disabled.</param>
 internal sealed class SharedValues(Cache<ulong, byte[]>? cache) : IAsyncDisposable
@@ -51,7 +51,6 @@ internal sealed class SharedValues(Cache<ulong, byte[]>? cache) : IAsyncDisposab
     /// <summary>Returns null on a miss. May query the other servers, because a generation can arrive before its value.</summary>
     public async Task<SharedValue?> FindAsync(Dependency keyDependency, string key)
     {
-        // A bit in the generation says whether SetAsync has replicated a value for it, which saves useless queries.
         if (cache is null || !keyDependency.MayHaveValue)
             return null;
         try
