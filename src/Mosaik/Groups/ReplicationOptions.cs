@@ -8,7 +8,10 @@ namespace Mosaik.Groups;
 /// The options common to all Raft-based features: groups, collections, tables, work queues, locks, rate limits and the Orleans providers.
 /// If a node opens the same group more than once, the options from the first call apply.
 /// </summary>
-/// <remarks>All members must agree on the options marked <c>[AffectsGroupId]</c>. Different values identify different groups.</remarks>
+/// <remarks>
+/// All members must agree on the options marked <c>[AffectsGroupId]</c>, because different values identify different groups. Only the voter
+/// and member counts of <c>Safety.Majority</c> can be changed later.
+/// </remarks>
 public record ReplicationOptions
 {
     /// <summary>

@@ -101,7 +101,7 @@ internal sealed partial class JobDriver
     public async ValueTask<OutboxReceipt?> ForwardAsync(OutboxBatch batch, bool outboxUsesNodeQuota, CancellationToken cancellationToken)
     {
         // The jobs count against the node's storage quota once per consumer group. They are exempt if the outbox shares that quota and the
-        // queue has no waiting jobs, because forwarding is then the only way to free space.
+        // queue has no waiting jobs, because an outbox that has filled the quota can free space only by forwarding.
         var chargedCopies = Read(replica =>
         {
             var isExempt = outboxUsesNodeQuota && replica.Groups.All(static group => group.WaitingCount == 0);

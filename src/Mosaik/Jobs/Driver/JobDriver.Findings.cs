@@ -4,8 +4,7 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Jobs.Driver;
 
-// Reports the problems of a work queue's local workers and schedules as findings. A finding is an entry in the node's health report, and
-// consists of a code, a severity, a summary, the cause, the impact and the fix. A worker's Offer names the consumer group that it serves.
+// Reports the problems of a work queue's local workers and schedules as findings. A finding is an entry in the node's health report.
 internal sealed partial class JobDriver
 {
     private const int MaxApplicationLength = 24;

@@ -9,7 +9,7 @@ namespace Mosaik.Jobs.Driver;
 // - An attempt is one run of a job. To settle an attempt is to report its result.
 // - A stopping worker drains: it takes no new jobs, and its running handlers get a limited time to finish.
 // - _session tracks this process's workers and attempts. The process may run jobs only while it holds a lease from the queue.
-// The driver's Group is the queue's Raft group. Read runs a function under SyncRoot, and Wake makes the driver's loop act on a change.
+// The driver's Group is the queue's Raft group.
 internal sealed partial class JobDriver
 {
     private static readonly TimeSpan DefaultDrainTimeout = TimeSpan.FromSeconds(2);

@@ -10,7 +10,7 @@ namespace Mosaik.Jobs.Driver;
 /// Runs the application's handler for one attempt of a work queue job, and reports the result to the queue.
 /// <list type="bullet">
 /// <item>A job that fails is retried with backoff, up to its attempt limit.</item>
-/// <item>A job that is canceled, or whose handler hits a full queue or quota, is <c>Returned</c> without counting a failure.</item>
+/// <item>A job whose handler is canceled, or hits a full queue or quota, is <c>Returned</c> without a failure. A timeout is a failure.</item>
 /// <item>A job that cannot be deserialized is <c>Declined</c> and redelivered, because another release may be able to read it.</item>
 /// </list>
 /// </summary>

@@ -7,7 +7,6 @@ using Mosaik.Jobs.Protocol;
 namespace Mosaik.Jobs.Driver;
 
 /// <summary>The metrics and spans of a work queue, named after OpenTelemetry's semantic conventions for messaging.</summary>
-/// <remarks>The Guarded instruments ignore exceptions from metric listeners.</remarks>
 internal sealed class JobTelemetry(GroupsContext context, string queue)
 {
     private const string GroupTag = "messaging.consumer.group.name";

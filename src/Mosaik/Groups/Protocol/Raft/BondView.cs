@@ -6,7 +6,6 @@ using Mosaik.Primitives;
 namespace Mosaik.Groups.Protocol.Raft;
 
 /// <summary>What Raft knows about one bond: the authenticated connection to another member of the group, called the peer.</summary>
-/// <remarks>A group in Majority mode runs standard Raft with a voter set. Other groups keep committing on both sides of a partition.</remarks>
 internal sealed class BondView(long number, GroupMember member, bool supportsExtensions, bool isVoter, BondTraits traits = BondTraits.None)
 {
     /// <summary>The id used to address frames to this bond. It is unique in the group, and newer bonds have higher numbers.</summary>

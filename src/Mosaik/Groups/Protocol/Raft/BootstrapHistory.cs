@@ -29,7 +29,7 @@ internal sealed class BootstrapHistory(BondTable bonds, bool hasSingleBootstrap)
 
     /// <summary>
     /// Whether the local entries of term 1 are known to equal the sender's entries. The lineage ids decide if both are known and reliable.
-    /// Otherwise <c>SharesBootstrap</c> decides, which records that an earlier byte-by-byte comparison with that peer succeeded.
+    /// Otherwise <c>SharesBootstrap</c> decides, which records that the local log was already compared with that peer's log, or copied from it.
     /// </summary>
     public bool AgreesWith(BondView sender, UniqueId? lineage) =>
         !HasHadLegacyPeer && lineage is not null && Lineage is not null ? lineage == Lineage : sender.SharesBootstrap;
@@ -49,8 +49,9 @@ internal sealed class BootstrapHistory(BondTable bonds, bool hasSingleBootstrap)
         if (hasSingleBootstrap)
             return;
 
-        // A legacy leader sends no lineage id. The id can be computed only in term 1, whose leader has bootstrapped the group.
         leader.SharesBootstrap = true;
+
+        // A legacy leader sends no lineage id. The id can be computed only in term 1, whose leader has bootstrapped the group.
         if (leader.SupportsExtensions)
             Lineage = lineage;
         else

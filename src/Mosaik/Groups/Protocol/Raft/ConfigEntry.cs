@@ -248,8 +248,8 @@ internal enum ConfigChangeKind
     Remove = 2,
 
     /// <summary>
-    /// One step in growing the voter set from a single member, as after a recovery. The first step replaces all voters with that member.
-    /// Each later step adds one voter, up to the target size.
+    /// Replaces any voter set with a single member (a recovery), or adds one voter to a set that is below its target size after a recovery
+    /// or a resize.
     /// </summary>
     Rebuild = 3,
 

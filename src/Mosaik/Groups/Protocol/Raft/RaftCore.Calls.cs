@@ -6,7 +6,6 @@ namespace Mosaik.Groups.Protocol.Raft;
 
 // Handles calls: the application's commands and queries (docs/protocol/groups.md#calls). The leader (_leadership is set) handles a call
 // itself. A follower forwards the call over its bond (connection) to the leader, and keeps it in _pendingCalls until the outcome is known.
-// The core does no I/O: between BeginInput and EndInput, _step collects outgoing messages and call completions as effects for the caller.
 //
 // Two replicated settings restrict commands, and this file also handles the requests to change them:
 // - The feature level is the version of the state machine that the group runs. A command that needs a higher level is rejected.

@@ -5,9 +5,8 @@ using Mosaik.Waiting;
 namespace Mosaik.Groups.Protocol.Raft;
 
 // Connects the Raft core to its storage (docs/protocol/groups.md#members-with-a-disk). The core performs no I/O: it issues a write request
-// after each event loop iteration, the storage calls OnDurable, and only then are the entries acknowledged. This file also starts a member
-// from its disk or from a backup. In Majority mode (standard Raft), configuration entries in the log define the voter set; other modes have
-// no such entries. BeginInput and EndInput enclose every call into the core, and the resulting messages and writes are added to "effects".
+// after each event loop iteration, the storage calls OnDurable, and only then does a member in Majority mode acknowledge the entries.
+// In Available mode, nothing waits for the disk. This file also starts a member from its disk or from a backup.
 internal sealed partial class RaftCore
 {
     /// <summary>The last durable index, which is the highest index that this node may acknowledge.</summary>
@@ -36,7 +35,7 @@ internal sealed partial class RaftCore
     /// <summary>
     /// Starts a member that has a disk, and applies the committed entries. From now on, each <see cref="Flush"/> issues a write request.
     /// The state machine has already loaded the snapshot. <paramref name="log"/> holds the entries after the snapshot, and
-    /// <paramref name="voterSet"/> is the configuration entry that was in effect at the snapshot.
+    /// <paramref name="voterSet"/> is the configuration entry that was in effect at the snapshot (Majority mode only).
     /// </summary>
     public void Start(in HardState state, ILogStore log, (LogIndex Index, ConfigEntry Entry)? voterSet, TimeSpan now, RaftEffects effects)
     {
@@ -52,12 +51,12 @@ internal sealed partial class RaftCore
         // Watermarks are the durable positions that peers have reported. They expose a peer that restarts from an old copy of its disk.
         _staleCopyDetector.Restore(watermarks);
 
-        // A restarted member waits for the peers that it knew before it takes part in elections.
+        // In Available mode, a restarted member waits for the peers that it knew before it takes part in elections.
         _restartBarrier.Restore(knownPeers);
         _log.Restore(log, commitIndex, voterSet);
         _electionTimer.Start(knowsVoterSet: _log.Configs.Current is not null);
 
-        // A nonzero term means that this member has run before. It may then skip the delay before its first election only if it is known to
+        // A nonzero term means that this member has run before. It may then start an early election only if it is known to
         // have been alone, because no other member can have state in that case.
         if (!_term.IsZero)
             _earlyElection.OnStateRestored();

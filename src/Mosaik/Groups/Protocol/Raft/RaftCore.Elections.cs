@@ -13,8 +13,7 @@ namespace Mosaik.Groups.Protocol.Raft;
 // - A member can abstain: it does not oppose the candidate, but stays out of the quorum.
 // - A new group waits for the bootstrap delay before its first election, so that its members can find each other.
 //
-// The driver (the group's event loop) calls the public methods. Between BeginInput and EndInput, _step collects the resulting messages and
-// events in RaftEffects. A bond is the connection to another member. Message handlers return false on a protocol violation.
+// A bond is the connection to another member. Message handlers return false on a protocol violation.
 internal sealed partial class RaftCore
 {
     /// <summary>
@@ -286,7 +285,8 @@ internal sealed partial class RaftCore
 
     /// <summary>
     /// Makes this node campaign soon, in a term above <paramref name="requestedTerm"/>, if there is no leader. The candidate of that term
-    /// cannot win, but it uses up the votes of members with outdated logs. If it always timed out first, no election would ever succeed.
+    /// is outside the voter set and cannot win, but it uses up the votes of members with outdated logs. If it always timed out first, no
+    /// election would ever succeed.
     /// </summary>
     private void PreemptCandidate(Term requestedTerm)
     {

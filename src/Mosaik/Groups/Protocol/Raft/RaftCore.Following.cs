@@ -14,9 +14,9 @@ namespace Mosaik.Groups.Protocol.Raft;
 // lack entries that this member has committed. The member then either rejects the leader or rolls those entries back. Both sides can even
 // bootstrap the group separately, with different entries at the same index and term. Each bootstrap therefore has an id, the lineage.
 //
-// A bond is the connection to another member. An AcceptedLeader ("leader") holds this follower's own progress with the current leader.
+// An AcceptedLeader ("leader") holds this follower's own progress with the current leader.
 // A message's Tail holds optional fields. Only .NET peers (SupportsExtensions) understand them, and legacy (Rust) peers do not.
-// _step has the current time and collects outgoing messages and events. Message handlers return false on a protocol violation.
+// Message handlers return false on a protocol violation.
 internal sealed partial class RaftCore
 {
     private bool OnAppendEntries(BondView bond, in AppendEntries message)

@@ -16,7 +16,7 @@ internal sealed partial class RaftCore
     /// <summary>Whether a leadership transfer is in progress. The driver delays new calls until this is false.</summary>
     public bool ShouldPauseCalls => _callsAcrossLeaderTransfer.Term is not null || AwaitsSuccessor;
 
-    /// <summary>Whether the voter set was ever resized. Only a resize stores a target size in the log, and earlier releases cannot read it.</summary>
+    /// <summary>Whether the log stores a target size, as after a resize or a feature level activation. Earlier releases cannot read it.</summary>
     public bool IsResized => _log.Configs.Current?.TargetSize is not null;
 
     /// <summary>The voter count, zone, name and feature levels (state machine versions) that this node announces in a handshake.</summary>

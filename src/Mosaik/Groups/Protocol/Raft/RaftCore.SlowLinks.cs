@@ -3,7 +3,6 @@ using Mosaik.Primitives;
 namespace Mosaik.Groups.Protocol.Raft;
 
 // Handles transport events: progress of large messages, and connection limits (docs/protocol/groups.md#slow-links, #connection-limit).
-// As for every input, BeginInput stores the time and the output list (effects), and EndInput checks invariants. A bond is a connection.
 internal sealed partial class RaftCore
 {
     private bool _isIsolatedByConnectionLimit;

@@ -10,9 +10,6 @@ namespace Mosaik.Groups.Protocol.Raft;
 // Connects the core to state sync, which repairs a lagging member by log replay or snapshot transfer. The lagging member runs a CatchUp
 // and buffers the leader's new messages meanwhile. The SyncProvider of another member serves it. Both call back into the core through
 // ICatchUpHost and ISyncHost, which are implemented here and documented on the interfaces.
-//
-// A BondView is the connection to a member. _step collects the messages and events that the current input produces. In Majority mode the
-// group requires a quorum, as in standard Raft. Otherwise each side of a network partition keeps accepting writes.
 internal sealed partial class RaftCore : ICatchUpHost
 {
     /// <summary>Whether the state machine has discarded its data to free memory for an incoming snapshot.</summary>
@@ -24,7 +21,6 @@ internal sealed partial class RaftCore : ICatchUpHost
 
     BondTable ISyncHost.Bonds => _bonds;
 
-    // A legacy peer, such as a Rust node, lacks the .NET protocol extensions.
     LegacyBatchLimit ICatchUpHost.LegacyBatchLimit => _legacyBatchLimit;
 
     bool ISyncHost.IsLeader => _leadership is not null;
@@ -84,7 +80,6 @@ internal sealed partial class RaftCore : ICatchUpHost
         return _leadership is not null;
     }
 
-    // Called while an application's write is being submitted, with commands that must precede that write in the log.
     void ISyncHost.ProposeBeforeCurrentWrite(ReadOnlySpan<ReadOnlyMemory<byte>> commands)
     {
         if (_leadership is { } leadership)
@@ -104,7 +99,6 @@ internal sealed partial class RaftCore : ICatchUpHost
 
     void ISyncHost.Resend(BondView to, LogCursor cursor) => _leadership?.Resend(to, cursor);
 
-    // Returns the last entry that installing the snapshot would not roll back, or null if it rolls back nothing.
     LogCursor? ISyncHost.FindLastSurvivingEntry(LogCursor snapshotCursor, UniqueId? lineage, LogCursor? lastCommonEntry) =>
         _log.FindLastSurvivingEntry(snapshotCursor, lineage, lastCommonEntry);
 

@@ -7,8 +7,7 @@ namespace Mosaik.Groups.Protocol.Raft;
 
 // Applies entries to the state machine as soon as they commit, so Committed is also the last applied position. Also runs queries.
 // In Majority mode (standard Raft), an entry's first byte marks it as a command, a no-op or a configuration entry, and only commands reach the
-// state machine. In the other modes, every entry is a command. _step collects the outgoing messages and events, and _pendingCalls holds the
-// local callers that wait for their commands to commit.
+// state machine. In Available mode, every entry is a command.
 internal sealed partial class RaftLog
 {
     private const int MaxApplyBatchSize = 4096;
@@ -23,7 +22,7 @@ internal sealed partial class RaftLog
     /// <summary>Receives the first and last index of newly committed entries, before the entries are applied and possibly compacted.</summary>
     public Action<ulong, ulong>? CommitObserver { get; set; }
 
-    /// <summary>Unloads the state machine if the heap cannot hold both its data and the snapshot bytes received so far.</summary>
+    /// <summary>Unloads the state machine if the heap is too full to receive a snapshot, of which <paramref name="bytes"/> have arrived.</summary>
     public void FreeMemoryForSnapshot(LogIndex snapshotIndex, long bytes)
     {
         // Unloading is safe only if the snapshot extends beyond the local log. This member then lacks a committed entry and cannot be
@@ -158,7 +157,7 @@ internal sealed partial class RaftLog
                 foreach (var member in entry.VoterSet.Members)
                     _step.RaiseEvent(new RaftEvent.VoterAdded(member, logIndex, voterCount));
                 break;
-            case ConfigChangeKind.Add or ConfigChangeKind.Rebuild: // Rebuild restores the voter set, one voter at a time, after a quorum loss
+            case ConfigChangeKind.Add or ConfigChangeKind.Rebuild: // Rebuild adds a voter after a recovery or a resize
                 _step.RaiseEvent(new RaftEvent.VoterAdded(entry.Subject, logIndex, voterCount));
                 break;
             case ConfigChangeKind.Activate:

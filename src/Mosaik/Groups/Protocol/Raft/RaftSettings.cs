@@ -44,7 +44,7 @@ internal sealed record RaftSettings
     public bool PreservesQuorumOnShutdown { get; init; }
 
     /// <summary>
-    /// In Majority mode, the maximum number of voters that may be running during bootstrap. A bootstrap needs a majority of this number, so
+    /// In Majority mode, the maximum number of voters that may be running during bootstrap. A bootstrap needs at least a majority of this number, so
     /// that two sets of nodes cannot both bootstrap the group. 0 means 2 × <see cref="InitialVoterCount"/> − 1.
     /// </summary>
     public int MaxBootstrapMembers { get; init; }

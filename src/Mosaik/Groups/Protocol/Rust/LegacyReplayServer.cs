@@ -15,7 +15,6 @@ namespace Mosaik.Groups.Protocol.Rust;
 /// <para>The peer also times out after about 4 s without a complete message. The server therefore offers only as many entries as fit into one
 /// response, and offers more after each response. If the peer does not fetch an offer in time, it presumably has those entries already, and
 /// the whole log is offered.</para>
-/// <para>Each message carries the log's lineage: the id of the bootstrap that started the log.</para>
 /// </remarks>
 internal sealed class LegacyReplayServer(ISyncHost host, Func<LogRange> getServableRange)
 {

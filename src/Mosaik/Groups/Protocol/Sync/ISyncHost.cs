@@ -44,7 +44,7 @@ internal interface ISyncHost
     /// <summary>The time of the input that the core is currently processing.</summary>
     TimeSpan Now { get; }
 
-    /// <summary>The lineage of the local log, to send with its entries. It is null while the log is empty.</summary>
+    /// <summary>The lineage of the local log, to send with its entries. It is null while the log is empty, and in Majority mode.</summary>
     UniqueId? LineageToSend { get; }
 
     /// <summary>Sends a frame, and takes over the caller's reference to it.</summary>

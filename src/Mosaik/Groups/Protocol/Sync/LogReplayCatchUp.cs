@@ -11,15 +11,16 @@ namespace Mosaik.Groups.Protocol.Sync;
 /// <list type="number">
 /// <item>Probe: fetch single entries from the leader, starting at the local commit index and halving it, until an entry matches.</item>
 /// <item>Fetch the ranges from there to the target, and truncate the local log at the first entry that differs. Entries to compare come
-/// from the leader, but missing entries may come from any member. To detect a wrong source, each range overlaps the previous by one entry.</item>
+/// from the leader, but missing entries may come from any member that has committed them. To detect a wrong source, each range overlaps
+/// the previous range by one entry.</item>
 /// <item>Check that the target has the term that the leader announced, and append the buffered messages.</item>
 /// </list>
 /// <para>After a mismatch with the leader, the catch-up restarts with the leader as its only source.</para>
 /// <para>In Raft, entries with the same index and term are equal. That does not hold in a group without a quorum, which two nodes can
 /// bootstrap independently. A log therefore has a <i>lineage</i>: the id of the bootstrap that started it. Unless both logs are known to
 /// come from the same bootstrap, the follower skips probing and compares the entries' bytes from index 1.</para>
-/// <para>This file processes fetched ranges; the other parts send the requests and validate the responses. <c>Host</c> is this node's Raft
-/// core. A <i>bond</i> is the connection to a member. A <i>legacy</i> peer lacks the .NET protocol extensions, as Rust nodes do.</para>
+/// <para>At most one request per follower and two requests to the leader are in flight, and at most <see cref="MaxRanges"/> ranges are
+/// pending. This file processes fetched ranges; the other parts send the requests and validate the responses.</para>
 /// </remarks>
 internal sealed partial class LogReplayCatchUp : CatchUp
 {

@@ -6,7 +6,6 @@ namespace Mosaik.Groups.Protocol.Sync;
 
 /// <summary>
 /// Catches up a follower whose state machine supports snapshots, using either the leader's retained entries or another member's snapshot.
-/// <c>Host</c> is this node's Raft core, a <i>bond</i> is the connection to another member, and a <i>cursor</i> is an entry's term and index.
 /// </summary>
 /// <remarks>
 /// <list type="number">
@@ -217,7 +216,7 @@ internal sealed class StateCatchUp : CatchUp
     /// <summary>Polls the custom fetch, and loads the snapshot when it is done. Returns false if the catch-up must restart.</summary>
     private bool TryPollCustomFetch(TimeSpan now)
     {
-        var progress = _customFetch!.Poll(out var chunks); // _fetch is set in this phase
+        var progress = _customFetch!.Poll(out var chunks); // _customFetch is set in this phase
         if (progress == FetchProgress.Done)
             LoadSnapshot(new(chunks));
         else

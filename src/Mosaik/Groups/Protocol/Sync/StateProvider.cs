@@ -9,8 +9,8 @@ namespace Mosaik.Groups.Protocol.Sync;
 /// </summary>
 /// <remarks>
 /// A member first asks whether the leader's log contains one of its entries (CompareRequest). If so, the member catches up from log entries.
-/// Otherwise it requests a snapshot, receives an Offer, and then requests one chunk at a time. Each member has at most one such transfer,
-/// which expires when it is idle. A bond is the connection to a member, and a lineage identifies the bootstrap that started a log.
+/// Otherwise it requests a snapshot, receives an Offer, and then requests the chunks. Each member has at most one such transfer,
+/// which expires when it is idle.
 /// </remarks>
 /// <param name="host">The local Raft core.</param>
 /// <param name="store">Takes the snapshots.</param>
@@ -95,7 +95,7 @@ internal sealed class StateProvider(ISyncHost host, IStateStore store, RetainedT
         if (canServe)
             host.AdoptCommit(compare.Cursor); // a new leader may not know yet that the member's entry is committed
 
-        // If the logs diverge, first send an extra response that confirms their last common entry. The member could not otherwise tell that
+        // If the logs diverge, first send an extra response with an upper bound for their last common entry. The member could not otherwise tell that
         // it loses committed entries, because the snapshot may have a higher index.
         if (!canServe && LogDivergence.FindDivergence(host, compare.Cursor) is { } lastCommonEntry)
             Send(sender, new StateMessage.CompareResponse(lastCommonEntry, IsSame: true));

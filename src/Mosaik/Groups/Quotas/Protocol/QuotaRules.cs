@@ -33,8 +33,8 @@ internal static class QuotaRules
         Math.Clamp((heapLimit / 100 * MaxHeapPercent) - untrackedHeapBytes, quota / 8, quota);
 
     /// <summary>
-    /// Returns the number of bytes that the node cannot discard. History is the tombstones and logs that are kept to merge data after a
-    /// network partition. Removing items does not free it, so it is capped. Otherwise an emptied collection might still reject writes.
+    /// Returns the number of bytes that the node cannot discard. History (change feed tombstones, and logs kept for merging after a partition)
+    /// counts only up to one eighth of the limit. Removing items does not free history, so an emptied collection might otherwise reject writes.
     /// </summary>
     public static long GetNonEvictableBytes(long limit, long stateBytes, long historyBytes) => stateBytes + Math.Min(historyBytes, limit / 8);
 

@@ -5,8 +5,8 @@ using Mosaik.Postcard;
 namespace Mosaik.Groups.Protocol.Raft.Durability;
 
 /// <summary>
-/// Detects that a voter's data directory was restored from an outdated copy (docs/protocol/groups.md#stale-copies). Such a member keeps its
-/// identity but has lost votes and acknowledged entries, which breaks Raft's guarantees. It cannot notice this by itself.
+/// In Majority mode, detects that a voter's data directory was restored from an outdated copy (docs/protocol/groups.md#stale-copies). Such a
+/// member keeps its identity but has lost votes and acknowledged entries, which breaks Raft's guarantees. It cannot notice this by itself.
 /// </summary>
 /// <remarks>
 /// Each voter with a disk therefore reports a watermark (its durable term and commit index) to its peers. On every new bond (connection), a

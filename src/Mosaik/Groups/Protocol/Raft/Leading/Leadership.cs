@@ -13,7 +13,6 @@ namespace Mosaik.Groups.Protocol.Raft.Leading;
 /// <remarks>
 /// <para>A group runs in one of two modes, whose quorum rules the progress tracker implements. Majority mode is standard Raft, with a voter
 /// set that is changed through config entries. Available mode has no voter set, so each side of a partition can commit.</para>
-/// <para>A bond is the connection to another member.</para>
 /// <para>A member that shuts down announces its departure, and then awaits its release: the leader's permission to stop. A departing leader
 /// first transfers leadership to another member, the successor.</para>
 /// </remarks>

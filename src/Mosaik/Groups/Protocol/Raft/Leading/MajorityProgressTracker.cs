@@ -4,8 +4,8 @@ using Mosaik.Groups.Protocol.Raft.Voting;
 namespace Mosaik.Groups.Protocol.Raft.Leading;
 
 /// <summary>
-/// Computes the leader's quorums in Majority mode (standard Raft), from the responses received in the current term. A bond is the
-/// connection to a member. Standbys (members that can become voters) are tracked too, so that their progress counts once they are voters.
+/// Computes the leader's quorums in Majority mode (standard Raft), from the responses received in the current term. Standbys (members that
+/// can become voters) are tracked too, so that their progress counts once they are voters.
 /// <para>Each quorum is computed alike: take one value per voter, and pick the highest that a quorum has reached. For example, match
 /// indices 9, 7 and 4 give the commit index 7. With Booleans, the result is true if it is true for a quorum.</para>
 /// <para>A round is a numbered heartbeat that confirms the leadership before a read (ReadIndex). For rounds and contact times, the leader's

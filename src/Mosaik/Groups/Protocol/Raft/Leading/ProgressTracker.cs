@@ -6,8 +6,8 @@ namespace Mosaik.Groups.Protocol.Raft.Leading;
 /// <summary>
 /// The leader's view of its followers: which members count toward the quorum, and their match indices. Each
 /// <see cref="Voting.QuorumPolicy"/> creates a tracker that implements the rules of its safety mode. In Majority mode, a replicated voter
-/// set defines the quorum, as in standard Raft. The virtual members' defaults suit a mode without a voter set. A bond is the connection to a
-/// member, and a <i>round</i> is one numbered exchange in which the followers confirm the leadership for a read.
+/// set defines the quorum, as in standard Raft. The virtual members' defaults suit Available mode, which has no voter set.
+/// A <i>round</i> is one numbered exchange in which the followers confirm the leadership for a read.
 /// </summary>
 internal abstract class ProgressTracker
 {

@@ -15,7 +15,7 @@ internal sealed class UnsealCoordinator
     /// become voters) must have requested it too. A disconnected voter prevents unsealing, because it may still be running the migration.
     /// </summary>
     public static bool HaveAllVotersAgreed(VoterSet voters, GroupMember self, BondTable bonds, TimeSpan now) =>
-        // A bond is the connection to a member. The comparison is negated so that it also catches a member without any request (null).
+        // The comparison is negated so that it also catches a member without any request (null).
         !bonds.Any(bond => bond.IsVoterOrStandby && !(now - bond.UnsealRequestedAt <= RequestLifetime))
         && voters.Members.All(voter => voter == self || bonds.Contains(voter));
 

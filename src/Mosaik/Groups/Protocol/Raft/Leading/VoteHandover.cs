@@ -56,9 +56,9 @@ internal sealed class VoteHandover(
         if (voterSet.Members.Count(other => other != member && IsAvailableForQuorum(other)) >= configs.QuorumSize)
             return true;
 
-        // Without this member, too few voters are known to be available. If a voter has no disk, the loss of quorum could be permanent
-        // (NeedsPermissionToStop), and the voter set may have to shrink first. That is undecided while a staying voter has neither responded
-        // nor disconnected.
+        // Without this member, too few voters are known to be available. If this member has no disk, or the voters with disks are no quorum,
+        // the loss of quorum could be permanent and the voter set may have to shrink first. That is undecided while a staying voter has neither
+        // responded nor disconnected.
         var isUndecided = departure.Selection.NeedsPermissionToStop(member)
             && voterSet.Members.Any(other => departure.GetPhase(other) == DeparturePhase.None && !IsAvailableForQuorum(other));
 
@@ -67,7 +67,8 @@ internal sealed class VoteHandover(
     }
 
     /// <summary>
-    /// Whether voters may now be removed without replacement. That can block writes, so it is a last resort.
+    /// Whether voters may now be removed without replacement. That can block writes, so it is postponed while a standby exists or voters
+    /// delay their shutdown to preserve the quorum.
     /// </summary>
     public bool MayShrinkVoterSet(VoterSet voterSet)
     {

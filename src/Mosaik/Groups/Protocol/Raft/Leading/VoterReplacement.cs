@@ -10,10 +10,9 @@ namespace Mosaik.Groups.Protocol.Raft.Leading;
 /// </summary>
 /// <remarks>
 /// <para>A voter is <i>present</i> while the leader has a connection (a bond) to it, and <i>absent</i> otherwise. An absent voter is
-/// <i>lost</i> if it has restarted without its state, has left gracefully (departed), or has been absent for too long.</para>
+/// <i>lost</i> if it has restarted without its state or as a learner, has left gracefully (departed), or has been absent for too long.</para>
 /// <para><c>departure.GetPhase</c> returns None (staying), Announced (leaving), Final (leaving at any moment) or null (absent).</para>
-/// <para>A voter with a disk (a <i>durable</i> voter) may be replaced only by a standby with a disk. MayReplace and similar methods of
-/// <see cref="VoterSelection"/> check such rules.</para>
+/// <para>A voter with a disk may be replaced only by a standby with a disk (see <see cref="VoterSelection"/>).</para>
 /// </remarks>
 internal sealed class VoterReplacement(
     RaftSettings settings, StepContext step, BondTable bonds, ConfigLog configs, LostVoters lostVoters, VoterProgress progress,
@@ -308,7 +307,7 @@ internal sealed class VoterReplacement(
         if (IsPresent(member))
             return null;
         if (bonds.Contains(member.PeerId) || member.PeerId == settings.LocalId)
-            return VoterRemoval.Superseded; // the voter's node is connected as a new member, so it has restarted without its state
+            return VoterRemoval.Superseded; // the voter's node has restarted without its state, or as a learner
         if (lostVoters.HasDeparted(member))
             return VoterRemoval.Departed;
         var isInfinite = settings.VoterReplacementDelay < TimeSpan.Zero;

@@ -183,7 +183,7 @@ internal static class RaftFrames
         // A writer that outgrows the frame switches to another buffer, which means that the computed size was wrong.
         if (!writer.Written.Overlaps(frame.FreeSpan, out var offset) || offset != 0)
             throw new UnreachableException("A message is larger than the buffer that was allocated for it.");
-        frame.Seal(writer.Position); // sets the frame's final length
+        frame.Seal(writer.Position);
         return frame;
     }
 }

@@ -40,6 +40,6 @@ internal sealed class BootstrapQuorum(RaftSettings settings, ConfigLog configs)
     /// <summary>Computes F: the configured voter count, or a majority of <paramref name="maxMembers"/> (0 if not set) if that is more.</summary>
     public static int ComputeSize(int voterCount, int maxMembers) => Math.Max(voterCount, (maxMembers / 2) + 1);
 
-    /// <summary>Called when a bond (a connection to another member) is established.</summary>
+    /// <summary>Falls back to the legacy rule if the new peer is a voter from an earlier release.</summary>
     public void OnBondUp(BondView bond) => _usesLegacyRule |= bond is { IsVoterOrStandby: true, SupportsBootstrapQuorum: false };
 }

@@ -10,10 +10,10 @@ namespace Mosaik.Groups.Protocol.Raft.Voting;
 /// </summary>
 /// <remarks>
 /// <para><c>configs.Current</c> is that voter set, and <c>configs.Last</c> is its log entry. A <i>standby</i> has the voter role but is not
-/// in the set, so it can replace a failed voter. A bond is a connection to a member, and <c>last</c> is the end of the local log.</para>
+/// in the set, so it can replace a failed voter.</para>
 /// <para>A new group has no voter set until its first leader writes one (the <i>bootstrap</i>). Until that entry is committed, an election
-/// needs a fixed number of votes (<see cref="BootstrapQuorum"/>). Fewer than twice that many voters may run, so that two separate
-/// bootstraps cannot both succeed.</para>
+/// needs a fixed number of votes (<see cref="BootstrapQuorum"/>). Unless the election must be unanimous, fewer than twice that many
+/// voters may run, so that two separate bootstraps cannot both succeed.</para>
 /// </remarks>
 internal sealed class MajorityQuorumPolicy(
     RaftSettings settings, StepContext step, BondTable bonds, ConfigLog configs, IRaftMachine machine, DepartureTracker departure)

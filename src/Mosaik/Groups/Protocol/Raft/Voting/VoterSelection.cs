@@ -9,8 +9,7 @@ namespace Mosaik.Groups.Protocol.Raft.Voting;
 /// </summary>
 /// <remarks>
 /// <para>A member that shuts down passes through the departure phases None (it is <i>staying</i>), Announced (shutdown has begun) and Final
-/// (it may stop at any moment). The phase of a disconnected member is null. A <see cref="BondView"/> describes a connected member, and its
-/// <c>IsDurable</c> means that the member has a disk.</para>
+/// (it may stop at any moment). The phase of a disconnected member is null.</para>
 /// <para>A diskless voter that stops loses its state and its vote permanently. If two of three such voters stopped, the third could never form
 /// a quorum again. The leader therefore <i>drops</i> them first: it removes them without a replacement. The voter set is then <i>reduced</i>.
 /// The remaining voter can lead and add new voters, but writes are rejected until the set again has a majority of its target size (2 of 3).</para>
@@ -38,7 +37,7 @@ internal sealed class VoterSelection(RaftSettings settings, BondTable bonds, Con
     /// <summary>Whether a member has a disk. If that is unknown, a disk is assumed when any other voter has a disk.</summary>
     public bool HasDisk(GroupMember member) => knownMembers.HasDisk(member) ?? UsesDisks;
 
-    /// <summary>A voter with a disk may be replaced only by a standby with a disk.</summary>
+    /// <summary>A voter with a disk may be replaced only by a standby with a disk, so that the group can still restart.</summary>
     public bool MayReplace(BondView standby, GroupMember voter) => standby.IsDurable || !HasDisk(voter);
 
     /// <summary>Whether a standby counts as available when the target size is raised. If all voters have disks, it needs a disk too.</summary>
@@ -75,7 +74,8 @@ internal sealed class VoterSelection(RaftSettings settings, BondTable bonds, Con
 
     /// <summary>
     /// Returns a member's sort key. Fields are compared in order, and the member with the lowest key is added first and removed last.
-    /// Keeping the leader (this node) matters more than zone balance, because removing the leader causes an election.
+    /// Keeping the leader (this node) matters more than zone balance, because removing the leader causes an election, and an
+    /// overrepresented zone always has another voter that can be removed.
     /// </summary>
     public (bool IsLeaving, bool LacksDisk, bool IsFollower, int ZonePeerCount, GroupMember Member) GetRank(GroupMember member, VoterSet voterSet) => (
         IsLeaving: departure.GetPhase(member) is > DeparturePhase.None,
