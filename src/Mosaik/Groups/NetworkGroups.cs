@@ -406,7 +406,7 @@ public sealed class NetworkGroups
             RequiresPeerExtensions = machine.RequiresExtendedPeers,
             Label = GetLabel(adapter, options),
 
-            // Identifies a group of the .NET host regardless of its key, to detect that a changed key would abandon the group's data.
+            // Detects that a changed key would abandon a hosted group's data. A stateless group has no data to lose.
             HostedId = options is { IsHosted: true, Name: { } hostedName } && machine is not NoOp ? machine.Signature.Derive(hostedName) : null,
         };
         var layouts = options.Layouts ?? GroupLayouts.Create(adapter.CommandCodec, adapter.QueryCodec, adapter.ResultCodec);

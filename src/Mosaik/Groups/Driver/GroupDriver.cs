@@ -29,13 +29,8 @@ namespace Mosaik.Groups.Driver;
 /// <see cref="FinishStep"/> applies the effects. The loop itself is in GroupDriver.Running.cs. It never waits for a peer, and runs user code
 /// only to apply commands and answer queries.</para>
 /// <para><see cref="LocalMemberManager"/> suspends this member (takes it offline), for example when its disk is full. It can also restart the
-/// member, which retires (stops) the core and creates a new one. It supplies three components, each of which is null if unused:</para>
-/// <list type="bullet">
-/// <item><c>Journal</c> is the write-ahead log on disk.</item>
-/// <item><c>Backup</c> uploads and restores backups.</item>
-/// <item><see cref="Gate"/> keeps independent Raft logs apart. Each bootstrap or restore starts such a log, a <i>history</i>. Members name their
-/// history in a message, the <i>claim</i>. The gate hides members with another history from the core.</item>
-/// </list>
+/// member with a new core. Its <see cref="Gate"/> hides members with another <i>history</i> (an independent Raft log) from the core. Members
+/// announce their history in a <i>claim</i>.</para>
 /// <para>A failure stops only this group. The loop keeps running until each bond has reported that it is closed.</para>
 /// </remarks>
 internal sealed partial class GroupDriver : IBondObserver
@@ -48,7 +43,7 @@ internal sealed partial class GroupDriver : IBondObserver
     private readonly LocalMemberManager _localMember;
     private readonly RaftEffectsPool _effects = new();
     private readonly BondManager _bonds;
-    private readonly CatalogChanges _catalogChanges = new(); // the catalog is the node's list of peers, with one entry for each
+    private readonly CatalogChanges _catalogChanges = new();
     private readonly GroupCalls _calls;
     private readonly VoterPromotion _promotion = new();
     private readonly StatusPublisher _publisher;
@@ -193,7 +188,7 @@ internal sealed partial class GroupDriver : IBondObserver
         _core.SetAuthorized(isAuthorized, _context.Now, _effects.Current);
     }
 
-    // A node is excluded if it is suspended, or if all other members are at their connection limits. It must then not become the leader.
+    // A node is excluded if it is suspended, or isolated only by its peers' connection limits. It must then not become the leader.
     void IBondObserver.OnExclusionChanged(bool isExcluded) => _core.SetIsolatedByConnectionLimit(isExcluded, _context.Now, _effects.Current);
 
     /// <summary>Runs one step and returns its effects, or null if they must wait until the term and the vote have been persisted.</summary>

@@ -65,7 +65,7 @@ internal sealed class GroupsContext(NetworkDiscovery discovery, ILogger logger) 
     /// <summary>The open groups, and the groups that peers announce.</summary>
     public DefinitionRegistry Definitions { get; } = new(discovery, discovery.Driver.TimeProvider);
 
-    /// <summary>The peer entries (signed records that describe nodes) that one group has already sent, so that others need not repeat them.</summary>
+    /// <summary>The peer entries that one group has already sent, so that others need not repeat them.</summary>
     public SentPeerEntries SentEntries { get; } = new();
 
     /// <summary>Rate-limits clock warnings across groups, because every group detects the same skew.</summary>

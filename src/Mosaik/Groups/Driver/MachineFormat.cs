@@ -22,7 +22,7 @@ internal static class MachineFormat
         format.IsPostcard || typeof(T) == typeof(Unit) ? new PostcardDatumCodec<T>() : new RoundTripVerifyingCodec<T>(format.GetCodec<T>());
 
     /// <summary>
-    /// Returns the default codec for commands. With JSON, it rejects a command that has data in properties without a public setter. Only some
+    /// Returns the default codec for commands. With JSON, it rejects a command whose properties need <see cref="JsonSetters"/>. Only some
     /// versions of this library deserialize such properties, so replicas that run different versions would diverge.
     /// </summary>
     public static IDatumCodec<T> CreateCommandCodec<T>(DatumFormat format)

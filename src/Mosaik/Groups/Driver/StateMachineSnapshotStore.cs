@@ -5,7 +5,6 @@ using Mosaik.Primitives;
 namespace Mosaik.Groups.Driver;
 
 /// <summary>Saves and loads snapshots of the user's state machine. An exception while saving is logged, and fails only that snapshot.</summary>
-/// <remarks>The state machine is looked up for each call, because the group can replace the instance.</remarks>
 internal sealed class StateMachineSnapshotStore(Func<ISnapshotable> machine, ILogger logger, GroupId group) : IStateStore
 {
     public ISnapshotReader Save() => new SnapshotReader(machine(), logger, group);

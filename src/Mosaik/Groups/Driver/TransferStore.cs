@@ -15,7 +15,7 @@ namespace Mosaik.Groups.Driver;
 /// The sender calls <see cref="CreateOffer"/>. The receiver passes the offer to <see cref="StartFetch"/>, polls until the fetch is done, and
 /// loads the result like a full snapshot.
 /// </remarks>
-/// <param name="machine">The state machine. The reference stays valid, because a group with snapshots never replaces the instance.</param>
+/// <param name="machine">The state machine. It is never replaced, because only groups that retain their whole log rebuild it.</param>
 /// <param name="withGroupState">Prepends the Raft group's own state (replicated clock and deduplication ids) to a snapshot.</param>
 /// <param name="fullStore">Saves and loads full snapshots.</param>
 /// <param name="linkContext">Supplies the node's scheduler, clock and shutdown token.</param>

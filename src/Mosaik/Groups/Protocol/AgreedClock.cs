@@ -14,7 +14,7 @@ namespace Mosaik.Groups.Protocol;
 /// <list type="bullet">
 /// <item>By default, it runs at 90% of real time until the wall clocks catch up (<see cref="GetMinTimestamp"/>).</item>
 /// <item>With <see cref="FollowsWallClock"/>, it <i>pauses</i> if it is slightly ahead.</item>
-/// <item>With that option, it <i>rewinds</i> if it is far ahead: a flag in the leader's timestamp lets it jump backward.</item>
+/// <item>With that option, it <i>rewinds</i> if it is far ahead: only a flag in the leader's timestamp lets it jump backward.</item>
 /// </list>
 /// <para>Every <c>now</c> parameter and every <c>TimeSpan?</c> field is a local monotonic time, which is not replicated.</para>
 /// </remarks>

@@ -37,7 +37,7 @@ internal sealed class LayoutGuard(GroupContext context, GroupLayouts localLayout
     /// <summary>Whether the conflict is with the data in this node's own directory. If so, the directory is not opened.</summary>
     public bool IsDirectoryIncompatible { get; private set; }
 
-    /// <summary>Tracks what the members with other, compatible releases cannot decode. Setting two nulls clears a member's record.</summary>
+    /// <summary>Tracks what the members with other, compatible releases cannot decode.</summary>
     public MemberTypeCompatibility Members { get; } = new();
 
     /// <summary>Creates the guard for a group, or returns null if the group's types are not checked.</summary>
@@ -97,7 +97,7 @@ internal sealed class LayoutGuard(GroupContext context, GroupLayouts localLayout
 
     /// <summary>
     /// Returns the layout to record when a compatible directory is opened. A directory with log entries keeps its stored layout until a new
-    /// entry is appended (<see cref="Persistence.Driver.GroupFileRecorder.Initialize"/>).
+    /// entry is appended (<see cref="Persistence.Driver.GroupFileRecorder.WriteIfChanged"/>).
     /// </summary>
     /// <exception cref="IOException">The directory cannot be read.</exception>
     public LayoutRecord GetInitialRecord(IDisk directory)

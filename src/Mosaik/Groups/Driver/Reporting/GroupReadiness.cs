@@ -95,6 +95,6 @@ internal sealed class GroupReadiness(GroupsContext context, GroupInstance group)
             AbsentVotersAreRunning = absentVoters.Count > 0 && absentVoters.TrueForAll(voter => catalog.GetSigned(voter) is not null),
         };
 
-        bool IsAbsent(PeerId peer) => peer != context.LocalId && !driver.Bonds.Contains(peer); // a bond is a connection to a member
+        bool IsAbsent(PeerId peer) => peer != context.LocalId && !driver.Bonds.Contains(peer);
     }
 }

@@ -5,10 +5,7 @@ using Mosaik.Waiting;
 namespace Mosaik.Groups.Driver.Reporting;
 
 /// <summary>Publishes a group's status, rollbacks and metrics, and cancels the leadership token when this node steps down.</summary>
-/// <remarks>
-/// The Raft group's event loop calls this class. A bond is the connection to another member. Unlike in standard Raft, a group may run
-/// without a quorum. Both sides of a partition then commit entries, and one side later rolls its entries back.
-/// </remarks>
+/// <remarks>The group's event loop calls this class.</remarks>
 internal sealed class StatusPublisher(GroupContext context, LogGauge? logGauge)
 {
     private readonly TaskSet _tasks = new(context.Scheduler);

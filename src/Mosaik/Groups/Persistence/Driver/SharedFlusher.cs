@@ -250,7 +250,7 @@ internal sealed class SharedFlusher(
         {
             lock (_logLock)
             {
-                if (_cleanupTimer is not null) // after a Stop, the node may have released the directory, so no file may be accessed
+                if (_cleanupTimer is not null) // after StopSharing, the node may have released the directory, so no file may be accessed
                     StopSharingOrScheduleRetry();
             }
         });

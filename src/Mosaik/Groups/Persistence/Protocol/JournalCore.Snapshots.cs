@@ -126,8 +126,7 @@ internal sealed partial class JournalCore
 
     private JournalJob.Checkpoint CreateCheckpointJob(SnapshotSaver saver)
     {
-        // AddMetadata records how Raft's hard state (such as term and vote) differs from a previous one. The suffix must be replayable
-        // without older segments, so it gets the complete state.
+        // The suffix must be replayable without older segments, so it gets all metadata, not just the changes.
         saver.Suffix.AddMetadata(_latestHardState, previous: HardState.Empty);
 
         // Pending changes still go to the old segment, which needs only the difference from the last write that was started.

@@ -5,14 +5,14 @@ namespace Mosaik.Groups.Persistence.Protocol;
 
 /// <summary>Performs the blocking disk I/O for a Raft group's journal (write-ahead log) and snapshots. It owns the open files.</summary>
 /// <remarks>
-/// A <i>batch</i> is a job that appends changes to the journal's current segment file. A <i>checkpoint</i> is a batch that also replaces the
-/// older segments with a snapshot. The class needs no lock, because jobs that can run concurrently use different files.
+/// A <i>batch</i> is a job that appends changes to the journal's current segment file. A <i>checkpoint</i> is a batch that also switches to
+/// a saved snapshot. The class needs no lock, because jobs that can run concurrently use different files.
 /// </remarks>
 internal sealed class JournalWriter(OpenedJournal journal) : IDisposable
 {
     private readonly JournalFiles _files = journal.Files;
     private SnapshotWriter? _snapshotWriter;
-    private List<string> _obsoleteFiles = []; // the files that the last checkpoint has replaced
+    private List<string> _obsoleteFiles = []; // the files older than the previous snapshot, which is kept as a fallback
 
     /// <inheritdoc cref="JournalFiles.Incarnation"/>
     public Incarnation Incarnation => _files.Incarnation;

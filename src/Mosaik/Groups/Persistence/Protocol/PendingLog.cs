@@ -46,7 +46,7 @@ internal sealed class PendingLog(LogIndex lastIndex, bool hasEntryKinds)
     }
 
     /// <summary>Takes the buffered changes for writing. The result is empty while <see cref="DependsOnUnsavedSnapshot"/> is true.</summary>
-    /// <param name="isCheckpoint">Whether this write also saves a snapshot, together with all entries after the snapshot.</param>
+    /// <param name="isCheckpoint">Whether this write also switches to a saved snapshot, and writes all entries after it.</param>
     public JournalBatch BeginBatch(bool isCheckpoint)
     {
         (Batch, _inFlightBatch) = (_inFlightBatch, Batch);

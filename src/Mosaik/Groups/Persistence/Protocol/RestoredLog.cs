@@ -85,7 +85,6 @@ internal sealed class RestoredLog : IJournalReplayTarget
         HardState = HardState.Empty with { Term = HardState.Term, Vote = HardState.Vote, CommitIndex = HardState.CommitIndex };
     }
 
-    // A legacy peer, such as a Rust node, lacks the .NET protocol extensions.
     public void SetLineage(UniqueId? lineage, bool hasHadLegacyPeer) =>
         HardState = HardState with { Lineage = lineage, HasHadLegacyPeer = hasHadLegacyPeer };
 

@@ -1,7 +1,7 @@
 namespace Mosaik.Groups.Persistence.Protocol;
 
 /// <summary>Chooses the sizes of the segment files of a write-ahead log. Preallocated segments at most double in size, up to a limit.</summary>
-/// <remarks>A batch is the data of one fsync. A segment is preallocated either by filling it with zeros, or by only reserving its space.</remarks>
+/// <remarks>A batch is the data of one fsync. A segment is either preallocated (filled with zeros) or only reserved.</remarks>
 /// <param name="MinBytes">The size of the first segment in bytes.</param>
 /// <param name="MaxBytes">The maximum segment size in bytes. It is exceeded only to fit a very large batch.</param>
 internal sealed record SegmentSizes(long MinBytes = 1 << 20, long MaxBytes = 16 << 20)

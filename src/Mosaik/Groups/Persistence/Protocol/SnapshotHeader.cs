@@ -4,7 +4,7 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Groups.Persistence.Protocol;
 
-/// <summary>The first block of a snapshot file. The journal (write-ahead log) continues after it, as numbered batches in segment files.</summary>
+/// <summary>The first block of a snapshot file.</summary>
 /// <param name="Group">The group's id.</param>
 /// <param name="Cursor">The last entry that the snapshot includes.</param>
 /// <param name="FirstBatch">The number of the first batch after the snapshot. That batch starts a segment.</param>

@@ -5,7 +5,7 @@ using Mosaik.Postcard;
 namespace Mosaik.Groups.Persistence.Protocol;
 
 /// <summary>
-/// A view of the Raft log in a newly opened journal (the group's write-ahead log files). The log may not fit in memory, so this class stores
+/// A view of the Raft log in a newly opened journal (write-ahead log). The log can be as large as the state, so this class stores
 /// only the file ranges of runs (adjacent entries), and reads entries on demand. The view is valid until the journal's next snapshot.
 /// </summary>
 internal sealed class StoredLog(IDisk disk) : ILogStore

@@ -15,7 +15,8 @@ namespace Mosaik.Groups.Protocol.Bonds;
 /// 100–250 ms (<see cref="DialPhase.Delayed"/>). After a failed dial or a lost bond, the backoff starts at 500 ms and doubles up to 30 s,
 /// with ±20% jitter. The backoff is reset when a bond has lasted 10 s, or when the peer's entry (its discovery record) changes.</para>
 /// <para>Of two competing connections, the one initiated by the node with the smaller id is kept. If the same node initiated both, the
-/// older connection is kept. An existing bond is replaced only if the authenticated peer has restarted or missed a heartbeat.</para>
+/// older connection is kept. An existing bond is replaced only if the peer proves that it knows the group key, and has restarted or
+/// missed a heartbeat.</para>
 /// <para>This class performs no I/O. Its caller names the peers to connect to (targets) with <see cref="SetTarget"/>, reports the outcomes
 /// of dials and bonds, and calls <see cref="Advance"/> at <see cref="NextDeadline"/>. After each input it calls <see cref="TakeEffects"/>.</para>
 /// </remarks>

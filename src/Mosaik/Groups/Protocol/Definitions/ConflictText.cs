@@ -5,8 +5,6 @@ namespace Mosaik.Groups.Protocol.Definitions;
 /// <summary>
 /// Builds the message for a group that already exists with different settings: what differs, and how to fix it. The message contains no
 /// file paths, because health checks expose it.
-/// <para>A group's id is derived from its settings (its definition). <c>Safety</c> is its quorum rule: none (Available), a majority of n
-/// replicas, or a fixed list of voters (Strict). <c>Description</c> names its types and serialization format, and is empty if unknown.</para>
 /// </summary>
 internal static class ConflictText
 {

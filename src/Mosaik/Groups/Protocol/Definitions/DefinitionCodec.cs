@@ -16,8 +16,7 @@ namespace Mosaik.Groups.Protocol.Definitions;
 /// cluster record (optional, first): reserved family key 0 or 1 | cluster ids
 /// group record: family key | flags | group id or its prefix | voter count | maximum member count | optional seed position | description
 /// </code>
-/// <para>A cluster can have several ids, because the leaders of different groups may each create one concurrently. The seed position is the
-/// end of a log from before the group required a quorum, which can become its initial state. The description names the group's types.</para>
+/// <para>The seed position is the end of a log from Available mode, which can become the group's initial state.</para>
 /// </summary>
 internal static class DefinitionCodec
 {

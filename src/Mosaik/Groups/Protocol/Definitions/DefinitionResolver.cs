@@ -12,8 +12,7 @@ namespace Mosaik.Groups.Protocol.Definitions;
 /// <para>A group runs in one of two safety modes: Majority needs a quorum, and Available (voter count 0) does not. <c>IdWithoutSafety</c> is
 /// the id that the group has in Available mode.</para>
 /// <para>An application can switch from Available to Majority. The Available group's log on disk is then <i>seed data</i>: it is converted
-/// into the initial state of the Majority group, whose directory gets the flag Converted. The flag Stored means that a group has log entries
-/// on disk, and Bootstrapped means that it has had a leader.</para>
+/// into the initial state of the Majority group.</para>
 /// <para>If one process opens two groups of the same name, it does so on purpose, and they do not conflict. <c>localGroups</c> detects that
 /// for this process, and <see cref="PeerHasBoth"/> for a peer.</para>
 /// </remarks>

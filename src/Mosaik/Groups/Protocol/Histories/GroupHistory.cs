@@ -12,7 +12,7 @@ namespace Mosaik.Groups.Protocol.Histories;
 /// </summary>
 /// <remarks>
 /// A restore starts from a backup, and a recovery from a surviving member after the quorum was lost. The new history <i>supersedes</i>
-/// (replaces) its predecessor. If two histories meet and neither has replaced the other, the younger is <i>fenced</i> (rejects all calls)
+/// (replaces) its predecessor. If two histories have writes and neither supersedes the other, the younger is <i>fenced</i> (rejects all calls)
 /// until an operator chooses one. Methods return the same instance if nothing changes, so callers detect changes by reference.
 /// </remarks>
 /// <param name="Id">The id of this history.</param>

@@ -15,7 +15,8 @@ namespace Mosaik.Groups.Protocol.Histories;
 /// <para>Each member sends its peers a summary of its history, called a <i>claim</i>. This class compares the claims whenever one changes.
 /// If a peer has another history, its bond (connection) is hidden from Raft and carries only claims. Then one of two rules applies:</para>
 /// <list type="bullet">
-/// <item>A history is discarded if it has no writes, or if a restore, a recovery or an operator has superseded it with the other.</item>
+/// <item>A history is discarded if a restore, a recovery or an operator has superseded it with the other, or if it has no writes.
+/// If neither has writes, one is kept.</item>
 /// <item>Otherwise the younger history is fenced: its members follow no leader and start no election until an operator chooses.</item>
 /// </list>
 /// <para>The driver (the group's event loop) routes all bond events and Raft messages through this class, and performs the I/O that is
@@ -175,7 +176,7 @@ internal sealed class HistoryGate(RaftCore core, GroupMember self, ILogStore log
         return null;
     }
 
-    /// <summary>Discards the local log, in order to load a backup. The driver then restarts the member without data.</summary>
+    /// <summary>Discards the local log before a rollback or after a failed restore. The driver then restarts the member without data.</summary>
     public void Discard(TimeSpan now, RaftEffects effects)
     {
         PendingDiscard = new HistoryDiscard(self.PeerId, Claim.Id, _hasApplicationWrites, AwaitsData: true);

@@ -50,8 +50,8 @@ internal sealed record LayoutClaim(Layout Data, LocalProgress Progress, int Memb
 
     /// <summary>
     /// Whether the member with this claim must stop participating in the group, given that its types are incompatible with those of
-    /// <paramref name="other"/>. The member with less progress loses. On a tie, the side with fewer members loses. Quorum-based groups need no
-    /// tie-break, because the smaller side cannot elect a leader.
+    /// <paramref name="other"/>. The member with less progress loses. On a tie in Available mode, the side with fewer members loses.
+    /// Quorum-based groups need no tie-break, because the smaller side cannot elect a leader.
     /// </summary>
     public bool LosesConflictWith(LayoutClaim other, bool requiresQuorum) =>
         Progress < other.Progress || (Progress == other.Progress && !requiresQuorum && MemberCount < other.MemberCount);

@@ -19,7 +19,7 @@ internal sealed class AcceptedLeader(GroupMember member, Term term)
     /// <summary>When the last message from the leader arrived, or <see cref="TimeSpan.MinValue"/> once the connection has closed.</summary>
     public TimeSpan LastContactAt { get; set; }
 
-    /// <summary>The highest ReadIndex round that the leader has sent. Responses echo it, so that the leader can confirm its reads.</summary>
+    /// <summary>In Majority mode, the highest ReadIndex round that the leader has sent. Responses echo it to confirm reads.</summary>
     public ulong HighestRound { get; set; }
 
     /// <summary>
