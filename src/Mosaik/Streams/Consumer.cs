@@ -7,10 +7,9 @@ using Mosaik.Waiting;
 namespace Mosaik.Streams;
 
 /// <summary>
-/// Receives the messages of a stream from all of its producers in the catalog, including producers that join later.
+/// Receives the messages of a stream from all producers that this node has discovered, including producers that join later.
 /// </summary>
 /// <remarks>
-/// <para>The catalog is the list of peers that this node has discovered.</para>
 /// <para>The consumer discovers producers, subscribes to each one separately, and resubscribes after failures. Each
 /// producer's messages arrive in order, without duplicates, and without gaps while the connection lasts. Messages from
 /// different producers interleave. When the queue is full, <see cref="ConsumerOptions{T}.QueueFullMode"/> determines

@@ -273,7 +273,7 @@ public sealed partial class NetworkStreams
     {
         IConsumerWorker[] consumers;
         Task[] closing;
-        // A closed broadcast normally lingers, so that peers that are still connecting receive its recent messages. Do not wait for that.
+        // Broadcasts must stop waiting for peers that are still connecting. A graceful shutdown waits for those peers earlier, in LingerAsync.
         foreach (var broadcast in GetBroadcasts())
             broadcast.StopLingering();
         lock (_lock)

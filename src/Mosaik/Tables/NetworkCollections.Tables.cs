@@ -15,7 +15,7 @@ public sealed partial class NetworkCollections
     /// options, if one is set. Otherwise they use the node's format, except that JSON is used instead of postcard. Rust nodes cannot join a
     /// table.
     /// </remarks>
-    /// <typeparam name="TKey">The type of the keys: a string, integer, enum, Guid, date, time or byte array, or a tuple or record of those.</typeparam>
+    /// <typeparam name="TKey">The key type: a string, integer, enum, Guid, date, time or byte array, or a tuple or record of those.</typeparam>
     /// <typeparam name="TValue">The type of the values.</typeparam>
     /// <inheritdoc cref="Map{TKey, TValue}(StoreId, CollectionOptions?)" path="/param|/returns|/exception"/>
     public Table<TKey, TValue> Table<TKey, TValue>(StoreId store, CollectionOptions? options = null)

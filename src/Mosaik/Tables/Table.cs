@@ -16,8 +16,7 @@ namespace Mosaik.Collections;
 /// </summary>
 /// <remarks>
 /// Synchronous reads use this node's replica, which may be stale; <see cref="GetAsync"/> and <see cref="CollectionReader.CatchUpAsync"/> make
-/// them linearizable. A write is applied once, even across a leader change. An ephemeral row is a row whose lifetime is tied to the process that
-/// wrote it. The handle is thread-safe.
+/// them linearizable. A write is applied once, even across a leader change. The handle is thread-safe.
 /// </remarks>
 /// <typeparam name="TKey">The type of the keys.</typeparam>
 /// <typeparam name="TValue">The type of the values.</typeparam>
@@ -117,7 +116,7 @@ public sealed partial class Table<TKey, TValue> : CollectionReader, IReadOnlyCol
     public async ValueTask<bool> TryAddAsync(TKey key, TValue value, RowLifetime lifetime = default, CancellationToken cancellationToken = default) =>
         await CompareAndSetAsync(key, expected: default, value, lifetime, cancellationToken).ConfigureAwait(false) is not null;
 
-    /// <summary>Reads the value of a key linearizably, and adds a row if there is none. Callers that race all receive the value that is stored.</summary>
+    /// <summary>Reads the value of a key linearizably, and adds a row if there is none. Racing callers all receive the stored value.</summary>
     /// <param name="key">The key.</param>
     /// <param name="make">The value factory. It is called at most once and must not return null.</param>
     /// <param name="lifetime">When an added row expires. By default it never does.</param>

@@ -9,7 +9,7 @@ namespace Mosaik.Networking.Protocol;
 /// Stores the addresses at which this node can try to connect to each peer. The addresses are never published. Each has an expiry and a
 /// source:
 /// <list type="bullet">
-/// <item>Explicit: the configuration.</item>
+/// <item>Explicit: the configuration or a connect call.</item>
 /// <item>Signed: the peer entry, a description of itself that the peer has signed and published.</item>
 /// <item>Inbound and <see cref="OutboundPathSource"/>: a <i>path</i>, which is an address that a connection has used.</item>
 /// <item>Gossip, Dht and Mdns: a <i>hint</i> from one of these discovery protocols.</item>
@@ -19,7 +19,8 @@ namespace Mosaik.Networking.Protocol;
 /// <para>The class performs no I/O: the caller passes the current monotonic time and must hold a lock.</para>
 /// <para>To bound memory, the addresses per peer and source are limited. So is the number of peers without an open connection or an
 /// explicit address; the least recently updated one is evicted. Signed entries that are in the catalog (the membership list) are looked up
-/// on demand instead of copied. Expired addresses are removed when their peer is updated, and by an occasional sweep of all peers.</para>
+/// on demand instead of copied. Expired addresses are removed when their peer is updated, and by a sweep of all peers. An update
+/// starts a sweep after 30 s or <see cref="MaxChangesBetweenSweeps"/> updates.</para>
 /// </remarks>
 internal sealed class AddressBook
 {

@@ -11,8 +11,7 @@ namespace Mosaik.Networking.Transport;
 /// <summary>The default transport: QUIC over UDP, with mutual authentication by raw public keys.</summary>
 /// <remarks>
 /// A peer can be reached directly or through a relay server; a node's home relay is the relay at which peers reach it. Connecting races
-/// all known paths. A migrator then moves each outbound connection to the best path, while NAT traversal tries to open direct paths.
-/// One traversal technique, port guessing, is negotiated on internal connections with their own ALPN.
+/// all known paths. Each outbound connection then migrates to the best path, while NAT traversal tries to open direct paths.
 /// </remarks>
 public sealed partial class QuicTransport : ITransport
 {

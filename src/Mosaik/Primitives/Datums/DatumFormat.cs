@@ -9,7 +9,7 @@ namespace Mosaik.Primitives;
 /// Set it as <c>Format</c> in their options, or for a whole node as <c>NetworkOptions.Format</c>.
 /// </summary>
 /// <remarks>
-/// The default is postcard, a compact binary format from Rust. Keys, set elements and priorities always use postcard, because replicas compare
+/// Postcard is a compact binary format from Rust. Keys, set elements and priorities always use postcard, because replicas compare
 /// and order their bytes. To use another serializer, call <see cref="Of{T}"/> or derive from this class. Formats are immutable and thread-safe.
 /// </remarks>
 /// <example>

@@ -19,7 +19,8 @@ namespace Mosaik.Primitives;
 /// items, such as a map's "key". This class adds the role "json", which has two parts.</para>
 /// <para>The role's type lists the enums that are serialized as numbers. Replicas compare these lists, so that 1 cannot mean Paid on one
 /// replica and Canceled on another.</para>
-/// <para>The role's Default field holds the full schema, encoded as a separate layout. The CLI validates writes against it.</para>
+/// <para>The role's Default field holds the full schema, encoded as a separate layout. The CLI validates writes against it. The Size
+/// of its node 0 is the JSON depth limit.</para>
 /// </remarks>
 internal sealed class JsonLayout
 {
@@ -50,7 +51,7 @@ internal sealed class JsonLayout
     public static Layout? Extend(Layout? keyLayout, JsonTypeInfo type, int maxBytes)
     {
         var builder = new JsonLayout();
-        var root = builder.GetOrAddNode(type.Options.FindContract(type.Type)); // a contract is a JsonTypeInfo
+        var root = builder.GetOrAddNode(type.Options.FindContract(type.Type));
         var schemaRoles = new LayoutNode(NodeKind.Roles, Name: "", [new("value", root)], Size: type.Options.MaxDepth);
         var schema = new Layout([schemaRoles, .. builder._nodes.Skip(1)]); // replaces the empty placeholder at index 0
 

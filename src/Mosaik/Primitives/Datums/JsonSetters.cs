@@ -12,7 +12,6 @@ namespace Mosaik.Primitives;
 /// such members but skips them when reading, which loses their values. This class adds a setter that writes to the backing field. For
 /// example, the setter for the read-only view <c>Lines => _lines.AsReadOnly()</c> adds the deserialized items to <c>_lines</c>.
 /// </summary>
-/// <remarks>A contract is a type's <see cref="JsonTypeInfo"/>. <c>IsDeserialized</c> means that the serializer already reads a property.</remarks>
 [UnconditionalSuppressMessage("Trimming", "IL2070", Justification = MemberStorage.TrimmingJustification)]
 [UnconditionalSuppressMessage("Trimming", "IL2075", Justification = MemberStorage.TrimmingJustification)]
 internal static class JsonSetters

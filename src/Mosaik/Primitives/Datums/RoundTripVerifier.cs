@@ -14,10 +14,7 @@ namespace Mosaik.Primitives;
 /// member. Each Compare method returns the first <see cref="Loss"/> that it finds, or null. For example, a property without a setter yields
 /// "Order.Total would be read back with another value". A "contract" is a type's System.Text.Json metadata, or null for other serializers.
 /// </summary>
-/// <remarks>
-/// An object has three kinds of members. In <c>class Cart { int _cents; public string Owner { get; set; } public int Euros => _cents / 100; }</c>,
-/// Owner is a <i>stored member</i>, _cents is a <i>private field</i>, and Euros is a <i>computed property</i>.
-/// </remarks>
+/// <remarks><see cref="ComparedMembers"/> explains stored members, private fields and computed properties.</remarks>
 internal sealed class RoundTripVerifier
 {
     // Limits the recursion into members that have no contract. Members with a contract need no limit, because the serializer has already

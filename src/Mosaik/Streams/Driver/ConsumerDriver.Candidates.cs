@@ -9,9 +9,10 @@ namespace Mosaik.Streams.Driver;
 /// <content>
 /// The loop that selects a consumer's producers. A candidate is a peer whose peer entry (its gossiped record) advertises the stream. A
 /// candidate that passes the application's access rules is eligible, and gets a subscription, which reconnects automatically.
-/// <para>Discovery reports changes through queues, called feeds. Each iteration reads the feeds, evaluates the rules for each candidate whose
-/// entry, round-trip time (RTT) or credentials may have changed, and sleeps until more work is due.</para>
-/// <para>The Rust implementation derives a stream's id from the message type. If that id differs, it is watched too, as <c>_alias</c>.</para>
+/// <para>Discovery reports changes through queues, called feeds, so the catalog is never scanned.
+/// Each iteration reads the feeds, evaluates the rules for each candidate whose entry, round-trip time (RTT) or credentials may have
+/// changed, and sleeps until more work is due.</para>
+/// <para>If the stream uses its type's default id, and Rust derives another id for that type, that id (<c>_alias</c>) is watched too.</para>
 /// </content>
 internal sealed partial class ConsumerDriver<T>
 {
@@ -190,7 +191,7 @@ internal sealed partial class ConsumerDriver<T>
     /// </summary>
     private void EvaluateLocalNode(PeerUpdateSubscription rttFeed)
     {
-        var isBroadcast = Options.ReceiveHooks is not null; // only a broadcast, in which every node both sends and receives, sets hooks
+        var isBroadcast = Options.ReceiveHooks is not null; // only a broadcast sets hooks
         if (_hasLoggedLocalProducer || isBroadcast)
             return;
         var localEntry = Context.Discovery.Driver.Local.Entry;

@@ -62,7 +62,7 @@ internal sealed partial class IncomingSubscription<T> : IAsyncDisposable
         _context = consumer.Context;
         _producerEntry = entry;
 
-        // ReceiveHooks is set only if this consumer is part of a Broadcast, a stream that all its members both produce and consume.
+        // ReceiveHooks is set only if this consumer is part of a Broadcast.
         _codec = _defaultCodec = consumer.Options.ReceiveHooks?.GetCodec(entry.Id) ?? consumer.Codec;
         _reconnectSchedule = new ReconnectCore(consumer.CreateBackoff(), _context.Random);
         _retrySignal = new Signal(_context.Scheduler, _context.TimeProvider);

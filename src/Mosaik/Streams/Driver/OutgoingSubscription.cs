@@ -14,7 +14,7 @@ namespace Mosaik.Streams.Driver;
 /// <para>The loop sends the handshake response, and then writes the <see cref="Backlog"/> in batches. It never waits for a batch to fill.</para>
 /// <para>After an idle period, the publishing thread calls <see cref="WriteInline"/> while the loop sleeps, which avoids a thread switch.
 /// The loop completes any such write that the transport does not accept immediately.</para>
-/// <para>The subscription closes when the consumer lags or disconnects, or after a drain (see <see cref="BeginDrain"/>). Closing the link
+/// <para>The subscription closes once, for the first reason that occurs: lag, revoked access, a disconnect or a drain. Closing the link
 /// also aborts a pending write. Writes are never cancelled by token, because the consumer would then receive the close code Cancelled
 /// instead of the real reason.</para>
 /// </remarks>
@@ -63,7 +63,7 @@ internal sealed class OutgoingSubscription<T> : IBacklogOwner
     /// <summary>The messages waiting to be written.</summary>
     public Backlog Backlog { get; }
 
-    /// <summary>The flush calls that wait until their messages have been written to this consumer.</summary>
+    /// <summary>The flush calls that wait until their messages have been written to the transport.</summary>
     public FlushWaiters Flushes { get; }
 
     /// <summary>

@@ -16,8 +16,7 @@ namespace Mosaik.Streams.Driver;
 /// <para>Each subscription has a queue of unsent messages (its backlog), and a writer loop (<see cref="OutgoingSubscription{T}"/>) that sends
 /// them in batches. A sender encodes its message on its own thread, and adds it to the backlogs under the lock. It then wakes the idle
 /// writers, and may write one batch itself (an inline write). <see cref="FanOutCore"/> decides which backlogs get the message.</para>
-/// <para>When the backlogs are full, senders wait in the FIFO send queue. Whichever thread frees space processes that queue. A consumer
-/// stalls if it blocks senders for too long without making progress.</para>
+/// <para>When the backlogs are full, senders wait in the FIFO send queue. Whichever thread frees space processes that queue.</para>
 /// <para>The public API calls a subscription a "channel". The producer is online, and accepts messages, while its channels meet a
 /// condition: by default, that one is connected.</para>
 /// <para>The driver starts with one handle. To close it, call <see cref="MarkClosed"/> and then <see cref="CloseAsync"/>, once each.</para>

@@ -6,7 +6,6 @@ using Mosaik.Primitives;
 namespace Mosaik.Streams.Driver;
 
 /// <summary>The <c>mosaik.streams.*</c> metrics of one node.</summary>
-/// <remarks>A guarded instrument ignores exceptions from metric listeners. The format "S" prints an id in short form.</remarks>
 internal sealed class StreamMetrics
 {
     private readonly GuardedCounter _producersActive;

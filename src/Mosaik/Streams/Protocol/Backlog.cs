@@ -7,7 +7,7 @@ namespace Mosaik.Streams.Protocol;
 /// <summary>
 /// The outgoing queue of one subscription. Each message is one frame (its serialized bytes). A frame first waits in a ring buffer, and then
 /// moves into the batch that is being written. Once the transport has accepted the batch, only the frame's length is kept, until the
-/// consumer acknowledges it.
+/// consumer acknowledges it. The ring buffer grows up to twice the producer's buffer size.
 /// </summary>
 /// <remarks>
 /// <para>Only one thread writes at a time. Normally this is the subscription's writer loop (<see cref="TakeBatch"/>). While the writer is

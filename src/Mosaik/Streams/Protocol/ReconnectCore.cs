@@ -36,7 +36,8 @@ internal enum SubscriptionEndReason
 /// <remarks>
 /// <para>The cause of the last failure selects the schedule. Transient failures use the <i>normal</i> backoff, which the application can
 /// configure. A producer that has no capacity for another consumer uses the <i>capacity</i> schedule, which at first retries at least every two
-/// seconds. Persistent failures, such as a rejection or a shutdown, use the <i>slow</i> schedule indefinitely.</para>
+/// seconds. Persistent failures, such as a rejection, use the <i>slow</i> schedule indefinitely. A producer's shutdown does too, after one
+/// early attempt.</para>
 /// <para>A healthy connection resets the normal and slow schedules. A <i>trigger</i> is a change that may resolve a persistent failure, such as
 /// an update of the producer's peer entry (its published description). After a trigger, the next slow attempt starts within 250 ms.</para>
 /// <para>The class does not sleep. Call <see cref="OnAttemptEnded"/> after every attempt, optionally followed by <see cref="OnSyncFailed"/> or

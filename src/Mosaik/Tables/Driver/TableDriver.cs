@@ -14,7 +14,7 @@ namespace Mosaik.Tables.Driver;
 
 /// <summary>
 /// Owns this node's replica of a table, a Raft-replicated key-value store with transactions. It applies committed commands to the
-/// <see cref="TableCore"/>, publishes immutable states to readers, and expires rows. A revision is the version number of a write.
+/// <see cref="TableCore"/>, publishes immutable states to readers, and expires rows.
 /// </summary>
 /// <remarks>
 /// <para>An ephemeral row lives as long as the process that wrote it keeps renewing a lease. If the lease expires, the row is suspended:

@@ -86,8 +86,8 @@ internal sealed class TableMachine(UniqueId signature, TableDriver driver)
     public bool IsWellFormed(ReadOnlySpan<byte> command) => EncodedProposal.IsValidBatch(command) || TableCommand.Decode(command) is not null;
 
     /// <summary>
-    /// Whether a command stores no application data, but only expires something, or renews, revokes or releases a process's lease. After a
-    /// split brain, a log that has only such commands is the one to discard.
+    /// Whether a command stores no application data, but only expires something, or renews, revokes or releases a process's lease. If two
+    /// independently created logs conflict, a log that has only such commands is discarded.
     /// </summary>
     public bool IsHousekeeping(ReadOnlySpan<byte> command) => TableCommand.Decode(command) switch
     {

@@ -20,7 +20,7 @@ namespace Mosaik.Tables.Driver;
 /// <see cref="SendAsync"/> at <see cref="NextBatchAt"/>.</para>
 /// <para>One batch is in flight at a time, and is retried until it is applied. The state machine deduplicates retries by command number. It
 /// stores a reply with one outcome per proposal, which the writer then reads from the local replica.</para>
-/// <para>Every batch, even an empty one, also renews this process's lease. Its ephemeral rows are removed if the lease expires.</para>
+/// <para>Every batch, even an empty one, also renews this process's lease. Its ephemeral rows are suspended (hidden) if the lease expires.</para>
 /// </remarks>
 internal sealed class TableWriter(TableDriver driver, CollectionInstance instance, GroupsContext context) : SessionDriver<byte[], Unit>(context)
 {
@@ -161,7 +161,7 @@ internal sealed class TableWriter(TableDriver driver, CollectionInstance instanc
 
     protected override void OnClosed() => Calls.ExpireRequests(now: TimeSpan.MaxValue); // fails every call
 
-    /// <summary>Moves waiting calls into the batch up to its limits. A clear is sent alone, and is returned in <paramref name="clearCall"/>.</summary>
+    /// <summary>Fills the batch with waiting calls. A clear is sent alone, and is returned in <paramref name="clearCall"/>.</summary>
     private void FillBatch(out PendingCall? clearCall)
     {
         clearCall = null;

@@ -51,7 +51,7 @@ internal sealed partial class TableCore
                 _leases[owner] = renewal;
             Require(_epochs.Length > 0 && header.Items == Count + _tombstones.Count);
 
-            // Every session with a lease must own a row. The rank (sort key) of _byOwner is the owner's id.
+            // Every session with a lease must own a row. The rank of _byOwner is the owner's id.
             Require(_leases.Keys.All(owner => _byOwner.FindFirstByRank(owner) is not null));
         }
         catch (PostcardDecodeException error)

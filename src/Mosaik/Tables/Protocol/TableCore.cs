@@ -12,10 +12,11 @@ namespace Mosaik.Tables.Protocol;
 
 /// <summary>The state machine of a table: an ordered key-value store of opaque bytes, with transactions (docs/protocol/tables.md).</summary>
 /// <remarks>
+/// <para>Keys and values are never deserialized, so the state machine behaves the same in every application version.</para>
 /// <para>Each client process has a session, and sends numbered batches of transactions (called proposals on the wire). Concurrency is
 /// optimistic: a transaction's writes are applied only if the rows that it has read (its conditions) are unchanged. A transaction can also
 /// enqueue jobs, which stay in the outbox until their work queue acknowledges them.</para>
-/// <para>Each change gets the next revision number. A reader of the change feed asks for all changes after a revision, so a removed row
+/// <para>A transaction's changes share one new revision. A reader of the change feed asks for all changes after a revision, so a removed row
 /// leaves a tombstone.</para>
 /// <para>A row can have an expiration time or an owner (a session); 0 means none. An owned row is ephemeral, as in ZooKeeper: it is removed
 /// when its session closes. If the session's lease expires instead, the row is only <i>suspended</i>: it becomes a tombstone that keeps its

@@ -49,7 +49,7 @@ internal sealed class TableExpirationCore
         _term = term;
 
         // First, revoke an expired lease. The tracker expects a TimeSpan to tell renewals apart. The batch number serves that purpose here, so it
-        // is passed as ticks, and converted back for the Revoke command.
+        // is passed as ticks, and converted back for the Revoke command. That suffices, because these leases provide no mutual exclusion.
         foreach (var (owner, batchNumber) in table.Leases)
             _leaseTracker.OnRenewed(owner, new TimeSpan((long)batchNumber), TableLimits.LeaseDuration, now);
         nextCheckAt = now;

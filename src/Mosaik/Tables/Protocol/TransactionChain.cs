@@ -19,7 +19,7 @@ namespace Mosaik.Tables.Protocol;
 /// cleanup: always                            remove G
 /// </code>
 /// If another writer has removed H, link 1 fails, but H's absence would look like success. G stops links 2 and 3 in that case.
-/// Readers see none of the intermediate states, because a batch is applied atomically.
+/// Readers see none of the intermediate states, because a batch is applied atomically. Members of every version can apply a chain.
 /// </remarks>
 internal sealed class TransactionChain
 {
@@ -113,7 +113,7 @@ internal sealed class TransactionChain
     public ulong? Complete(byte[] reply, int firstProposalIndex)
     {
         // An outcome is the new revision, null for a rejection, or 0 for no change. The first link always changes a row, so 0 means that
-        // a caller canceled, and no-ops were sent instead.
+        // the chain was canceled or timed out, and no-ops were sent instead.
         var firstLinkIndex = firstProposalIndex + 1; // after the guard
         if (TableCore.ReadOutcome(reply, firstLinkIndex) == 0)
             return null;

@@ -8,12 +8,12 @@ namespace Mosaik.Tables.Protocol;
 /// No row therefore expires early, even if the clock was set back by mistake.
 /// </summary>
 /// <remarks>
-/// <para>A revision is the sequence number of a write. A queued row is identified by its key and revision (a <see cref="ReadCondition"/>).</para>
 /// <para>The tracker remembers the clock offset (replicated time minus monotonic time) at which each revision was applied. A row's monotonic
 /// deadline is its stored expiration time minus that offset. Consecutive revisions with nearly the same offset share one entry, a run.</para>
 /// <para>Example: a row with a TTL of 60 is written at replicated time 1000 and monotonic time 10, so the offset is 990 and the stored
 /// expiration time is 1060. However far the clock is set back, the row is due at monotonic time 1060 - 990 = 70.</para>
-/// <para>Rows with an absolute expiration time, and rows that were loaded from a snapshot, have no offset and expire at their stored time.</para>
+/// <para>Rows with an absolute expiration time, and rows that were loaded from a snapshot, have no offset and expire at their stored time.
+/// A snapshot does not record whether a row was given a TTL.</para>
 /// </remarks>
 internal sealed class TtlTracker
 {

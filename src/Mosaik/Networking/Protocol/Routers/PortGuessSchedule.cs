@@ -48,8 +48,8 @@ internal sealed class PortGuessSchedule(PeerId localId)
     }
 
     /// <summary>
-    /// Tries to accept a peer's attempt. On success, the caller must call <see cref="CompleteAttempt"/>. If both nodes start an attempt simultaneously,
-    /// the node with the greater id accepts.
+    /// Tries to accept a peer's attempt. On success, the caller must call <see cref="CompleteAttempt"/>. If both nodes start an attempt
+    /// simultaneously, the node with the greater id accepts.
     /// </summary>
     public bool TryAccept(TimeSpan now, PeerId peer)
     {

@@ -7,7 +7,7 @@ namespace Mosaik.Services.Protocol.Sessions;
 /// Orders, batches and times out the requests that one process sends to a replicated data type (docs/protocol/groups.md#client-sessions).
 /// The owner moves waiting requests into the single batch, builds and sends that batch, and completes it when the reply arrives.
 /// </summary>
-/// <param name="failRequest">Fails a request that has timed out or was canceled. The callback must ignore a request that already has a result.</param>
+/// <param name="failRequest">Fails a request that has timed out or was canceled. It must ignore a request that already has a result.</param>
 internal sealed class SessionCore<TRequest>(Action<TRequest, OfflineOutcome> failRequest)
     where TRequest : SessionRequest
 {

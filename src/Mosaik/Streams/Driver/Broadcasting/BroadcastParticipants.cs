@@ -19,7 +19,7 @@ internal sealed class BroadcastParticipants(StreamContext context, StreamId stre
     /// <summary>Whether the node is within the join period and still waits for its first catalog (peer list) from another node.</summary>
     public bool IsAwaitingFirstCatalog => context.Now < JoinDeadline && IsIsolated;
 
-    /// <summary>Whether the node has received no catalog and still waits for one. With seed nodes, that wait has no time limit (null).</summary>
+    /// <summary>Whether the node has received no catalog and still waits for one. With seed nodes, that wait has no time limit.</summary>
     public bool IsIsolated => InitialSync.TimeSinceFirstSync is null && InitialSync.GetRemainingTime() != TimeSpan.Zero;
 
     private InitialSyncTracker InitialSync => context.Discovery.Driver.InitialSync;

@@ -254,7 +254,7 @@ internal sealed class BroadcastRouter
         }
     }
 
-    /// <summary>A connection on which this node sends, with its send queue (<c>Backlog</c>) and the peer's subscriptions (<c>Route</c>).</summary>
+    /// <summary>A connection on which this node sends. <c>SupportsAddressedMessages</c> is false for a peer on an earlier release.</summary>
     internal sealed record SendingLink(Link Link, Backlog Backlog, bool SupportsAddressedMessages, RouteCore Route);
 
     /// <summary>A connection on which this node listens. Its reverse direction carries the control messages for that peer.</summary>

@@ -5,7 +5,7 @@ namespace Mosaik.Streams.Protocol.Broadcasting;
 /// (docs/protocol/streams.md#topics).
 /// </summary>
 /// <remarks>
-/// Each topic hashes to one bit. The listener sends its subscriptions as a bitmap, and this class keeps the sender's copy. A stale copy
+/// Each topic hashes to one bit of the listener's bitmap (at most 65,536 64-bit words), and this class keeps the sender's copy. A stale copy
 /// would lose messages, so the sender filters only while it holds a lease from the listener. The lease is a promise: until it expires, the
 /// listener's subscribe calls wait for the sender to acknowledge the new bitmap. Without a lease, the sender must send every message.
 /// </remarks>
