@@ -1,6 +1,5 @@
 using System.Buffers.Binary;
 using Mosaik.Codecs.Protocol;
-using Mosaik.Collections.Protocol;
 using Mosaik.Postcard;
 using Mosaik.Postcard.Layouts;
 using Mosaik.Primitives;
