@@ -32,7 +32,7 @@ public static class MosaikFusionCacheExtensions
     public static IFusionCacheBuilder WithMosaikBackplane(this IFusionCacheBuilder cache)
     {
         ArgumentNullException.ThrowIfNull(cache);
-        var key = new object();
+        var key = new object(); // a unique service key gives each cache its own backplane
         cache.Services.AddKeyedSingleton(key, static (provider, _) => new MosaikBackplane(
             provider.GetService<Network>() ?? throw new InvalidOperationException(
                 "WithMosaikBackplane requires a Mosaik node. Call services.AddMosaik(\"network name\") before or "
@@ -40,9 +40,11 @@ public static class MosaikFusionCacheExtensions
             provider.GetService<TimeProvider>() ?? TimeProvider.System,
             provider.GetService<ILoggerFactory>()?.CreateLogger("Mosaik.FusionCache") ?? NullLogger.Instance));
 
-        cache.Services.AddSingleton<IHostedService>(provider => new CacheActivator(provider.GetRequiredService<IFusionCacheProvider>(), cache.CacheName));
+        // Build the cache when the host starts, so that its backplane is connected before the replica is ready.
+        cache.Services.AddSingleton<IHostedService>(provider =>
+            new CacheActivator(provider.GetRequiredService<IFusionCacheProvider>(), cache.CacheName));
 
-        // Wait for the initial subscription, which does not block. If it ran in the background, the cache could store entries before it
+        // Subscribing does not block, so waiting for it adds no delay. If it ran in the background, the cache could store entries before it
         // starts receiving invalidations.
         return cache
             .WithOptions(static options => options.WaitForInitialBackplaneSubscribe = true)

@@ -10,6 +10,8 @@ namespace Mosaik.AspNetCore.Caching;
 /// </summary>
 internal static class CacheText
 {
+    private const int MaxUtf8BytesPerChar = 3;
+
     /// <summary>Whether a string can be encoded as UTF-8 without loss.</summary>
     public static bool IsWellFormed(ReadOnlySpan<char> text)
     {
@@ -24,7 +26,8 @@ internal static class CacheText
 
     /// <summary>Returns the string if it is well-formed and fits in <paramref name="maxBytes"/> of UTF-8, or else its digest.</summary>
     public static string HashIfInvalid(string text, int maxBytes) =>
-        text.Length <= maxBytes && IsWellFormed(text) && (text.Length <= maxBytes / 3 || Encoding.UTF8.GetByteCount(text) <= maxBytes)
+        text.Length <= maxBytes && IsWellFormed(text)
+        && (text.Length <= maxBytes / MaxUtf8BytesPerChar || Encoding.UTF8.GetByteCount(text) <= maxBytes)
             ? text
             : "\0sha256:" + Convert.ToHexStringLower(SHA256.HashData(MemoryMarshal.AsBytes(text.AsSpan())));
 

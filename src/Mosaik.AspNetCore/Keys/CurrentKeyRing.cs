@@ -27,5 +27,6 @@ internal sealed class CurrentKeyRing(Func<IKeyRingProvider> createProvider, KeyR
         return current.Provider.GetCurrentKeyRing();
     }
 
+    /// <summary>A provider, and the <see cref="KeyRepository.Version"/> of the keys when the provider was created.</summary>
     private sealed record VersionedProvider((CancellationToken, Collections.Revision) Version, IKeyRingProvider Provider);
 }

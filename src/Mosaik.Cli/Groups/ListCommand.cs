@@ -43,7 +43,7 @@ internal static class ListCommand
         var output = parseResult.InvocationConfiguration.Output;
         var isRunning = node.IsInUse;
         var isJson = parseResult.GetValue(NodeOptions.Json);
-        var table = new TextTable(
+        var table = new TextTable( // 0 marks a column that is never dropped to fit the width
             ("ID", 0), ("NAME", 0), ("LABEL", 0), ("SAFETY", 0), ("SIZE", 0), ("TERM", 0), ("LAST", 0), ("COMMITTED", 0), ("CONDITION", 0));
         foreach (var id in node.GroupIds)
         {

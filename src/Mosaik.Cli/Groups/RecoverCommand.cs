@@ -22,7 +22,7 @@ internal static class RecoverCommand
             GroupCommands.Group, GroupCommands.DataDirectory, ClusterCommands.Yes,
         };
         command.SetAction(static (parseResult, cancellation) =>
-            GroupCommands.RunAsync("anything was changed", () => RunAsync(parseResult, cancellation)));
+            GroupCommands.RunAsync("anything was changed", () => RunAsync(parseResult, cancellation))); // the text follows "interrupted before"
         return command;
     }
 

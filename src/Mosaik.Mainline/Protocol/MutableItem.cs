@@ -45,7 +45,7 @@ internal sealed record MutableItem(
         return new MutableItem(publicKey, salt, sequence, value, signature);
     }
 
-    /// <summary>Returns the bytes that the signature covers.</summary>
+    /// <summary>Returns the bytes that the signature covers: the bencoded fields <c>salt</c>, <c>seq</c> and <c>v</c>.</summary>
     public static byte[] GetSignedBytes(ReadOnlySpan<byte> salt, long sequence, ReadOnlySpan<byte> value)
     {
         byte[] saltField = salt.IsEmpty ? [] : [.. ToAscii($"4:salt{salt.Length}:"), .. salt];

@@ -7,6 +7,7 @@ namespace Mosaik.Mdns.Protocol;
 /// <summary>Writes a DNS message, compressing repeated names and name suffixes (RFC 1035 §4.1.4).</summary>
 internal sealed class DnsWriter
 {
+    private const int PointerBits = 0xc000; // mark two bytes as the offset of an earlier name
     private const int MaxPointer = 0x3fff;
 
     private readonly List<byte> _bytes = [];
@@ -38,7 +39,7 @@ internal sealed class DnsWriter
         {
             if (!uncompressed && _nameOffsets.TryGetValue(suffix, out var offset))
             {
-                WriteUInt16((ushort)(0xc000 | offset));
+                WriteUInt16((ushort)(PointerBits | offset));
                 return;
             }
 

@@ -20,7 +20,7 @@ internal sealed class HashSetConverter<T>(PostcardConverter<T> elementConverter)
         {
             var start = writer.Position;
             elementConverter.Write(ref writer, in item);
-            sorter.RecordEntry(start, writer.Position, writer.Position);
+            sorter.RecordEntry(start, keyEnd: writer.Position, end: writer.Position); // the entire element is the sort key
         }
 
         sorter.Finish(ref writer, origin);

@@ -24,7 +24,7 @@ internal static class HkdfLabel
     {
         ArgumentOutOfRangeException.ThrowIfGreaterThan(label.Length, MaxLabelLength, nameof(label));
         ArgumentOutOfRangeException.ThrowIfGreaterThan(context.Length, byte.MaxValue, nameof(context));
-        // The last byte is for the block counter.
+        // Output length (2 bytes), label length (1), label, context length (1), context, and the block counter (1).
         Span<byte> info = stackalloc byte[2 + 1 + byte.MaxValue + 1 + byte.MaxValue + 1];
         info[0] = (byte)(output.Length >> 8);
         info[1] = (byte)output.Length;

@@ -8,8 +8,8 @@ namespace Mosaik.Relay.Driver;
 internal static class WebSocketMessages
 {
     /// <summary>
-    /// A WebSocket message above this size closes the connection. A smaller message that exceeds the frame size limit may be replaced by an
-    /// empty message. Either way, the caller treats it as a malformed frame.
+    /// A WebSocket message above this size closes the connection. A smaller message that exceeds <see cref="RelayFrame.MaxLength"/> is
+    /// returned either intact or as an empty message. The caller treats both as a malformed frame.
     /// </summary>
     private const int MaxMessageLength = 1 << 20;
 

@@ -18,6 +18,7 @@ internal sealed class NodeScheduler : TaskScheduler
     {
         public void Queue() => new NodeWorkSlot().Post(this, preferLocal: true);
 
+        /// <summary>The thread pool's entry point. Calls <see cref="Run"/>, and then any continuations chained to this thread.</summary>
         public void Execute() => ContinuationChain.Run(this);
 
         public void Run()

@@ -15,7 +15,8 @@ internal sealed class QueueInstance(ServiceDefinition definition, ValueCodec? pa
 
     public ValueCodec? PayloadCodec => payloadCodec;
 
-    public override ExportedState? Export() => Driver?.Read(static replica => replica.IsUnloaded ? null : QueueType.Export(replica)); // Driver may not be set yet
+    /// <summary>Returns null before the driver is set, or if the replica has unloaded jobs to free memory for an incoming snapshot.</summary>
+    public override ExportedState? Export() => Driver?.Read(static replica => replica.IsUnloaded ? null : QueueType.Export(replica));
 
     public override Task PrepareToLeaveAsync() => Driver.StopRemainingWorkersAsync();
 

@@ -10,8 +10,9 @@ internal static class JobTypeNames<T>
 {
     private static readonly JsonDerivedTypeAttribute[] DerivedTypes = [.. typeof(T).GetCustomAttributes<JsonDerivedTypeAttribute>(inherit: false)];
 
-    /// <summary>Returns the names of the declared JSON types that are or derive from a type.</summary>
-    public static string[] GetDeclaredNames(Type type) => [.. DerivedTypes.Where(attribute => attribute.DerivedType.IsAssignableTo(type)).Select(static attribute => GetName(attribute.DerivedType))];
+    /// <summary>Returns the names of the payload's <c>[JsonDerivedType]</c> types that are assignable to <paramref name="type"/>.</summary>
+    public static string[] GetDeclaredNames(Type type) =>
+        [.. DerivedTypes.Where(attribute => attribute.DerivedType.IsAssignableTo(type)).Select(static attribute => GetName(attribute.DerivedType))];
 
     /// <summary>Returns the JSON type discriminator, which survives renaming the class, or else the name of the class.</summary>
     public static string GetName(Type type)

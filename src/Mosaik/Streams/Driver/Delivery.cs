@@ -9,7 +9,7 @@ internal readonly record struct Delivery<T>(T Message, int Bytes)
     /// <summary>The minimum memory overhead of a message in bytes.</summary>
     private const int OverheadBytes = 64;
 
-    /// <summary>Whether the message was queued beyond the queue's size limit.</summary>
+    /// <summary>Whether the message was queued beyond the queue's size limit, so that the producer does not disconnect a slow consumer.</summary>
     public bool IsReadAhead { get; init; }
 
     /// <summary>The bytes charged against the read-ahead limit.</summary>

@@ -14,6 +14,7 @@ internal sealed class SnapshotScheme(Replica replica, SnapshotSyncOptions option
 
     public SyncProvider CreateProvider(ISyncHost host) => new SnapshotProvider(host, replica, options);
 
+    /// <summary>Starts fetching a snapshot, because the local log lacks the entry before the leader's message <paramref name="first"/>.</summary>
     public CatchUp CreateCatchUp(ICatchUpHost host, BondView leader, in AppendEntries first) =>
         new SnapshotCatchUp(host, replica, options, leader, first);
 }

@@ -3,6 +3,7 @@ using System.Runtime.InteropServices;
 namespace Mosaik.Discovery.Protocol.Catalog;
 
 /// <summary>Records that a peer's process is gone, so that other nodes cannot add its old entries back to the catalog.</summary>
+/// <remarks>An entry's version consists of its process's start time (<c>Start</c>) and the time of its last change (<c>Update</c>).</remarks>
 /// <param name="LastVersion">The highest entry version from that process to reject.</param>
 /// <param name="EarlierProcessCutoffMs">
 /// The cutoff for entries whose start time precedes that process's start time. Such entries are rejected only if they were signed by this

@@ -13,7 +13,10 @@ internal sealed class OpenGroupRegistration(DefinitionRegistry registry, GroupDe
     /// <summary>The group's driver, or null while the driver is being created.</summary>
     public GroupDriver? Driver { get; set; }
 
-    /// <summary>The id that the group currently uses. Guarded by the registry's lock.</summary>
+    /// <summary>
+    /// The id that the group currently uses. It changes if the node joins a group with an id other than the definition's. Guarded by the
+    /// registry's lock.
+    /// </summary>
     public GroupId Id { get; set; } = definition.Id;
 
     /// <summary>

@@ -1,6 +1,7 @@
 namespace Mosaik.Groups.Persistence.Protocol;
 
 /// <summary>The sizes of a journal's files after a batch, from which <see cref="JournalCore"/> plans work without accessing the files.</summary>
+/// <remarks>The journal is the write-ahead log, and a segment is one of its files. A batch is the changes that one fsync makes durable.</remarks>
 /// <param name="SegmentNumber">The number of the current segment.</param>
 /// <param name="FreeBytes">The unused bytes of the current segment.</param>
 /// <param name="NextSegmentBytes">The maximum size of the next segment, or null if preallocation is not due yet.</param>

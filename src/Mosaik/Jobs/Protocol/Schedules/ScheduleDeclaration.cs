@@ -12,12 +12,22 @@ internal sealed record ScheduleDeclaration(string Name, ScheduleRule Rule, CronS
     {
         ArgumentNullException.ThrowIfNull(name);
         OptionCheck.RequireValidName(name, nameof(name));
-        (timeZone, options) = (timeZone ?? TimeZoneInfo.Utc, options ?? new());
-        var (parsedCron, rule) = (CronSchedule.Parse(cron, timeZone), new ScheduleRule(cron, timeZone.Id, options.Missed, options.Overlap));
+        timeZone ??= TimeZoneInfo.Utc;
+        options ??= new();
+        var parsedCron = CronSchedule.Parse(cron, timeZone);
+        var rule = new ScheduleRule(cron, timeZone.Id, options.Missed, options.Overlap);
+        var orderingKey = rule.Overlap == OverlappingRuns.Allow ? null : name; // jobs with the same key run one at a time
         return rule.IsValid()
-            ? new(name, rule, parsedCron, new() { Key = rule.Overlap == OverlappingRuns.Allow ? null : name, Headers = options.Headers })
-            : throw new ArgumentException($"The expression and the time zone id must have at most {JobLimits.MaxTextLength} characters, and the policies must be defined values.", nameof(cron));
+            ? new(name, rule, parsedCron, new() { Key = orderingKey, Headers = options.Headers })
+            : throw new ArgumentException(
+                $"The expression and the time zone id must have at most {JobLimits.MaxTextLength} characters, "
+                + "and the policies must be defined values.",
+                nameof(cron));
     }
 
+    /// <summary>
+    /// Whether the stored schedule already records this declaration. A schedule with a <c>Job</c> was created at run time instead, and a
+    /// retired schedule is one that the application had stopped declaring.
+    /// </summary>
     public bool Matches(StoredSchedule schedule) => schedule is { Job: null, RetiredAt: 0 } && schedule.Rule == Rule;
 }

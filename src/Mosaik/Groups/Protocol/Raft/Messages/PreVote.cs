@@ -9,6 +9,7 @@ namespace Mosaik.Groups.Protocol.Raft.Messages;
 [StructLayout(LayoutKind.Auto)]
 internal readonly record struct PreVote(Term Term, LogCursor Last)
 {
+    /// <summary>Parses a request or response. Skips the first byte, which is the message type.</summary>
     public static bool TryRead(ReadOnlySpan<byte> message, out PreVote value)
     {
         value = default;
