@@ -27,7 +27,7 @@ internal static class ItemExport
             {
                 cancellation.ThrowIfCancellationRequested();
                 progress.Report(++count);
-                var columns = row.Fields.Where(static column => column.Name != "index");
+                var columns = row.Fields.Where(static column => column.Name != "index"); // the line order implies a list's indexes
                 return "{" + string.Join(',', columns.Select(static column => $"\"{column.Name}\":{column.Json}")) + "}";
             });
             if (path != "-")

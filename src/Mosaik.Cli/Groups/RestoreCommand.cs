@@ -23,7 +23,8 @@ internal static class RestoreCommand
             Source, GroupCommands.DataDirectory,
         };
         NodeOptions.Secret.AddTo(command);
-        command.SetAction(static (parseResult, cancellation) => GroupCommands.RunAsync("the group was restored", () => RunAsync(parseResult, cancellation)));
+        command.SetAction(static (parseResult, cancellation) =>
+            GroupCommands.RunAsync("the group was restored", () => RunAsync(parseResult, cancellation))); // the text follows "interrupted before"
         return command;
     }
 
@@ -54,6 +55,7 @@ internal static class RestoreCommand
     private static NodeDirectory InitializeDirectory(string path, BackupFile backup, StoredGroup group, SecretKey? identityKey)
     {
         // An application with a configured identity would reject a directory with a generated key.
+        // Safety.Strict lists its voters by id, so a generated identity could not be a voter.
         if (identityKey is null && (backup.NeedsConfiguredIdentityKey || group.Safety is Mosaik.Groups.Safety.StrictProfile))
             throw new ToolException(
                 "the members of this group have configured identities; use --secret-file or --secret to give the "

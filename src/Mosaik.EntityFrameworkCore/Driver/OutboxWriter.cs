@@ -17,6 +17,7 @@ internal sealed class OutboxWriter(Lazy<(SqlOutboxStore Store, OutboxForwarder F
 {
     private readonly ConditionalWeakTable<DbContext, HashSet<string>> _queuesByContext = [];
 
+    /// <summary>Whether the queue is open on the same Mosaik node as this outbox.</summary>
     public bool ForwardsTo(JobDriver queue) => outbox.Value.Store.GroupsContext == queue.Context;
 
     public void Add(DbContext dbContext, JobDriver queue, byte[] job)
@@ -29,7 +30,7 @@ internal sealed class OutboxWriter(Lazy<(SqlOutboxStore Store, OutboxForwarder F
                 + "this context uses another database or schema. Register a separate context type and outbox for each database.");
         }
 
-        var queueAddress = store.GetAddress(queue);
+        var queueAddress = store.GetAddress(queue); // identifies the queue and its cluster
         GetRows(dbContext).Add(new(StringComparer.Ordinal)
         {
             [Id] = ToGuid(OutboxForwarder.CreateRandomId(store.GroupsContext)),

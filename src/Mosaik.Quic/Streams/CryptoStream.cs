@@ -51,7 +51,8 @@ internal sealed class CryptoStream(BlockPool pool) : IDisposable
         while (_sendBuffer.TryGetNextRange(VarInt.MaxValue, out var range))
         {
             var desiredLength = (int)Math.Min(range.Length, int.MaxValue);
-            var length = FrameWriter.GetMaxDataLength(writer.RemainingBytes, 1 + VarInt.GetLength(range.Start), desiredLength);
+            var typeAndOffsetLength = 1 + VarInt.GetLength(range.Start);
+            var length = FrameWriter.GetMaxDataLength(writer.RemainingBytes, typeAndOffsetLength, desiredLength);
             if (length <= 0 || !writer.TryBeginCrypto(range.Start, length, out var data))
                 return;
             _sendBuffer.CopyTo(range.Start, data);

@@ -29,8 +29,8 @@ internal enum StreamEventKind : byte
     Finished,
 
     /// <summary>
-    /// The peer raised its stream limit after <see cref="StreamSet.TryOpen"/> failed. The event's id is 0 for bidirectional and 2 for
-    /// unidirectional streams.
+    /// The peer raised its stream limit after <see cref="StreamSet.TryOpen"/> failed. The event's id holds only the direction bit of a
+    /// stream id: 0 for bidirectional and 2 for unidirectional streams.
     /// </summary>
     StreamsAvailable,
 }

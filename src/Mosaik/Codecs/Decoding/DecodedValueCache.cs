@@ -71,6 +71,7 @@ internal sealed class DecodedValueCache(long maxBytes)
             var isAlreadyCached = slot is not (null or ColdEntry { Value: null }); // by another thread
             if (isAlreadyCached || bytes > _maxBytes - ProbationLimit)
                 return;
+            // The hot queue holds _maxBytes - ProbationLimit. The second ProbationLimit is a margin: the marker omits misses during probation.
             var fitsWorkingSet = slot is ColdEntry marker && _totalMissedBytes - marker.MissedBytesAtEviction < _maxBytes - (2 * ProbationLimit);
             if (fitsWorkingSet)
                 AddHot(item, isKey, value, bytes);
@@ -129,8 +130,7 @@ internal sealed class DecodedValueCache(long maxBytes)
 
     /// <summary>
     /// The content of a slot that is not hot. An object on probation uses <c>Value</c> and <c>Bytes</c>. An eviction marker uses only
-    /// <c>MissedBytesAtEviction</c>, which is approximate because evictions share a marker until misses have grown by a fraction of the
-    /// limit.
+    /// <c>MissedBytesAtEviction</c>, which is approximate because many evictions share one marker.
     /// </summary>
     internal sealed record ColdEntry(object? Value, int Bytes, long MissedBytesAtEviction);
 }

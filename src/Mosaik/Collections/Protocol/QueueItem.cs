@@ -12,10 +12,10 @@ internal sealed class QueueItem(ArraySegment<byte> bytes, ulong keyRank, ulong p
     /// <summary>The first eight bytes of the priority's order-preserving encoding.</summary>
     public ulong PriorityPrefix => priorityPrefix;
 
-    /// <summary>The entry's rank in the priority index.</summary>
+    /// <summary>The entry's rank in the priority index. If the prefix is the entire priority, it is combined with the key's rank.</summary>
     public ulong Rank => tieBreaker is null ? PriorityRank.Compute(priorityPrefix, keyRank) : priorityPrefix;
 
-    /// <summary>The priority's tie-breaker, or null if the prefix alone determines the order.</summary>
+    /// <summary>The full priority, encoded or decoded, which orders entries with equal prefixes. Null if the prefix alone is enough.</summary>
     public object? TieBreaker => tieBreaker;
 
     public override ReadOnlySpan<byte> KeyBytes => GetPart(1);

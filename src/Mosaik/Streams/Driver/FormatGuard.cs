@@ -18,6 +18,7 @@ internal sealed class FormatGuard(StreamContext context, StreamId stream, Format
 
     public string Name => stream.Describe();
 
+    /// <summary>True if the consumer uses the node's default format, and the application has not set that default explicitly.</summary>
     public bool AffectsReadiness => context.IsFormatImplicit && mismatch.UsesNodeFormat;
 
     // Each format has its own stream id, and mismatch.Id is this stream's id in the other format.

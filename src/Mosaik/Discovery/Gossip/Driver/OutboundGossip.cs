@@ -9,5 +9,5 @@ namespace Mosaik.Discovery.Gossip.Driver;
 internal sealed record OutboundGossip(TopicId Topic, GossipMessageKind Kind, byte[] Frame)
 {
     /// <summary>True for broadcast messages. The broadcast layer recovers from loss, but the membership layer does not.</summary>
-    public bool IsDroppable => (int)Kind >= (int)GossipMessageKind.Gossip;
+    public bool IsDroppable => (int)Kind >= (int)GossipMessageKind.Gossip; // the broadcast kinds start at Gossip
 }

@@ -9,7 +9,7 @@ namespace Mosaik.Discovery.Gossip.Protocol;
 /// <summary>Encodes and decodes the content of <see cref="PeerData"/>: an optional relay URL and UDP addresses.</summary>
 internal static class PeerDataCodec
 {
-    private const int MinEncodedIPv4EndPointSize = 1 + 4 + 1;
+    private const int MinEncodedIPv4EndPointSize = 1 + 4 + 1; // address family, address, and the port as a varint
 
     /// <summary>
     /// Encodes the local relay URL and up to 16 UDP addresses. If the result is too long, omits UDP addresses starting with the last one,

@@ -38,7 +38,7 @@ internal static class UpsertRules
     public static DepartureDecision EvaluateDeparture(PeerVersion versionAtDeparture, long timestampMs, PeerVersion? storedVersion, in CatalogTimes times)
     {
         if (!IsWithinDrift(timestampMs, times))
-            return DepartureDecision.Dropped;
+            return DepartureDecision.Dropped; // an implausible timestamp, whereas Ignored means an outdated departure
         if (storedVersion is not { } currentVersion)
             return DepartureDecision.TombstoneOnly;
         // Ignore a departure from before the peer's last restart. If the previous process's clock was ahead, its start time looks later than

@@ -9,10 +9,12 @@ namespace Mosaik.Groups.Persistence.Protocol;
 /// Reads and formats the optional text file <c>voters</c>. Each line describes one voter: the peer id and incarnation in hex, the storage
 /// type (<c>disk</c> or <c>memory</c>), and the node name.
 /// </summary>
+/// <remarks>An incarnation is a random id that changes when a node restarts without its Raft state.</remarks>
 internal static class VotersFile
 {
     public const string FileName = "voters";
 
+    /// <summary>Formats the file. Omits voters whose storage type is unknown.</summary>
     public static string Format(IEnumerable<VoterRecord> voters) => string.Concat(
         from voter in voters
         where voter.HasDisk is not null

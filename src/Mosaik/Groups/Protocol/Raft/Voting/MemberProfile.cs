@@ -12,7 +12,8 @@ namespace Mosaik.Groups.Protocol.Raft.Voting;
 internal readonly record struct MemberProfile(int? DesiredVoters, string? Zone, string? Name = null)
 {
     /// <summary>
-    /// The member's highest supported feature level and its currently active level. Null for a release without feature levels.
+    /// The member's highest supported feature level and its currently active level. A feature level is a version of the state machine's
+    /// commands. Null for a release without feature levels.
     /// </summary>
     public (int Max, int Active)? Levels { get; init; }
 
