@@ -20,12 +20,14 @@ internal sealed class BuiltInType<T>(string name, string validValuesText, Func<s
     public override TextField ToField(string field, T value)
     {
         var text = format(value);
-        return new TextField(field, text, value is string || (value is double number && !double.IsFinite(number)) ? JsonText.Quote(text) : text);
+        var needsJsonQuotes = value is string || (value is double number && !double.IsFinite(number)); // JSON has no NaN or infinity
+        return new TextField(field, text, needsJsonQuotes ? JsonText.Quote(text) : text);
     }
 
     protected override T FromJson(JsonElement json)
     {
         var text = typeof(T) == typeof(string) ? JsonText.GetString(json) : JsonText.Unquote(json);
+        // The second attempt accepts other notations of an integer, such as 1200.0.
         return parse(text) is T value ? value
             : ScalarText.TryParseInteger(json, out Int128 number) && parse(number.ToString(CultureInfo.InvariantCulture)) is T integer ? integer
             : throw new FormatException(FormatInvalidValueError(text));

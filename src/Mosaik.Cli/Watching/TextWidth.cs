@@ -40,6 +40,7 @@ internal static class TextWidth
         yield return Truncate(line, width);
     }
 
+    // The double-width ranges are Hangul Jamo, CJK, Hangul syllables, CJK compatibility ideographs, fullwidth forms, emoji and CJK extensions.
     private static int Measure(Rune rune) => Rune.GetUnicodeCategory(rune) is UnicodeCategory.NonSpacingMark or UnicodeCategory.EnclosingMark ? 0
         : rune.Value is (>= 0x1100 and <= 0x115f) or (>= 0x2e80 and <= 0xa4cf) or (>= 0xac00 and <= 0xd7a3) or (>= 0xf900 and <= 0xfaff)
             or (>= 0xff00 and <= 0xff60) or (>= 0x1f300 and <= 0x1faff) or (>= 0x20000 and <= 0x3fffd) ? 2

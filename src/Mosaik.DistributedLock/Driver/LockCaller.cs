@@ -18,5 +18,6 @@ internal sealed class LockCaller(string name, TaskScheduler scheduler)
     /// <summary>Completes when the request has been removed from the lock table, or when the lock group has stopped on this node.</summary>
     public Completion Removal { get; } = new(scheduler);
 
+    /// <summary>Canceled to notify the application that it has lost the lock.</summary>
     public CancellationTokenSource LostSource { get; } = new();
 }

@@ -7,6 +7,7 @@ namespace Mosaik.Postcard.Converters;
 /// Checks whether a get-only property keeps its value through a serialization round trip. A property that is computed from serialized data
 /// keeps its value, but a property that exposes an unserialized private field does not.
 /// </summary>
+/// <remarks>The round trip is not checked on every write, but only when the property holds more data than in any earlier check.</remarks>
 internal abstract class GetterProbe<TOwner>(string name)
 {
     private int _verifiedSize;
@@ -41,7 +42,7 @@ internal sealed class GetterProbe<TOwner, T>(string name, Getter<TOwner, T> gett
 
     public override int? GetSize(TOwner owner)
     {
-        // The size of a scalar is at most 1. Once that size has been verified, there is no need to call the getter again.
+        // A serialized property or a scalar needs only one check with a non-default value, so the getter need not be called again.
         if (VerifiedSize > 0 && (isSerialized || typeof(T).IsPrimitive || typeof(T) == typeof(decimal)))
             return VerifiedSize;
         try

@@ -12,7 +12,7 @@ namespace Mosaik.Quic.Congestion;
 internal abstract class LossBasedController(int maxDatagramSize) : CongestionController(maxDatagramSize)
 {
     private readonly HyStart _hyStart = new();
-    private (long Window, long Threshold, TimeSpan? RecoveryStart)? _beforeReduction;
+    private (long Window, long Threshold, TimeSpan? RecoveryStart)? _beforeReduction; // restored if the loss turns out to be spurious
     private TimeSpan _roundStart;
     private bool _wasFullyUsedLastRound;
 
@@ -24,7 +24,7 @@ internal abstract class LossBasedController(int maxDatagramSize) : CongestionCon
             // A packet sent after the round began is acknowledged: a round trip has passed.
             _roundStart = LastSentAt;
             _wasFullyUsedLastRound = WasWindowFullyUsed;
-            WasWindowFullyUsed = false;
+            WasWindowFullyUsed = false; // the base class sets this flag when it records a sent packet
             _hyStart.OnRound();
         }
         var isFirstSlowStart = SlowStartThreshold == long.MaxValue;

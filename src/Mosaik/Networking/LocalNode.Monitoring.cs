@@ -54,7 +54,7 @@ public sealed partial class LocalNode
 
     private void RecordOpened(ITransportConnection connection)
     {
-        // "Back" means that the peer is reachable again after a "Silent" event (its last connection timed out).
+        // "Back" means that the peer is reachable again. The event history ignores it unless the peer had timed out ("Silent") or expired.
         RecordEvent(new NodeEvent(NodeEventKind.Back, connection.RemoteId));
         if (!IsCoreProtocol(connection))
             return;

@@ -6,7 +6,7 @@ namespace Mosaik.Streams;
 public sealed class ProducerExistsException : MosaikException
 {
     private readonly NetworkStreams _streams;
-    private readonly object? _codec;
+    private readonly object? _codec; // the existing stream's codec, or null if it uses postcard (the default binary format)
 
     internal ProducerExistsException(NetworkStreams streams, StreamId streamId, object? codec)
         : base($"This node already produces stream {streamId.Describe()}. Call Produce to share it, or use another StreamId.")

@@ -27,7 +27,7 @@ internal static class ClusterPreset
         {
             Policy = options.Policy with
             {
-                IsStrict = true,
+                IsStrict = true, // rejects risky configurations instead of warning about them
                 RejectsEarlyReads = !allowances.HasFlag(Allowances.EarlyReads),
                 CopiesMutableValues = !allowances.HasFlag(Allowances.SharedValues),
                 ApplicationTime = adoptsClock ? provider.Clock : null,

@@ -5,8 +5,8 @@ using Mosaik.Collections.Persistent;
 namespace Mosaik.Collections.Protocol;
 
 /// <summary>
-/// A tree probe that finds an item by its key. Keys are ordered by the XXH3 hash of their encoding and then by the encoding itself, so all
-/// members have the same order.
+/// The search key with which a collection's B+tree finds an item. Keys are ordered by their rank (the XXH3 hash of their encoding) and then
+/// by the encoding itself, so all members have the same order.
 /// </summary>
 [StructLayout(LayoutKind.Auto)]
 internal readonly ref struct KeyProbe(ReadOnlySpan<byte> key) : ITreeProbe<StoredItem>

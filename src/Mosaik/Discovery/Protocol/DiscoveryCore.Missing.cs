@@ -38,6 +38,7 @@ internal sealed partial class DiscoveryCore
         if (!DetectsMissingPeers || now.Monotonic < _nextScanAt)
             return;
         _nextScanAt = now.Monotonic + MissingPeers.ScanInterval;
+        // _isFreshSigned tests whether a peer has a signed entry that has not expired.
         var rustPeers = _catalog.State.SignedEntries.Keys.Where(id => _isFreshSigned(id) && _catalog.GetSigned(id) is { Entry.IsRustPeer: true });
         _rustPings.CollectDue(now.Monotonic, rustPeers, Effects.Pings);
         foreach (var entry in _catalog.TakeOverdue(now.WallMs))
@@ -62,6 +63,7 @@ internal sealed partial class DiscoveryCore
         _syncs.StartReconnecting(entry.Id, now.Monotonic);
     }
 
+    // isEntryFromPeerItself is true after a direct catalog sync with the peer, and false if its entry arrived otherwise, such as by gossip.
     private void StopReconnectingIfReturned(PeerId id, bool isEntryFromPeerItself, DiscoveryTime now)
     {
         if (_catalog.GetSigned(id) is not { } entry || !_missingPeers.TryMarkReturned(id, entry.Version, isEntryFromPeerItself, now.Monotonic))

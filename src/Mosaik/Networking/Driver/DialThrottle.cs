@@ -12,7 +12,7 @@ internal sealed class DialThrottle(TimeProvider timeProvider, TaskScheduler sche
 {
     /// <summary>
     /// A caller that has waited this long stops competing for the budget, because the rest of its 10 s connect timeout may be too short to
-    /// get a response.
+    /// get a response. It then waits until it is canceled or woken, for example because the peer has connected.
     /// </summary>
     private static readonly TimeSpan MaxQueueTime = TimeSpan.FromSeconds(7);
 

@@ -12,6 +12,7 @@ internal static class WindowsControlMessages
 
     public static readonly ControlLayout Layout = new(HeaderLength: 16, Alignment: 8);
 
+    /// <summary>The layout of socket addresses, which start with the address family: AF_INET or AF_INET6.</summary>
     public static readonly SocketAddressLayout AddressLayout = new(Ipv4Prefix: 2, Ipv6Prefix: 23);
 
     public static DatagramInfo Read(ReadOnlySpan<byte> control)

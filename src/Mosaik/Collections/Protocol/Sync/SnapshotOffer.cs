@@ -19,10 +19,13 @@ internal sealed class SnapshotOffer(LogCursor lastIncluded, int itemCount, Snaps
 
     public SnapshotVoters? VoterSet => voters;
 
-    /// <summary>The summary of the log entries that the snapshot reflects, for merging; null if no member has sent it.</summary>
+    /// <summary>Summarizes the log entries that the snapshot reflects, for merging after a partition. Null if no member has sent it.</summary>
     public CausalHistory? CausalHistory { get; set; }
 
-    /// <summary>The log entries up to the snapshot that this member lacks, or null if the leader has not sent them.</summary>
+    /// <summary>
+    /// The log entries up to the snapshot that this member lacks, or null if the leader has not sent them. Merging needs them, because the
+    /// snapshot does not show which changes were reverted or already merged.
+    /// </summary>
     public LogSuffix? Suffix { get; set; }
 
     public SortedSet<PeerId> Sources { get; } = [];

@@ -13,7 +13,7 @@ namespace Mosaik.Discovery.Gossip.Protocol;
 internal sealed class TopicCore
 {
     private readonly List<GossipEffect> _effects;
-    private readonly bool _emulatesIrohGossip;
+    private readonly bool _emulatesIrohGossip; // set only by the simulator, to behave exactly like the Rust library iroh-gossip
 
     public TopicCore(
         TopicId id,

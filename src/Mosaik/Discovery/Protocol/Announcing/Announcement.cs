@@ -12,10 +12,10 @@ namespace Mosaik.Discovery.Protocol.Announcing;
 /// </remarks>
 internal static class Announcement
 {
-    /// <summary>The maximum announcement size with the default gossip frame limit.</summary>
+    /// <summary>The largest announcement that fits, with the gossip headers, below the default frame limit of 4,096 bytes.</summary>
     public const int DefaultMaxLength = 4057;
 
-    /// <summary>A warning is logged when the announcement is within this many bytes of the limit.</summary>
+    /// <summary>A warning is logged when the announcement is within this many bytes of the limit (by default, at about 4,000 bytes).</summary>
     public const int WarnMargin = DefaultMaxLength - 4000;
 
     private const uint EntryVariant = 0;

@@ -17,7 +17,8 @@ internal sealed record LayoutRecord(Layout Layout)
     public static Layout? Parse(string text) => Base64.IsValid(text) ? Layout.Decode(Convert.FromBase64String(text)) : null;
 
     /// <summary>
-    /// Merges a compatible layout into the record. Returns this instance if there is nothing to add or the result would be too large.
+    /// Merges a compatible layout into the record. Returns this instance if there is nothing to add, or if the result would be too large or
+    /// could not be read back.
     /// </summary>
     public LayoutRecord Merge(Layout other) =>
         Layout.Merge(other) is var merged && !merged.Equals(Layout)

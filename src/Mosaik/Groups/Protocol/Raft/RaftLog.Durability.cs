@@ -66,7 +66,7 @@ internal sealed partial class RaftLog
         return true;
     }
 
-    /// <summary>Terminates the group, because the disk lacks a term or entries that this member had persisted.</summary>
+    /// <summary>Terminates the group, because the disk holds a stale copy that lacks a term or entries that this member had persisted.</summary>
     public void StopAsStaleRestore(string evidence)
     {
         Terminate(evidence);
@@ -75,7 +75,7 @@ internal sealed partial class RaftLog
 
     private void AppendNextSlice(ILogStore source)
     {
-        // A collection copies the tree nodes that it changes once per slice, so slices are larger if the heap has room for them.
+        // A replicated collection is a copy-on-write tree that copies its changed nodes once per slice, so larger slices replay faster.
         const int MinSliceBytes = 1 << 20, MaxSliceBytes = 32 << 20;
         var sliceBytes = Math.Clamp(_settings.Heap.MaxBufferBytes / 32, MinSliceBytes, MaxSliceBytes);
         var bytes = 0;

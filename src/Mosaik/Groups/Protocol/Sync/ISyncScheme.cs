@@ -9,10 +9,13 @@ internal interface ISyncScheme
     /// <summary>Whether the log is never compacted, so that it can be compared and replayed from its start.</summary>
     bool RetainsFullLog => SnapshotStore is null;
 
-    /// <summary>Whether slices of received catch-up messages and of batches of large entries are retained. Otherwise their buffers are reused.</summary>
+    /// <summary>
+    /// Whether the group keeps slices of received catch-up messages and of AppendEntries messages with large entries. If false, it copies
+    /// what it needs, so the message buffers can be reused.
+    /// </summary>
     bool RetainsMessages => true;
 
-    /// <summary>The source of the journal's snapshots, or null if the journal stores the whole log.</summary>
+    /// <summary>Saves and restores the snapshots on disk, or null if the disk stores the whole log.</summary>
     ISnapshotStore? SnapshotStore => null;
 
     SyncProvider CreateProvider(ISyncHost host);

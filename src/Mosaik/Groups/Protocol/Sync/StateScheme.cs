@@ -9,6 +9,7 @@ namespace Mosaik.Groups.Protocol.Sync;
 /// </summary>
 internal sealed class StateScheme(IStateStore store) : ISyncScheme
 {
+    // The last index of each term, which survives log compaction. The sending side (provider) and the receiving side (catch-up) share it.
     private readonly TermHistory _terms = TermHistory.Create(LogCursor.Zero);
 
     public int MaxRetainedEntries { get; init; } = 100_000;

@@ -11,7 +11,7 @@ internal sealed class SystemProbe : IResourceProbe
     {
         var (blocking, background) = (GC.GetGCMemoryInfo(GCKind.FullBlocking), GC.GetGCMemoryInfo(GCKind.Background));
         var lastCollection = blocking.Index > background.Index ? blocking : background;
-        return new(lastCollection.Index, lastCollection.PromotedBytes, GC.GetTotalMemory(forceFullCollection: false));
+        return new(lastCollection.Index, LiveBytes: lastCollection.PromotedBytes, AllocatedBytes: GC.GetTotalMemory(forceFullCollection: false));
     }
 
     public void CollectGarbage() => GC.Collect(GC.MaxGeneration, GCCollectionMode.Forced, blocking: false);

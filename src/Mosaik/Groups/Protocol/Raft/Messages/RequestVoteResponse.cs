@@ -11,10 +11,10 @@ internal readonly record struct RequestVoteResponse(Term Term, Vote Vote)
     {
         value = default;
         var reader = new PostcardReader(message);
-        if (!reader.TryReadByte(out _)
+        if (!reader.TryReadByte(out _) // the message kind
             || !Term.TryRead(ref reader, out var term)
             || !RaftWire.TryReadVote(ref reader, out var vote)
-            || !MessageTail.TryRead(ref reader, supportsExtensions, out _))
+            || !MessageTail.TryRead(ref reader, supportsExtensions, out _)) // optional extension fields, which a vote does not use
             return false;
         value = new RequestVoteResponse(term, vote);
         return RaftWire.IsInRange(term);
