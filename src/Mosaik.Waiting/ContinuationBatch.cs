@@ -14,7 +14,8 @@ internal sealed class ContinuationBatch
     /// <summary>Adds a continuation. Returns false if the caller must schedule the continuation in another way.</summary>
     /// <param name="work">The continuation. It is refused unless it is node work, that is, Mosaik's own code.</param>
     /// <param name="mayAddToEmptyBatch">
-    /// Whether to add to an empty batch. A running continuation must pass false, because the watchdog empties the batch only once.
+    /// Whether to add to an empty batch. A running continuation must pass false: the watchdog may have emptied the batch because this thread
+    /// is blocking. The watchdog does so only once, so a later addition would be stuck.
     /// </param>
     public bool TryAdd(IChainableContinuation work, bool mayAddToEmptyBatch)
     {

@@ -16,7 +16,9 @@ internal sealed class LeaderServiceSupervisor(IServiceProvider provider, NodeReg
     private readonly GroupLeadership _leadership = group.ResolveLeadership!(provider); // never null for a group
     private readonly TimeProvider _time = provider.Clock;
     private readonly List<Task> _tasks = [];
-    private readonly CancellationTokenSource _stopSource = new(), _abortSource = new(), _disposeSource = new();
+    private readonly CancellationTokenSource _stopSource = new(); // asks the services to stop gracefully
+    private readonly CancellationTokenSource _abortSource = new(); // the time for a graceful stop has elapsed
+    private readonly CancellationTokenSource _disposeSource = new(); // stops DeclineLeadershipAsync
     private Task? _stopTask;
 
     /// <summary>Runs the service whenever this node is the leader.</summary>

@@ -38,7 +38,7 @@ internal sealed partial class StreamSet
         if (!resetTookEffect)
             return null;
         if (!IsLocal(stream.Id) && receiveStream.BytesRead == 0)
-            EarlyResetCount++;
+            EarlyResetCount++; // lets the connection detect a rapid reset attack
         receiveStream.DiscardUnread(ref _receiveCredit);
         _connectionFramesMayBeDue = true;
         CancelControlFrame(stream, StreamControl.MaxStreamData | StreamControl.StopSending);

@@ -16,6 +16,8 @@ internal sealed record ServerLocation(IReadOnlyList<IPAddress> Addresses, bool I
             return IsSameHost ? url : null; // on another host, loopback would reach a different server
         if (!IPAddress.TryParse(url.DnsSafeHost, out var bindAddress) || !(bindAddress.Equals(IPAddress.Any) || bindAddress.Equals(IPAddress.IPv6Any)))
             return url;
+
+        // The server listens on a wildcard address, so substitute an address of its node: any address for [::], and IPv4 for 0.0.0.0.
         return Addresses.FirstOrDefault(address => bindAddress.Equals(IPAddress.IPv6Any) || address.AddressFamily == bindAddress.AddressFamily) is { } reachableAddress
             ? new UriBuilder(url) { Host = reachableAddress.ToString() }.Uri
             : null;

@@ -17,9 +17,11 @@ public sealed class CollectionOfflineException<TArguments> : CollectionOfflineEx
     internal CollectionOfflineException(StoreId store, TArguments arguments, OfflineReason reason, string? missingVoters, Exception cause)
         : base(store, reason, missingVoters, cause) => Arguments = arguments;
 
+    // For a read of a collection that is suspended on this node.
     internal CollectionOfflineException(StoreId store, TArguments arguments, string suspensionReason)
         : base(store, suspensionReason) => Arguments = arguments;
 
+    // For a collection that cannot be used yet. blocker explains why.
     internal CollectionOfflineException(StoreId store, TArguments arguments, OfflineReason reason, string blocker)
         : base(store, reason, blocker) => Arguments = arguments;
 

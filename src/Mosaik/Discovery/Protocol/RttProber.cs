@@ -68,6 +68,7 @@ internal sealed class RttProber(DiscoveryOptions options, RandomSource random)
         }
     }
 
+    // Unless probing is always on, round-trip times are needed only to enforce the MaxRtt limit.
     private bool IsProbingNeeded => options.RttProbe == RttProbe.Always || options.MaxRtt is not null;
 
     private bool HasRecentSample(PeerId id, TimeSpan now) =>

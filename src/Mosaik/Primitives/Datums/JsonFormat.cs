@@ -9,8 +9,8 @@ namespace Mosaik.Primitives;
 /// <summary>The JSON serialization format, implemented with System.Text.Json.</summary>
 internal sealed class JsonFormat(JsonSerializerOptions options) : DatumFormat("json")
 {
-    // Maps the user's options to the derived options for deserialization. They are cached because their type metadata is expensive to
-    // build.
+    // Maps the user's options to a copy for deserialization that also restores members without a public setter. The copies are cached because
+    // their type metadata is expensive to build.
     private static readonly ConditionalWeakTable<JsonSerializerOptions, JsonSerializerOptions> ReadOptionsCache = [];
 
     /// <summary>The format for callers that pass no options.</summary>

@@ -16,11 +16,18 @@ internal sealed class RoundTripVerifyingCodec<T>(IDatumCodec<T> codec) : IDatumC
     {
         var bytes = EncodeToArray(datum);
         if (codec is JsonDatumCodec<T> json)
-            RoundTripVerifier.Verify(datum, json.Decode(bytes, out var jsonCopy) is { } error ? throw new InvalidDataException($"Its JSON cannot be read back: {error.Message}", error) : jsonCopy, json.UnderlyingReadContract);
-        else if (codec.TryDecode(bytes, out var copy))
-            RoundTripVerifier.Verify(datum, copy, bytes, EncodeToArray);
+        {
+            if (json.Decode(bytes, out var jsonCopy) is { } error)
+                throw new InvalidDataException($"Its JSON cannot be read back: {error.Message}", error);
+            RoundTripVerifier.Verify(datum, jsonCopy, json.UnderlyingReadContract);
+        }
         else
-            throw new InvalidDataException($"{codec.GetType().GetDisplayName()} cannot read back the bytes that it wrote.");
+        {
+            if (!codec.TryDecode(bytes, out var copy))
+                throw new InvalidDataException($"{codec.GetType().GetDisplayName()} cannot read back the bytes that it wrote.");
+            RoundTripVerifier.Verify(datum, copy, bytes, EncodeToArray);
+        }
+
         writer.Write(bytes);
     }
 

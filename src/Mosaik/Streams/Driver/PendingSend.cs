@@ -11,7 +11,9 @@ internal sealed class PendingSend<T>(T? message, SharedFrame? frame, ProducerHan
     /// <summary>The original message. It is needed to evaluate filters and to report the message as undelivered.</summary>
     public T? Message { get; } = message;
 
-    /// <summary>The encoded message, or null if there is nothing to publish. The send owns one reference to the frame.</summary>
+    /// <summary>
+    /// The encoded message, to which the send owns one reference. Null if the caller only waits until it may send, or the send has left the queue.
+    /// </summary>
     public SharedFrame? Frame { get; set; } = frame;
 
     /// <summary>The target subscriptions, or null for all.</summary>

@@ -6,7 +6,8 @@ using Mosaik.Services.Protocol;
 namespace Mosaik.Tables.Protocol;
 
 /// <summary>Describes tables as a kind of collection (docs/protocol/tables.md). The Rust implementation has no tables.</summary>
-internal sealed record TableKind() : CollectionKind("table", "mosaik.net/collections/table/1", "", "key", "value")
+internal sealed record TableKind()
+    : CollectionKind(Name: "table", SignaturePrefix: "mosaik.net/collections/table/1", StateMachineName: "", Roles: ["key", "value"])
 {
     public static TableKind Instance { get; } = new()
     {
@@ -25,6 +26,6 @@ internal sealed record TableKind() : CollectionKind("table", "mosaik.net/collect
         return new(table.Load, (command, time) => table.Apply(command, term: 0, time), () => Export(table.Freeze().Items));
     }
 
-    // Exports omit ephemeral rows, because those rows belong to a running process.
+    // Null leaves a row out of an export. Ephemeral rows (Owner is not 0) are left out, because they belong to a running process.
     protected override long? GetExpiry(StoredItem item) => item is TableItem { Owner: 0 } row ? row.ExpiresAt : null;
 }

@@ -4,7 +4,7 @@ namespace Mosaik.Tables.Protocol;
 /// The limits of a table. They affect the results of commands, so they must be the same on all members and in all Mosaik versions.
 /// </summary>
 /// <param name="MaxTombstones">The maximum number of tombstones kept for the change feed. Tests use a small number.</param>
-/// <param name="MaxSweepRows">The maximum number of rows that one command expires, suspends or restores.</param>
+/// <param name="MaxSweepRows">The maximum number of rows that one command expires, hides or restores (see <see cref="LeaseDuration"/>).</param>
 /// <param name="MaxRetainedCommands">
 /// How many commands the log keeps for lagging members. This is the only limit that may differ between members.
 /// </param>
@@ -14,10 +14,11 @@ internal sealed record TableLimits(int MaxTombstones = 100_000, int MaxSweepRows
     public const int MaxSortKeyBytes = 4 * MaxKeyBytes;
     public const int MaxValueBytes = 2 * 1024 * 1024;
     public const int MaxTransactionRows = 10_000;
-    public const int MaxBatchProposals = 512;
+    public const int MaxBatchProposals = 512; // the transactions in one Raft command
     public const long MaxTombstoneBytes = 64L * 1024 * 1024;
-    public const int MaxEpochs = 1024;
+    public const int MaxEpochs = 1024; // the Raft terms whose revision ranges are remembered for the change feed
 
+    /// <summary>A process must renew its lease within this time. Otherwise its ephemeral rows are hidden until it does.</summary>
     public static readonly TimeSpan LeaseDuration = TimeSpan.FromSeconds(10);
 
     public static TableLimits Default { get; } = new();

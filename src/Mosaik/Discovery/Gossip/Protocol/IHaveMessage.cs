@@ -10,10 +10,11 @@ namespace Mosaik.Discovery.Gossip.Protocol;
 /// <param name="Items">The payloads.</param>
 internal sealed record IHaveMessage(IReadOnlyList<AdvertisedPayload> Items) : GossipMessage(GossipMessageKind.IHave)
 {
-    private const int MinItemSize = UniqueId.Length + 1, MaxItemSize = UniqueId.Length + 3;
+    private const int MinItemSize = UniqueId.Length + 1, MaxItemSize = UniqueId.Length + 3; // an id and a 16-bit varint
+    private const int TopicIdAndLayerTagSize = 33, MessageHeaderSize = 3;
 
-    /// <summary>The maximum number of items per frame. As in Rust, space is reserved for the topic id, layer tag and message header.</summary>
-    public static int GetMaxItemCount(int maxMessageSize) => (maxMessageSize - 33 - 3) / MaxItemSize;
+    /// <summary>The maximum number of items per frame. It reserves the same space for headers as the Rust implementation.</summary>
+    public static int GetMaxItemCount(int maxMessageSize) => (maxMessageSize - TopicIdAndLayerTagSize - MessageHeaderSize) / MaxItemSize;
 
     public static IHaveMessage Read(ref PostcardReader reader) =>
         new(reader.ReadList(int.MaxValue, static (ref r) => new AdvertisedPayload(new MessageId(r.ReadId()), r.ReadUInt16()), MinItemSize));

@@ -3,9 +3,12 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Groups.Persistence.Driver;
 
-/// <summary>A batch that a group passes to the <see cref="SharedFlusher"/>.</summary>
+/// <summary>
+/// A batch of Raft log changes that a group passes to the <see cref="SharedFlusher"/>. The flusher can write the batches of several groups
+/// to one shared file (the redo log), so that they need only one fsync.
+/// </summary>
 /// <param name="Group">The group's id.</param>
-/// <param name="Writer">The group's journal.</param>
+/// <param name="Writer">Writes the group's own log files (segments).</param>
 /// <param name="Batch">The batch.</param>
 /// <param name="FlushLock">
 /// Serializes the fsyncs of the group's segments, because an operating system may report a write error to only one of two concurrent fsyncs.

@@ -10,7 +10,7 @@ internal interface ISkippableCounters
     ulong? Revision => null;
 
     /// <summary>
-    /// Raises the counters. Only the first voter of a new history calls this method, and the other members receive the result in a snapshot.
+    /// Raises the counters. Only the first voter of the restored or recovered group calls this; other members receive the result in a snapshot.
     /// The result must be deterministic, because a voter that crashes before it has saved the snapshot repeats the call.
     /// </summary>
     void SkipNumbers(NumberSkip skip);

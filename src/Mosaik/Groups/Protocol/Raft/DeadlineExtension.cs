@@ -11,6 +11,10 @@ internal sealed class DeadlineExtension
     public void Extend(TimeSpan until) => _extendedUntil = until;
 
     /// <summary>Returns <paramref name="deadline"/> with the current extension applied.</summary>
-    public TimeSpan Apply(TimeSpan deadline) =>
-        _extendedUntil <= deadline ? deadline : _extendedUntil - deadline < MaxExtension ? _extendedUntil : deadline + MaxExtension;
+    public TimeSpan Apply(TimeSpan deadline)
+    {
+        if (_extendedUntil <= deadline)
+            return deadline;
+        return _extendedUntil - deadline < MaxExtension ? _extendedUntil : deadline + MaxExtension;
+    }
 }

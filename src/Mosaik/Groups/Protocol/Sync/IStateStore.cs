@@ -6,7 +6,7 @@ internal interface IStateStore : ISnapshotStore
     /// <summary>Replaces the state with a snapshot. An exception stops the group.</summary>
     void Load(IReadOnlyList<ReadOnlyMemory<byte>> chunks);
 
-    /// <inheritdoc cref="ISnapshotable.Consume"/>
+    /// <summary>Works like <see cref="Load"/>, but an implementation can dequeue the chunks to free their memory while it loads them.</summary>
     void Consume(Queue<ReadOnlyMemory<byte>> chunks) => Load([.. chunks]);
 
     void ISnapshotStore.Restore(IEnumerable<ReadOnlyMemory<byte>> chunks, LogCursor cursor) => Consume(new(chunks));

@@ -2,7 +2,7 @@ using System.Runtime.InteropServices;
 
 namespace Mosaik.Groups.Protocol.Raft.Voting;
 
-/// <summary>In Majority mode, how many voters are present, and how many a quorum needs. All counts are zero in Available mode.</summary>
+/// <summary>How many voters are present, and how many a quorum needs. All counts are zero in a group without a voter set.</summary>
 /// <param name="VoterCount">The size of the current voter set; 0 until the bootstrap is known to be committed.</param>
 /// <param name="QuorumSize">The quorum size, or the size of the bootstrap quorum while VoterCount is 0.</param>
 /// <param name="PresentCount">The number of voters that are present, including this node if it is a voter.</param>
