@@ -26,6 +26,7 @@ public sealed record QuicCloseInfo(QuicCloseKind Kind, bool IsRemote, ulong Code
         return Reason.Length == 0 ? text : $"{text}: {Reason}";
     }
 
+    // The codes 0x100 to 0x1ff carry a TLS alert (RFC 9000 §20.1).
     private static string GetErrorName(ulong code) => code is >= (ulong)QuicError.CryptoError and < 0x200
         ? $"TLS alert {code - (ulong)QuicError.CryptoError}"
         : ((QuicError)code).ToString();

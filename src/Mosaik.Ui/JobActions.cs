@@ -42,7 +42,7 @@ internal static partial class JobActions
         {
             "requeue" => ChangeJobsAsync(queue.RequeueAsync, "Requeued"),
             "remove" or "cancel" => ChangeJobsAsync(queue.RemoveAsync, state == JobState.DeadLetter ? "Deleted" : "Canceled"),
-            "run" => ChangeJobsAsync(queue.RequeueAsync, "Removed the delay of"),
+            "run" => ChangeJobsAsync(queue.RequeueAsync, "Removed the delay of"), // requeuing a delayed job makes it due now
             "pause" => SetPausedAsync(isPaused: true),
             "resume" => SetPausedAsync(isPaused: false),
             "trigger-schedule" => ChangeScheduleAsync(queue.Schedules.TriggerAsync, "Triggered"),

@@ -35,7 +35,7 @@ internal static class BackupCommands
         Key.AddTo(command);
         PreviousKey.AddTo(command);
         command.SetAction((parseResult, cancellation) =>
-            GroupCommands.RunAsync("the backup was read", () => RunAsync(parseResult, verifiesData, cancellation)));
+            GroupCommands.RunAsync(completionText: "the backup was read", () => RunAsync(parseResult, verifiesData, cancellation)));
         return command;
     }
 

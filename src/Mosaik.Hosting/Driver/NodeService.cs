@@ -17,6 +17,7 @@ internal sealed class NodeService(IServiceProvider provider, NodeRegistration re
         foreach (var component in registration.Components)
             component.Open(provider);
         Starter.WarnOfUnusedCollections();
+        // With the Development defaults of AddMosaikCluster, write the node's address to a file for the CLI, and log the start.
         if (Starter is { Development: { } development, Options: { } options })
             await development.OnOpenedAsync(Starter.Network, options, cancellationToken).ConfigureAwait(false);
         await base.StartAsync(cancellationToken).ConfigureAwait(false);

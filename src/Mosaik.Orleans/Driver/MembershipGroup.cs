@@ -38,6 +38,7 @@ internal sealed class MembershipGroup : IAsyncDisposable, IDisposable
         ClusterId = cluster.ClusterId;
         NodeId = network.Local.Id.ToString(null, null);
         var name = UniqueId.From("mosaik.net/orleans").Derive(cluster.ServiceId).Derive(cluster.ClusterId);
+        // RepeatableCalls deduplicates retried commands. ListsRunningProcesses excludes the table from backups.
         _group = network.Groups.Join(
             GroupKey.FromName(name),
             static () => new MembershipMachine(), // a factory lets a client start over if the silos bootstrap a new table

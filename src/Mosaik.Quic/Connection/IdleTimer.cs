@@ -55,7 +55,7 @@ internal sealed class IdleTimer(ConnectionSettings settings, LossDetector lossDe
             Math.Min(peer.MaxIdleTimeoutMilliseconds, ConnectionSettings.MaxTimeout.TotalMilliseconds));
         if (_timeout == TimeSpan.Zero || (peerTimeout != TimeSpan.Zero && peerTimeout < _timeout))
             _timeout = peerTimeout;
-        // Keep-alives must be frequent enough to prevent the negotiated idle timeout.
+        // Allow at least three keep-alives per idle timeout, so that the connection survives a lost one.
         var maxInterval = _timeout == TimeSpan.Zero ? TimeSpan.MaxValue : _timeout / 3;
         _keepAliveInterval = settings.KeepAliveInterval < maxInterval ? settings.KeepAliveInterval : maxInterval;
     }
@@ -105,7 +105,7 @@ internal sealed class IdleTimer(ConnectionSettings settings, LossDetector lossDe
     public void WritePing(ref FrameWriter writer, ref SentFrameList frames)
     {
         foreach (ref readonly var frame in frames.AsSpan())
-            IsPingPending &= frame.Kind == SentFrameKind.Ack;
+            IsPingPending &= frame.Kind == SentFrameKind.Ack; // any other frame elicits an ACK, so no PING is needed
         if (!IsPingPending || !writer.TryWritePing())
             return;
         IsPingPending = false;

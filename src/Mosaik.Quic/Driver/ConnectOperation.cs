@@ -27,7 +27,7 @@ internal sealed class ConnectOperation(
         }
         _connection.PendingConnect = this;
         BeginWaiting();
-        Driver.EventLoop.RequestTurn();
+        Driver.EventLoop.RequestTurn(); // run the event loop, which sends the first packet
     }
 
     /// <summary>On cancellation, closes the connection so that the peer releases its half-open state.</summary>

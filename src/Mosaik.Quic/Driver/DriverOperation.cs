@@ -40,7 +40,7 @@ internal abstract class DriverOperation<T>(QuicEndpointDriver driver) : WaitSour
 
     /// <summary>
     /// Completes the operation with received data. The continuation may run inline on the receive thread. The event loop counts the caller
-    /// as a pending reader until it fetches the result.
+    /// as a pending reader until it fetches the result, to estimate how many callers are about to write.
     /// </summary>
     public void SetReceivedResult(T result)
     {

@@ -44,6 +44,7 @@ internal sealed class RelayServerClient
 
     internal IRelayConnection Connection { get; }
 
+    /// <summary>Chooses the next frame to write to <see cref="Connection"/>, and detects failures with pings and write timeouts.</summary>
     internal RelayLink Link { get; }
 
     /// <summary>The datagrams queued for delivery to this client.</summary>

@@ -28,14 +28,12 @@ public sealed record TdxMeasurements
     /// <summary>The RTMR3 register, which holds measurements made by the application.</summary>
     public string? Rtmr3 { get; init => field = ValidateRegister(value, nameof(Rtmr3)); }
 
+    /// <summary>A hash of the register values, not a digital signature. An unset register is hashed as repetitions of its filler byte.</summary>
     internal UniqueId Signature => Registers.Aggregate(
         UniqueId.From("mosaik.tee.tdx.measurements-criteria.v1"),
         static (id, register) => id.Derive(
             register.Value is { } value ? Convert.FromHexString(value) : Enumerable.Repeat(register.Filler, RegisterLength).ToArray()));
 
-    /// <summary>
-    /// The registers. <see cref="Signature"/> is a fingerprint of their values, in which the filler byte stands for an unset register.
-    /// </summary>
     private (string Name, string? Value, byte Filler)[] Registers =>
         [("MRTD", Mrtd, 9), ("RTMR0", Rtmr0, 1), ("RTMR1", Rtmr1, 2), ("RTMR2", Rtmr2, 3), ("RTMR3", Rtmr3, 4)];
 

@@ -49,7 +49,7 @@ public sealed class TableRow<TKey, TValue>
     public DateTimeOffset? ExpiresAt => Item.ExpiresAt == 0 ? null : DateTimeOffset.FromUnixTimeMilliseconds(Item.ExpiresAt);
 
     /// <summary>Gets whether the row was committed with <see cref="RowLifetime.ThisProcess"/>, by any process.</summary>
-    public bool IsEphemeral => Item.Owner != 0;
+    public bool IsEphemeral => Item.Owner != 0; // the session id of the owning process
 
     internal TableItem Item { get; }
 
@@ -62,7 +62,7 @@ public sealed class TableRow<TKey, TValue>
     /// <returns>The string representation.</returns>
     public override string ToString() => $"[{Key}, {Value}]";
 
-    // The fast path of a scan: the item itself references a frequently read object.
+    // The fast path of a scan. If a key or value is read frequently (hot), the item holds the decoded object directly.
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
     private object? FindDecoded(ref object? slot, bool isKey)
     {
@@ -83,6 +83,7 @@ public sealed class TableRow<TKey, TValue>
         return isDecoded ? value! : throw _codec.CreateDecodingException(Item.GetPart(ValuePart), Key); // decoding has set the value
     }
 
+    // Structs without references are not stored, which avoids boxing them.
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
     private static T Memoize<T>(ref object? slot, T decodedValue)
     {

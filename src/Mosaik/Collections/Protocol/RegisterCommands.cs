@@ -17,6 +17,6 @@ internal static class RegisterCommands<T>
         {
             w.WriteOptionalBytes(args.expected);
             w.WriteOptionalBytes(args.replacement);
-            w.WriteCompleteValueMarker(args.codec);
+            w.WriteCompleteValueMarker(args.codec); // tells replicas that no unknown fields were dropped from the expected value
         });
 }

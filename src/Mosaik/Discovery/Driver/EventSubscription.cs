@@ -23,6 +23,7 @@ internal sealed class EventSubscription(
     private Exception? _failure;
     private bool _hasEnumerator;
 
+    /// <summary>Whether the subscriber has stopped enumerating, and therefore needs no further events.</summary>
     public bool IsFinished => _isFinished;
 
     public void Post(DiscoveryEvent item)

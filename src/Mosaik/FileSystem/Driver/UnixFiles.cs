@@ -16,9 +16,9 @@ internal abstract class UnixFiles : FileOperations
     /// <summary>EINVAL.</summary>
     protected const int InvalidArgument = 22;
 
-    private const int Interrupted = 4;
-    private const int NoSpace = 28;
-    private const int ExclusiveNonBlockingLock = 2 | 4;
+    private const int Interrupted = 4; // EINTR
+    private const int NoSpace = 28; // ENOSPC
+    private const int ExclusiveNonBlockingLock = 2 | 4; // LOCK_EX | LOCK_NB
     private const UnixFileMode OwnerReadWrite = UnixFileMode.UserRead | UnixFileMode.UserWrite;
 
     /// <summary>EWOULDBLOCK.</summary>

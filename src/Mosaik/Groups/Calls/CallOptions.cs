@@ -27,6 +27,6 @@ public sealed record CallOptions
     /// </summary>
     public RetryPolicy Retry { get; init; }
 
-    /// <inheritdoc cref="RetrySettings.Rebuild"/>
+    /// <summary>Serializes the commands again before a retry (see <see cref="RetrySettings.Rebuild"/>).</summary>
     internal Func<ReadOnlyMemory<byte>[]>? Rebuild { get; init; }
 }

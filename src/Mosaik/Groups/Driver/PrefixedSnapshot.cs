@@ -2,13 +2,19 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Groups.Driver;
 
-/// <summary>Stores a part of the group's own state as the first chunk of a state machine's snapshots.</summary>
-internal sealed class PrefixedSnapshot(ISnapshotable machine, string description, Func<ReadOnlyMemory<byte>> save, Action<ReadOnlySpan<byte>> load) : ISnapshotable
+/// <summary>Wraps a state machine, and prepends a chunk to its snapshots for state that the library owns, such as the replicated clock.</summary>
+/// <param name="machine">The wrapped state machine.</param>
+/// <param name="description">Names the content of the first chunk in error messages.</param>
+/// <param name="save">Creates the first chunk.</param>
+/// <param name="load">Restores the library's state from the first chunk.</param>
+internal sealed class PrefixedSnapshot(ISnapshotable machine, string description, Func<ReadOnlyMemory<byte>> save, Action<ReadOnlySpan<byte>> load)
+    : ISnapshotable
 {
     public IEnumerable<ReadOnlyMemory<byte>> Save() => machine.Save().Prepend(save());
 
     public void Load(IReadOnlyList<ReadOnlyMemory<byte>> pieces) => Consume(new(pieces));
 
+    /// <summary>Like <see cref="Load"/>, but dequeues each chunk so that its memory can be freed early.</summary>
     public void Consume(Queue<ReadOnlyMemory<byte>> pieces)
     {
         if (pieces.Count == 0)

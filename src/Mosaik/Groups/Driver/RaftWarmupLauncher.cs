@@ -4,7 +4,7 @@ using Mosaik.Networking.Driver;
 
 namespace Mosaik.Groups.Driver;
 
-/// <summary>Runs the JIT warm-up of the Raft leader's code in the background, once per process.</summary>
+/// <summary>JIT-compiles the Raft leader's code in the background, once per process, so that the first leadership transfer is fast.</summary>
 internal static class RaftWarmupLauncher
 {
     private static int HasStarted;

@@ -2,7 +2,10 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Groups.Driver;
 
-/// <summary>Schedules the retries of a suspended member, with exponential backoff from 1 s to 8 s. Only the group's loop uses it.</summary>
+/// <summary>
+/// Schedules this node's next attempt to rejoin a Raft group after a problem has taken the node offline in that group. The delay grows
+/// exponentially from 1 s to 8 s. Only the group's event loop uses this class.
+/// </summary>
 internal sealed class RejoinTimer(GroupContext context)
 {
     private static readonly TimeSpan BackoffResetInterval = TimeSpan.FromMinutes(1);

@@ -3,7 +3,7 @@ using PolyType;
 
 namespace Mosaik.Jobs.Protocol;
 
-/// <summary>A serialized job with its options. Outboxes store the encoding of this record, so the encoding must never change.</summary>
+/// <summary>A serialized job with its options. Transactional outboxes persist this record, so its encoding must never change.</summary>
 [GenerateShape]
 internal sealed partial record PreparedJob(byte[] Body, long DelayMs, JobDetails Details)
 {

@@ -5,8 +5,8 @@ using Mosaik.Waiting;
 namespace Mosaik.Streams.Protocol;
 
 /// <summary>
-/// Incrementally counts the connected channels (subscriptions) whose peers match all predicates. A channel change costs O(1), because the
-/// predicates run only once per channel and peer entry.
+/// Evaluates a stream condition, such as "at least two consumers have this tag", by counting the connected channels (subscriptions) whose
+/// peers match all predicates. A channel change costs O(1), because the predicates run only once per channel and peer entry.
 /// </summary>
 /// <remarks>Not thread-safe: the owner of the channels must serialize the calls.</remarks>
 internal sealed class ChannelCounter(int minCount, bool isInverted, ImmutableArray<Func<PeerEntry, bool>> predicates)

@@ -6,13 +6,14 @@ namespace Mosaik.Discovery.Driver.Readiness;
 /// The components that determine a node's readiness: its open groups, collections, caches and broadcasts (docs/guides/hosting.md#health). A
 /// component is registered from the time it is opened until its last handle is closed, even if it has failed. Thread-safe.
 /// </summary>
+/// <param name="seeds">Tracks whether this node has reached its seed nodes.</param>
 internal sealed class ReadinessRegistry(SeedTracker seeds)
 {
     private static readonly TimeSpan MaxResultAge = TimeSpan.FromMilliseconds(100);
 
     private readonly Lock _lock = new();
     private readonly List<IReadinessComponent> _components = [];
-    private volatile int _version;
+    private volatile int _version; // counts the added components, so that an addition invalidates the cached evaluation
     private volatile Evaluation? _cachedEvaluation;
 
     /// <summary>The components, in the order in which they were opened.</summary>

@@ -3,8 +3,10 @@ using Mosaik.Primitives;
 namespace Mosaik.Discovery.Gossip.Protocol;
 
 // Handles Join, which adds the sender to the active view (the neighbors), and ForwardJoin, which introduces a joining node to other nodes
-// along a random walk. _pendingPeers holds the peers that were sent a Neighbor message, and _repliedTo the subset for which that message
-// was a reply. Only the simulator sets emulatesIrohGossip, to behave exactly like the Rust implementation.
+// along a random walk.
+// A Neighbor message asks a peer to become a neighbor, and also serves as the reply. _pendingPeers holds the peers that were sent this
+// message, and _repliedTo holds those that were sent it as a reply.
+// Only the simulator sets emulatesIrohGossip, to behave exactly like the Rust implementation.
 internal sealed partial class HyParViewCore
 {
     private void OnJoin(PeerId joiningPeer, JoinMessage message)

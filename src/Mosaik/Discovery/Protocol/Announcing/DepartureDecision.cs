@@ -3,10 +3,10 @@ namespace Mosaik.Discovery.Protocol.Announcing;
 /// <summary>The outcome of applying a peer's correctly signed leave notification to the catalog.</summary>
 internal enum DepartureDecision
 {
-    /// <summary>The notification's timestamp is outside the tolerated clock skew.</summary>
+    /// <summary>The notification is invalid: its timestamp is outside the tolerated clock skew, or it names the local node.</summary>
     Dropped,
 
-    /// <summary>The notification predates the peer's last restart, or is older than the stored entry.</summary>
+    /// <summary>The notification is outdated: it predates the peer's last restart, or is older than the stored entry.</summary>
     Ignored,
 
     /// <summary>The peer has no stored entry. A tombstone is recorded.</summary>

@@ -8,6 +8,7 @@ namespace Mosaik.Discovery.Protocol.Entries;
 /// Stores descriptions: named strings that a node publishes in its peer entry. Each description is encoded as a ticket (an opaque, typed
 /// attachment to the entry), so that nodes of all versions preserve and forward it (docs/protocol/discovery.md#descriptions).
 /// </summary>
+/// <remarks>A ticket's type is called its class. Two other ticket classes that the library publishes are also defined here.</remarks>
 internal static class Descriptions
 {
     /// <summary>

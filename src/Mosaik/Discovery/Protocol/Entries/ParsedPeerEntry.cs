@@ -37,7 +37,7 @@ internal readonly record struct ParsedPeerEntry(ReadOnlyMemory<byte> Bytes, Peer
         return true;
     }
 
-    /// <summary>Checks the canonical form, the key and the signature, in that order.</summary>
+    /// <summary>Checks the size, the canonical encoding and the signature, in that order. The peer's id is its public key.</summary>
     public EntryFault Verify(SignatureVerifier verifier, out SignedPeerEntry? verifiedEntry)
     {
         verifiedEntry = null;

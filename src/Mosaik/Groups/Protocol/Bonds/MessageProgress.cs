@@ -1,15 +1,16 @@
 namespace Mosaik.Groups.Protocol.Bonds;
 
 /// <summary>
-/// Throttles the progress reports for a message that is transferred in chunks (docs/protocol/groups.md#slow-links). A fast transfer
-/// produces no reports, and a slow transfer produces a few per heartbeat interval.
+/// Decides when to tell the local Raft group that a large message is still being transferred. Such a message delays the heartbeats behind it,
+/// so these progress reports show that the peer is alive (docs/protocol/groups.md#slow-links). A slow transfer produces a few reports per
+/// heartbeat interval, and a fast transfer usually produces none.
 /// </summary>
 internal sealed class MessageProgress(ConsensusOptions options)
 {
     private const int ReportsPerHeartbeat = 4;
 
-    private TimeSpan? _reportedAt;
-    private TimeSpan? _completedAt;
+    private TimeSpan? _reportedAt; // the last report, or else the first chunk; null between messages
+    private TimeSpan? _completedAt; // when the previous message was received; always null on the sending side
 
     /// <summary>Records a chunk that is not the last, and returns whether to report progress.</summary>
     public bool OnChunk(TimeSpan now)

@@ -3,6 +3,7 @@ using Mosaik.Groups.Protocol.Raft;
 namespace Mosaik.Groups.Protocol.Sync;
 
 /// <summary>Serves entries or snapshots to members that are catching up. Every member has a provider, regardless of its Raft role.</summary>
+/// <remarks>A bond is the connection to another member of the group.</remarks>
 internal abstract class SyncProvider
 {
     /// <summary>The last entry that log compaction may remove.</summary>
@@ -25,7 +26,8 @@ internal abstract class SyncProvider
     public virtual void OnCommitted(LogCursor committed) => RetainedEntries?.Advance(committed.Index);
 
     /// <summary>
-    /// Called with a call's first command before this node proposes the call. Returning false fails the call with a "no leader" error.
+    /// Called with the first command of an application's call before this node proposes it. A collection uses this hook to first propose
+    /// changes to the same keys that are still unmerged after a network partition. Returning false fails the call with a "no leader" error.
     /// </summary>
     public virtual bool TryPrepareCall(ReadOnlyMemory<byte> command) => true;
 

@@ -5,15 +5,16 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Groups.Quotas.Driver;
 
-/// <summary>Another member's quota usage, as published in that member's peer entry.</summary>
+/// <summary>The quota usage of another member of a Raft group. The member gossips it as an attachment (ticket) of its peer entry.</summary>
 /// <param name="Entry">The peer entry.</param>
 /// <param name="Report">The usage report. Null if the member is far below its quotas or runs a release without quota support.</param>
 /// <param name="Size">The size of this group on the member when it made the report, if it is known.</param>
 internal sealed record MemberUsage(SignedPeerEntry Entry, UsageReport? Report, GroupSize? Size)
 {
-    /// <summary>Whether the member is a voter or a standby voter. Writes are checked only against the quotas of such members.</summary>
+    /// <summary>False for a learner. Writes are checked only against the quotas of members that can vote.</summary>
     public bool CanVote { get; init; }
 
+    /// <summary>The member's node name, if it is known.</summary>
     public string? Name { get; init; }
 
     public static MemberUsage FromPeerEntry(SignedPeerEntry entry, GroupId group)

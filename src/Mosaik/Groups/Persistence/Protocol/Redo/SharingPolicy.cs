@@ -1,8 +1,9 @@
 namespace Mosaik.Groups.Persistence.Protocol.Redo;
 
 /// <summary>
-/// Decides when a node uses its <see cref="RedoLog"/>. The log costs extra writes and fences the directory, so it is used only while the
-/// batches of several groups overlap frequently. Not thread-safe.
+/// Decides when a node's Raft groups share one fsync through the <see cref="RedoLog"/>, instead of each fsyncing its own log. Sharing writes
+/// every batch twice and keeps older releases from opening the data directory, so it is used only while batches overlap frequently. A batch
+/// overlaps if at least <see cref="MinGroups"/> batches, including itself, are in flight when it starts. Not thread-safe.
 /// </summary>
 /// <param name="threshold">The number of overlapping batches per <see cref="Window"/> at which sharing starts.</param>
 internal sealed class SharingPolicy(int threshold)
@@ -27,6 +28,7 @@ internal sealed class SharingPolicy(int threshold)
 
     public void OnBatchCompleted() => _inFlight--;
 
+    /// <summary>Prevents sharing until at least the given time, regardless of the load.</summary>
     public void Pause(TimeSpan until) => _pausedUntil = until > _pausedUntil ? until : _pausedUntil;
 
     public bool ShouldShare(TimeSpan now) => now >= _pausedUntil && now < _busyUntil;

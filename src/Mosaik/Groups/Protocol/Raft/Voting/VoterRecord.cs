@@ -1,6 +1,6 @@
 namespace Mosaik.Groups.Protocol.Raft.Voting;
 
-/// <summary>In Majority mode, what this node knows about one voter.</summary>
+/// <summary>What this node knows about one voter of a Raft group that requires a quorum.</summary>
 /// <param name="Member">The voter.</param>
 /// <param name="Name">The voter's node name, or null if it is unknown.</param>
 /// <param name="HasDisk">Whether the voter stores its log on disk, or null if that is unknown.</param>
