@@ -50,6 +50,8 @@ public static class MosaikClusteringExtensions
     {
         if (configure is not null)
             services.Configure(configure);
+
+        // A silo joins the table's group only after its node has started. GroupInUse tells the host about that group in advance.
         if (role == GroupRole.Voter)
             services.AddSingleton(static provider => new GroupInUse(provider.GetRequiredService<IOptions<MosaikClusteringOptions>>().Value.NodeKey));
         services.TryAddSingleton(provider => MembershipGroup.Create(provider, role));

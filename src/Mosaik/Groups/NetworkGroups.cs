@@ -257,7 +257,7 @@ public sealed class NetworkGroups
             instance.Readiness = new GroupReadiness(Context, instance); // the group's part of the node's readiness probe
             Context.Discovery.Driver.Readiness.Add(instance.Readiness);
             instance.Driver.Start();
-            Context.Budget.RequestCheck?.Invoke(); // the group may be about to load a large state
+            Context.Budget.RequestCheck?.Invoke(); // check the node's quotas, because the group may be about to load a large state
             FirstJoined.TrySetResult();
             return instance;
         }
@@ -453,7 +453,7 @@ public sealed class NetworkGroups
             RejoinTimeout = options.RejoinTimeout,
             IsVoter = options.Role != GroupRole.Learner,
             HeartbeatInterval = consensus.HeartbeatInterval,
-            MayQuiesce = true,
+            MayQuiesce = true, // an idle leader may pause its Raft heartbeats
             Heap = new()
             {
                 MaxBufferBytes = context.NodeContext.Memory.MaxCatchUpBufferBytes,

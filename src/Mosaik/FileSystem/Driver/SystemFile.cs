@@ -17,7 +17,7 @@ internal sealed class SystemFile(string path, FileAccess access) : IDiskFile
             var bytesRead = RandomAccess.Read(_handle, destination, offset);
             if (bytesRead == 0)
             {
-                destination.Clear();
+                destination.Clear(); // IDiskFile specifies that bytes beyond the end of the file read as zeros
                 return;
             }
 

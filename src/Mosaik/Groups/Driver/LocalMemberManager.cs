@@ -22,7 +22,7 @@ namespace Mosaik.Groups.Driver;
 /// <item>The group already exists under another id. This can happen because the id is derived from the group's configuration.</item>
 /// <item>A suspension that prevented opening the journal is lifted.</item>
 /// <item>The application has switched from <c>Safety.Available</c> (no quorum) to <c>Safety.Majority</c>, and this node converts its old
-/// data (the <i>seed</i> data) into the new group's initial state.</item>
+/// data (the conversion source) into the new group's initial state.</item>
 /// <item>The local <i>history</i> is discarded in favor of another. A history is the log since the last bootstrap, restore or recovery.</item>
 /// </list>
 /// <para>The group's event loop is the only caller. It calls <see cref="StartAsync"/>, and then, in each iteration, <see cref="Advance"/>,
@@ -84,7 +84,7 @@ internal sealed class LocalMemberManager(
 
     public bool MustRestart { get; private set; }
 
-    /// <summary>Whether this voter may cut short the timeout before the group's first election. False if that election is due anyway.</summary>
+    /// <summary>Whether this voter may start the group's first election before its timer expires. False if that election is due anyway.</summary>
     public bool MayBootstrapEarly =>
         _definitionDriver.Bootstrap is not { Permit: BootstrapPermit.Wait or BootstrapPermit.Refuse } && !_definitionDriver.Pacer.IsElectionDue;
 
@@ -101,7 +101,7 @@ internal sealed class LocalMemberManager(
     /// <returns>The settings of the new member, and its replayed journal if it has one.</returns>
     public async Task<(RaftSettings Settings, OpenedJournal? Journal)> StartAsync(RaftCoreComponents components)
     {
-        // Prepare, below, clears the decision to convert the seed data. The decision still applies if the group id stays the same.
+        // Prepare, below, clears the decision that this node converts its old data. The decision still applies if the group id stays the same.
         var conversionTargetId = _definitionDriver.Bootstrap is { ConvertsSeed: true } ? context.GroupId : (GroupId?)null;
         if (_hasStarted)
             context.ResetIncarnation(); // a new member identity, because the new core does not inherit the old core's votes and log
@@ -128,11 +128,13 @@ internal sealed class LocalMemberManager(
         if (dataDirectory is null || _diskJobs is null || !mayOpenJournal)
             return (settings, null);
         Journal = new JournalDriver(context, dataDirectory, _diskJobs, components.Log) { DiscardedHistory = _mustArchiveFiles ? _discard : null };
-        var seed = _definitionDriver.Resolution.SeedGroup is { SeedPosition: not null } seedGroup ? seedGroup.Id : (GroupId?)null;
+        var conversionSourceId = _definitionDriver.Resolution.SeedGroup is { SeedPosition: not null } source
+            ? source.Id
+            : (GroupId?)null;
         try
         {
             var shouldConvert = conversionTargetId == context.GroupId;
-            var journal = await Journal.OpenAsync(settings, components.Sync?.SnapshotStore, seed, shouldConvert: shouldConvert).ConfigureAwait(false);
+            var journal = await Journal.OpenAsync(settings, components.Sync?.SnapshotStore, conversionSourceId, shouldConvert).ConfigureAwait(false);
             if (journal is null) // the stored layouts conflict with this release's types
             {
                 await CloseAsync(cause: null).ConfigureAwait(false);
@@ -140,7 +142,7 @@ internal sealed class LocalMemberManager(
             }
 
             _mustArchiveFiles = false;
-            if (journal.IsNew && seed is null)
+            if (journal.IsNew && conversionSourceId is null)
                 LogIfRelatedGroupIsStored(dataDirectory);
             return (settings, journal);
         }
@@ -253,6 +255,7 @@ internal sealed class LocalMemberManager(
     }
 
     // A rollback to a backup first restarts the member without its data. The download then starts, provided that the log is still empty.
+    // If StartDownload is given a blocker, it abandons the rollback and reports that reason.
     private void AdvanceRollback(RaftCore core, BondManager bonds)
     {
         if (Backup?.Rollback is { IsActive: true } rollback && RestoreSuspension is null && Gate is { PendingDiscard: null })

@@ -221,12 +221,13 @@ internal abstract class KeyedMerge(CollectionCore core, PeerId localPeer, MergeS
             _prerequisiteKeyHashes.Remove(HashKey(key));
             if (StoredItem.AreEqual(change.After, previewValue))
             {
-                // The pending change is committed. One member proposes the merge, and the others take over only if it makes no progress.
+                // The pending change is committed, so the member that proposes the merge is making progress. This member need not take over.
                 PostponeTakeover();
             }
             else if (mayBeFromMerge && IsStale(entry, key, change.After) && Core.CanReplace(change.After))
             {
                 // Commands cannot check versions, so a delayed merge command has overwritten a newer write. Propose the newer write again.
+                // That is impossible only for a write-once value that is already set (CanReplace is false).
                 PostponeTakeover();
                 _pendingKeys.Enqueue(key);
                 _lateChangeKeyHashes.Add(HashKey(key));

@@ -11,17 +11,16 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Groups.Driver.Bonds;
 
-/// <summary>Opens, accepts and closes a group's bonds (its connections to other members), and routes outgoing frames to them.</summary>
+/// <summary>Opens, accepts and closes a group's bonds, and routes outgoing frames to them.</summary>
 /// <remarks>
-/// A bond is a <see cref="Link"/> (connection) on which the group's handshake has succeeded. The dial table (<see cref="BondTableCore"/>)
-/// decides which peers to dial and which duplicate bonds to close. This class executes those decisions, called effects.
-/// <para>A peer is dialed if its peer entry lists the group, or if another member reports it as a member (a <i>hint</i>).</para>
-/// <para>A handshake between .NET nodes includes an <i>extension</i> with each side's role and capabilities. Rust nodes send none.</para>
-/// <para>All methods run on the group's event loop unless noted otherwise. Connection attempts, handshakes, and the validation of peer entries
-/// and tickets (credentials) run in background tasks. The results are posted to the loop and checked again against the current state.</para>
+/// <para>A <i>bond</i> is a connection to another member, on which the group's handshake has succeeded. Members find each other through
+/// <i>peer entries</i>: the signed records in which nodes gossip their addresses and groups.</para>
+/// <para>All methods run on the group's event loop unless noted otherwise. Connection attempts, handshakes and validations run in background
+/// tasks. Their results are posted to the loop and checked again against the current state.</para>
 /// </remarks>
 internal sealed partial class BondManager
 {
+    /// <summary>Hints add no more peers once this many are tracked. A hint is a member's report that a peer belongs to the group.</summary>
     internal const int MaxHintedPeers = 4096;
 
     /// <summary>
@@ -34,11 +33,15 @@ internal sealed partial class BondManager
 
     private readonly GroupContext _context;
     private readonly IBondObserver _observer; // the group's driver, which receives bond events and supplies the state for handshakes
+
+    // Decides which peers to dial and which duplicate bonds to close. It does no I/O: ExecuteDialTableEffects carries out its decisions.
     private readonly BondTableCore _dialTable;
     private readonly TaskSet _tasks;
     private readonly BondList _bonds;
-    private readonly LocalTicketCheck _localTickets;
+    private readonly LocalTicketCheck _localTickets; // validates this node's own tickets (credentials)
     private readonly MemberDiscoveryCheck _memberDiscovery; // lets a new group bootstrap early once all its members are discovered
+
+    // Why each peer is believed to be a member: its peer entry lists the group (IsListed), or another member has reported it (IsHinted).
     private readonly SortedDictionary<PeerId, PeerEvidence> _membershipEvidence = [];
     private readonly SortedDictionary<PeerId, DialAttempt> _dials = [];
     private GroupRole? _role;
@@ -82,19 +85,23 @@ internal sealed partial class BondManager
     public TimeSpan? NextDeadline => Earliest(Earliest(_dialTable.NextDeadline, _memberDiscovery.NextDeadline), GetNextTicketExpiration());
 
     /// <summary>
-    /// Reports the current state to a newly started Raft core. The membership evidence is collected again, because the node may have
-    /// switched to a group with the same name but other settings, and therefore another id.
+    /// Starts dialing the known members and validating this node's tickets. Called whenever the group starts a new Raft core.
     /// </summary>
     public void Start()
     {
+        // Forget the previous members. The node may have switched to a group with the same name but other settings, and therefore another id.
         foreach (var evidence in _membershipEvidence.Values)
             evidence.IsListed = evidence.IsHinted = false;
-        if (_isExcluded) // this node cannot take part in the group, and must not start a separate log (see CheckExclusion)
+
+        // Tell the new Raft core what already keeps this node out of the group.
+        if (_isExcluded) // a fault or conflict has suspended this node, or the other members have reached their connection limits
             _observer.OnExclusionChanged(isExcluded: true);
         if (_isDuplicateIdentity) // another process runs with this node's identity key
             _observer.OnAuthorizationChanged(isAuthorized: false);
-        var state = _context.Discovery.Driver.State;
-        OnCatalogChanged(state.MembersByGroup.TryGetValue(_context.GroupId, out var listedPeers) ? listedPeers : []);
+
+        // The catalog holds all known peer entries. Treat the entries that list this group as changed, so that their peers are dialed.
+        var catalog = _context.Discovery.Driver.State;
+        OnCatalogChanged(catalog.MembersByGroup.TryGetValue(_context.GroupId, out var listedPeers) ? listedPeers : []);
         _localTickets.StartValidation();
     }
 
@@ -107,7 +114,9 @@ internal sealed partial class BondManager
         _dialTable.Advance(_context.Now);
         ExecuteDialTableEffects();
         CheckExclusion();
-        _memberDiscovery.ClearDeadline(); // its deadline only wakes the loop, and its next check sets a new one
+
+        // This deadline only wakes the loop, so that the group's driver calls AreAllMembersBonded. That call sets a new deadline if needed.
+        _memberDiscovery.ClearDeadline();
     }
 
     public bool TryGet(PeerId peer, [MaybeNullWhen(false)] out BondConnection bond) => _bonds.TryGet(peer, out bond);
@@ -274,8 +283,9 @@ internal sealed partial class BondManager
     }
 
     /// <summary>
-    /// Returns whether to send a member's peer entry on a link. A large entry is sent only once, rather than once per group. An entry that
-    /// does not list this group is always sent, because the receiver cannot infer the membership from it.
+    /// Records that a member's peer entry is being sent on a link. Returns false if the caller should skip the entry: groups share connections,
+    /// and a large entry is sent only once per connection. An entry that does not list this group is never skipped, because the receiver
+    /// could not infer the membership from the earlier copy.
     /// </summary>
     private bool ShouldSendHint(Link link, SignedPeerEntry member) =>
         _context.NodeContext.SentEntries.TryMarkSent(link, member) || !member.Entry.Groups.Contains(_context.GroupId);
@@ -298,6 +308,7 @@ internal sealed partial class BondManager
         return entries;
     }
 
+    /// <summary>Creates the extension: the part of the handshake in which .NET nodes announce their role and capabilities.</summary>
     private BondExtension? CreateLocalExtension()
     {
         var capabilities = BondExtension.TrailingTlvs | BondExtension.SharedHeartbeats | BondExtension.AnnouncesDeparture

@@ -13,10 +13,10 @@ namespace Mosaik.Groups.Driver.Definitions;
 /// <remarks>
 /// <para>Each node announces its groups through discovery.
 /// <see cref="Evaluate"/> discards the announcements of dead nodes, and lets <see cref="BootstrapCheck"/> decide from the rest.</para>
-/// <para>Gossip may be incomplete, so a positive decision is delayed until this node has synced (exchanged) catalogs with a quorum of the
-/// <i>anchor</i>: another group that already runs on the same replicas. Without an anchor, it waits for the configured peers.</para>
-/// <para>A new group starts empty, from a backup, or from <i>seed data</i>. Seed data exists if the group used to run without a quorum
-/// (<c>Safety.Available</c>). One node converts the data stored at that time into the new group's initial state.</para>
+/// <para>Gossip may be incomplete, so a positive decision is delayed until this node has synced its catalog (its list of peers) with a quorum
+/// of the <i>anchor</i>: another group that already runs on the same replicas. Without an anchor, it waits for the configured peers.</para>
+/// <para>A new group starts empty, from a backup, or from a <i>conversion source</i>: the data that the group stored while it still ran
+/// without a quorum (<c>Safety.Available</c>). One node converts that data into the new group's initial state.</para>
 /// </remarks>
 internal sealed class BootstrapGuard(GroupContext context)
 {
@@ -45,7 +45,7 @@ internal sealed class BootstrapGuard(GroupContext context)
     /// <summary>Decides whether this voter may bootstrap the group now.</summary>
     /// <param name="group">The group that the node has joined.</param>
     /// <param name="peerGroups">The groups of the same name that peers announce.</param>
-    /// <param name="formerMembers">The last known members of the group that wrote the seed data.</param>
+    /// <param name="formerMembers">The last known members of the group that wrote the conversion source.</param>
     /// <param name="bonds">The group's connections to other members.</param>
     /// <param name="backup">Whether to wait for or restore a backup, or null if the group may start empty.</param>
     public BootstrapDecision Evaluate(
@@ -77,7 +77,7 @@ internal sealed class BootstrapGuard(GroupContext context)
             AwaitedPeers = awaitsFormerMembers ? formerMembers : [],
         }.Evaluate();
 
-        // The group can start from a backup, empty, or from seed data. Each of the three may have to wait for more peers.
+        // The group can start from a backup, empty, or from a conversion source. In each case, it may have to wait for more peers.
         if (decision.ShouldRestore && FindReasonToWait(peerGroups, bonds) is { } restoreWaitReason)
             decision = decision with { ShouldRestore = false, Reason = restoreWaitReason };
         var mayStartEmpty = options.AllowBootstrap && decision.Permit is not (BootstrapPermit.Wait or BootstrapPermit.Refuse);
@@ -94,7 +94,7 @@ internal sealed class BootstrapGuard(GroupContext context)
     private static PeerId? FindVoterWithData(BondManager bonds) =>
         Array.Find(bonds.All.ToArray(), static bond => bond.Extension is { Role: GroupRole.Voter, History.BelongsToHistory: true })?.PeerId;
 
-    // Before converting seed data, give the other members up to BootstrapDelay to connect.
+    // Before a conversion, give the other members up to BootstrapDelay to connect.
     private bool MayConvertSeedData(TimeSpan elapsed, BondManager bonds) =>
         context.Options.AllowBootstrap && (elapsed >= context.Options.Consensus.BootstrapDelay || bonds.AreAllMembersBonded());
 
@@ -137,7 +137,7 @@ internal sealed class BootstrapGuard(GroupContext context)
     private string? FindReasonToAwaitConfiguredPeers(List<DiscoveredGroup> peerGroups, BondManager bonds)
     {
         // A peer whose announcement was discarded as dead also counts as unresponsive, unless it is connected.
-        var configuredPeers = context.Discovery.Driver.Seeds; // seed nodes, which are unrelated to seed data
+        var configuredPeers = context.Discovery.Driver.Seeds;
         var unresponsivePeers = configuredPeers.DescribeUnresponsivePeers(
             isUnconfirmed: peer => !bonds.TryGet(peer, out _) && peerGroups.Exists(g => g.Peer == peer && !MayBeAlive(g)));
         if (unresponsivePeers is null)

@@ -12,11 +12,11 @@ namespace Mosaik.Groups.Driver.Definitions;
 /// </summary>
 /// <remarks>
 /// <para>A group's id is derived from its configuration. Changing the voter count of "orders" from 3 to 5 would therefore silently create a
-/// second, empty group. Groups with the same name are called <i>siblings</i>, and all siblings form a <i>family</i>.</para>
+/// second, empty group. To prevent that, this class looks for <i>siblings</i>: groups with the same name.</para>
 /// <para>1. Resolve: passes the siblings on disk and on peers to the <see cref="DefinitionResolver"/>. The resolver picks the group to
 /// join, or reports a conflict. A conflict <i>suspends</i> this node, which then takes no part in the group.</para>
 /// <para>2. Advance: decides whether this node may bootstrap (create) that group. If the group needs a quorum now but used to run without one,
-/// its <i>old log</i> may still be on disk. The old log is then copied into the new group. The code calls this "converting the seed".</para>
+/// its earlier log may still be on disk. That log, the <i>conversion source</i>, is then converted into the new group's initial state.</para>
 /// <para>3. Announce: publishes the group's state in this node's peer entry, which discovery gossips to all nodes.</para>
 /// </remarks>
 /// <param name="context">The group's options and current id.</param>
@@ -97,12 +97,12 @@ internal sealed class DefinitionDriver(GroupContext context, OpenGroupRegistrati
             return;
         }
 
-        // The guard decides whether bootstrapping is safe, given the peers' groups, the old log's members and any restore from a backup.
+        // The guard decides whether bootstrapping is safe, given the peers' groups, the conversion source's members and any backup.
         _bootstrapGuard ??= new BootstrapGuard(context);
         Bootstrap = _bootstrapGuard.Evaluate(Resolution, _peerGroups, Scan?.SeedMembers ?? [], bonds, restore?.GetDecision());
         Bootstrap = Pacer.Apply(Bootstrap, bonds, core.ElectionDeadline);
         if (progress == LocalProgress.HasEntries)
-            Bootstrap = Bootstrap with { ConvertsSeed = false }; // another node has copied its old log, and this node is receiving the entries
+            Bootstrap = Bootstrap with { ConvertsSeed = false }; // another node has done the conversion, and this node is receiving the entries
     }
 
     /// <summary>
@@ -138,7 +138,7 @@ internal sealed class DefinitionDriver(GroupContext context, OpenGroupRegistrati
         options.DisablesExtensions ? null : group with
         {
             Flags = flags | FlagIf(options.AllowEmptyStart, GroupStateFlags.AllowsEmptyStart),
-            Description = options.Collection is { IsReported: false } ? "" : group.Description,
+            Description = options.Collection is { IsReported: false } ? "" : group.Description, // such a collection's name must not be shared
         };
 
     private DiscoveredGroup? CreateAnnouncement(GroupStateFlags flags)
@@ -152,9 +152,9 @@ internal sealed class DefinitionDriver(GroupContext context, OpenGroupRegistrati
             flags |= OnDisk; // the directory has data, even if this node has not opened it or cannot read its types
         if (!context.IsSuspended)
         {
-            // Until the group exists, tell the peers where this node's old log ends.
-            var seedPosition = flags.HasFlag(GroupStateFlags.Bootstrapped) ? null : Resolution.SeedGroup?.SeedPosition;
-            return ApplyOptions(context.Options, localGroup with { SeedPosition = seedPosition }, flags);
+            // Until the group exists, tell the peers where this node's conversion source ends, so that the most recent source is chosen.
+            var sourceEnd = flags.HasFlag(GroupStateFlags.Bootstrapped) ? null : Resolution.SeedGroup?.SeedPosition;
+            return ApplyOptions(context.Options, localGroup with { SeedPosition = sourceEnd }, flags);
         }
 
         // Announce stored data even while suspended. A replica with an empty disk must learn that the data exists, even if no node is
@@ -182,8 +182,8 @@ internal sealed class DefinitionDriver(GroupContext context, OpenGroupRegistrati
             if (context.Options.Safety is Safety.MajorityProfile)
                 _peerGroups = _storedGroups.MergeRememberedGroups(_peerGroups); // adds the groups on the disks of stopped peers
 
-            // Giving a collection a secret changes its family, but other replicas may still store the data without the secret. A node that
-            // refuses risky configurations (IsStrict) treats those groups as siblings too.
+            // Siblings are found by their shared Family id. Giving a collection a secret changes that id, but other replicas may still store
+            // the data without the secret. A node that refuses risky configurations (IsStrict) treats those groups as siblings too.
             if (context.NodeContext.Policy.IsStrict && registration.Definition.FamilyWithoutSecret is { } family)
                 _peerGroups = [.. _peerGroups, .. peers.Find(registration.Definition with { Family = family }, includeInferred: false)];
         }

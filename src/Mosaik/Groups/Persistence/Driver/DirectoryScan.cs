@@ -10,12 +10,12 @@ namespace Mosaik.Groups.Persistence.Driver;
 /// The result of searching the data directory for stored groups that conflict with the group being opened
 /// (docs/protocol/definitions.md#on-the-disk). A conflicting group has the same name but different settings, and therefore a different id.
 /// <para>For example, a map was stored in Available mode (no quorum) and is now opened in Majority mode. Without the scan, the map would
-/// silently start empty. Here the stored group can be the <i>seed</i>: its data is converted into the new group's initial state.</para>
+/// silently start empty. Here the stored group can be the <i>conversion source</i>: its data becomes the new group's initial state.</para>
 /// <para>Each group's directory has a metadata file (<see cref="GroupFile"/>). The scan compares the fingerprints (hashes) in that file:
 /// KeyFingerprint for the group key, which members need in order to join, and DefinitionFingerprint for the name.</para>
 /// </summary>
 /// <param name="ConflictingGroups">The conflicting groups, plus the group being opened if it is stored too. Empty if there is no conflict.</param>
-/// <param name="SeedMembers">The last known members of the seed, or empty if there is no seed.</param>
+/// <param name="SeedMembers">The last known members of the conversion source, or empty if there is no source.</param>
 /// <param name="RelatedGroups">The ids of all other stored groups that have the same key or name, whether or not they conflict.</param>
 internal sealed record DirectoryScan(
     IReadOnlyList<DiscoveredGroup> ConflictingGroups, IReadOnlyList<PeerId> SeedMembers, IReadOnlyList<GroupId> RelatedGroups)
@@ -40,16 +40,16 @@ internal sealed record DirectoryScan(
             return new DirectoryScan([], [], relatedIds);
         var groups = conflicting.ConvertAll(r => Inspect(dataDirectory, r.Id, r.File));
 
-        // IdWithoutSafety is the group's id in Available mode. That group is the seed only if no other safety mode has stored data.
-        var seedId = definition.IdWithoutSafety;
-        var seedIndex = groups.FindIndex(g => g.Id == seedId && g.HasFlags(GroupStateFlags.Stored));
-        bool IsStoredInOtherMode(DiscoveredGroup g) => g.Id != seedId && g.HasFlags(GroupStateFlags.Stored) && definition.MatchesIgnoringSafety(g);
-        if (definition.Safety is not Safety.MajorityProfile || seedIndex < 0 || groups.Exists(IsStoredInOtherMode))
+        // IdWithoutSafety is the group's id in Available mode. That group is the conversion source only if no other mode has stored data.
+        var sourceId = definition.IdWithoutSafety;
+        var sourceIndex = groups.FindIndex(g => g.Id == sourceId && g.HasFlags(GroupStateFlags.Stored));
+        bool IsStoredInOtherMode(DiscoveredGroup g) => g.Id != sourceId && g.HasFlags(GroupStateFlags.Stored) && definition.MatchesIgnoringSafety(g);
+        if (definition.Safety is not Safety.MajorityProfile || sourceIndex < 0 || groups.Exists(IsStoredInOtherMode))
             return new DirectoryScan(groups, SeedMembers: [], relatedIds);
 
-        // Read where the seed group's log ends, and who its members were.
-        var (log, restored) = SeedConversion.Read(dataDirectory.GroupsDirectory.OpenDirectory($"{seedId}"), seedId, context.Random);
-        groups[seedIndex] = groups[seedIndex] with { SeedPosition = log.Last };
+        // Read where the conversion source's log ends, and who its members were.
+        var (log, restored) = SeedConversion.Read(dataDirectory.GroupsDirectory.OpenDirectory($"{sourceId}"), sourceId, context.Random);
+        groups[sourceIndex] = groups[sourceIndex] with { SeedPosition = log.Last };
         return new DirectoryScan(groups, restored.HardState.KnownPeers, relatedIds);
     }
 

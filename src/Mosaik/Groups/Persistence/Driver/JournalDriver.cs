@@ -96,6 +96,7 @@ internal sealed class JournalDriver(GroupContext context, NodeDataDirectory data
 
     private bool IsWritingGroupFile => _groupFileRecorder is { IsWriting: true };
 
+    // True while the group file lacks the id of a History that a restore or disaster recovery has started.
     private bool HasUnsavedRecoveryId => _groupFileRecorder is { HasUnsavedRecoveryId: true };
 
     private bool IsDiskFull => ReferenceEquals(Outage, FullDiskOutage);
@@ -105,7 +106,7 @@ internal sealed class JournalDriver(GroupContext context, NodeDataDirectory data
     /// <summary>Opens the directory and replays the journal.</summary>
     /// <param name="settings">The settings of the Raft core, which has not started. This method updates them.</param>
     /// <param name="snapshotStore">Takes snapshots, or null if the state machine cannot and all entries are kept.</param>
-    /// <param name="seedGroup">The earlier group, if the application has switched from Safety.Available (no quorum) to Safety.Majority.</param>
+    /// <param name="seedGroup">The earlier group, if the application has switched from Safety.Available (no quorum) to Majority.</param>
     /// <param name="shouldConvert">Whether to copy that group's stored data into this directory as the initial state.</param>
     /// <returns>The journal, or null if the stored layout is incompatible with this release's types. No file was changed in that case.</returns>
     /// <exception cref="StorageException">The directory cannot be used.</exception>
@@ -136,8 +137,8 @@ internal sealed class JournalDriver(GroupContext context, NodeDataDirectory data
             StorageLog.SnapshotSkipped(context.Logger, _groupId, name, Path);
         settings.AllowBootstrap &= !opened.IsReplacement; // a member that has lost its journal must fetch the data instead of starting empty
 
-        // The incarnation is a random id of this member's state. A new incarnation tells peers that the state was lost. Safety.Available
-        // needs a new one at every start: it delays fsyncs, so after a crash the node may not remember that it was the leader of a term.
+        // The incarnation is a random id of this member's state, and a new one tells peers that the state was lost. A durable member fsyncs
+        // before it acknowledges, so it reuses the stored id. Other members delay fsyncs, and may have forgotten a term that they led.
         if (settings.IsDurable)
             settings.Incarnation = opened.Files.Incarnation;
         context.RestoreIncarnation(settings.Incarnation);
@@ -223,8 +224,8 @@ internal sealed class JournalDriver(GroupContext context, NodeDataDirectory data
     public StorageException ToStorageException(IOException error) => dataDirectory.ToStorageException(Path, error);
 
     /// <summary>
-    /// Creates the exception for a directory that was restored from an outdated copy. If the exception is passed to
-    /// <see cref="CloseAsync"/>, the directory is marked as stale.
+    /// Creates the exception for a directory that is a stale copy (error code <c>OldCopy</c>), such as a restored volume snapshot. Given this
+    /// exception, <see cref="CloseAsync"/> marks the directory, so that later startups reject it too.
     /// </summary>
     public StorageException CreateStaleCopyError(string evidence) => new(Path, StorageProblem.OldCopy, new IOException($"{evidence}."));
 
@@ -252,6 +253,9 @@ internal sealed class JournalDriver(GroupContext context, NodeDataDirectory data
             _journal?.Core.AbandonSnapshot();
             _journal?.Writer.Dispose();
             _openResult?.Files.Dispose();
+
+            // The Flusher is active while the node's groups share fsyncs through one redo log. StopSharing applies that log to the groups'
+            // own files and deletes it, so that the closed directory is complete without it.
             if (dataDirectory.Flusher.IsActive)
                 await dataDirectory.Workers.RunAsync(dataDirectory.Flusher.StopSharing).ConfigureAwait(false);
             if (_journal is not null && _groupDirectory is { } directory && cause is StorageException { Problem: StorageProblem.OldCopy })
@@ -267,10 +271,10 @@ internal sealed class JournalDriver(GroupContext context, NodeDataDirectory data
         }
     }
 
-    /// <summary>Runs on a disk thread: checks the layout, copies an earlier group's data, loads the metadata, and replays the journal.</summary>
+    /// <summary>Runs on a disk thread: checks the layout, converts an earlier group's data, and reads the group file and journal.</summary>
     private OpenedJournal? Open(RaftSettings settings, GroupId? seedGroup, bool shouldConvert)
     {
-        // The node's groups share fsyncs through one redo log. Make this group's files independent of that log before reading them.
+        // Make this group's files independent of the Flusher's shared redo log before reading them.
         dataDirectory.Flusher.Detach(_groupId);
         var disk = dataDirectory.GroupsDirectory.OpenDirectory($"{_groupId}");
         dataDirectory.GroupsDirectory.FlushDirectory(); // a killed process may have created the directory without an fsync
@@ -284,9 +288,9 @@ internal sealed class JournalDriver(GroupContext context, NodeDataDirectory data
 
         if (shouldConvert && seedGroup is { } source)
         {
-            var journal = SeedConversion.Read(dataDirectory.GroupsDirectory.OpenDirectory($"{source}"), source, context.Random);
-            SeedConversion.Write(journal, disk, _groupId, context.LocalId, context.Random, dataDirectory.Limits.Segments);
-            DefinitionsLog.BootstrappedFromConvertedData(context.Logger, _groupId, journal.Log.Last, dataDirectory.GetGroupPath(source));
+            var sourceData = SeedConversion.Read(dataDirectory.GroupsDirectory.OpenDirectory($"{source}"), source, context.Random);
+            SeedConversion.Write(sourceData, disk, _groupId, context.LocalId, context.Random, dataDirectory.Limits.Segments);
+            DefinitionsLog.BootstrappedFromConvertedData(context.Logger, _groupId, sourceData.Log.Last, dataDirectory.GetGroupPath(source));
         }
         else if (seedGroup is not null && GroupFile.Read(disk) is null)
         {
@@ -309,7 +313,7 @@ internal sealed class JournalDriver(GroupContext context, NodeDataDirectory data
             return emptyJournal;
         }
 
-        // A sole voter has no peer to fetch its data from, so its corrupted journal is never replaced by an empty one.
+        // A corrupted journal is normally quarantined and replaced by an empty one. A sole voter keeps it, as no peer can supply the data.
         var isOnlyVoter = settings is { InitialVoterCount: 1, DesiredVoters: 1, IsVoter: true };
         return directory.Open(new StoredLog(disk), mayQuarantine: !isOnlyVoter, context.Random, dataDirectory.Limits.Segments);
     }

@@ -7,8 +7,8 @@ namespace Mosaik.Groups.Persistence.Protocol;
 
 /// <summary>
 /// Keeps a group's data when its safety mode changes from <see cref="Safety.Available"/> (no quorum) to Majority. The change creates a new
-/// group with its own directory. This class seeds that group with the old group's journal (its snapshot and Raft log on disk), converted to
-/// the Majority format (docs/protocol/definitions.md#from-available-to-majority). The old journal is kept.
+/// group with its own directory. This class converts the old group's journal (its snapshot and Raft log on disk) to the Majority format, and
+/// writes it to the new directory (docs/protocol/definitions.md#from-available-to-majority). The old journal is kept.
 /// </summary>
 internal static class SeedConversion
 {

@@ -5,11 +5,11 @@ namespace Mosaik.Groups.Protocol.Definitions;
 
 /// <summary>
 /// Decides whether a voter may bootstrap (create) a quorum-based group. The group must not start empty if its data exists elsewhere: on a
-/// peer, in a backup, or in seed data (docs/protocol/definitions.md#bootstrapping).
+/// peer, in a backup, or in a conversion source (docs/protocol/definitions.md#bootstrapping).
 /// </summary>
 /// <remarks>
-/// <para>A node has <i>seed data</i> (a seed) if it stored the group's log before the <c>Replicas</c> setting made the group require a quorum.
-/// The voter with the newest seed converts it into the initial state of the quorum-based group.</para>
+/// <para>A <i>conversion source</i> is a log that a node stored before the <c>Replicas</c> setting made the group require a quorum.
+/// The voter with the latest source converts it into the initial state of the quorum-based group.</para>
 /// <para>A group's id depends on its settings, so peers may announce a <i>variant</i>: a group with the same name but another id.</para>
 /// <para>The Describe methods return a reason not to proceed, or null if there is none. The reasons are written for operators, and call
 /// the group "it" and a voter a "replica".</para>
@@ -27,7 +27,7 @@ internal sealed record BootstrapCheck
 
     public required IReadOnlyCollection<PeerId> ConnectedVoters { get; init; }
 
-    /// <summary>The peers that this node waits for, because they may have a newer seed.</summary>
+    /// <summary>The peers that this node waits for, because they may have a more recent conversion source.</summary>
     public IReadOnlyCollection<PeerId> AwaitedPeers { get; init; } = [];
 
     /// <summary>
@@ -51,7 +51,7 @@ internal sealed record BootstrapCheck
     /// <summary>
     /// Checks, in this order, whether the group exists, whether it has a backup, and whether enough voters are ready. The resulting permit
     /// governs only an election that starts the group empty: <c>Wait</c> forbids campaigning, and <c>Refuse</c> also forbids voting.
-    /// A group with a seed or a backup must never start empty, so even the node that converts or restores it gets <c>Refuse</c>.
+    /// A group with a conversion source or a backup must never start empty, so even the node that converts or restores it gets <c>Refuse</c>.
     /// </summary>
     public BootstrapDecision Evaluate()
     {
@@ -161,9 +161,9 @@ internal sealed record BootstrapCheck
             + $"the connection, or set Safety to Majority:{Group.Safety.VoterCount}:{replicaCount} so that more than half are enough";
     }
 
-    // Among equally recent seeds, the node with the smallest id wins.
-    private bool HasLatestSeed(List<DiscoveredGroup> members) => Group.SeedGroup?.SeedPosition is { } localSeed
-        && members.TrueForAll(other => other.SeedPosition is not { } seed || seed < localSeed || (seed == localSeed && other.Peer > LocalId));
+    // Among equally recent conversion sources, the node with the smallest id wins.
+    private bool HasLatestSeed(List<DiscoveredGroup> members) => Group.SeedGroup?.SeedPosition is { } localEnd
+        && members.TrueForAll(other => other.SeedPosition is not { } end || end < localEnd || (end == localEnd && other.Peer > LocalId));
 }
 
 /// <summary>The decision on whether a voter may bootstrap a group.</summary>
@@ -179,7 +179,7 @@ internal sealed record BootstrapDecision(BootstrapPermit Permit, string? Reason)
         "Mosaik:ClusterId is set, and this node has no data of that cluster yet, so it waits for the replicas that do; "
         + "remove the setting only for the first deployment of a service, or to start empty");
 
-    /// <summary>Whether this node converts its seed data into the group's initial state, and becomes the first voter.</summary>
+    /// <summary>Whether this node turns its conversion source into the group's initial state, and becomes the first voter.</summary>
     public bool ConvertsSeed { get; init; }
 
     /// <summary>Whether the group has, or may have, a backup that must be restored first.</summary>

@@ -13,10 +13,10 @@ namespace Mosaik.Groups.Protocol.Definitions;
 /// <para>All groups with the same name form a <i>family</i>. The announcement is a list of length-prefixed records, each of which starts with
 /// a 6-byte family key:</para>
 /// <code>
-/// cluster record (optional, first): reserved family key 0 or 1 | cluster ids
-/// group record: family key | flags | group id or its prefix | voter count | maximum member count | optional seed position | description
+/// cluster record (optional, first): reserved family key (0 = confirmed, 1 = only configured) | cluster ids
+/// group record: family key | flags | group id or its prefix | voter count | maximum member count | optional conversion source end | description
 /// </code>
-/// <para>The seed position is the end of a log from Available mode, which can become the group's initial state.</para>
+/// <para>A <i>conversion source</i> is a log from before the group required a quorum. It can become the group's initial state.</para>
 /// </summary>
 internal static class DefinitionCodec
 {
@@ -149,16 +149,16 @@ internal static class DefinitionCodec
 
     private static void Write(ref PostcardWriter writer, UniqueId family, DiscoveredGroup group, bool hasDescription)
     {
-        var seedFlag = group.SeedPosition is null ? 0 : HasSeedFlag;
+        var sourceFlag = group.SeedPosition is null ? 0 : HasSeedFlag;
         var strictFlag = group.Safety is null or Safety.StrictProfile ? IsStrictFlag : 0; // Strict is decoded as null: its voters are not sent
         writer.WriteRaw(family.AsSpan()[..FamilyBytes]);
-        writer.WriteUInt32((uint)(((int)group.Flags & AnnouncedFlagsMask) | seedFlag | strictFlag));
+        writer.WriteUInt32((uint)(((int)group.Flags & AnnouncedFlagsMask) | sourceFlag | strictFlag));
         // The peer entry lists the ids of active groups, so a prefix identifies them. A suspended (inactive) group needs its full id.
         writer.WriteRaw(group.Id.AsSpan()[..(group.HasFlags(GroupStateFlags.Suspended) ? UniqueId.Length : IdPrefixBytes)]);
         writer.WriteCount(group.Safety?.VoterCount ?? 0);
         writer.WriteCount((group.Safety as Safety.MajorityProfile)?.Members ?? 0);
-        if (group.SeedPosition is { } seed)
-            seed.Write(ref writer);
+        if (group.SeedPosition is { } sourceEnd)
+            sourceEnd.Write(ref writer);
 
         writer.WriteString(hasDescription ? group.Description : "");
     }
@@ -178,11 +178,11 @@ internal static class DefinitionCodec
         else if (!listedGroups.TryGetValue(BinaryPrimitives.ReadUInt32LittleEndian(raw), out id))
             return null;
         var (voters, members) = (reader.ReadUInt32(MaxVoters), reader.ReadUInt32(MaxVoters));
-        LogCursor? seed = (flags & HasSeedFlag) != 0 ? new(new Term(reader.ReadUInt64()), new LogIndex(reader.ReadUInt64())) : null;
+        LogCursor? sourceEnd = (flags & HasSeedFlag) != 0 ? new(new Term(reader.ReadUInt64()), new LogIndex(reader.ReadUInt64())) : null;
         var description = reader.ReadString(MaxDescriptionBytes);
         if (!reader.IsValid() || description.Any(char.IsControl))
             return null;
         var safety = (flags & IsStrictFlag) != 0 ? null : Safety.FromCounts((int)voters, (int)members);
-        return new DiscoveredGroup(id, safety, stateFlags) { SeedPosition = seed, Description = description };
+        return new DiscoveredGroup(id, safety, stateFlags) { SeedPosition = sourceEnd, Description = description };
     }
 }

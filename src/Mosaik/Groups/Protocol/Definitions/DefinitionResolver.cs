@@ -11,8 +11,8 @@ namespace Mosaik.Groups.Protocol.Definitions;
 /// <remarks>
 /// <para>A group runs in one of two safety modes: Majority needs a quorum, and Available (voter count 0) does not. <c>IdWithoutSafety</c> is
 /// the id that the group has in Available mode.</para>
-/// <para>An application can switch from Available to Majority. The Available group's log on disk is then <i>seed data</i>: it is converted
-/// into the initial state of the Majority group.</para>
+/// <para>An application can switch from Available to Majority. The Available group on disk is then the <i>conversion source</i>: its data
+/// becomes the initial state of the Majority group.</para>
 /// <para>If one process opens two groups of the same name, it does so on purpose, and they do not conflict. <c>localGroups</c> detects that
 /// for this process, and <see cref="PeerHasBoth"/> for a peer.</para>
 /// </remarks>
@@ -35,7 +35,7 @@ internal sealed class DefinitionResolver(GroupDefinition definition, ILocalGroup
         var existsLocally = (id == Current.Id && progress != LocalProgress.None)
             || diskGroups.Any(group => group.Id == id && group.HasFlags(GroupStateFlags.Bootstrapped));
 
-        // Any other group on disk is either seed data or a possible conflict.
+        // Any other group on disk is either the conversion source or a possible conflict.
         var storedGroups = diskGroups
             .Where(group => group.Id != id && group.HasFlags(GroupStateFlags.Stored) && !localGroups.IsOpen(group.Id)).ToList();
         var seed = safety is Safety.MajorityProfile ? storedGroups.Find(group => group.Id == definition.IdWithoutSafety) : null;
@@ -80,7 +80,8 @@ internal sealed class DefinitionResolver(GroupDefinition definition, ILocalGroup
         return existsLocally || seed is not null ? null : storedGroups.Find(candidate => !localGroups.WasOpen(candidate.Id));
     }
 
-    private DiscoveredGroup? FindConflictOnPeers(GroupId id, Safety safety, IReadOnlyList<DiscoveredGroup> peerGroups, bool existsLocally, bool hasSeed)
+    private DiscoveredGroup? FindConflictOnPeers(
+        GroupId id, Safety safety, IReadOnlyList<DiscoveredGroup> peerGroups, bool existsLocally, bool hasSeed)
     {
         bool CanConflict(DiscoveredGroup group) => group.Id != id && !localGroups.WasOpen(group.Id) && !PeerHasBoth(peerGroups, group, id);
 
@@ -98,7 +99,7 @@ internal sealed class DefinitionResolver(GroupDefinition definition, ILocalGroup
         var memberCount = peerCount + 1; // includes this node
         var conflict = rivals.Where(rival => !exists || ShouldYield(rival, safety, memberCount)).MaxBy(static rival => rival.MemberCount);
 
-        // With seed data, do not remember a conflict with the Available group: once its members stop, the data can be converted.
+        // With a conversion source, do not remember a conflict with the Available group: once its members stop, the conversion can start.
         _lastConflict = hasSeed && conflict?.Group.Id == definition.IdWithoutSafety ? null : conflict;
         if (conflict is not null)
             return conflict.Group;

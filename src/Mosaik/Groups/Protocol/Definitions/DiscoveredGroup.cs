@@ -14,10 +14,10 @@ internal sealed record DiscoveredGroup(GroupId Id, Safety? Safety, GroupStateFla
     /// <summary>The kind of group or collection and its data types. Empty if the holder has not announced them.</summary>
     public string Description { get; init; } = "";
 
-    /// <summary>The position of the last entry in the holder's old log, which can seed this group with data. Null if there is no old log.</summary>
+    /// <summary>The position of the last entry in the holder's conversion source, or null if the holder has none.</summary>
     /// <remarks>
-    /// An old log exists if the group first ran without a quorum (<see cref="Safety.Available"/>) and was then configured to require one.
-    /// That change creates a new group, which the node with the most recent old log bootstraps.
+    /// A conversion source is the log that a group wrote before it was configured to require a quorum. That change creates a new group.
+    /// The node with the most recent source converts it into the new group's initial state.
     /// </remarks>
     public LogCursor? SeedPosition { get; init; }
 
@@ -55,7 +55,7 @@ internal enum GroupStateFlags
     Suspended = 32,
 
     /// <summary>The holder's application does not have the group open. This flag is always combined with <see cref="Suspended"/>.</summary>
-    Closed = 256,
+    Closed = 256, // DefinitionCodec uses 64 and 128 for its own flags
 
     /// <summary>
     /// The group was inferred from its id in a peer entry, because the peer announces no settings. This applies to earlier releases and

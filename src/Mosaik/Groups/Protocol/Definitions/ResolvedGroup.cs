@@ -12,7 +12,7 @@ internal sealed record ResolvedGroup(GroupId Id, Safety Safety)
     /// </summary>
     public DiscoveredGroup? Conflict { get; init; }
 
-    /// <summary>The locally stored Available group whose data can become this group's initial state.</summary>
+    /// <summary>The stored group that ran under this name without a quorum. Its data can become this group's initial state.</summary>
     public DiscoveredGroup? SeedGroup { get; init; }
 }
 

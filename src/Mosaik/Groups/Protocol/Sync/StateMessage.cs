@@ -14,7 +14,7 @@ namespace Mosaik.Groups.Protocol.Sync;
 /// </summary>
 internal abstract record StateMessage
 {
-    // An upper bound for everything in a message except the chunk, the configuration and the term history.
+    // An upper bound for everything in a message except the chunk, the voter configuration and the term history (where each term ends).
     private const int MaxFixedFieldBytes = 128 + MessageTail.MaxLength;
 
     private StateMessage()
@@ -171,7 +171,7 @@ internal abstract record StateMessage
     internal sealed record Offer(
         ulong TransferId, LogCursor Cursor, (LogIndex Index, ConfigEntry Entry)? Configuration, UniqueId? Lineage) : StateMessage
     {
-        /// <summary>In Available mode, the last entry of each term that the snapshot covers.</summary>
+        /// <summary>In Available mode, the last entry of each term in the snapshot. It shows the receiver where the two logs diverge.</summary>
         public TermHistory? Terms { get; init; }
     }
 

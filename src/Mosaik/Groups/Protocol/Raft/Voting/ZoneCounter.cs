@@ -1,34 +1,38 @@
 namespace Mosaik.Groups.Protocol.Raft.Voting;
 
 /// <summary>
-/// Counts the voters in each zone (failure domain) in Majority mode (docs/protocol/groups.md#zones). All members without a configured zone
-/// count as one zone.
+/// Counts the voters in each zone (failure domain). The leader uses the counts to spread the voters evenly, so that a zone outage takes down
+/// as few voters as possible (docs/protocol/groups.md#zones). All members without a configured zone count as one zone.
 /// </summary>
+/// <param name="settings">This node's identity and zone.</param>
+/// <param name="bonds">The connections to the other members. Each connection (bond) knows its member's zone.</param>
 internal sealed class ZoneCounter(RaftSettings settings, BondTable bonds)
 {
-    /// <summary>Whether this node and the connected members that can vote span more than one zone.</summary>
+    /// <summary>Whether a connected voter or standby (a member that can replace a voter) is in a different zone than this node.</summary>
     public bool HasMultipleZones => bonds.Any(settings.Zone, static (zone, bond) => bond.IsVoterOrStandby && !IsSameZone(bond.Profile.Zone, zone));
 
-    /// <summary>The number of other voters in a member's zone that are present and not leaving.</summary>
-    /// <param name="member">This node or a connected member.</param>
+    /// <summary>Counts the voters that share a zone with <paramref name="member"/>. Disconnected and leaving voters are ignored.</summary>
+    /// <param name="member">This node or a connected member. It is never counted itself.</param>
     /// <param name="voterSet">The voter set, which need not contain the member.</param>
-    /// <param name="countsSelf">Whether to count this node. Pass false if it is leaving.</param>
+    /// <param name="countsSelf">False if this node is leaving, and must therefore be ignored.</param>
     public int CountOtherVotersInZone(GroupMember member, VoterSet voterSet, bool countsSelf = true)
     {
         var zone = member == settings.Member ? settings.Zone : bonds.Find(member)?.Profile.Zone;
         var count = 0;
-        foreach (var other in voterSet.Members)
+        foreach (var voter in voterSet.Members)
         {
-            var isInZone = other == settings.Member
+            var isLocalNode = voter == settings.Member;
+            var isInZone = isLocalNode
                 ? countsSelf && IsSameZone(settings.Zone, zone)
-                : bonds.Find(other) is { IsStayingVoterOrStandby: true } bond && IsSameZone(bond.Profile.Zone, zone);
-            count += isInZone && other != member ? 1 : 0;
+                : bonds.Find(voter) is { IsStayingVoterOrStandby: true } bond && IsSameZone(bond.Profile.Zone, zone);
+            if (isInZone && voter != member)
+                count++;
         }
 
         return count;
     }
 
-    /// <summary>The highest <see cref="CountOtherVotersInZone"/> among the members of a voter set.</summary>
+    /// <summary>Measures the most crowded zone: returns the highest <see cref="CountOtherVotersInZone"/> of any voter.</summary>
     public int GetMaxOtherVotersInZone(VoterSet voterSet)
     {
         var max = 0;
