@@ -30,6 +30,7 @@ internal sealed class RawType(string wireName) : TextType<RawBytes>(wireName, wi
         }
         catch (FormatException error)
         {
+            // The name may denote only a serialization format, such as JSON, instead of a type.
             throw new ToolException($"'{text}' is not a valid {(JsonTranscoder.IsFormatName(Name) ? "value" : Name)}: {error.Message}");
         }
     }

@@ -61,7 +61,7 @@ internal static class BackupAllCommand
             return null;
 
         // A name can be any string, so only characters that every file system accepts are kept. The id makes the file name unique.
-        var groupName = group.Metadata.Name ?? group.Metadata.Label.Split(' ')[0];
+        var groupName = group.Metadata.Name ?? group.Metadata.Label.Split(' ')[0]; // the label is a description that starts with the group's kind
         var name = string.Concat(groupName.Take(MaxNameLength).Select(static c => char.IsAsciiLetterOrDigit(c) ? c : '_'));
         var file = $"{name}-{id:S}.backup";
         var bytes = BackupFile.Write(Path.Combine(target, file), nodeDirectory, id, group.GetRequiredFiles(directory), cancellation);

@@ -28,7 +28,7 @@ internal sealed class LiveSettings(string name, Func<CollectionOptions, Collecti
         lock (_lock)
         {
             _map = map;
-            _hasCaughtUp = !options.AffectsReadiness; // such a map is never waited for
+            _hasCaughtUp = !options.AffectsReadiness; // if the map does not affect readiness, IsPending must always return false
         }
 
         return map;

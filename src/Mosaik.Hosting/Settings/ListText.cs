@@ -9,6 +9,7 @@ internal static class ListText
     public static IEnumerable<string> Split(string text) => text.Split(',').Select(SettingText.Trim).Where(static item => item.Length > 0);
 
     /// <summary>Splits a list of peers, each of which may have several comma-separated addresses.</summary>
+    /// <example><c>ID1@host1:1,host2:2,ID2@host3:3</c> lists two peers. The first peer has two addresses.</example>
     public static IEnumerable<string> SplitPeers(string text)
     {
         var peers = new List<string>();

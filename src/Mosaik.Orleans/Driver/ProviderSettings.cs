@@ -9,6 +9,7 @@ namespace Mosaik.Orleans.Driver;
 internal static class ProviderSettings
 {
     /// <summary>Applies a provider's configuration section. Allows <c>ServiceKey</c> and <c>ConnectionName</c>, which Aspire adds.</summary>
+    /// <returns>The replication options, timeout and node key. Each keeps the value of its argument unless the section overrides it.</returns>
     public static (ReplicationOptions Shared, TimeSpan Timeout, string? NodeKey) Read(
         IConfigurationSection section, ReplicationOptions replication, TimeSpan timeout, string? nodeKey, params string[] additionalKeys) => (
         new SettingsSection(section).Bind(replication, [.. additionalKeys, "Timeout", "NodeKey", "ProviderType", "ServiceKey", "ConnectionName"]),

@@ -2,7 +2,10 @@ using System.Diagnostics.CodeAnalysis;
 
 namespace Mosaik.Postcard.Converters;
 
-/// <summary>Rejects an object if a get-only property, such as <c>Lines =&gt; _lines</c>, exposes data that serialization would lose.</summary>
+/// <summary>
+/// Rejects an object if serialization would lose or change the value of a get-only property, such as <c>Lines =&gt; _lines</c>. Each probe
+/// checks one such property.
+/// </summary>
 /// <remarks>
 /// Type metadata cannot reveal such a loss, because the field may be a cache or the constructor may fill it from serialized members. The
 /// converter therefore deserializes what it has written and compares the copy with the original. The check runs only when the property

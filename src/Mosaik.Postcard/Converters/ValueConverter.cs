@@ -38,6 +38,7 @@ internal class ValueConverter<T, TCodec> : PostcardConverter<T>
     internal sealed override MemberReader<TOwner> CreateMemberReader<TOwner>(Setter<TOwner, T> setter) =>
         new ValueMemberReader<TOwner, T, TCodec>(setter);
 
+    // Describes the type in the schema (layout). For a scalar, Size is not a size but a code, which here marks a string as nullable.
     internal override LayoutNode Describe(LayoutBuilder builder) => typeof(TCodec) == typeof(NullableStringCodec)
         ? BuiltInLayouts.CreateNode(typeof(T), builder) with { Size = BuiltInLayouts.NullableString }
         : BuiltInLayouts.CreateNode(typeof(T), builder);

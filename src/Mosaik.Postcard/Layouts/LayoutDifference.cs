@@ -7,8 +7,8 @@ namespace Mosaik.Postcard.Layouts;
 /// an addition that the other release does not know: an appended field, a new enum member or union case, or a widened integer.
 /// </summary>
 /// <remarks>
-/// A layout has one node per type, and a pair holds the indexes of one type's nodes in both layouts. The constructor finds the pairs that
-/// differ. <see cref="FindUnknownPart"/> then parses a value and inspects only the parts of those types. Instances are immutable.
+/// A layout is a list of nodes, one per type. A "pair" identifies a type by its index in the local layout and its index in the other layout.
+/// The constructor finds the types that differ. <see cref="FindUnknownPart"/> then parses a value and skips all other types. Immutable.
 /// </remarks>
 internal sealed class LayoutDifference
 {

@@ -16,7 +16,7 @@ internal sealed partial class QuicConnectionCore
             KeepEarliest(ref next, _loss.NextTimeout);
             KeepEarliest(ref next, OneRttKeys.PreviousKeysExpireAt);
             KeepEarliest(ref next, _addresses.NextTimeout);
-            if (!_blockedByAmplification && OneRttKeys.CanWrite)
+            if (!_blockedByAmplification && OneRttKeys.CanWrite) // the ACK timer matters only if an ACK can be sent
                 KeepEarliest(ref next, _levels.ApplicationLevel.Space.Acks.Deadline);
             if (_blockedByPacer)
                 KeepEarliest(ref next, _addresses.Current.Pacer.NextSendTime);

@@ -1,8 +1,8 @@
 namespace Mosaik.ServiceDiscovery.Protocol;
 
 /// <summary>
-/// An announced service and its URLs. A node publishes its services in its peer entry, as text under the key <c>services/1</c>. Each line
-/// has a service name followed by the URLs.
+/// An announced service and its URLs. A node publishes a text description of its services in its peer entry, under the key
+/// <c>services/1</c>. Each line has a service name followed by the URLs.
 /// </summary>
 internal sealed record ServiceOffer(string Name, IReadOnlyList<Uri> Urls)
 {
@@ -12,6 +12,7 @@ internal sealed record ServiceOffer(string Name, IReadOnlyList<Uri> Urls)
     public static bool IsValidName(string name) => name.Length > 0 && name.All(static c => char.IsAsciiLetterOrDigit(c) || c is '-' or '_' or '.');
 
     /// <summary>Parses an HTTP(S) URL with only a scheme, host and port. Returns null otherwise, as for a Unix socket.</summary>
+    /// <remarks><see cref="Uri"/> rejects ASP.NET Core's wildcard hosts <c>*</c> and <c>+</c>, so they are replaced with <c>[::]</c>.</remarks>
     public static Uri? ParseUrl(string? text) =>
         Uri.TryCreate(text?.Replace("://*", "://[::]", StringComparison.Ordinal).Replace("://+", "://[::]", StringComparison.Ordinal), UriKind.Absolute, out var url)
         && url is { Scheme: "http" or "https", PathAndQuery: "/", UserInfo: "", Fragment: "", Port: > 0 }

@@ -8,7 +8,7 @@ internal sealed class NodeTimer : ITimer, IThreadPoolWorkItem
 {
     private readonly TimerCallback _callback;
     private readonly object? _state;
-    private readonly NodeWorkSlot _slot = new();
+    private readonly NodeWorkSlot _slot = new(); // runs Execute on the thread pool, or on the dedicated thread
     private readonly TimerThread.Entry _entry; // also the lock for the fields below; its HeapIndex is negative while it is not scheduled
     private TimeSpan _period;
     private volatile bool _isDisposed;

@@ -25,6 +25,8 @@ internal sealed class NetworkMetrics
         _refusedConnections = meter.CreateCounter<long>(
             "mosaik.network.connections.refused", null, "Connections refused or closed because of a limit or "
                 + "a protocol violation.");
+
+        // Publish a zero for every series, so that a collector can detect the first increment.
         GuardedCounter.Initialize(_tags, _openedConnections, _egressBytes, _ingressBytes);
         _refusedConnections.Initialize(
             _tags, "reason", "too many connections", "no place in time", "unexpected protocol", "unexpected stream", "oversized frame",

@@ -12,15 +12,15 @@ internal static class DesignTime
         assembly is "GetDocument.Insider" or "ef" or "efbundle" or "dotnet-swagger" or "NSwag.AspNetCore.Launcher";
 
     /// <summary>
-    /// Returns the options of an empty node without a socket or a directory. The node works, because the application's startup code may
-    /// use it. Only the format is copied, so that no setting can connect the node to real data.
+    /// Returns the options of an empty node without a socket or a directory. The node must still work, because the application's startup
+    /// code may use it. Only the serialization format is copied, so that no setting can connect the node to real data.
     /// </summary>
     public static NetworkOptions Isolate(NetworkOptions options) => new()
     {
         Format = options.Format,
         Replicas = 1,
         Key = GroupKey.Generate().ToSecretText(),
-        BindAddresses = [new(IPAddress.Loopback, 1)],
+        BindAddresses = [new(IPAddress.Loopback, 1)], // a placeholder: DisconnectedSocket binds nothing
         SocketFactory = static address => new DisconnectedSocket(address),
         Policy = new() { PrepareGroup = static (group, _) => group with { IsStored = false, AllowBootstrap = true } },
     };

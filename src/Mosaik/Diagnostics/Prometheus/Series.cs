@@ -27,8 +27,10 @@ internal sealed class Series(KeyValuePair<string, object?>[] labels, ReadOnlyMem
     /// <summary>Returns a snapshot that can be read without the lock.</summary>
     public Series Copy() => new(labels, bucketBounds) { Value = Value, MeasurementCount = MeasurementCount, BucketCounts = [.. BucketCounts] };
 
+    /// <summary>Whether one of the labels has this name and value.</summary>
     public bool HasLabels(string label, string value) => labels.Any(l => l.Key == label && l.Value as string == value);
 
+    /// <summary>Whether the series has exactly these labels, in this order.</summary>
     public bool HasLabels(ReadOnlySpan<KeyValuePair<string, object?>> otherLabels)
     {
         if (otherLabels.Length != labels.Length)

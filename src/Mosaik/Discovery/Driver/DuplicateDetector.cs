@@ -9,7 +9,7 @@ namespace Mosaik.Discovery.Driver;
 /// <remarks>
 /// <para>A probe pings this node's own id at a remote address. A valid response proves that the responder has the same key.</para>
 /// <para>The response carries the responder's actual start time, so that both processes agree on which one started first. The start time in
-/// a published peer entry is unsuitable, because it may have been advanced since.</para>
+/// a published peer entry is unsuitable, because a process raises that time to supersede another process's entry.</para>
 /// <para>A probe can loop back to this process through an address that is not known to be local. To detect that, the detector remembers the
 /// signatures of the responses that it has sent.</para>
 /// </remarks>

@@ -20,7 +20,7 @@ internal sealed partial class DiscoveryCore
 
     /// <summary>Handles the result of the probe that <see cref="DiscoveryEffects.DuplicateProbeAddresses"/> requested.</summary>
     /// <param name="duplicate">The process that responded, or null if none did.</param>
-    /// <param name="highWaterMark">The greatest version that this process has signed.</param>
+    /// <param name="highWaterMark">The greatest version of its peer entry that this process has signed.</param>
     /// <param name="now">The current time.</param>
     public void OnDuplicateProbeFinished(DuplicateNode? duplicate, PeerVersion highWaterMark, DiscoveryTime now)
     {
@@ -42,6 +42,7 @@ internal sealed partial class DiscoveryCore
             RequestDuplicateProbe(foreignVersion: null, _duplicateAddresses, now);
     }
 
+    // foreignVersion is the version of the received peer entry that has this node's id. It is null if the probe has another cause.
     private void RequestDuplicateProbe(PeerVersion? foreignVersion, ImmutableArray<TransportAddress> probeTarget, DiscoveryTime now)
     {
         if (_hasLeft)

@@ -1,8 +1,12 @@
 namespace Mosaik.Jobs.Protocol;
 
-/// <summary>The replicated record of a process that has workers or assigned jobs.</summary>
+/// <summary>
+/// A work queue's replicated record of a process that has workers or assigned jobs. In its heartbeat, the process lists its workers as offers.
+/// An offer names a consumer group and a number of slots: how many of that group's jobs the worker can run concurrently.
+/// </summary>
 internal sealed class WorkerProcess(ulong session, WorkerHeartbeat heartbeat)
 {
+    /// <summary>The id of the process in the queue.</summary>
     public ulong Session => session;
 
     public WorkerHeartbeat Heartbeat { get; set; } = heartbeat;
@@ -16,6 +20,7 @@ internal sealed class WorkerProcess(ulong session, WorkerHeartbeat heartbeat)
     /// <summary>The running jobs that must not be retried, keyed by fencing token.</summary>
     public SortedList<long, WithdrawalReason> WithdrawnJobs { get; } = [];
 
+    /// <summary>The settings, such as job types, that the workers request for their consumer groups.</summary>
     public Subscription[] Subscriptions { get; set; } = [];
 
     public bool HasNoSlotsOrJobs => RunningJobs.Count == 0 && Array.TrueForAll(Heartbeat.Offers, static offer => offer.Slots == 0);
@@ -35,6 +40,9 @@ internal sealed class WorkerProcess(ulong session, WorkerHeartbeat heartbeat)
 internal enum WithdrawalReason : byte
 {
     None,
+
+    /// <summary>A new job with the same id has replaced the job.</summary>
     Replaced,
+
     Canceled,
 }

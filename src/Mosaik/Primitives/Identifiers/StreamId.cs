@@ -17,5 +17,6 @@ public readonly partial record struct StreamId
     /// <summary>Formats the id as <c>prices (3d1d92230f)</c>, or as only the short id if its name is unknown.</summary>
     internal string Describe() => RecentNames.Describe(_id);
 
+    // Called when an id is created from a string. The id is a hash, so the string is recorded for display.
     static partial void OnNamed(UniqueId id, string text) => RecentNames.Add(id, text);
 }

@@ -10,7 +10,7 @@ internal sealed partial class GossipDriver
     private const int MaxInvalidMessageIds = 16;
 
     private readonly Queue<PeerId> _disconnectsToReport = new();
-    private GossipConnection? _receivingConnection;
+    private GossipConnection? _receivingConnection; // set while the core handles a message, so that a rejection counts against that connection
     private GossipMessage? _lastEncodedMessage;
     private byte[] _lastFrame = [];
 

@@ -21,7 +21,7 @@ internal abstract record GossipTimer
     /// <summary>Requests an advertised payload if it has not arrived.</summary>
     public sealed record SendGraft(MessageId Id) : GossipTimer;
 
-    /// <summary>Sends the batched IHave messages.</summary>
+    /// <summary>Sends the batched IHave messages, which advertise the ids of payloads.</summary>
     public sealed record Dispatch : GossipTimer;
 
     /// <summary>Removes expired payloads and message ids.</summary>

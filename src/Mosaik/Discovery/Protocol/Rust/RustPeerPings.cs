@@ -25,10 +25,12 @@ internal sealed class RustPeerPings
     private TimeSpan _endsAt;
     private int _roundRobinIndex;
 
+    private bool HasRoundsLeft => _nextRoundAt < _endsAt;
+
     /// <summary>Starts or extends the ping period.</summary>
     public void Start(TimeSpan now)
     {
-        if (_nextRoundAt >= _endsAt)
+        if (!HasRoundsLeft)
             _nextRoundAt = now + RoundInterval;
         _endsAt = now + Duration;
     }
@@ -39,7 +41,7 @@ internal sealed class RustPeerPings
     /// <param name="pings">Receives the peers.</param>
     public void CollectDue(TimeSpan now, IEnumerable<PeerId> rustPeers, List<PeerId> pings)
     {
-        if (_nextRoundAt >= _endsAt || now < _nextRoundAt)
+        if (!HasRoundsLeft || now < _nextRoundAt)
             return;
         _nextRoundAt = now + RoundInterval;
         PeerId[] peers = [.. rustPeers];

@@ -9,7 +9,9 @@ internal sealed class DeferredQueries(GroupOptions options, GroupLoop loop)
 {
     private readonly Queue<(GroupCall Call, TimeSpan Deadline)> _queries = new();
 
-    public TimeSpan NextDeadline => _queries.TryPeek(out var first) ? TimeMath.Max(first.Deadline, loop.TimeoutsStartAt + MaxWait) : TimeSpan.MaxValue;
+    /// <summary>When the oldest query times out. The loop advances <c>TimeoutsStartAt</c> while the group's bootstrap waits for a peer.</summary>
+    public TimeSpan NextDeadline =>
+        _queries.TryPeek(out var first) ? TimeMath.Max(first.Deadline, loop.TimeoutsStartAt + MaxWait) : TimeSpan.MaxValue;
 
     /// <summary>How long a query may be deferred: the time that a lone node needs to become leader, plus the query timeout.</summary>
     private TimeSpan MaxWait

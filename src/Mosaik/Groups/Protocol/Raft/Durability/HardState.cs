@@ -10,12 +10,17 @@ namespace Mosaik.Groups.Protocol.Raft.Durability;
 /// <param name="Term">The current term.</param>
 /// <param name="Vote">The candidate that the member voted for in that term.</param>
 /// <param name="CommitIndex">The commit index.</param>
-/// <param name="Lineage">In Available mode, the id of the bootstrap that wrote the entries of term 1.</param>
+/// <param name="Lineage">
+/// In Available mode (no fixed quorum), isolated nodes can each bootstrap the group. This id says which bootstrap wrote the entries of term 1.
+/// </param>
 /// <param name="HasHadLegacyPeer">In Available mode, whether the group has ever had a member without the .NET extensions, such as a Rust node.</param>
 /// <param name="KnownPeers">
-/// In Available mode, the peers with a data directory that were connected at the last commit, in ascending order.
+/// In Available mode, the peers with a data directory that were connected at the last commit, in ascending order. After a restart, the
+/// member waits for enough of these peers before it takes part in elections.
 /// </param>
-/// <param name="Watermarks">In Majority mode, the term and index that each of the other members has reported as durable.</param>
+/// <param name="Watermarks">
+/// In Majority mode, the term and index that each other member has reported as durable. They reveal a member restored from a stale copy.
+/// </param>
 internal readonly record struct HardState(
     Term Term, GroupMember? Vote, LogIndex CommitIndex, UniqueId? Lineage, bool HasHadLegacyPeer, IReadOnlyList<PeerId> KnownPeers,
     IReadOnlyList<DurableWatermark> Watermarks)

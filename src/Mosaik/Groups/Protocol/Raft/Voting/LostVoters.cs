@@ -3,8 +3,8 @@ using System.Runtime.InteropServices;
 namespace Mosaik.Groups.Protocol.Raft.Voting;
 
 /// <summary>
-/// Records when each voter disconnected, and whether it left gracefully. Used in Majority mode. Followers track this too, because they may
-/// become the leader.
+/// Records when each voter disconnected, and whether it has departed (left gracefully). Used in Majority mode. Followers track this too,
+/// because they may become the leader.
 /// </summary>
 internal sealed class LostVoters(RaftSettings settings, StepContext step, ConfigLog configs)
 {
@@ -14,6 +14,8 @@ internal sealed class LostVoters(RaftSettings settings, StepContext step, Config
     {
         if (configs.Current?.Contains(member) == true)
             _losses[member] = new Loss(step.Now, hasDeparted);
+
+        // The records of former voters accumulate. Remove them once there are several times more records than voters.
         if (_losses.Count > 4 * ((configs.Current?.Count ?? settings.InitialVoterCount) + 1))
             RemoveNonVoters();
     }
