@@ -16,7 +16,7 @@ internal sealed class MessageHandlers(TimeProvider time)
     private readonly Dictionary<string, Completion> _lastByKey = new(StringComparer.Ordinal);
     private readonly Signal _handlerFinished = new(timeProvider: time);
     private int _runningCount;
-    private bool _isStalled;
+    private bool _isStalled; // set after one wait has timed out, so that further calls fail immediately until a handler finishes
 
     /// <summary>
     /// Starts a handler, which must not throw. Returns false without starting the handler if the concurrency limit is reached and no

@@ -32,6 +32,8 @@ public sealed partial class MosaikBuilder
         Add("work queue", name, starter =>
         {
             var section = starter.Section.GetSection("Collections").GetSection(name);
+
+            // Queues share this section with collections. The last argument names a collection setting that is not rejected as unknown.
             var options = Bind(starter, section, new WorkQueueOptions { Format = ReadFormat(starter, section) }, "IgnoreLateWrites");
             options = registration.Configurations.Aggregate(options, static (current, configure) => configure(current) ?? current);
             options.Validate();
@@ -44,7 +46,7 @@ public sealed partial class MosaikBuilder
                 queue.HeaderSource += headers => source(starter.Services, headers);
             return queue;
         });
-        var component = _registration.Components[^1];
+        var component = _registration.Components[^1]; // the queue, which Add has just appended
         Services.AddSingleton<IHostedService>(provider => new WorkQueueService<T>(provider, _registration, component, registration));
         return registration;
     }

@@ -17,7 +17,7 @@ public ref partial struct PostcardReader
             return false;
         if (Ascii.IsValid(utf8))
         {
-            value = Encoding.Latin1.GetString(utf8);
+            value = Encoding.Latin1.GetString(utf8); // gives the same result for ASCII, without validating the bytes again
             return true;
         }
 

@@ -19,7 +19,7 @@ internal sealed class TextSet<T>(Set<T> set, TextType<T> elementType) : TextColl
 
     public override IAsyncEnumerable<TextChange> WatchAsync(CancellationToken cancellation) =>
         set.WatchAsync(cancellation).SelectMany(static update => update.Changes)
-            .Select(change => TextChange.Create(change.IsAdded, change.IsAdded, CreateRow(change.Element)));
+            .Select(change => TextChange.Create(isNew: change.IsAdded, exists: change.IsAdded, CreateRow(change.Element)));
 
     private TextRow CreateRow(T element) => new(elementType.ToField("element", element));
 }

@@ -9,7 +9,8 @@ using Mosaik.Quic;
 namespace Mosaik.Cli.DataDirectories;
 
 /// <summary>
-/// Forced recovery and restore, the two CLI operations that modify a data directory. The caller must hold the directory's lock.
+/// The two CLI operations that modify a data directory. A forced recovery makes this member the only voter of a group that has lost its
+/// quorum. A restore creates a group's files from a backup. The caller must hold the directory's lock.
 /// </summary>
 internal static class Recovery
 {

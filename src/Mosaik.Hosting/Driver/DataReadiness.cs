@@ -18,10 +18,13 @@ internal sealed class DataReadiness(IServiceProvider provider, NodeRegistration 
         {
             cancellationToken.ThrowIfCancellationRequested();
             var reason = context.Discovery.Driver.Readiness.DescribeUnusableComponent(context.Now, excludedComponent: null)
-                ?? (node.Key is null && LiveSettings.FindAll(provider).Any(static settings => settings.IsPending()) ? "The live settings have not been applied yet." : null);
+                ?? (HasPendingLiveSettings() ? "The live settings have not been applied yet." : null);
             if (reason is null || context.Now >= deadline)
                 return reason;
             await Task.Delay(PollInterval, context.TimeProvider, cancellationToken).ConfigureAwait(false);
         }
     }
+
+    // Live settings are configuration that is read from a replicated map. Only the default node, which has no service key, loads them.
+    private bool HasPendingLiveSettings() => node.Key is null && LiveSettings.FindAll(provider).Any(static settings => settings.IsPending());
 }

@@ -22,6 +22,7 @@ internal sealed class NodeRegistration(string? key, string section, string? netw
 
     public string? NetworkName { get; private set; } = networkName;
 
+    /// <summary>The <see cref="WorkQueueRegistration{T}"/> of each work queue, by name.</summary>
     public Dictionary<string, object> WorkQueues { get; } = new(StringComparer.Ordinal);
 
     /// <summary>Whether <c>AddMosaikCluster</c> was called. Any module may call that method, so the value is final only when the host is built.</summary>

@@ -7,7 +7,7 @@ namespace Mosaik.Hosting.Settings;
 /// <summary>Parses a safety mode from the settings or the command line.</summary>
 internal static class SafetyText
 {
-    /// <summary>Reads <c>Available</c>, <c>Majority:3</c>, <c>Majority:3:10</c> or <c>Strict:ID,ID</c>.</summary>
+    /// <summary>Reads <c>Available</c>, <c>Majority:VOTERS</c>, <c>Majority:VOTERS:MEMBERS</c> or <c>Strict:ID,ID</c>.</summary>
     public static Safety Parse(string text)
     {
         var parts = text.Split(':', StringSplitOptions.TrimEntries);

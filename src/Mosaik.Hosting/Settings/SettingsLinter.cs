@@ -13,7 +13,7 @@ internal static partial class SettingsLinter
     private const string Root = MosaikBuilder.RootSection;
 
     /// <summary>
-    /// Returns each suspicious configuration key, with a description of the problem and the fix that follows the key in the log message.
+    /// Returns each suspicious configuration key with its problem and fix. The text completes a sentence that starts with the key.
     /// </summary>
     public static IEnumerable<(string Key, string Problem)> Find(IConfiguration configuration) =>
         [.. configuration.GetChildren().SelectMany(entry => FindMisspelledKeys(configuration, entry)), .. FindSuspiciousValues(configuration.GetSection(Root))];

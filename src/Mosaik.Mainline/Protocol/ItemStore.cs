@@ -13,7 +13,7 @@ internal sealed class ItemStore(RandomSource random)
 
     private static readonly TimeSpan SecretLifetime = TimeSpan.FromMinutes(5);
 
-    private readonly Dictionary<NodeId, (MutableItem Item, long Used)> _items = [];
+    private readonly Dictionary<NodeId, (MutableItem Item, long LastAccess)> _items = [];
     private byte[] _secret = CreateSecret(random);
     private byte[] _previousSecret = CreateSecret(random);
     private long _rotationPeriodIndex;
@@ -49,7 +49,7 @@ internal sealed class ItemStore(RandomSource random)
         if (!item.IsValid())
             return KrpcError.BadSignature;
         if (!_items.ContainsKey(target) && _items.Count >= Capacity)
-            _items.Remove(_items.MinBy(static i => i.Value.Used).Key);
+            _items.Remove(_items.MinBy(static i => i.Value.LastAccess).Key);
         _items[target] = (item, ++_accessCounter);
         return null;
     }

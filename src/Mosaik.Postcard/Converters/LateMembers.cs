@@ -40,6 +40,7 @@ internal abstract class LateMember<TOwner>
     public abstract MemberReader<LateArguments<TOwner, TArguments>> CreateReader<TArguments>();
 }
 
+/// <summary>A late member of type <typeparamref name="T"/>. <c>isOption</c> means that it is nullable, and encoded as a postcard option.</summary>
 internal sealed class LateMember<TOwner, T>(Setter<TOwner, T> setter, PostcardConverter<T> converter, bool isOption) : LateMember<TOwner>
 {
     public override MemberReader<TOwner> CreateReader() => Create(setter);

@@ -43,7 +43,7 @@ internal static partial class VarintRuns
         where T : unmanaged
     {
         var bytes = Vector256.LoadUnsafe(ref source);
-        var previousBytes = Vector256.LoadUnsafe(ref Unsafe.Subtract(ref source, 1));
+        var previousBytes = Vector256.LoadUnsafe(ref Unsafe.Subtract(ref source, 1)); // safe: source is never the first byte of the input
         var continuationBits = bytes.ExtractMostSignificantBits();
         var previousContinuationBits = previousBytes.ExtractMostSignificantBits();
         if ((continuationBits & previousContinuationBits) != 0)

@@ -8,11 +8,11 @@ using Mosaik.Postcard;
 
 namespace Mosaik.Collections.Driver;
 
-/// <summary>
-/// Decodes the keys and values of stored items; <c>partIndex</c> selects one of an item's encoded fields. Decoded objects may be cached,
-/// and are then shared by all readers: an item references a hot (frequently read) object directly, and a cold read goes through
-/// <see cref="DecodedValueCache"/>. Value types that contain no references are decoded on every read, which is cheaper than boxing them.
-/// </summary>
+/// <summary>Decodes the keys and values of stored items. <c>partIndex</c> selects one of an item's encoded fields.</summary>
+/// <remarks>
+/// All readers share the decoded objects in the <see cref="DecodedValueCache"/>. A newly cached object is cold. Another read promotes it to
+/// hot, and the item then references it directly. Value types without references are decoded on every read, which is cheaper than boxing.
+/// </remarks>
 internal static class StoredItemReader
 {
     private const int StackBufferSize = 256;

@@ -2,7 +2,7 @@ using System.Runtime.CompilerServices;
 
 namespace Mosaik.Collections.Persistent;
 
-/// <summary>Binary search in a B+tree whose items are sorted by rank (a 64-bit sort key). The probe breaks ties.</summary>
+/// <summary>Binary search in a B+tree whose items are sorted by rank (a 64-bit sort key). A probe is the key to search for.</summary>
 internal static class TreeSearch<T>
     where T : class
 {

@@ -7,9 +7,9 @@ using Mosaik.Primitives;
 namespace Mosaik.Discovery.Driver;
 
 // This part of the driver detects duplicate nodes: other processes that use this node's identity key. The process that started later must
-// yield and reports IdentityTaken; the earlier process reports IdentityCopied. Both sign versions of the same peer entry (the record that
-// a node gossips about itself). If the other process's version hides this node's entry, this node supersedes it by signing a greater version.
-// HighWaterMark is the greatest version that this process has signed.
+// stay out of all groups (MustYield) and reports IdentityTaken. The earlier process reports IdentityCopied.
+// Both sign versions of the same peer entry (the record that a node gossips about itself), and peers keep only the greatest version. To
+// supersede the other process's entry, this process signs a greater version. HighWaterMark is the greatest version that it has signed.
 internal sealed partial class DiscoveryDriver
 {
     public DuplicateDetector Duplicates { get; }
@@ -29,7 +29,7 @@ internal sealed partial class DiscoveryDriver
         Duplicates.SetProbeResult(result.DuplicateNode);
         ReportDuplicateProbeResult(result);
 
-        // When the duplicate leaves, its leave notification makes peers reject this node's earlier peer entries. Sign a newer version.
+        // IsResolved: the duplicate is gone. Its leave notification makes peers reject this node's earlier entries, so sign a newer version.
         if (result.Decision is { IsResolved: true, VersionToSupersede: null })
             SignInBackground(() => Local.RenewVersion(WallMs));
         if (result.Decision.VersionToSupersede is not { } foreignVersion)
@@ -39,7 +39,7 @@ internal sealed partial class DiscoveryDriver
         SignInBackground(() => Local.Supersede(foreignVersion, WallMs));
     }
 
-    /// <summary>Updates the node's faults, log and events. A conflict is resolved when its duplicate has disappeared.</summary>
+    /// <summary>Updates the node's faults, log and events.</summary>
     private void ReportDuplicateProbeResult(DuplicateProbeResult result)
     {
         var decision = result.Decision;

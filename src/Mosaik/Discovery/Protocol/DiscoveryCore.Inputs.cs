@@ -26,11 +26,11 @@ internal sealed partial class DiscoveryCore
     /// <summary>Passes an input's changes between the core's components, and publishes the catalog.</summary>
     private void CompleteInput(DiscoveryTime now)
     {
-        if (_announceCore is not null)
+        if (_announceCore is not null) // null if this node does not use gossip
             MergeAnnounceEffects(_announceCore.Effects, now);
         foreach (var change in _catalog.Changes)
         {
-            if (change.IsExpiry && _catalog.GetSigned(change.Id) is null)
+            if (change.IsExpiry && _catalog.GetSigned(change.Id) is null) // the entry has expired, and no new entry has replaced it
                 MarkMissing(change.OldEntry!, now); // not null for a removal
             if (change.Kind == PeerChangeKind.Removed)
                 OnPeerRemoved(change.Id);

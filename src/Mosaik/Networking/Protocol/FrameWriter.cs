@@ -24,6 +24,7 @@ internal sealed class FrameWriter(ArrayPool<byte>? pool = null) : IBufferWriter<
     /// <summary>The complete frames.</summary>
     public ReadOnlyMemory<byte> WrittenMemory => _buffer.AsMemory(0, _end);
 
+    /// <summary>Lets an encoder stop early on an oversized value. This class does not enforce the limit.</summary>
     public int MaxValueBytes { get; set; } = int.MaxValue;
 
     public void BeginFrame()

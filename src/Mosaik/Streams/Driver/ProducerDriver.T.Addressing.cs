@@ -29,7 +29,7 @@ internal sealed partial class ProducerDriver<T>
             {
                 _core.PublishTo(recipients, frame, ref deferredEffects);
                 if (deferredEffects.HasWritersToWake)
-                    deferredEffects.PreferInlineWrite(_context.Now);
+                    deferredEffects.PreferInlineWrite(_context.Now); // if possible, this thread writes instead of waking the first writer
             }
             else if (!isClosed)
             {
@@ -61,6 +61,7 @@ internal sealed partial class ProducerDriver<T>
                 backlog.QueuedSendCount += delta;
         }
 
+        // Only the recipients of the first queued send determine backpressure. Null means all subscriptions.
         _core.SetNextRecipients(_sendQueue.First?.Value.Recipients);
     }
 }

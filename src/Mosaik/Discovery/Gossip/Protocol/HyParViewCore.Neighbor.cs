@@ -3,14 +3,14 @@ using Mosaik.Primitives;
 namespace Mosaik.Discovery.Gossip.Protocol;
 
 // Handles the Neighbor and Disconnect messages. A Neighbor message serves both as a request to become neighbors and as the reply that
-// accepts. The two look the same, so the meaning is inferred: a message from a peer in _pendingPeers, which were sent a Neighbor message,
-// is a reply. _repliedTo is the subset of those peers to which this node's own message was a reply.
+// accepts. The two look the same, so the meaning is inferred. When this node sends a Neighbor message, it adds the peer to _pendingPeers,
+// and treats that peer's next Neighbor message as a reply. If this node's message was itself a reply, the peer is also in _repliedTo.
 // emulatesIrohGossip disables the corrections that the Rust library iroh-gossip lacks.
 internal sealed partial class HyParViewCore
 {
     private void OnNeighbor(PeerId sender, NeighborMessage message)
     {
-        MarkForCleanup(sender);
+        MarkForCleanup(sender); // its stored state may no longer be needed after this message
         var wasPending = _pendingPeers.Remove(sender);
         var isReply = wasPending && !TryAcceptRepeatedRequest(sender);
         _repliedTo.Remove(sender);
@@ -34,7 +34,7 @@ internal sealed partial class HyParViewCore
         }
         else if (message.IsAlive && _passiveView.Contains(sender))
         {
-            _livePassivePeers.Add(sender);
+            _livePassivePeers.Add(sender); // keeps the peer in the passive view when its connection closes
             if (isRefusal)
                 _refusingPeers.Add(sender);
         }
@@ -55,8 +55,8 @@ internal sealed partial class HyParViewCore
 
     /// <summary>
     /// Decides whether to treat a Neighbor message as a new request, although this node has already replied to the sender. The sender may
-    /// have dropped this node without notice, and then needs another reply. Each peer gets at most one such reply per shuffle interval.
-    /// Otherwise two nodes that mistake replies for requests would reply to each other indefinitely.
+    /// have dropped this node without notice, and then needs a second reply. <c>_repliedTwiceTo</c> limits each peer to one second reply
+    /// per shuffle interval. Otherwise two nodes that mistake replies for requests would reply to each other indefinitely.
     /// </summary>
     private bool TryAcceptRepeatedRequest(PeerId peer) =>
         !emulatesIrohGossip && _repliedTo.Contains(peer) && _repliedTwiceTo.Count < MaxTrackedPeers && _repliedTwiceTo.Add(peer);

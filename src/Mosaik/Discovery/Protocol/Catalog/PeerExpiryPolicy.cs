@@ -5,9 +5,9 @@ namespace Mosaik.Discovery.Protocol.Catalog;
 /// new timestamp (<c>Version.Update</c>) as a keep-alive. The peer counts as missing when that is overdue, and is removed when its entry expires.
 /// </summary>
 /// <remarks>
-/// <para>.NET peers are expected to send keep-alives at this node's announce interval, and Rust peers every 22.5 s to 67.5 s. The peer's
-/// <see cref="CatalogSlot"/> records the observed interval, which is the shorter of the last two. If that is longer than expected, the
-/// timeout is at least three observed intervals, which allows for jitter.</para>
+/// <para>.NET peers are expected to send keep-alives at this node's announce interval, and Rust peers every 22.5 s to 67.5 s.
+/// <see cref="CatalogSlot.RefreshIntervalMs"/> is the observed interval: the shorter of the last two gaps between keep-alives. If it is longer
+/// than expected, the timeout is at least three observed intervals, which allows for jitter.</para>
 /// <para>An entry normally expires <see cref="DiscoveryOptions.PurgeAfter"/> after its timestamp. A Rust peer's entry never expires before
 /// its keep-alive is overdue. If the timestamp is in the future, the lifetime is counted from the receive time instead. Otherwise a dead
 /// peer whose clock was ahead would stay in the catalog too long.</para>

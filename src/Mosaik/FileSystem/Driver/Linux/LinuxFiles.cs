@@ -8,11 +8,11 @@ namespace Mosaik.FileSystem.Driver.Linux;
 [UnsupportedOSPlatform("windows")]
 internal sealed partial class LinuxFiles : UnixFiles
 {
-    private const int CloseOnExec = 0x80000;
+    private const int CloseOnExec = 0x80000; // O_CLOEXEC
 
-    protected override int WouldBlock => 11;
+    protected override int WouldBlock => 11; // EWOULDBLOCK
 
-    protected override int QuotaExceeded => 122;
+    protected override int QuotaExceeded => 122; // EDQUOT
 
     // open returns an int. If it were marshaled directly as a handle, -1 would not be recognized as an error.
     protected override SafeFileHandle OpenDirectory(string path) => Open(path, CloseOnExec) is >= 0 and var descriptor

@@ -7,8 +7,8 @@ using Mosaik.Primitives;
 namespace Mosaik.Groups.Driver.Bonds;
 
 /// <summary>
-/// Tracks which large peer entries (a node's signed discovery record) have been sent on each shared connection. An entry grows with the
-/// number of groups, so sending it once per group would have quadratic cost. Thread-safe.
+/// Tracks which large peer entries (a node's signed discovery record) have been sent on each connection that several groups share. An entry
+/// grows with the number of groups, so sending it once per group would have quadratic cost. Thread-safe.
 /// </summary>
 internal sealed class SentPeerEntries
 {
@@ -30,7 +30,7 @@ internal sealed class SentPeerEntries
             if (versions.TryGetValue(entry.Id, out var sentVersion) && !entry.Version.IsNewerThan(sentVersion))
                 return false;
             if (versions.Count >= BondManager.MaxHintedPeers)
-                versions.Clear();
+                versions.Clear(); // bounds the memory; at worst, an entry is sent again
             versions[entry.Id] = entry.Version;
             return true;
         }

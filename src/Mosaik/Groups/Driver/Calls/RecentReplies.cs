@@ -1,9 +1,9 @@
 namespace Mosaik.Groups.Driver.Calls;
 
 /// <summary>
-/// A ring buffer with the replies to a collection's last <see cref="Capacity"/> log entries. After a leader change, a node may apply a log
-/// entry before it recognizes the entry as its own pending write. The node then looks up the reply here to learn whether the write took
-/// effect.
+/// A ring buffer with the replies to a collection's last <see cref="Capacity"/> log entries. A reply is one bit: whether the write took
+/// effect. After a leader change, a node may apply a log entry before it recognizes the entry as its own pending write. The node then looks
+/// up the reply here.
 /// </summary>
 /// <remarks>Valid only for groups that never roll back committed entries, so that a log index always refers to the same command.</remarks>
 internal sealed class RecentReplies

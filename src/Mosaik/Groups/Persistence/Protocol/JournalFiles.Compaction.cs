@@ -1,6 +1,7 @@
 namespace Mosaik.Groups.Persistence.Protocol;
 
-// Log compaction: finds the snapshots and segments that are no longer needed.
+// Log compaction: finds the snapshots and segments (log files) that are no longer needed. The log is written in numbered batches, and a
+// snapshot file has the number of the first batch after the snapshot.
 internal sealed partial class JournalFiles
 {
     // Replay needs only the newest snapshot. The previous snapshot is kept as a fallback in case the newest is corrupted.
@@ -8,7 +9,7 @@ internal sealed partial class JournalFiles
 
     private IEnumerable<string> FindObsoleteFiles()
     {
-        var snapshots = ListNumberedFiles(SnapshotExtension).ToList();
+        var snapshots = ListNumberedFiles(SnapshotExtension).ToList(); // newest first
         if (snapshots.Count < RetainedSnapshotCount)
             yield break;
         var firstNeededBatch = snapshots[RetainedSnapshotCount - 1].Number;

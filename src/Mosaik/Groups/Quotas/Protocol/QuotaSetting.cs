@@ -16,6 +16,8 @@ internal sealed record QuotaSetting(long? Bytes, int? Percent)
         if (setting == "OFF")
             return new(null, null);
         var digitCount = setting.AsSpan().IndexOfAnyExceptInRange('0', '9');
+
+        // The limit of 7 digits rules out an overflow.
         if (digitCount is < 1 or > 7 || int.Parse(setting.AsSpan(0, digitCount), CultureInfo.InvariantCulture) is not (> 0 and var number))
             return null;
         return setting[digitCount..].TrimStart() switch
@@ -27,7 +29,10 @@ internal sealed record QuotaSetting(long? Bytes, int? Percent)
         };
     }
 
-    /// <summary>Returns the quota in bytes. <paramref name="capacity"/> is null if the capacity is unknown, as it is in a simulation.</summary>
+    /// <summary>
+    /// Returns the quota in bytes, capped at <paramref name="maxPercent"/> of the memory or disk capacity. If <paramref name="capacity"/> is
+    /// null (unknown, as in a simulation), only <see cref="Bytes"/> applies.
+    /// </summary>
     public long GetLimitBytes(long? capacity, int maxPercent) => IsOff ? Usage.Unlimited
         : Math.Min(Bytes ?? Usage.Unlimited, (capacity / 100 * Math.Min(Percent ?? maxPercent, maxPercent)) ?? Usage.Unlimited);
 }

@@ -5,8 +5,8 @@ using Mosaik.Services.Driver;
 namespace Mosaik.Jobs.Driver.Outbox;
 
 /// <summary>
-/// Records which table has committed a job. The table and the queue replicate independently, so the job can reach a worker before the
-/// transaction has reached that worker's replica of the table.
+/// A transaction on a table can enqueue a job. This class records that table in a header of the job. The table and the queue replicate
+/// independently, so the job can reach a worker before the transaction has reached that worker's replica of the table.
 /// </summary>
 internal static class OutboxOrigin
 {
@@ -23,7 +23,7 @@ internal static class OutboxOrigin
         var tableId = JobBody.HasCustomHeaders(body) ? new JobBody(body).ReadCustomHeaders().GetValueOrDefault(TableHeader) : null;
         if (tableId is null)
             return;
-        foreach (var instance in services.GetInstances<ServiceInstance>())
+        foreach (var instance in services.GetInstances<ServiceInstance>()) // only the table with that id waits; the others return immediately
             await instance.CatchUpAsync(GroupId.From(tableId), cancellationToken).ConfigureAwait(false);
     }
 }

@@ -5,7 +5,8 @@ using Mosaik.Quic;
 namespace Mosaik.Networking.Transport.Routers;
 
 /// <summary>
-/// A lightweight UDP socket for a few small datagrams. Unlike a QUIC socket, it has no thread or large buffers, so hundreds can be open.
+/// A lightweight UDP socket for NAT traversal, which opens hundreds of ports and exchanges a few small datagrams on each. Unlike a QUIC
+/// socket, it has no thread or large buffers.
 /// </summary>
 internal sealed class ProbeSocket : IDatagramSocket
 {

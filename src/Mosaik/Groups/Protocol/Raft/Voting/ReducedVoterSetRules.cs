@@ -7,8 +7,8 @@ namespace Mosaik.Groups.Protocol.Raft.Voting;
 internal static class ReducedVoterSetRules
 {
     /// <summary>
-    /// Whether the voter set is reduced. A set that is still growing after a recovery or a resize does not count as reduced; it uses
-    /// Rebuild entries.
+    /// Whether the voter set is reduced. A set that is still growing after a recovery or a resize does not count as reduced. Its changes
+    /// have the kind Rebuild instead of Add or Remove.
     /// </summary>
     public static bool IsReduced(this ConfigEntry entry) =>
         entry.Change is ConfigChangeKind.Add or ConfigChangeKind.Remove && entry.VoterSet.Count < entry.VoterSet.TargetSize;
