@@ -101,7 +101,9 @@ public static class TaskSchedulerExtensions
 
     private static Task<T> StartWithoutContext<T>(TaskScheduler scheduler, Func<T> body)
     {
+        Task<T> task;
         using (CallerContext.Leave())
-            return Task.Factory.StartNew(body, CancellationToken.None, Options, scheduler);
+            task = Task.Factory.StartNew(body, CancellationToken.None, Options, scheduler);
+        return task;
     }
 }
