@@ -52,7 +52,7 @@ public sealed class DefinitionCodecTests
             {
                 Peer = Peer,
                 Description = random.NextBelow(2) == 0 ? "" : "map Größe i32",
-                SeedPosition = random.NextBelow(2) == 0 ? null : new LogCursor(new Term((ulong)random.NextBelow(1000)), new LogIndex((ulong)random.NextBelow(1 << 30))),
+                ConversionSourceEnd = random.NextBelow(2) == 0 ? null : new LogCursor(new Term((ulong)random.NextBelow(1000)), new LogIndex((ulong)random.NextBelow(1 << 30))),
             };
             records.Add((UniqueId.From($"family {i}"), group));
             entry = group.HasFlags(GroupStateFlags.Suspended) ? entry : entry.AddGroups(DateTimeOffset.UnixEpoch, group.Id);

@@ -102,7 +102,7 @@ internal sealed class LocalMemberManager(
     public async Task<(RaftSettings Settings, OpenedJournal? Journal)> StartAsync(RaftCoreComponents components)
     {
         // Prepare, below, clears the decision that this node converts its old data. The decision still applies if the group id stays the same.
-        var conversionTargetId = _definitionDriver.Bootstrap is { ConvertsSeed: true } ? context.GroupId : (GroupId?)null;
+        var conversionTargetId = _definitionDriver.Bootstrap is { ShouldConvert: true } ? context.GroupId : (GroupId?)null;
         if (_hasStarted)
             context.ResetIncarnation(); // a new member identity, because the new core does not inherit the old core's votes and log
         _hasStarted = true;
@@ -128,7 +128,7 @@ internal sealed class LocalMemberManager(
         if (dataDirectory is null || _diskJobs is null || !mayOpenJournal)
             return (settings, null);
         Journal = new JournalDriver(context, dataDirectory, _diskJobs, components.Log) { DiscardedHistory = _mustArchiveFiles ? _discard : null };
-        var conversionSourceId = _definitionDriver.Resolution.SeedGroup is { SeedPosition: not null } source
+        var conversionSourceId = _definitionDriver.Resolution.ConversionSource is { ConversionSourceEnd: not null } source
             ? source.Id
             : (GroupId?)null;
         try
@@ -282,7 +282,7 @@ internal sealed class LocalMemberManager(
 
     private bool HasReasonToRestart()
     {
-        if (_definitionDriver.Resolution.Id != context.GroupId || _definitionDriver.Bootstrap is { ConvertsSeed: true })
+        if (_definitionDriver.Resolution.Id != context.GroupId || _definitionDriver.Bootstrap is { ShouldConvert: true })
             return true;
         if (_suspensionUntilRejoin is not null)
             return context.Now >= _rejoinTimer.Deadline;

@@ -273,7 +273,7 @@ internal sealed partial class BondManager
         SharedFrame? frame = null;
         foreach (var bond in All)
         {
-            if (bond == newBond || !ShouldSendHint(bond.Link, newBond.Peer))
+            if (bond == newBond || !TryMarkHintSent(bond.Link, newBond.Peer))
                 continue;
             frame ??= BondMessage.CreateFrame(BondMessage.BondFormed, newBond.Peer.Bytes);
             bond.Send(frame, FrameKind.Message);
@@ -287,7 +287,7 @@ internal sealed partial class BondManager
     /// and a large entry is sent only once per connection. An entry that does not list this group is never skipped, because the receiver
     /// could not infer the membership from the earlier copy.
     /// </summary>
-    private bool ShouldSendHint(Link link, SignedPeerEntry member) =>
+    private bool TryMarkHintSent(Link link, SignedPeerEntry member) =>
         _context.NodeContext.SentEntries.TryMarkSent(link, member) || !member.Entry.Groups.Contains(_context.GroupId);
 
     /// <summary>The peer entries of the bonded members, as many as fit into a handshake message.</summary>
@@ -297,7 +297,7 @@ internal sealed partial class BondManager
         var remainingBytes = MaxHandshakeEntryBytes;
         foreach (var bond in All)
         {
-            if (!ShouldSendHint(link, bond.Peer))
+            if (!TryMarkHintSent(link, bond.Peer))
                 continue;
             remainingBytes -= bond.Peer.Bytes.Length;
             if (remainingBytes < 0)

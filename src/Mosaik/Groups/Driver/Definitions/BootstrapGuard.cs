@@ -83,8 +83,8 @@ internal sealed class BootstrapGuard(GroupContext context)
         var mayStartEmpty = options.AllowBootstrap && decision.Permit is not (BootstrapPermit.Wait or BootstrapPermit.Refuse);
         if (mayStartEmpty && FindReasonToWait(peerGroups, bonds) is { } waitReason)
             decision = new BootstrapDecision(BootstrapPermit.Wait, waitReason);
-        if (decision.ConvertsSeed && !MayConvertSeedData(elapsed, bonds))
-            decision = decision with { ConvertsSeed = false };
+        if (decision.ShouldConvert && !MayStartConversion(elapsed, bonds))
+            decision = decision with { ShouldConvert = false };
 
         NextDeadline = decision.Reason is null ? TimeSpan.MaxValue : context.Now + PollDelay;
         WarnIfStuck(decision);
@@ -95,7 +95,7 @@ internal sealed class BootstrapGuard(GroupContext context)
         Array.Find(bonds.All.ToArray(), static bond => bond.Extension is { Role: GroupRole.Voter, History.BelongsToHistory: true })?.PeerId;
 
     // Before a conversion, give the other members up to BootstrapDelay to connect.
-    private bool MayConvertSeedData(TimeSpan elapsed, BondManager bonds) =>
+    private bool MayStartConversion(TimeSpan elapsed, BondManager bonds) =>
         context.Options.AllowBootstrap && (elapsed >= context.Options.Consensus.BootstrapDelay || bonds.AreAllMembersBonded());
 
     // Version.Update is the time of the last update of the peer entry, in Unix milliseconds.

@@ -99,10 +99,10 @@ internal sealed class DefinitionDriver(GroupContext context, OpenGroupRegistrati
 
         // The guard decides whether bootstrapping is safe, given the peers' groups, the conversion source's members and any backup.
         _bootstrapGuard ??= new BootstrapGuard(context);
-        Bootstrap = _bootstrapGuard.Evaluate(Resolution, _peerGroups, Scan?.SeedMembers ?? [], bonds, restore?.GetDecision());
+        Bootstrap = _bootstrapGuard.Evaluate(Resolution, _peerGroups, Scan?.ConversionSourceMembers ?? [], bonds, restore?.GetDecision());
         Bootstrap = Pacer.Apply(Bootstrap, bonds, core.ElectionDeadline);
         if (progress == LocalProgress.HasEntries)
-            Bootstrap = Bootstrap with { ConvertsSeed = false }; // another node has done the conversion, and this node is receiving the entries
+            Bootstrap = Bootstrap with { ShouldConvert = false }; // another node has done the conversion, and this node is receiving the entries
     }
 
     /// <summary>
@@ -153,8 +153,8 @@ internal sealed class DefinitionDriver(GroupContext context, OpenGroupRegistrati
         if (!context.IsSuspended)
         {
             // Until the group exists, tell the peers where this node's conversion source ends, so that the most recent source is chosen.
-            var sourceEnd = flags.HasFlag(GroupStateFlags.Bootstrapped) ? null : Resolution.SeedGroup?.SeedPosition;
-            return ApplyOptions(context.Options, localGroup with { SeedPosition = sourceEnd }, flags);
+            var sourceEnd = flags.HasFlag(GroupStateFlags.Bootstrapped) ? null : Resolution.ConversionSource?.ConversionSourceEnd;
+            return ApplyOptions(context.Options, localGroup with { ConversionSourceEnd = sourceEnd }, flags);
         }
 
         // Announce stored data even while suspended. A replica with an empty disk must learn that the data exists, even if no node is

@@ -15,10 +15,10 @@ namespace Mosaik.Groups.Persistence.Driver;
 /// KeyFingerprint for the group key, which members need in order to join, and DefinitionFingerprint for the name.</para>
 /// </summary>
 /// <param name="ConflictingGroups">The conflicting groups, plus the group being opened if it is stored too. Empty if there is no conflict.</param>
-/// <param name="SeedMembers">The last known members of the conversion source, or empty if there is no source.</param>
+/// <param name="ConversionSourceMembers">The last known members of the conversion source, or empty if there is no source.</param>
 /// <param name="RelatedGroups">The ids of all other stored groups that have the same key or name, whether or not they conflict.</param>
 internal sealed record DirectoryScan(
-    IReadOnlyList<DiscoveredGroup> ConflictingGroups, IReadOnlyList<PeerId> SeedMembers, IReadOnlyList<GroupId> RelatedGroups)
+    IReadOnlyList<DiscoveredGroup> ConflictingGroups, IReadOnlyList<PeerId> ConversionSourceMembers, IReadOnlyList<GroupId> RelatedGroups)
 {
     /// <summary>Scans the data directory, skipping the groups that are currently open on this node. The call blocks.</summary>
     /// <remarks>
@@ -45,11 +45,11 @@ internal sealed record DirectoryScan(
         var sourceIndex = groups.FindIndex(g => g.Id == sourceId && g.HasFlags(GroupStateFlags.Stored));
         bool IsStoredInOtherMode(DiscoveredGroup g) => g.Id != sourceId && g.HasFlags(GroupStateFlags.Stored) && definition.MatchesIgnoringSafety(g);
         if (definition.Safety is not Safety.MajorityProfile || sourceIndex < 0 || groups.Exists(IsStoredInOtherMode))
-            return new DirectoryScan(groups, SeedMembers: [], relatedIds);
+            return new DirectoryScan(groups, ConversionSourceMembers: [], relatedIds);
 
         // Read where the conversion source's log ends, and who its members were.
-        var (log, restored) = SeedConversion.Read(dataDirectory.GroupsDirectory.OpenDirectory($"{sourceId}"), sourceId, context.Random);
-        groups[sourceIndex] = groups[sourceIndex] with { SeedPosition = log.Last };
+        var (log, restored) = JournalConversion.Read(dataDirectory.GroupsDirectory.OpenDirectory($"{sourceId}"), sourceId, context.Random);
+        groups[sourceIndex] = groups[sourceIndex] with { ConversionSourceEnd = log.Last };
         return new DirectoryScan(groups, restored.HardState.KnownPeers, relatedIds);
     }
 

@@ -34,7 +34,7 @@ internal sealed class GroupFileRecorder(GroupContext context, DiskJobTracker job
     /// Whether a restore or disaster recovery (a nonzero <c>RecoveryTerm</c>) has assigned a history id that is not in the file yet. Journal
     /// writes then wait even if writing the file fails. Otherwise the member could restart with the previous id and discard acknowledged writes.
     /// </summary>
-    public bool HasUnsavedRecoveryId { get; private set; }
+    public bool HasUnsavedHistoryId { get; private set; }
 
     /// <summary>Records the log position and history found when the directory was opened.</summary>
     public void Initialize(LogCursor lastEntry, GroupHistory? history)
@@ -54,7 +54,7 @@ internal sealed class GroupFileRecorder(GroupContext context, DiskJobTracker job
             _lastEntryAtOpen = null;
         if (_pendingWrite is ({ IsDone: true } job, var writtenContent))
             OnWriteCompleted(job.Error, writtenContent);
-        HasUnsavedRecoveryId = history is { RecoveryTerm.IsZero: false } && history.Id != _storedContent.History?.Id;
+        HasUnsavedHistoryId = history is { RecoveryTerm.IsZero: false } && history.Id != _storedContent.History?.Id;
         if (_pendingWrite is not null)
             return;
         if (ReferenceEquals(layout, _storedContent.Layout) && ReferenceEquals(history, _storedContent.History))

@@ -43,7 +43,7 @@ internal sealed class JournalDriver(GroupContext context, NodeDataDirectory data
     private readonly List<(JournalJob Job, DiskJob DiskJob)> _runningJobs = []; // Job describes the I/O, and DiskJob tracks its execution
     private GroupDirectory? _groupDirectory;
     private VoterRecorder? _voterRecorder;
-    private (JournalCore Core, JournalWriter Writer)? _journal;
+    private (JournalCore Core, JournalWriter Writer)? _coreAndWriter;
     private (DiskJob? Job, TimeSpan Since, TimeSpan PollAt, int Polls) _pendingFlush; // the batch in flight, watched by CheckForHungFlush
     private DiskJob? _reopenJob;
     private OpenedJournal? _openResult; // set by a disk thread; ReleaseAsync disposes it if the event loop never takes it
@@ -55,12 +55,12 @@ internal sealed class JournalDriver(GroupContext context, NodeDataDirectory data
     public DiskTotals Totals => _metrics.Totals;
 
     /// <summary>The combined size of the newest snapshot and the log that follows it.</summary>
-    public long StoredBytes => _journal?.Writer.Usage is { } usage ? usage.LogBytes + usage.SnapshotBytes : 0;
+    public long StoredBytes => _coreAndWriter?.Writer.Usage is { } usage ? usage.LogBytes + usage.SnapshotBytes : 0;
 
     /// <summary>Extends the election timeout if this disk is slow to persist votes.</summary>
     public SlowVoteBackoff VoteBackoff { get; } = new(context.Options.Consensus.ElectionTimeout, context.Random);
 
-    public bool IsSavingSnapshot => _journal?.Core.IsSavingSnapshot == true;
+    public bool IsSavingSnapshot => _coreAndWriter?.Core.IsSavingSnapshot == true;
 
     /// <summary>Set if the stored log has lost a split-brain conflict. Its files are then renamed, and an empty journal is opened.</summary>
     public HistoryDiscard? DiscardedHistory { get; init; }
@@ -72,11 +72,11 @@ internal sealed class JournalDriver(GroupContext context, NodeDataDirectory data
     public GroupSuspension? Outage { get; private set; }
 
     /// <inheritdoc cref="JournalCore.IsBacklogged"/>
-    public bool IsBacklogged => Outage is null && Journal.IsBacklogged;
+    public bool IsBacklogged => Outage is null && Core.IsBacklogged;
 
     /// <inheritdoc cref="JournalCore.MustSync"/>
     /// <remarks>False during an outage, because a suspended member sends no messages anyway.</remarks>
-    public bool MustSync => Outage is null && Journal.MustSync;
+    public bool MustSync => Outage is null && Core.MustSync;
 
     public TimeSpan NextDeadline
     {
@@ -84,20 +84,20 @@ internal sealed class JournalDriver(GroupContext context, NodeDataDirectory data
         {
             if (IsDiskFull)
                 return jobs.IsIdle ? _retryTimer.Deadline : TimeSpan.MaxValue;
-            var next = Journal.IsWriting ? _pendingFlush.PollAt : Journal.NextDeadline;
+            var next = Core.IsWriting ? _pendingFlush.PollAt : Core.NextDeadline;
             return _groupFileRecorder?.NextDeadline is { } retryAt && retryAt < next ? retryAt : next;
         }
     }
 
-    private JournalCore Journal => CoreAndWriter.Core;
+    private JournalCore Core => CoreAndWriter.Core;
 
     private (JournalCore Core, JournalWriter Writer) CoreAndWriter =>
-        _journal ?? throw new InvalidOperationException("The group's directory is not open.");
+        _coreAndWriter ?? throw new InvalidOperationException("The group's directory is not open.");
 
     private bool IsWritingGroupFile => _groupFileRecorder is { IsWriting: true };
 
     // True while the group file lacks the id of a History that a restore or disaster recovery has started.
-    private bool HasUnsavedRecoveryId => _groupFileRecorder is { HasUnsavedRecoveryId: true };
+    private bool HasUnsavedHistoryId => _groupFileRecorder is { HasUnsavedHistoryId: true };
 
     private bool IsDiskFull => ReferenceEquals(Outage, FullDiskOutage);
 
@@ -106,17 +106,17 @@ internal sealed class JournalDriver(GroupContext context, NodeDataDirectory data
     /// <summary>Opens the directory and replays the journal.</summary>
     /// <param name="settings">The settings of the Raft core, which has not started. This method updates them.</param>
     /// <param name="snapshotStore">Takes snapshots, or null if the state machine cannot and all entries are kept.</param>
-    /// <param name="seedGroup">The earlier group, if the application has switched from Safety.Available (no quorum) to Majority.</param>
+    /// <param name="conversionSource">The earlier group, if the application has switched from Safety.Available (no quorum) to Majority.</param>
     /// <param name="shouldConvert">Whether to copy that group's stored data into this directory as the initial state.</param>
     /// <returns>The journal, or null if the stored layout is incompatible with this release's types. No file was changed in that case.</returns>
     /// <exception cref="StorageException">The directory cannot be used.</exception>
-    public async Task<OpenedJournal?> OpenAsync(RaftSettings settings, ISnapshotStore? snapshotStore, GroupId? seedGroup, bool shouldConvert)
+    public async Task<OpenedJournal?> OpenAsync(RaftSettings settings, ISnapshotStore? snapshotStore, GroupId? conversionSource, bool shouldConvert)
     {
         jobs.CompletionCallback = OnJobCompleted;
         await jobs.WaitForAsync(_directoryReservation.Free).ConfigureAwait(false);
         try
         {
-            await jobs.RunAsync(() => _openResult = Open(settings, seedGroup, shouldConvert), opensGroup: true).ConfigureAwait(false);
+            await jobs.RunAsync(() => _openResult = Open(settings, conversionSource, shouldConvert), opensGroup: true).ConfigureAwait(false);
         }
         catch (Exception error) when (error is IOException or UnauthorizedAccessException)
         {
@@ -126,7 +126,7 @@ internal sealed class JournalDriver(GroupContext context, NodeDataDirectory data
         if (TakeOpenResult() is not { } opened)
             return null;
         var limits = dataDirectory.Limits with { MaxLogBytesDuringSnapshot = context.NodeContext.Memory.MaxLogBytesDuringSnapshot };
-        _journal = (new JournalCore(opened, log, snapshotStore, settings.IsDurable, limits), new JournalWriter(opened));
+        _coreAndWriter = (new JournalCore(opened, log, snapshotStore, settings.IsDurable, limits), new JournalWriter(opened));
         History = opened.History;
         _groupFileRecorder?.Initialize(opened.Log.Last, History);
         if (opened.Damage is { } damage)
@@ -170,14 +170,14 @@ internal sealed class JournalDriver(GroupContext context, NodeDataDirectory data
     public void Persist(WriteRequest? request)
     {
         if (request is not null)
-            Journal.Accept(request);
+            Core.Accept(request);
         if (IsDiskFull)
             return;
         try
         {
-            var wasWriting = Journal.IsWriting;
-            Journal.Plan(context.Now);
-            if (Journal.IsWriting && !wasWriting)
+            var wasWriting = Core.IsWriting;
+            Core.Plan(context.Now);
+            if (Core.IsWriting && !wasWriting)
                 _pendingFlush = (Job: null, Since: context.Now, PollAt: context.Now + PollInterval, Polls: 0);
         }
         catch (Exception error) when (error is IOException or UnauthorizedAccessException)
@@ -187,12 +187,12 @@ internal sealed class JournalDriver(GroupContext context, NodeDataDirectory data
         }
 
         _groupFileRecorder?.WriteIfChanged(context.Layouts?.Record, History, log.Last);
-        if (Journal.TakeSnapshotError() is { } failure)
+        if (Core.TakeSnapshotError() is { } failure)
             StorageLog.SnapshotNotSaved(context.Logger, failure, _groupId, Path);
 
         // Journal jobs wait until the group file is written. A disaster recovery assigns a new history id, and a member that restarted
         // with the previous id would discard the writes that it has acknowledged since then.
-        while (!IsWritingGroupFile && !HasUnsavedRecoveryId && Journal.Jobs.TryDequeue(out var job))
+        while (!IsWritingGroupFile && !HasUnsavedHistoryId && Core.Jobs.TryDequeue(out var job))
             StartJob(job);
     }
 
@@ -208,18 +208,18 @@ internal sealed class JournalDriver(GroupContext context, NodeDataDirectory data
     {
         if (IsDiskFull)
             return true;
-        Journal.BeginShutdown();
+        Core.BeginShutdown();
         Advance();
         Persist(request: null);
         if (IsDiskFull)
             return true;
 
         // If a new history id could not be saved, Persist starts no jobs, so do not wait for the journal to become idle.
-        return !IsWritingGroupFile && (Journal.IsIdle || HasUnsavedRecoveryId);
+        return !IsWritingGroupFile && (Core.IsIdle || HasUnsavedHistoryId);
     }
 
     /// <inheritdoc cref="JournalCore.RequestCompaction"/>
-    public void RequestCompaction() => _journal?.Core.RequestCompaction();
+    public void RequestCompaction() => _coreAndWriter?.Core.RequestCompaction();
 
     public StorageException ToStorageException(IOException error) => dataDirectory.ToStorageException(Path, error);
 
@@ -250,15 +250,15 @@ internal sealed class JournalDriver(GroupContext context, NodeDataDirectory data
         {
             await _directoryReservation.Free.ConfigureAwait(false);
             await jobs.DrainAsync().ConfigureAwait(false);
-            _journal?.Core.AbandonSnapshot();
-            _journal?.Writer.Dispose();
+            _coreAndWriter?.Core.AbandonSnapshot();
+            _coreAndWriter?.Writer.Dispose();
             _openResult?.Files.Dispose();
 
             // The Flusher is active while the node's groups share fsyncs through one redo log. StopSharing applies that log to the groups'
             // own files and deletes it, so that the closed directory is complete without it.
             if (dataDirectory.Flusher.IsActive)
                 await dataDirectory.Workers.RunAsync(dataDirectory.Flusher.StopSharing).ConfigureAwait(false);
-            if (_journal is not null && _groupDirectory is { } directory && cause is StorageException { Problem: StorageProblem.OldCopy })
+            if (_coreAndWriter is not null && _groupDirectory is { } directory && cause is StorageException { Problem: StorageProblem.OldCopy })
                 await dataDirectory.Workers.RunAsync(directory.MarkAsStaleCopy).ConfigureAwait(false);
         }
         catch (Exception error) when (error is IOException or UnauthorizedAccessException)
@@ -272,7 +272,7 @@ internal sealed class JournalDriver(GroupContext context, NodeDataDirectory data
     }
 
     /// <summary>Runs on a disk thread: checks the layout, converts an earlier group's data, and reads the group file and journal.</summary>
-    private OpenedJournal? Open(RaftSettings settings, GroupId? seedGroup, bool shouldConvert)
+    private OpenedJournal? Open(RaftSettings settings, GroupId? conversionSource, bool shouldConvert)
     {
         // Make this group's files independent of the Flusher's shared redo log before reading them.
         dataDirectory.Flusher.Detach(_groupId);
@@ -282,26 +282,26 @@ internal sealed class JournalDriver(GroupContext context, NodeDataDirectory data
         {
             if (!layouts.CheckCompatibility(disk))
                 return null;
-            if (seedGroup is not null && !layouts.CheckCompatibility(dataDirectory.GroupsDirectory.OpenDirectory($"{seedGroup}")))
+            if (conversionSource is not null && !layouts.CheckCompatibility(dataDirectory.GroupsDirectory.OpenDirectory($"{conversionSource}")))
                 return null;
         }
 
-        if (shouldConvert && seedGroup is { } source)
+        if (shouldConvert && conversionSource is { } source)
         {
-            var sourceData = SeedConversion.Read(dataDirectory.GroupsDirectory.OpenDirectory($"{source}"), source, context.Random);
-            SeedConversion.Write(sourceData, disk, _groupId, context.LocalId, context.Random, dataDirectory.Limits.Segments);
+            var sourceData = JournalConversion.Read(dataDirectory.GroupsDirectory.OpenDirectory($"{source}"), source, context.Random);
+            JournalConversion.Write(sourceData, disk, _groupId, context.LocalId, context.Random, dataDirectory.Limits.Segments);
             DefinitionsLog.BootstrappedFromConvertedData(context.Logger, _groupId, sourceData.Log.Last, dataDirectory.GetGroupPath(source));
         }
-        else if (seedGroup is not null && GroupFile.Read(disk) is null)
+        else if (conversionSource is not null && GroupFile.Read(disk) is null)
         {
-            SeedConversion.Clear(disk); // a conversion was interrupted
+            JournalConversion.Clear(disk); // a conversion was interrupted
         }
 
         settings.StoredVoters = VotersFile.Read(disk);
         _voterRecorder = new VoterRecorder(context, jobs, disk, settings.StoredVoters);
 
         var layoutRecord = context.Layouts?.GetInitialRecord(disk);
-        var metadata = context.Metadata with { ConvertedFrom = seedGroup?.ToString(null, null), Layout = layoutRecord?.Text };
+        var metadata = context.Metadata with { ConvertedFrom = conversionSource?.ToString(null, null), Layout = layoutRecord?.Text };
         var directory = new GroupDirectory(disk, _groupId, metadata, settings.InitialVoterCount) { MaxFeatureLevel = settings.MaxLevel };
         _groupDirectory = directory;
         _groupFileRecorder = new GroupFileRecorder(context, jobs, directory, layoutRecord);
@@ -347,7 +347,7 @@ internal sealed class JournalDriver(GroupContext context, NodeDataDirectory data
             if (!diskJob.IsDone)
                 continue;
             _runningJobs.RemoveAt(i);
-            durableIndex = Journal.Complete(job, diskJob.Error, CoreAndWriter.Writer.Usage) ?? durableIndex;
+            durableIndex = Core.Complete(job, diskJob.Error, CoreAndWriter.Writer.Usage) ?? durableIndex;
         }
 
         CheckForHungFlush();
@@ -374,15 +374,15 @@ internal sealed class JournalDriver(GroupContext context, NodeDataDirectory data
                 ExceptionDispatchInfo.Throw(error);
             var opened = TakeOpenResult()!; // The job has succeeded.
             _runningJobs.Clear();
-            Journal.Resume(opened);
-            _journal = (Journal, new JournalWriter(opened));
+            Core.Resume(opened);
+            _coreAndWriter = (Core, new JournalWriter(opened));
             Outage = null;
         }
         else if (context.Now >= _retryTimer.Deadline)
         {
             var incarnation = CoreAndWriter.Writer.Incarnation;
-            var durableIndex = Journal.DurableIndex;
-            Journal.AbandonSnapshot();
+            var durableIndex = Core.DurableIndex;
+            Core.AbandonSnapshot();
             CoreAndWriter.Writer.Dispose();
             _reopenJob = new DiskJob(() => Reopen(incarnation, durableIndex));
             jobs.Start(_reopenJob);
@@ -405,13 +405,13 @@ internal sealed class JournalDriver(GroupContext context, NodeDataDirectory data
 
     private void OnJobCompleted(DiskJob job)
     {
-        if (job == _pendingFlush.Job && job.Error is null && _journal is not null)
+        if (job == _pendingFlush.Job && job.Error is null && _coreAndWriter is not null)
             _metrics.RecordFlush(context.Now - _pendingFlush.Since, StoredBytes);
     }
 
     private void CheckForHungFlush()
     {
-        if (!Journal.IsWriting)
+        if (!Core.IsWriting)
         {
             Outage = null;
             context.Statistics.IsFlushStalled = false;

@@ -58,28 +58,28 @@ internal sealed record BootstrapCheck
         if (DescribeExistingGroup() is { } refusalReason)
             return new(BootstrapPermit.Refuse, refusalReason);
         var members = PeerGroups.Where(group => group.Id == Group.Id && group.HasFlags(GroupStateFlags.Voter)).ToList(); // one per voting peer
-        var isSeeded = Group.SeedGroup is not null || members.Exists(static s => s.SeedPosition is not null);
-        if (Backup is { } backup && !isSeeded)
+        var needsConversion = Group.ConversionSource is not null || members.Exists(static s => s.ConversionSourceEnd is not null);
+        if (Backup is { } backup && !needsConversion)
             return DecideRestore(backup, members);
-        if (IsOutsideCluster && !isSeeded)
+        if (IsOutsideCluster && !needsConversion)
             return BootstrapDecision.OutsideCluster;
 
-        var waitPermit = isSeeded ? BootstrapPermit.Refuse : BootstrapPermit.Wait;
+        var waitPermit = needsConversion ? BootstrapPermit.Refuse : BootstrapPermit.Wait;
         if (ConnectedVoters.Count + 1 < RequiredVoters) // plus this node
             return new(waitPermit, Reason: null);
         var expectedVoters = members.Select(static member => member.Peer).OfType<PeerId>().Union(ConnectedVoters).Union(AwaitedPeers).ToList();
         // With at most 2n - 1 voters, any n = RequiredVoters of them may bootstrap the group (Bounded). With more, two disjoint sets of n
         // could each do so, so all voters must agree (Unanimous).
-        var needsAllVoters = isSeeded || expectedVoters.Count + 1 > (2 * RequiredVoters) - 1;
+        var needsAllVoters = needsConversion || expectedVoters.Count + 1 > (2 * RequiredVoters) - 1;
         if (DescribeBusyPeer() is { } busyPeer)
             return new(waitPermit, busyPeer);
-        if (needsAllVoters && DescribeMissingVoters(expectedVoters, isSeeded) is { } missingVoters)
+        if (needsAllVoters && DescribeMissingVoters(expectedVoters, needsConversion) is { } missingVoters)
             return new(waitPermit, missingVoters);
 
-        if (!isSeeded)
+        if (!needsConversion)
             return new(needsAllVoters ? BootstrapPermit.Unanimous : BootstrapPermit.Bounded, Reason: null);
         const string ConversionReason = "the replica with the latest data from the time without Replicas is converting it";
-        return new(BootstrapPermit.Refuse, ConversionReason) { ConvertsSeed = HasLatestSeed(members) };
+        return new(BootstrapPermit.Refuse, ConversionReason) { ShouldConvert = HasLatestConversionSource(members) };
     }
 
     private static string FormatPeers(List<PeerId> peers) =>
@@ -118,7 +118,7 @@ internal sealed record BootstrapCheck
             .MaxBy(static group => group.HasFlags(GroupStateFlags.Voter));
         if (dataOwner is not null && !dataOwner.HasFlags(GroupStateFlags.Voter))
             return $"{dataOwner.Peer:N} has its data on disk but is stopped or does not have it open; open it there, or set AllowEmptyStart to start it empty";
-        var joinsExistingVariant = Group.Id != Definition.Id && Group.SeedGroup is null;
+        var joinsExistingVariant = Group.Id != Definition.Id && Group.ConversionSource is null;
         return dataOwner is not null || joinsExistingVariant
             ? $"it exists on {dataOwner?.Peer?.ToString("N", null) ?? "other nodes"}, and this node waits for a leader that has its data"
             : null;
@@ -149,12 +149,12 @@ internal sealed record BootstrapCheck
         .GroupBy(static group => group.Id)
         .FirstOrDefault(static voters => voters.Count() >= voters.First().Safety?.VoterCount)?.First(); // the variant has all its voters
 
-    private string? DescribeMissingVoters(List<PeerId> expectedVoters, bool isSeeded)
+    private string? DescribeMissingVoters(List<PeerId> expectedVoters, bool needsConversion)
     {
         var missing = expectedVoters.Except(ConnectedVoters).ToList();
         if (missing.Count == 0)
             return null;
-        if (isSeeded)
+        if (needsConversion)
             return $"this node waits for {FormatPeers(missing)}, which may have later data from the time without Replicas";
         var replicaCount = expectedVoters.Count + 1;
         return $"{replicaCount} replicas have it open, so bootstrapping needs all of them, and {FormatPeers(missing)} cannot be reached; restore "
@@ -162,8 +162,8 @@ internal sealed record BootstrapCheck
     }
 
     // Among equally recent conversion sources, the node with the smallest id wins.
-    private bool HasLatestSeed(List<DiscoveredGroup> members) => Group.SeedGroup?.SeedPosition is { } localEnd
-        && members.TrueForAll(other => other.SeedPosition is not { } end || end < localEnd || (end == localEnd && other.Peer > LocalId));
+    private bool HasLatestConversionSource(List<DiscoveredGroup> members) => Group.ConversionSource?.ConversionSourceEnd is { } localEnd
+        && members.TrueForAll(other => other.ConversionSourceEnd is not { } end || end < localEnd || (end == localEnd && other.Peer > LocalId));
 }
 
 /// <summary>The decision on whether a voter may bootstrap a group.</summary>
@@ -180,7 +180,7 @@ internal sealed record BootstrapDecision(BootstrapPermit Permit, string? Reason)
         + "remove the setting only for the first deployment of a service, or to start empty");
 
     /// <summary>Whether this node turns its conversion source into the group's initial state, and becomes the first voter.</summary>
-    public bool ConvertsSeed { get; init; }
+    public bool ShouldConvert { get; init; }
 
     /// <summary>Whether the group has, or may have, a backup that must be restored first.</summary>
     public bool AwaitsBackup { get; init; }

@@ -31,7 +31,7 @@ internal static class DefinitionCodec
     private const int ClusterIdBytes = 16;
     private const byte ConfirmedClusterFamilyKey = 0, UnconfirmedClusterFamilyKey = 1;
     private const int AnnouncedFlagsMask = 63 | (int)GroupStateFlags.Closed; // 63 covers the flags from Bootstrapped to Suspended
-    private const int HasSeedFlag = 64;
+    private const int HasConversionSourceFlag = 64;
     private const int IsStrictFlag = 128; // Safety.Strict: the configuration lists the voters by id
     private const uint MaxVoters = 1 << 20;
 
@@ -149,7 +149,7 @@ internal static class DefinitionCodec
 
     private static void Write(ref PostcardWriter writer, UniqueId family, DiscoveredGroup group, bool hasDescription)
     {
-        var sourceFlag = group.SeedPosition is null ? 0 : HasSeedFlag;
+        var sourceFlag = group.ConversionSourceEnd is null ? 0 : HasConversionSourceFlag;
         var strictFlag = group.Safety is null or Safety.StrictProfile ? IsStrictFlag : 0; // Strict is decoded as null: its voters are not sent
         writer.WriteRaw(family.AsSpan()[..FamilyBytes]);
         writer.WriteUInt32((uint)(((int)group.Flags & AnnouncedFlagsMask) | sourceFlag | strictFlag));
@@ -157,7 +157,7 @@ internal static class DefinitionCodec
         writer.WriteRaw(group.Id.AsSpan()[..(group.HasFlags(GroupStateFlags.Suspended) ? UniqueId.Length : IdPrefixBytes)]);
         writer.WriteCount(group.Safety?.VoterCount ?? 0);
         writer.WriteCount((group.Safety as Safety.MajorityProfile)?.Members ?? 0);
-        if (group.SeedPosition is { } sourceEnd)
+        if (group.ConversionSourceEnd is { } sourceEnd)
             sourceEnd.Write(ref writer);
 
         writer.WriteString(hasDescription ? group.Description : "");
@@ -178,11 +178,11 @@ internal static class DefinitionCodec
         else if (!listedGroups.TryGetValue(BinaryPrimitives.ReadUInt32LittleEndian(raw), out id))
             return null;
         var (voters, members) = (reader.ReadUInt32(MaxVoters), reader.ReadUInt32(MaxVoters));
-        LogCursor? sourceEnd = (flags & HasSeedFlag) != 0 ? new(new Term(reader.ReadUInt64()), new LogIndex(reader.ReadUInt64())) : null;
+        LogCursor? sourceEnd = (flags & HasConversionSourceFlag) != 0 ? new(new Term(reader.ReadUInt64()), new LogIndex(reader.ReadUInt64())) : null;
         var description = reader.ReadString(MaxDescriptionBytes);
         if (!reader.IsValid() || description.Any(char.IsControl))
             return null;
         var safety = (flags & IsStrictFlag) != 0 ? null : Safety.FromCounts((int)voters, (int)members);
-        return new DiscoveredGroup(id, safety, stateFlags) { SeedPosition = sourceEnd, Description = description };
+        return new DiscoveredGroup(id, safety, stateFlags) { ConversionSourceEnd = sourceEnd, Description = description };
     }
 }

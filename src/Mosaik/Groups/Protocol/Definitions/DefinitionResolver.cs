@@ -38,12 +38,12 @@ internal sealed class DefinitionResolver(GroupDefinition definition, ILocalGroup
         // Any other group on disk is either the conversion source or a possible conflict.
         var storedGroups = diskGroups
             .Where(group => group.Id != id && group.HasFlags(GroupStateFlags.Stored) && !localGroups.IsOpen(group.Id)).ToList();
-        var seed = safety is Safety.MajorityProfile ? storedGroups.Find(group => group.Id == definition.IdWithoutSafety) : null;
+        var conversionSource = safety is Safety.MajorityProfile ? storedGroups.Find(group => group.Id == definition.IdWithoutSafety) : null;
         var conflict = definition.AllowsEmptyStart
             ? null
-            : FindConflictOnDisk(id, storedGroups, seed, existsLocally)
-                ?? FindConflictOnPeers(id, safety, peerGroups, existsLocally, hasSeed: seed is not null);
-        return Current = new ResolvedGroup(id, safety) { Conflict = conflict, SeedGroup = seed };
+            : FindConflictOnDisk(id, storedGroups, conversionSource, existsLocally)
+                ?? FindConflictOnPeers(id, safety, peerGroups, existsLocally, hasConversionSource: conversionSource is not null);
+        return Current = new ResolvedGroup(id, safety) { Conflict = conflict, ConversionSource = conversionSource };
     }
 
     /// <summary>
@@ -69,7 +69,7 @@ internal sealed class DefinitionResolver(GroupDefinition definition, ILocalGroup
     private bool DiffersAtMostInVoterCount(DiscoveredGroup other) =>
         other.Safety is Safety.MajorityProfile && definition.MatchesIgnoringSafety(other) && !localGroups.IsOpen(other.Id);
 
-    private DiscoveredGroup? FindConflictOnDisk(GroupId id, List<DiscoveredGroup> storedGroups, DiscoveredGroup? seed, bool existsLocally)
+    private DiscoveredGroup? FindConflictOnDisk(GroupId id, List<DiscoveredGroup> storedGroups, DiscoveredGroup? conversionSource, bool existsLocally)
     {
         // An Available group's directory is kept after its conversion to Majority. Opening it again would serve stale data.
         if (id == definition.IdWithoutSafety
@@ -77,11 +77,11 @@ internal sealed class DefinitionResolver(GroupDefinition definition, ILocalGroup
             return successor;
 
         // Other stored data conflicts only if this group would start empty, and this process has never opened that data.
-        return existsLocally || seed is not null ? null : storedGroups.Find(candidate => !localGroups.WasOpen(candidate.Id));
+        return existsLocally || conversionSource is not null ? null : storedGroups.Find(candidate => !localGroups.WasOpen(candidate.Id));
     }
 
     private DiscoveredGroup? FindConflictOnPeers(
-        GroupId id, Safety safety, IReadOnlyList<DiscoveredGroup> peerGroups, bool existsLocally, bool hasSeed)
+        GroupId id, Safety safety, IReadOnlyList<DiscoveredGroup> peerGroups, bool existsLocally, bool hasConversionSource)
     {
         bool CanConflict(DiscoveredGroup group) => group.Id != id && !localGroups.WasOpen(group.Id) && !PeerHasBoth(peerGroups, group, id);
 
@@ -100,7 +100,7 @@ internal sealed class DefinitionResolver(GroupDefinition definition, ILocalGroup
         var conflict = rivals.Where(rival => !exists || ShouldYield(rival, safety, memberCount)).MaxBy(static rival => rival.MemberCount);
 
         // With a conversion source, do not remember a conflict with the Available group: once its members stop, the conversion can start.
-        _lastConflict = hasSeed && conflict?.Group.Id == definition.IdWithoutSafety ? null : conflict;
+        _lastConflict = hasConversionSource && conflict?.Group.Id == definition.IdWithoutSafety ? null : conflict;
         if (conflict is not null)
             return conflict.Group;
         if (exists || id != definition.IdWithoutSafety)

@@ -19,7 +19,7 @@ internal sealed record DiscoveredGroup(GroupId Id, Safety? Safety, GroupStateFla
     /// A conversion source is the log that a group wrote before it was configured to require a quorum. That change creates a new group.
     /// The node with the most recent source converts it into the new group's initial state.
     /// </remarks>
-    public LogCursor? SeedPosition { get; init; }
+    public LogCursor? ConversionSourceEnd { get; init; }
 
     public bool HasFlags(GroupStateFlags flags) => (Flags & flags) == flags;
 }

@@ -13,7 +13,7 @@ internal sealed record ResolvedGroup(GroupId Id, Safety Safety)
     public DiscoveredGroup? Conflict { get; init; }
 
     /// <summary>The stored group that ran under this name without a quorum. Its data can become this group's initial state.</summary>
-    public DiscoveredGroup? SeedGroup { get; init; }
+    public DiscoveredGroup? ConversionSource { get; init; }
 }
 
 /// <summary>How far the local member has progressed in its group.</summary>

@@ -246,7 +246,7 @@ internal sealed partial class RaftLog
         {
             var compactedIndex = _store.Available.Start.Previous;
             var estimate = new LogCursor(bound.Term, bound.Index < compactedIndex ? bound.Index : compactedIndex);
-            var last = LogDivergence.FindLastCommonEntry(_store, bound) ?? estimate;
+            var last = LogDivergence.FindLastPossibleCommonEntry(_store, bound) ?? estimate;
             if (last.Index < oldCommit.Index)
                 return last;
         }

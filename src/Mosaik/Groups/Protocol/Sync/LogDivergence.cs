@@ -18,7 +18,7 @@ internal static class LogDivergence
         if (memberCommit.Index < leader.Log.Available.Start)
             return null; // the leader has compacted the entry at that index, so it cannot compare the terms
 
-        var upperBound = FindLastCommonEntry(leader.Log, memberCommit);
+        var upperBound = FindLastPossibleCommonEntry(leader.Log, memberCommit);
         var leaderHasMemberCommit = upperBound == memberCommit;
         return leaderHasMemberCommit ? null : upperBound;
     }
@@ -27,7 +27,7 @@ internal static class LogDivergence
     /// Returns the last entry whose index and term are both at most those of <paramref name="otherLogEnd"/>, or null if that entry was
     /// compacted. No later entry can be in the other log, but the logs may diverge earlier.
     /// </summary>
-    public static LogCursor? FindLastCommonEntry(ILogStore log, LogCursor otherLogEnd)
+    public static LogCursor? FindLastPossibleCommonEntry(ILogStore log, LogCursor otherLogEnd)
     {
         var first = log.Available.Start.Value; // the oldest index whose term the log still knows
         var last = Math.Min(log.Last.Index.Value, otherLogEnd.Index.Value);

@@ -87,8 +87,8 @@ internal sealed class TermHistory
             ResetTo(Create(GetCursor(start)));
 
         // Each iteration records where the last recorded term ends, and then the first entry of the next term.
-        // FindLastCommonEntry serves as a binary search: it returns the last entry that exceeds neither the given term nor the given index.
-        while (Last.Term < last.Term && LogDivergence.FindLastCommonEntry(log, new LogCursor(Last.Term, last.Index)) is { } end)
+        // The call serves as a binary search: it returns the last entry that exceeds neither the given term nor the given index.
+        while (Last.Term < last.Term && LogDivergence.FindLastPossibleCommonEntry(log, new LogCursor(Last.Term, last.Index)) is { } end)
         {
             Advance(end);
             Advance(GetCursor(end.Index.Next));

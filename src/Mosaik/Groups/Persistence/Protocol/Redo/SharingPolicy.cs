@@ -13,7 +13,7 @@ internal sealed class SharingPolicy(int threshold)
     // Two groups would take turns in the redo log, and would never share an fsync.
     private const int MinGroups = 3;
 
-    private TimeSpan _windowEnd, _busyUntil, _pausedUntil;
+    private TimeSpan _windowEnd, _shareUntil, _pausedUntil;
     private int _inFlight, _overlaps;
 
     public void OnBatchStarted(TimeSpan now)
@@ -23,7 +23,7 @@ internal sealed class SharingPolicy(int threshold)
         if (now >= _windowEnd)
             (_windowEnd, _overlaps) = (now + Window, 0);
         if (++_overlaps >= threshold)
-            _busyUntil = now + Window;
+            _shareUntil = now + Window;
     }
 
     public void OnBatchCompleted() => _inFlight--;
@@ -31,5 +31,5 @@ internal sealed class SharingPolicy(int threshold)
     /// <summary>Prevents sharing until at least the given time, regardless of the load.</summary>
     public void Pause(TimeSpan until) => _pausedUntil = until > _pausedUntil ? until : _pausedUntil;
 
-    public bool ShouldShare(TimeSpan now) => now >= _pausedUntil && now < _busyUntil;
+    public bool ShouldShare(TimeSpan now) => now >= _pausedUntil && now < _shareUntil;
 }

@@ -90,7 +90,7 @@ internal sealed class PartitionTieBreak(
         {
             // Find the last entry with a lower term. The result is null if that entry was compacted.
             var upperBound = new LogCursor(new Term(oldest.Term.Value - 1), oldest.Index);
-            if (LogDivergence.FindLastCommonEntry(log.Store, upperBound) is not { } previousTermEnd)
+            if (LogDivergence.FindLastPossibleCommonEntry(log.Store, upperBound) is not { } previousTermEnd)
                 break;
             termEnds.Add(previousTermEnd);
         }

@@ -176,5 +176,5 @@ internal sealed class VoterSelection(RaftSettings settings, BondTable bonds, Con
         IsStayingOrAnnounced(member) && bonds.Find(member) is null or { SupportsReducedVoterSets: true };
 
     private int CountOtherVotersInZone(GroupMember member, VoterSet voterSet) =>
-        _zones.CountOtherVotersInZone(member, voterSet, countsSelf: departure.Phase == DeparturePhase.None);
+        _zones.CountOtherVotersInZone(member, voterSet, includesLocalNode: departure.Phase == DeparturePhase.None);
 }

@@ -14,8 +14,8 @@ internal sealed class ZoneCounter(RaftSettings settings, BondTable bonds)
     /// <summary>Counts the voters that share a zone with <paramref name="member"/>. Disconnected and leaving voters are ignored.</summary>
     /// <param name="member">This node or a connected member. It is never counted itself.</param>
     /// <param name="voterSet">The voter set, which need not contain the member.</param>
-    /// <param name="countsSelf">False if this node is leaving, and must therefore be ignored.</param>
-    public int CountOtherVotersInZone(GroupMember member, VoterSet voterSet, bool countsSelf = true)
+    /// <param name="includesLocalNode">False if this node is leaving, and must therefore be ignored.</param>
+    public int CountOtherVotersInZone(GroupMember member, VoterSet voterSet, bool includesLocalNode = true)
     {
         var zone = member == settings.Member ? settings.Zone : bonds.Find(member)?.Profile.Zone;
         var count = 0;
@@ -23,7 +23,7 @@ internal sealed class ZoneCounter(RaftSettings settings, BondTable bonds)
         {
             var isLocalNode = voter == settings.Member;
             var isInZone = isLocalNode
-                ? countsSelf && IsSameZone(settings.Zone, zone)
+                ? includesLocalNode && IsSameZone(settings.Zone, zone)
                 : bonds.Find(voter) is { IsStayingVoterOrStandby: true } bond && IsSameZone(bond.Profile.Zone, zone);
             if (isInZone && voter != member)
                 count++;

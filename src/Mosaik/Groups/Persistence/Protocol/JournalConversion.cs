@@ -10,7 +10,7 @@ namespace Mosaik.Groups.Persistence.Protocol;
 /// group with its own directory. This class converts the old group's journal (its snapshot and Raft log on disk) to the Majority format, and
 /// writes it to the new directory (docs/protocol/definitions.md#from-available-to-majority). The old journal is kept.
 /// </summary>
-internal static class SeedConversion
+internal static class JournalConversion
 {
     private const int BytesPerBatch = 4 << 20;
 
