@@ -54,6 +54,7 @@ public sealed class LogMemoryTests : IDisposable
             await group.ExecuteAsync(new byte[100_000]);
         await _stored.StopAsync(host);
         await _stored.StartAsync(host);
+        host.Node.Groups.Context.Memory.HeapLimit = 512 << 20; // a larger heap has larger slices
         var probe = new LogProbe { LogBytes = () => host.Node.Groups.Drivers.Single().LogBytes };
         await host.Node.Groups.Join(StoredWorld.Key, probe, options).When.Online();
         Assert.Equal(60, probe.Sizes.Count);
