@@ -49,9 +49,8 @@ internal sealed class BootstrapHistory(BondTable bonds, bool hasSingleBootstrap)
         if (hasSingleBootstrap)
             return;
 
-        leader.SharesBootstrap = true;
-
         // A legacy leader sends no lineage id. The id can be computed only in term 1, whose leader has bootstrapped the group.
+        leader.SharesBootstrap = true;
         if (leader.SupportsExtensions)
             Lineage = lineage;
         else
