@@ -42,6 +42,16 @@ public sealed class GossipDiscoveryTests
     });
 
     [Fact]
+    public void An_isolated_node_joins_a_peer_whose_unsigned_entry_was_inserted() => Run(async world =>
+    {
+        var peer = await world.StartAsync(Defaults);
+        var node = await world.StartAsync(Defaults);
+        Assert.True(await node.Discovery.InsertAsync(peer.Discovery.Me.Entry));
+        await world.DelayAsync(5 * Second);
+        Assert.Equal(peer.Local.Id, Assert.Single(node.Discovery.Catalog.SignedPeers).Entry.Id);
+    });
+
+    [Fact]
     public void Catalog_different_networks_are_isolated() => Run(async world =>
     {
         Network[] a = [await world.StartAsync(Defaults, "a"), await world.StartAsync(Defaults, "a")];

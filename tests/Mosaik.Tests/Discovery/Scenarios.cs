@@ -9,7 +9,7 @@ internal static class Scenarios
     private static readonly TimeSpan Second = TimeSpan.FromSeconds(1);
 
     /// <summary>Inserts n0's unsigned entry at n1, syncs, and checks both catalogs.</summary>
-    public static async Task SyncByHandAsync(Network n0, Network n1)
+    public static async Task SyncByHandAsync(Network n0, Network n1, bool usesRealTime = false)
     {
         n0.Discovery.AddTags("tag1");
         n0.Discovery.AddTags("tag2", "tag3");
@@ -19,8 +19,13 @@ internal static class Scenarios
 
         Assert.True(await n1.Discovery.InsertAsync(n0.Discovery.Me.Entry));
         Assert.Equal(1, n1.Discovery.Catalog.PeersCount);
-        Assert.Equal(0, n1.Discovery.Catalog.SignedPeersCount);
-        Assert.Equal(0, n0.Discovery.Catalog.PeersCount);
+
+        // An isolated node contacts unsigned peers in its next join round. In real time, that round can finish before the next statement.
+        if (!usesRealTime)
+        {
+            Assert.Equal(0, n1.Discovery.Catalog.SignedPeersCount);
+            Assert.Equal(0, n0.Discovery.Catalog.PeersCount);
+        }
 
         await n1.SyncWithAsync(n0.Local.Id);
         Assert.Equal(1, n0.Discovery.Catalog.PeersCount);

@@ -32,7 +32,7 @@ public sealed class UdpDiscoveryTests
     public async Task Catalog_manual_sync_trigger()
     {
         await using LoopbackNodes nodes = new();
-        await Scenarios.SyncByHandAsync(await nodes.StartAsync(), await nodes.StartAsync());
+        await Scenarios.SyncByHandAsync(await nodes.StartAsync(), await nodes.StartAsync(), usesRealTime: true);
     }
 
     [Fact]
