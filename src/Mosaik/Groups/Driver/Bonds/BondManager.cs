@@ -297,11 +297,9 @@ internal sealed partial class BondManager
         var remainingBytes = MaxHandshakeEntryBytes;
         foreach (var bond in All)
         {
-            if (!TryMarkHintSent(link, bond.Peer))
+            if (bond.Peer.Bytes.Length > remainingBytes || !TryMarkHintSent(link, bond.Peer))
                 continue;
             remainingBytes -= bond.Peer.Bytes.Length;
-            if (remainingBytes < 0)
-                break;
             entries.Add(bond.Peer);
         }
 
