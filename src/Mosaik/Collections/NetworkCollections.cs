@@ -239,7 +239,8 @@ public sealed partial class NetworkCollections
 
         try
         {
-            SortKeyEncoders.Create<TPriority>(); // only checks that the type can be ordered by its fields and properties (ByMembers)
+            if (SortKeyEncoders.FindMisorderedMember<TPriority>() is { } member)
+                CollectionsLog.NullPriorityMisordered(_logger, store, member, typeof(TPriority).GetDisplayName());
         }
         catch (NotSupportedException e)
         {

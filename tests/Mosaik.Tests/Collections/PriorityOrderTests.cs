@@ -48,6 +48,26 @@ public sealed partial class PriorityOrderTests
     }
 
     [Fact]
+    public void A_nullable_member_is_reported_only_if_other_data_follows_it()
+    {
+        using var world = new CollectionWorld();
+        world.Run(async () =>
+        {
+            using var log = new ListLogger();
+            var collections = (await world.JoinAsync(log)).Collections;
+            collections.PriorityQueue<(int, int?), int, int>("last");
+            collections.PriorityQueue<int?[], int, int>("elements");
+            collections.PriorityQueue<(int?, int), int, int>("comparer", options: ByComparer);
+            Assert.DoesNotContain(log.Lines, l => l.Id == 5015);
+
+            collections.PriorityQueue<(int?, int), int, int>("first");
+            collections.PriorityQueue<((int, int?), int), int, int>("nested");
+            collections.PriorityQueue<(int, int?)[], int, int>("repeated");
+            Assert.Equal(3, log.Lines.Count(l => l.Id == 5015));
+        });
+    }
+
+    [Fact]
     public void A_comparer_that_is_missing_or_depends_on_the_culture_is_refused()
     {
         using var world = new CollectionWorld();

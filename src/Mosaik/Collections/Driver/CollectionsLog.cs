@@ -84,6 +84,11 @@ internal static partial class CollectionsLog
         + "CollectionOptions.PriorityOrder to ByMembers if you need none.")]
     public static partial void KeyComparerUnused(ILogger logger, StoreId store, string type);
 
+    [LoggerMessage(5015, LogLevel.Warning,
+        "Priority queue {Store:N} orders an entry incorrectly if the member {Member} of its priority {Type} is null. Store a value such as "
+        + "MinValue instead of null, or migrate to a priority type in which that member is not nullable.")]
+    public static partial void NullPriorityMisordered(ILogger logger, StoreId store, string member, string type);
+
     [LoggerMessage(5013, LogLevel.Warning,
         "Priority queue {Store:N} has a capacity of 0 and drops every entry. Omit the capacity for an unbounded "
         + "queue.", EventName = "NoCapacity")]

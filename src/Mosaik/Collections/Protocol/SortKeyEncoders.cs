@@ -54,12 +54,27 @@ internal sealed class SortKeyEncoders : TypeShapeVisitor
     }.ToDictionary(static encoder => encoder.GetType().GetGenericArguments()[0]);
 
     private readonly HashSet<Type> _ancestorTypes = [];
+    private string? _nullableMember, _misorderedMember;
 
     /// <summary>Returns the encoding of a type.</summary>
     /// <exception cref="NotSupportedException">The type cannot be ordered consistently on all nodes.</exception>
     public static SortKeyEncoder<T> Create<T>() => SimpleEncoders.TryGetValue(typeof(T), out var simpleEncoder)
         ? (SortKeyEncoder<T>)simpleEncoder // the dictionary is keyed by T
         : new SortKeyEncoders().Create(PostcardSerializer.ShapeOf<T>());
+
+    /// <summary>Returns the name of a <see cref="Nullable{T}"/> member that other data follows, or null if the type has no such member.</summary>
+    /// <remarks>
+    /// A null in such a member is encoded as no bytes, so the following data determines its order. The encoding must stay as it is, because
+    /// stored logs and members with other library versions must evict and remove the same entries.
+    /// </remarks>
+    /// <exception cref="NotSupportedException">The type cannot be ordered consistently on all nodes.</exception>
+    public static string? FindMisorderedMember<T>()
+    {
+        var visitor = new SortKeyEncoders();
+        if (!SimpleEncoders.ContainsKey(typeof(T)))
+            visitor.Create(PostcardSerializer.ShapeOf<T>());
+        return visitor._misorderedMember;
+    }
 
     public override object? VisitOptional<TOptional, TElement>(
         IOptionalTypeShape<TOptional, TElement> optionalShape, object? state = null)
@@ -98,6 +113,7 @@ internal sealed class SortKeyEncoders : TypeShapeVisitor
         if (isUnsortedSet)
             throw CreateUnsupportedException(typeof(TEnumerable), "the order of its elements is not defined");
         var (elementEncoder, enumerate) = (Create(enumerableShape.ElementType), enumerableShape.GetGetEnumerable());
+        _misorderedMember ??= _nullableMember; // the next element follows it
         return new SortKeyEncoder<TEnumerable>((ref w, v) =>
         {
             foreach (var item in enumerate(v))
@@ -128,7 +144,10 @@ internal sealed class SortKeyEncoders : TypeShapeVisitor
     public override object? VisitProperty<TDeclaringType, TPropertyType>(
         IPropertyShape<TDeclaringType, TPropertyType> propertyShape, object? state = null)
     {
+        _misorderedMember ??= _nullableMember; // this property follows it
         var (encoder, getter) = (Create(propertyShape.PropertyType), propertyShape.GetGetter());
+        if (Nullable.GetUnderlyingType(typeof(TPropertyType)) is not null)
+            _nullableMember = propertyShape.Name;
         return new SortKeyWriter<TDeclaringType>((ref w, owner) =>
         {
             var value = getter(ref owner);
