@@ -126,8 +126,9 @@ public sealed class MdnsDriverTests
 
         public IReadOnlyList<MulticastInterface> JoinGroups()
         {
+            var (present, problem) = (Present, Problem); // the test changes these properties as soon as it sees the join
             _joins.TryPost(true);
-            return Problem is null ? Present : throw Problem;
+            return problem is null ? present : throw problem;
         }
 
         public void Send(int networkInterface, bool overIpv6, ReadOnlySpan<byte> message) => _sent.TryPost((networkInterface, overIpv6));

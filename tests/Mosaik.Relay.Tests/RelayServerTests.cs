@@ -16,6 +16,8 @@ public sealed class RelayServerTests
 {
     private const ulong NoCommonProtocol = 0x100 + 120; // the TLS alert no_application_protocol
 
+    private static readonly LongTimeoutClock ProbeClock = new();
+
     /// <summary>Options with a frozen clock, so that nothing times out on a busy machine.</summary>
     internal static RelayServerOptions Options => new()
     {
@@ -131,8 +133,8 @@ public sealed class RelayServerTests
         await using var node = await new Node(1, url, o => o with { CertificateValidation = isTrusted }).ConnectedAsync();
         Assert.True(node.Client.TrySend(node.Id, Ecn.NotEct, 0, "x"u8));
         Assert.Equal("x", (await NextAsync(node)).Item4);
-        Assert.NotNull((await RelayProbe.PingAsync(url, null, isTrusted)).Latency);
-        Assert.NotNull((await RelayProbe.PingAsync(url)).Failure); // the certificate is not trusted by default
+        Assert.NotNull((await RelayProbe.PingAsync(url, ProbeClock, isTrusted)).Latency);
+        Assert.NotNull((await RelayProbe.PingAsync(url, ProbeClock)).Failure); // the certificate is not trusted by default
     }
 
     [Fact]
@@ -210,7 +212,7 @@ public sealed class RelayServerTests
     public async Task A_probe_measures_latency_and_finds_the_address_service()
     {
         await using var relay = await RelayServer.StartAsync(Options with { AddressPort = 0 });
-        var ping = await RelayProbe.PingAsync(UrlOf(relay));
+        var ping = await RelayProbe.PingAsync(UrlOf(relay), ProbeClock);
         Assert.True(ping.Latency > TimeSpan.Zero, ping.Failure);
         Assert.Equal(relay.AddressPort, ping.StunPort);
         using var socket = new Socket(AddressFamily.InterNetwork, SocketType.Dgram, ProtocolType.Udp);
@@ -345,8 +347,8 @@ public sealed class RelayServerTests
             port = first.EndPoints[0].Port; // free in both families after disposal
         IPEndPoint[] both = [new(IPAddress.Any, port), new(IPAddress.IPv6Any, port)];
         await using var relay = await RelayServer.StartAsync(Options with { Listen = both, AddressPort = 0 });
-        Assert.NotNull((await RelayProbe.PingAsync(new Uri($"http://127.0.0.1:{port}/"))).Latency);
-        Assert.NotNull((await RelayProbe.PingAsync(new Uri($"http://[::1]:{port}/"))).Latency);
+        Assert.NotNull((await RelayProbe.PingAsync(new Uri($"http://127.0.0.1:{port}/"), ProbeClock)).Latency);
+        Assert.NotNull((await RelayProbe.PingAsync(new Uri($"http://[::1]:{port}/"), ProbeClock)).Latency);
     }
 
     internal static Uri UrlOf(RelayServer relay) => new($"http://{relay.EndPoints[0]}/");
@@ -355,7 +357,7 @@ public sealed class RelayServerTests
     private static async Task<string?> CertificateHashAsync(Uri url)
     {
         string? seen = null;
-        await RelayProbe.PingAsync(url, null, (_, c, _, _) => (seen = c?.GetCertHashString()) is null);
+        await RelayProbe.PingAsync(url, ProbeClock, (_, c, _, _) => (seen = c?.GetCertHashString()) is null);
         return seen;
     }
 
@@ -363,5 +365,12 @@ public sealed class RelayServerTests
     {
         var (source, ecn, segmentSize, bytes) = await node.Inbox.NextAsync();
         return (source, ecn, segmentSize, System.Text.Encoding.ASCII.GetString(bytes));
+    }
+
+    /// <summary>Measures real time, but extends a probe's timeout of 3 s, which a busy machine can exceed.</summary>
+    private sealed class LongTimeoutClock : TimeProvider
+    {
+        public override ITimer CreateTimer(TimerCallback callback, object? state, TimeSpan dueTime, TimeSpan period) =>
+            base.CreateTimer(callback, state, BusyMachine.Timeout, period);
     }
 }

@@ -1,5 +1,6 @@
 using System.Net;
 using Mosaik.Discovery;
+using Mosaik.Groups;
 using Mosaik.Primitives;
 
 namespace Mosaik.Tests;
@@ -12,6 +13,9 @@ internal sealed class LoopbackNodes : IAsyncDisposable
     /// <summary>Their network.</summary>
     public NetworkId Id { get; } = UniqueId.Random(new SeededRandom((ulong)Random.Shared.NextInt64())).ToString();
 
+    /// <summary>The group options of every node.</summary>
+    public GroupsOptions GroupsOptions { get; init; } = new();
+
     /// <summary>A new node that knows nobody but its bootstrap peers; several may be started at once.</summary>
     public async Task<Network> StartAsync(DiscoveryOptions? discovery = null, NetworkId? network = null)
     {
@@ -21,6 +25,7 @@ internal sealed class LoopbackNodes : IAsyncDisposable
             {
                 BindAddresses = [new IPEndPoint(IPAddress.Loopback, 0)],
                 Discovery = discovery ?? new DiscoveryOptions(),
+                Groups = GroupsOptions,
             },
             TestContext.Current.CancellationToken);
         lock (_nodes)

@@ -1,5 +1,6 @@
 using System.Net;
 using Mosaik.Groups;
+using Mosaik.Tests.Groups.Conformance;
 using CounterGroup = Mosaik.Groups.Group<Mosaik.Tests.Groups.CounterCommand, Mosaik.Groups.Unit, long>;
 
 namespace Mosaik.Tests.Groups;
@@ -87,8 +88,9 @@ public sealed class GroupUdpTests
         }
     }
 
-    private static ValueTask<Network> StartAsync() =>
-        Network.StartAsync("groups over udp", new NetworkOptions { BindAddresses = [new IPEndPoint(IPAddress.Loopback, 0)] });
+    private static ValueTask<Network> StartAsync() => Network.StartAsync(
+        "groups over udp",
+        new NetworkOptions { BindAddresses = [new IPEndPoint(IPAddress.Loopback, 0)], Groups = UdpGroupEnvironment.LongHandshakeTimeout });
 
     private static async Task<T> Within<T>(ValueTask<T> task, string what)
     {

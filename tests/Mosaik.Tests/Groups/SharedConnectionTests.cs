@@ -10,6 +10,7 @@ using Mosaik.Networking.Transport;
 using Mosaik.Primitives;
 using Mosaik.Testing;
 using Mosaik.Tests.Discovery;
+using Mosaik.Tests.Groups.Conformance;
 using Mosaik.Tests.Networking;
 using Plain = Mosaik.Groups.Group<Mosaik.Groups.Unit, Mosaik.Groups.Unit, Mosaik.Groups.Unit>;
 
@@ -152,7 +153,11 @@ public sealed class SharedConnectionTests : IDisposable
     [Fact]
     public async Task A_stalled_bond_does_not_block_others_on_real_QUIC()
     {
-        var options = new NetworkOptions { BindAddresses = [new IPEndPoint(IPAddress.Loopback, 0)] };
+        var options = new NetworkOptions
+        {
+            BindAddresses = [new IPEndPoint(IPAddress.Loopback, 0)],
+            Groups = UdpGroupEnvironment.LongHandshakeTimeout,
+        };
         var network = NetworkId.From(Guid.NewGuid().ToString());
         await using var one = await Network.StartAsync(network, options);
         await using var other = await Network.StartAsync(network, options);

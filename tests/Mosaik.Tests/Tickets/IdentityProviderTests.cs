@@ -43,7 +43,11 @@ public sealed class IdentityProviderTests
         Assert.Null(validator.RejectionReason(oldToken));
 
         (server.Keys, server.Status) = (useless, 200);
-        await UntilAsync(() => log.Lines.Any(static line => line.ToString().Contains("supported public signing key", StringComparison.Ordinal)));
+        await UntilAsync(() =>
+        {
+            lock (log.Lines)
+                return log.Lines.Any(static line => line.ToString().Contains("supported public signing key", StringComparison.Ordinal));
+        });
         Assert.Null(validator.RejectionReason(oldToken));
 
         server.Keys = newKey;

@@ -34,7 +34,11 @@ public sealed class ReceiveRoleTests
         Assert.NotSame(blocked, next);
         release.Set();
         Assert.True(blocked.Join(TestTimeout)); // the blocked thread exits because it has lost the role
-        Assert.False(next.Join(TimeSpan.Zero));
+
+        // Receiving continues after that exit. The thread may differ, because the watchdog also replaces a preempted thread.
+        var third = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
+        receivers.Deliver(() => third.SetResult());
+        await third.Task.WaitAsync(TestTimeout);
     }
 
     [Fact]

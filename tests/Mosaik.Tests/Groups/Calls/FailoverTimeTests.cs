@@ -31,7 +31,8 @@ public sealed class FailoverTimeTests
                     await nodes[^1].SyncWithAsync(other.Local.Address);
             }
 
-            var groups = nodes.ConvertAll(static node => GroupWorld.Join(node));
+            var options = new GroupOptions { Consensus = new ConsensusOptions { ForwardTimeout = timeout } }; // outlasts a stall
+            var groups = nodes.ConvertAll(node => GroupWorld.Join(node, options: options));
             foreach (var group in groups)
             {
                 await group.Bonds.WhenAny(bonds => bonds.Count == count - 1).WaitAsync().AsTask().WaitAsync(BusyMachine.Timeout, TimeProvider.System);

@@ -45,6 +45,9 @@ public abstract class FeedAndExecuteTests : GroupConformanceTests
         foreach (var group in groups)
             Assert.Equal(5L, (await group.QueryAsync(default)).Result);
 
+        // Followers that are not yet bonded with each other would each elect themselves.
+        foreach (var follower in groups[1..])
+            await env.WithinAsync(follower.Bonds.WhenAny(b => b.Count == 2).WaitAsync(), 5);
         var changed = groups[1..].Select(g => g.When.LeaderChanged()).ToArray();
         await nodes[0].DisposeAsync();
         var leaders = new List<Mosaik.Primitives.PeerId>();

@@ -106,8 +106,14 @@ internal sealed class UdpGroupEnvironment : GroupTestEnvironment, IAsyncDisposab
 {
     private static readonly TimeSpan Pause = TimeSpan.FromMilliseconds(5);
 
-    private readonly LoopbackNodes _nodes = new();
+    private readonly LoopbackNodes _nodes = new() { GroupsOptions = LongHandshakeTimeout };
     private bool _hasFirst;
+
+    /// <summary>
+    /// Keeps bonds stable on a busy host. The acceptor lists a bond before the initiator reads the response, and removes the bond again if
+    /// the initiator times out.
+    /// </summary>
+    public static GroupsOptions LongHandshakeTimeout { get; } = new() { HandshakeTimeout = TimeSpan.FromSeconds(20) };
 
     public override TimeProvider Time => TimeProvider.System;
 

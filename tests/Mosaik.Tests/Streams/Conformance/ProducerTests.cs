@@ -1,4 +1,7 @@
+using System.Collections.Concurrent;
+using Mosaik.Discovery;
 using Mosaik.Networking;
+using Mosaik.Primitives;
 using Mosaik.Streams;
 
 namespace Mosaik.Tests.Streams.Conformance;
@@ -40,13 +43,15 @@ public abstract class ProducerTests : ConformanceTests
         nodes[1].Discovery.AddTags("tag1", "tag2");
         nodes[2].Discovery.AddTags("tag1");
         nodes[3].Discovery.AddTags("tag3");
+        var evaluated = new ConcurrentDictionary<PeerId, bool>();
         var producer = nodes[0].Streams.Produce(new ProducerOptions<Data1>()
-            .Require(peer => peer.Tags.Contains("tag1"))
+            .Require(RecordPeers(evaluated, peer => peer.Tags.Contains("tag1")))
             .Require(peer => peer.Tags.Contains("tag2")));
         await harness.DiscoverAllAsync(nodes);
         var consumers = nodes[1..].Select(n => n.Streams.Consume<Data1>()).ToArray();
         await harness.SubscribedAsync(consumers[0], 2);
         await harness.SubscribedAsync(producer, 2);
+        await harness.UntilAsync(() => evaluated.Count == consumers.Length, 3, "every consumer has sent its request");
         foreach (var consumer in consumers[1..])
             await RefusedAsync(harness, consumer, nodes[0]);
         await harness.SettleAsync(2);
@@ -78,7 +83,8 @@ public abstract class ProducerTests : ConformanceTests
     {
         var nodes = await harness.StartManyAsync(4);
         var jwt = new TestJwt("some-test-secret"u8.ToArray(), TestJwt.DefaultIssuer, new HarnessClock(harness));
-        var producer = nodes[0].Streams.Produce(new ProducerOptions<Data1> { AcceptIf = jwt.Accepts });
+        var evaluated = new ConcurrentDictionary<PeerId, bool>();
+        var producer = nodes[0].Streams.Produce(new ProducerOptions<Data1> { AcceptIf = RecordPeers(evaluated, jwt.Accepts) });
         await harness.DiscoverAllAsync(nodes);
         nodes[1].Discovery.AddTicket(jwt.Issue(nodes[1].Local.Id, harness.UtcNow.AddHours(1)));
         nodes[2].Discovery.AddTicket(jwt.Issue(nodes[2].Local.Id, harness.UtcNow.AddHours(-1)));
@@ -86,6 +92,7 @@ public abstract class ProducerTests : ConformanceTests
             await nodes[0].Discovery.FeedAsync(node.Discovery.Me);
         var consumers = nodes[1..].Select(n => n.Streams.Consume<Data1>()).ToArray();
         await harness.SubscribedAsync(producer, 5);
+        await harness.UntilAsync(() => evaluated.Count == consumers.Length, 3, "every consumer has sent its request");
         foreach (var consumer in consumers[1..])
             await RefusedAsync(harness, consumer, nodes[0]);
         await harness.SettleAsync(5);
@@ -235,7 +242,8 @@ public abstract class ProducerTests : ConformanceTests
     });
 
     /// <summary>
-    /// Waits until the producer has rejected the consumer. The consumer lists its first channel immediately, so this waits for it to close.
+    /// Waits until the consumer lists no channel to the producer. A background task lists the first channel before it connects, so the
+    /// result is final only if the producer has already evaluated the consumer.
     /// </summary>
     internal static async Task RefusedAsync<T>(ConformanceHarness harness, Consumer<T> consumer, Network producer)
     {
@@ -250,6 +258,9 @@ public abstract class ProducerTests : ConformanceTests
         await harness.UntilAsync(() => consumer.Producers.All(c => c.ProducerId != producer.Local.Id), 3, "the refusal has arrived");
         Assert.True(reason is null || reason == CloseCode.NotAllowed);
     }
+
+    private static Func<PeerInfo, bool> RecordPeers(ConcurrentDictionary<PeerId, bool> evaluated, Func<PeerInfo, bool> rule) =>
+        peer => evaluated[peer.Id] = rule(peer);
 }
 
 public sealed class ProducerVirtualTests : ProducerTests

@@ -35,10 +35,19 @@ public abstract class SmokeTests : ConformanceTests
         nodes[0].Discovery.AddTags("tag2", "tag3");
         nodes[0].Streams.Produce<string>();
         Assert.True(await nodes[1].Discovery.InsertAsync(nodes[0].Discovery.Me.Entry));
-        Assert.Single(nodes[1].Discovery.Catalog.UnsignedPeers);
-        Assert.Equal(0, nodes[0].Discovery.Catalog.PeersCount);
+        Assert.Equal(1, nodes[1].Discovery.Catalog.PeersCount);
+
+        // An isolated node contacts unsigned peers in its next join round. In real time, that round can finish before the next statement.
+        if (harness is VirtualHarness)
+        {
+            Assert.Single(nodes[1].Discovery.Catalog.UnsignedPeers);
+            Assert.Equal(0, nodes[0].Discovery.Catalog.PeersCount);
+        }
+
         var consumer = nodes[1].Streams.Consume<string>();
         await harness.SubscribedAsync(consumer);
+        if (harness is UdpHarness) // after a join round, the producer can accept the consumer before its own signed entry has arrived
+            await harness.UntilAsync(() => nodes[1].Discovery.Catalog.SignedPeersCount == 1, 3, "the signed entry has arrived");
         var signed = Assert.Single(nodes[1].Discovery.Catalog.SignedPeers);
         Assert.Equal(3, signed.Entry.Tags.Count);
         Assert.Equal(nodes[1].Local.Id, Assert.Single(nodes[0].Discovery.Catalog.SignedPeers).Id);
