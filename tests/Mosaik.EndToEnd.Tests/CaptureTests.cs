@@ -1,7 +1,5 @@
 using System.Diagnostics;
 using System.Globalization;
-using System.Net;
-using System.Net.Sockets;
 using System.Text;
 
 namespace Mosaik.EndToEnd.Tests;
@@ -24,7 +22,7 @@ public sealed class CaptureTests
                 environment, "sub", "--network", "e2e-capture", "--stream", "lines", "--count", "500", "--listen", "127.0.0.1:0");
             var address = await subscriber.AddressAsync();
             // Every connection has its own source port, and a node's port as its destination.
-            int[] ports = [int.Parse(address[(address.LastIndexOf(':') + 1)..], CultureInfo.InvariantCulture), FreePort()];
+            int[] ports = [int.Parse(address[(address.LastIndexOf(':') + 1)..], CultureInfo.InvariantCulture), FreePorts.Udp(1) + 1];
             using (var capture = await Capture.StartAsync(pcap, $"udp port {ports[0]} or udp port {ports[1]}"))
             {
                 await using var publisher = ToolProcess.Mosaik(
@@ -69,13 +67,6 @@ public sealed class CaptureTests
         {
             return false; // not installed
         }
-    }
-
-    /// <summary>Returns an unused port. The capture filter needs it before the node starts.</summary>
-    private static int FreePort()
-    {
-        using var socket = new UdpClient(new IPEndPoint(IPAddress.Loopback, 0));
-        return ((IPEndPoint)socket.Client.LocalEndPoint!).Port; // bound
     }
 
     /// <summary>The numbers of the frames that match a filter.</summary>

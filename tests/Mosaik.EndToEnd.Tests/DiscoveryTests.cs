@@ -18,7 +18,8 @@ public sealed class DiscoveryTests
     [Fact]
     public async Task Twelve_processes_discover_each_other_and_detect_departures_and_restarts()
     {
-        var bootstrap = Bootstrap("127.0.0.1:0");
+        // The system could assign an ephemeral port to another socket while this node restarts.
+        var bootstrap = Bootstrap($"127.0.0.1:{FreePorts.Udp(1) + 1}");
         var nodes = new List<ToolProcess>();
         var gone = new List<ToolProcess>();
         try

@@ -13,10 +13,10 @@ internal static class FreePorts
     public static int Udp(int count) => Find(SocketType.Dgram, ProtocolType.Udp, count);
 
     /// <summary>A UDP socket on loopback that never answers; its address is its <see cref="Socket.LocalEndPoint"/>.</summary>
-    public static Socket Silent()
+    public static Socket Silent(int port = 0)
     {
         var socket = new Socket(AddressFamily.InterNetwork, SocketType.Dgram, ProtocolType.Udp);
-        socket.Bind(new IPEndPoint(IPAddress.Loopback, 0));
+        socket.Bind(new IPEndPoint(IPAddress.Loopback, port));
         return socket;
     }
 

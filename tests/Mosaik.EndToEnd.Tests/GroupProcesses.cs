@@ -75,12 +75,19 @@ internal sealed class GroupProcesses(string network, int replicas) : IAsyncDispo
     /// <summary>Kills the leader and returns its key, and the time until something was committed under another one.</summary>
     public async Task<(string Key, TimeSpan Gap)> KillLeaderAsync()
     {
-        GroupProcess leader;
+        // A stall can start an election at any time, so the leader is read under the same lock as the condition.
+        var leader = _running[0];
+        await UntilAsync(
+            () =>
+            {
+                if (!IsComplete())
+                    return false;
+                leader = _running.Single(p => p.Id == _running[0].Leader);
+                return true;
+            },
+            "a leader that all voters follow");
         lock (_lock)
-        {
-            leader = _running.Single(p => p.Id == _running[0].Leader);
             _running.Remove(leader);
-        }
 
         await leader.KillAsync();
         var killed = Stopwatch.GetTimestamp();

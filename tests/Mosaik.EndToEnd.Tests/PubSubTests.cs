@@ -72,10 +72,15 @@ public sealed class PubSubTests
         await using var publisher = ToolProcess.Mosaik(
             "pub", "--network", "e2e-kill", "--stream", "lines", "--wait-for", "2",
             "--peer", await victim.AddressAsync(), "--peer", await survivor.AddressAsync());
-        var feeding = publisher.FeedAsync(file);
+
+        // The second half follows the kill, so the victim cannot receive all lines while this test is stalled.
+        var input = await File.ReadAllBytesAsync(file);
+        var feeding = publisher.WriteAsync(input.AsMemory(0, input.Length / 2));
         await victim.LinesAsync(1000);
         victim.Kill();
         await feeding;
+        await publisher.WriteAsync(input.AsMemory(input.Length / 2));
+        publisher.CloseInput();
 
         Assert.Equal(0, await publisher.ExitAsync());
         Assert.Equal(0, await survivor.ExitAsync());
@@ -129,7 +134,7 @@ public sealed class PubSubTests
         string[] common = ["--network", "e2e-late", "--stream", "lines", "--purge-after", "3s", "--announce-interval", "1s", "--listen"];
         await using var id = ToolProcess.Mosaik("id", "--secret", "a late publisher");
         Assert.Equal(0, await id.ExitAsync());
-        using var silent = FreePorts.Silent();
+        using var silent = FreePorts.Silent(FreePorts.Udp(1) + 1); // the publisher binds this port later
         var address = $"{silent.LocalEndPoint}";
         await using var subscriber = ToolProcess.Mosaik(
             ["sub", .. common, "127.0.0.1:0", "--count", "1", "--peer", $"{id.Output.Trim()}@{address}"]);
@@ -213,11 +218,11 @@ public sealed class PubSubTests
         await using var publisher = ToolProcess.Mosaik(
             "pub", "--network", "e2e-own", "--stream", "lines",
             "--peer", await stranger.AddressAsync(), "--peer", await subscriber.AddressAsync());
+        await publisher.ErrorsContainAsync("network"); // otherwise it can exit before the stranger responds
         await publisher.FeedTextAsync("for my network\n");
         Assert.Equal(0, await publisher.ExitAsync());
         Assert.Equal(0, await subscriber.ExitAsync());
         Assert.Equal("for my network\n", subscriber.Output);
         Assert.Equal(0, stranger.Lines);
-        Assert.Contains("network", publisher.Errors, StringComparison.Ordinal);
     }
 }

@@ -23,6 +23,7 @@ public sealed class StockServiceTests
     {
         await using var shop = new Shop();
         Assert.Equal(new Receipt(true, Apples), await shop.OrderAsync("deliveries", 1, Apples));
+        await BusyMachine.UntilAsync(() => shop.IsReadyAsync(2)); // its node votes before its web server listens
         Assert.Equal(HttpStatusCode.BadRequest, await shop.TryReserveAsync(2, -1));
 
         var half = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
@@ -86,6 +87,10 @@ public sealed class StockServiceTests
 
         await closing.CancelAsync();
         await Task.WhenAll(customers).WaitAsync(BusyMachine.Timeout);
-        Assert.Equal(Plenty - sold, await shop.StockAsync(1));
+
+        // A strong read gets no answer during an election. The first answer must be exact.
+        int? remaining = null;
+        await BusyMachine.UntilAsync(async () => (remaining = await shop.StockAsync(1)) is not null);
+        Assert.Equal(Plenty - sold, remaining);
     }
 }

@@ -166,6 +166,13 @@ internal sealed class ToolProcess : IAsyncDisposable
         _process.StandardInput.Close();
     }
 
+    /// <summary>Writes bytes to stdin and leaves it open.</summary>
+    public Task WriteAsync(ReadOnlyMemory<byte> bytes) =>
+        Within(_process.StandardInput.BaseStream.WriteAsync(bytes).AsTask(), "its input to be read");
+
+    /// <summary>Closes stdin.</summary>
+    public void CloseInput() => _process.StandardInput.Close();
+
     /// <summary>Writes a line to stdin and leaves it open.</summary>
     public async Task WriteLineAsync(string line)
     {

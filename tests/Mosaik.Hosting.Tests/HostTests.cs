@@ -71,7 +71,9 @@ public sealed class HostTests
             "Peers:0=" + Hosts.AddressOf(host));
         await other.StartAsync(TestContext.Current.CancellationToken);
         await host.Services.GetRequiredService<Group<int, Unit, int, int>>().When.Online();
-        Assert.Equal(HealthStatus.Healthy, (await Hosts.CheckAsync(host, "ready")).Status);
+
+        // Readiness also needs a settled voter set, which can follow in a later step. An election interrupts readiness.
+        await BusyMachine.UntilAsync(async () => (await Hosts.CheckAsync(host, "ready")).Status == HealthStatus.Healthy);
 
         await host.Services.GetRequiredService<Network>().DisposeAsync();
         Assert.Equal(HealthStatus.Unhealthy, (await Hosts.CheckAsync(host, "live")).Status);

@@ -5,6 +5,7 @@ using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.Options;
 using Mosaik.Hosting.Tests;
+using Mosaik.Integrations.Tests.Processes;
 using Mosaik.Networking;
 using Mosaik.Orleans;
 using Mosaik.Orleans.Driver;
@@ -19,8 +20,13 @@ namespace Mosaik.Integrations.Tests.Silos;
 public sealed class SiloTests : IDisposable
 {
     private readonly CapturedLog _log = new();
+    private readonly List<Socket> _ports = [];
 
-    public void Dispose() => _log.Dispose();
+    public void Dispose()
+    {
+        _ports.ForEach(static port => port.Dispose());
+        _log.Dispose();
+    }
 
     [Fact]
     public async Task Silos_form_a_cluster_serve_a_client_replace_one_silo_and_stop_together()
@@ -65,7 +71,7 @@ public sealed class SiloTests : IDisposable
         await Task.WhenAll(others.Select(static other => ((IAsyncDisposable)other).DisposeAsync().AsTask()));
 
         IHost WithReminders(string peer) => Build(
-            static services => services.AddOrleans(static silo => silo.UseLocalhostClustering(FreePort(), FreePort())
+            services => services.AddOrleans(silo => silo.UseLocalhostClustering(ReservePort(), ReservePort())
                 .UseMosaikReminders(static options => (options.IsStored, options.Timeout) = (false, TimeSpan.FromSeconds(1)))),
             peer);
     }
@@ -125,8 +131,8 @@ public sealed class SiloTests : IDisposable
     }
 
     private IHost Silo(string peer) => Build(
-        static services => services.AddOrleans(static silo => silo.UseMosaikClustering(static options => options.Timeout = BusyMachine.Timeout)
-            .ConfigureEndpoints(IPAddress.Loopback, FreePort(), FreePort())),
+        services => services.AddOrleans(silo => silo.UseMosaikClustering(static options => options.Timeout = BusyMachine.Timeout)
+            .ConfigureEndpoints(IPAddress.Loopback, ReservePort(), ReservePort())),
         peer);
 
     private IHost Build(Action<IServiceCollection> add, string peer) => Hosts.Build(
@@ -138,10 +144,9 @@ public sealed class SiloTests : IDisposable
         "Replicas=3",
         $"Peers={peer}");
 
-    private static int FreePort()
+    private int ReservePort()
     {
-        using var listener = new TcpListener(IPAddress.Loopback, 0);
-        listener.Start();
-        return ((IPEndPoint)listener.LocalEndpoint).Port;
+        _ports.Add(WebService.ReservePort());
+        return Assert.IsType<IPEndPoint>(_ports[^1].LocalEndPoint).Port;
     }
 }
