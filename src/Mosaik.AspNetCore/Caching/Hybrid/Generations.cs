@@ -12,35 +12,34 @@ namespace Mosaik.AspNetCore.Caching.Hybrid;
 internal readonly record struct Dependency(ulong Id, ulong Generation)
 {
     /// <summary>
-    /// Whether <c>SetAsync</c> may have shared a value with the other servers under this generation. If not, there is no need to query them.
-    /// The generation's lowest bit stores this flag.
+    /// Whether <c>SetAsync</c> may have stored a value for this generation in <see cref="SharedValues"/>. Such generations are odd, so a server
+    /// that sees an even one need not ask the other servers for a value.
     /// </summary>
     public bool MayHaveValue => ulong.IsOddInteger(Generation);
 }
 
 /// <summary>
-/// Invalidates HybridCache values on all servers. Every key and tag has a generation, stored in a Mosaik cache that all servers share. A
-/// value remembers the generations that it was loaded under, so removing a generation invalidates the value. Evicting or losing a generation
-/// therefore causes a miss, never a stale value, and the shared cache's size limit bounds the memory usage.
-/// <para>The L2 cache (such as Redis) has no generations. It stores a <i>removal mark</i> per tag: the time of the tag's last removal, which
-/// invalidates older entries. The servers also use the shared cache to agree on these times.</para>
+/// Each server keeps HybridCache values in its own memory, yet removing a key or tag must invalidate them on all servers. The servers therefore
+/// share a Mosaik cache that maps each key and tag to a <i>generation</i>: a version number that is never reused.
+/// <para>Suppose that server A loads a value while its tag "prices" has generation 40. A serves the value only while "prices" still maps to 40.
+/// To remove the tag, server B deletes that mapping, so A's next read misses and creates a new generation. Evicting the mapping has the same
+/// effect: a miss, never a stale value.</para>
+/// <para>The L2 cache (such as Redis) uses times instead. There, B writes a <i>removal mark</i>, "prices was removed at 12:00", and readers ignore
+/// older entries with that tag. The shared cache briefly holds these times too, because the servers' writes to L2 can race.</para>
 /// </summary>
 /// <param name="cache">The shared cache.</param>
-/// <param name="seed">
-/// The starting point for new generation numbers. It must differ between servers and between restarts, so that no generation is used twice.
-/// </param>
+/// <param name="seed">The base for new generations. It must differ between servers and between restarts, so that none is used twice.</param>
 internal sealed class Generations(Cache<ulong, ulong> cache, ulong seed) : IAsyncDisposable
 {
     /// <summary>The tag that every entry has.</summary>
     public const string Wildcard = "*";
 
-    // The shared cache is keyed by ids: the hash of a key or tag, followed by two bits for the kind (0 for a key). A hash collision only
-    // invalidates an additional value. An id of TimestampKind maps to a time instead of a generation.
-    // Parameters of type ulong that are named key or tag are such ids.
+    // The shared cache is keyed by ids of the form (hash << KindBits) | kind, where a key's kind is 0. If two hashes collide, removing one key
+    // or tag merely invalidates the other too. An id of TimestampKind maps to a time (UTC ticks) instead of a generation.
     private const int KindBits = 2;
     private const ulong TagKind = 1, L2CopyKind = 2, TimestampKind = 3;
 
-    /// <summary>How long the servers retain the timestamps and values that are needed to repair concurrent writes to the L2 cache.</summary>
+    /// <summary>A slow L2 write can overwrite a newer value or mark. The servers keep the newer one this long, to correct for that.</summary>
     public static readonly TimeSpan RaceWindow = TimeSpan.FromMinutes(1);
 
     private static readonly TimeSpan MinIdleLifetime = TimeSpan.FromHours(1);
@@ -56,12 +55,12 @@ internal sealed class Generations(Cache<ulong, ulong> cache, ulong seed) : IAsyn
     public static ulong GetTagId(string tag) => (CacheText.ComputeDigest(tag) << KindBits) | TagKind;
 
     /// <summary>
-    /// Returns a second id for a key, on which only the values that were read from the L2 cache depend. Invalidating this id discards those
-    /// values, but not a value that the application's factory is computing for the same key.
+    /// Returns a second id for a key, on which only the in-memory copies of its L2 entry depend. A server can still read the old L2 entry after the
+    /// key's generation has changed. Invalidating this id once L2 is updated discards such copies, but keeps a newly set or computed value.
     /// </summary>
-    public static ulong GetL2CopyId(ulong key) => key | L2CopyKind;
+    public static ulong GetL2CopyId(ulong keyId) => keyId | L2CopyKind;
 
-    /// <summary>Whether a peer runs a release that shares the generations.</summary>
+    /// <summary>Whether a peer has opened the shared cache. Servers of early releases never do (see <see cref="LegacyPeers"/>).</summary>
     public bool AreSharedWith(PeerId peer) => cache.IsOpenOn(peer);
 
     /// <summary>Returns the current generation, which is 0 if this server has none.</summary>
@@ -74,7 +73,7 @@ internal sealed class Generations(Cache<ulong, ulong> cache, ulong seed) : IAsyn
 
     public bool IsCreatedLocally(Dependency dependency)
     {
-        // This server's n-th generation is (seed + n) << 1, plus the MayHaveValue bit. Solve for n.
+        // Inverts AllocateGeneration, whose n-th result is (seed + n) << 1. Another server's seed yields an n far above this server's count.
         var allocationNumber = (dependency.Generation - (seed << 1)) >> 1;
         return allocationNumber <= Volatile.Read(ref _allocatedCount);
     }
@@ -114,8 +113,8 @@ internal sealed class Generations(Cache<ulong, ulong> cache, ulong seed) : IAsyn
     }
 
     /// <summary>
-    /// Chooses the time (UTC ticks) with which to recreate a removal mark that the L2 cache lacks. The first server's proposal wins. Servers
-    /// that recreated the mark with different times would invalidate each other's entries.
+    /// Chooses the time (UTC ticks) to write if L2 has no removal mark for a tag. Readers reject entries without a mark, since L2 may have evicted
+    /// it. The first server's proposal wins: if A wrote 12:00 and B then wrote 12:01, B would invalidate the entries that A stored in between.
     /// </summary>
     public async Task<long> AgreeOnRemovalTimeAsync(Dependency tag, long utcTicks)
     {
@@ -128,11 +127,11 @@ internal sealed class Generations(Cache<ulong, ulong> cache, ulong seed) : IAsyn
     /// Records when a tag was removed. The record is kept for <see cref="RaceWindow"/>, because the removal mark in the L2 cache may be
     /// delayed or overwritten during that time.
     /// </summary>
-    public async Task RecordRemovalAsync(ulong tag, long utcTicks) =>
-        await cache.SetAsync(tag | TimestampKind, (ulong)utcTicks, RaceWindow, slidingLifetime: null, CancellationToken.None).ConfigureAwait(false);
+    public async Task RecordRemovalAsync(ulong tagId, long utcTicks) =>
+        await cache.SetAsync(tagId | TimestampKind, (ulong)utcTicks, RaceWindow, slidingLifetime: null, CancellationToken.None).ConfigureAwait(false);
 
     /// <summary>Returns the time recorded by <see cref="RecordRemovalAsync"/>, or 0 if there is no record.</summary>
-    public long GetRecentRemovalTime(ulong tag) => (long)Find(tag | TimestampKind).Generation;
+    public long GetRecentRemovalTime(ulong tagId) => (long)Find(tagId | TimestampKind).Generation; // this id maps to a time
 
     /// <summary>Removes a generation on this server immediately. The task completes when all servers have removed it.</summary>
     public async Task InvalidateAsync(ulong id) => await cache.RemoveAsync(id, CancellationToken.None).ConfigureAwait(false);
@@ -162,5 +161,5 @@ internal sealed class Generations(Cache<ulong, ulong> cache, ulong seed) : IAsyn
         }
     }
 
-    private ulong AllocateGeneration() => (seed + Interlocked.Increment(ref _allocatedCount)) << 1;
+    private ulong AllocateGeneration() => (seed + Interlocked.Increment(ref _allocatedCount)) << 1; // the lowest bit is for MayHaveValue
 }

@@ -4,23 +4,23 @@ using Mosaik.Waiting;
 namespace Mosaik.Caching.Protocol;
 
 /// <summary>
-/// The protocol of a multi-writer, last-write-wins cache on one node (docs/protocol/cache.md), without I/O. It tolerates lost, delayed,
-/// duplicated and reordered messages. This file handles local writes and timeouts.
+/// Keeps this node's copy of a cache up to date, although any node can write and messages can be lost, delayed, duplicated or reordered. The last
+/// write to a key wins (docs/protocol/cache.md). This file handles local writes and timeouts; <c>CacheDriver</c> performs the I/O.
 /// </summary>
 /// <remarks>
-/// <para>A <i>writer</i> is the cache on one node. It numbers its writes and broadcasts them. A <i>member</i> is a remote writer with which
-/// messages flow in both directions.</para>
-/// <para>Suppose that writer A reports 7 writes (its <c>AnnouncedWatermark</c>), but this node has processed only 5 (<c>KnownWatermark</c>).
-/// This node asks A to resend writes 6 and 7. If they do not arrive in time, it skips them. Any older value may then be stale, so this node
-/// invalidates those values and refills its cache by copying the entries of other nodes.</para>
-/// <para>An eviction, a removal by prefix or a skip leaves no entry to compare versions with. Each is therefore reported to
-/// <see cref="RemoteWriterSet.OnWriteDropped"/>, so that a lagging node cannot bring back an older value.</para>
-/// <para>Invariant: once a node has applied or skipped a write, its value for that key is at least as new as the write, or is marked as possibly
-/// stale. A receiver can therefore use the sender's watermarks to decide whether to trust the sender's values.</para>
+/// <para>To make losses detectable, each node's cache (a <i>writer</i>) numbers the writes that it broadcasts. Suppose that writer A reports 7 writes
+/// (its <c>AnnouncedWatermark</c>), but this node has processed only 5 (<c>KnownWatermark</c>). This node asks A to resend 6 and 7, and
+/// <i>skips</i> them if they do not arrive in time. It cannot know which keys they changed, so it treats every value up to the time of write 7 as
+/// possibly stale: it offers them to no other node, expires them early, and <i>refills</i> its cache by copying another node's entries.</para>
+/// <para>Late messages must not restore old values either. Suppose that write 5 changed x from 1 to 2, and this node has since evicted x. If node B
+/// now sends x = 1, no entry is left to show that it is outdated. <see cref="RemoteWriterSet.OnWriteDropped"/> therefore records write 5, and older
+/// values are accepted only from nodes that have applied or skipped it, which no longer offer x = 1. Skips and removals by prefix leave no entry
+/// either, and are recorded in the same way.</para>
+/// <para>Calls wait for acknowledgements and answers only from <i>members</i>: the writers with which messages flow in both directions.</para>
 /// </remarks>
 internal sealed partial class CacheCore
 {
-    /// <summary>How long a tombstone is kept unless evicted, in 100 ns units. By then other nodes usually know of the removal.</summary>
+    /// <summary>How long a removed key keeps an entry without a value (a tombstone) to reject older writes, in 100 ns units.</summary>
     private const long TombstoneRetention = 10 * TimeSpan.TicksPerSecond;
 
     private readonly CacheSettings _settings;
@@ -32,7 +32,7 @@ internal sealed partial class CacheCore
     private readonly Refill _refill;
     private readonly RefillServer _refillServer; // serves the refills of other nodes
     private readonly ChunkSender _chunkSender; // sends large values in chunks
-    private long _tick; // counts OnTick calls. Names ending in Tick or Ticks use this unit; timestamps use 100 ns units.
+    private long _tick; // counts OnTick calls. The protocol's Tick and Ticks members use this unit; timestamps use TimeSpan's 100 ns ticks.
 
     /// <summary>Creates an empty cache. Pass a new random writer id. The offset is wall time minus monotonic time, in 100 ns units.</summary>
     public CacheCore(ulong writerId, CacheSettings settings, long wallClockOffset)
@@ -76,7 +76,7 @@ internal sealed partial class CacheCore
 
     public IEnumerable<PeerId> Members => _writers.All.Where(static w => w.IsMember).Select(static w => w.Node.GetValueOrDefault());
 
-    /// <summary>The members that may have failed: they have missed a heartbeat, or make no progress while a local call is waiting.</summary>
+    /// <summary>The members that seem unresponsive. The driver calls <see cref="OnTransferring"/> for those that are merely busy.</summary>
     public IEnumerable<PeerId> QuietMembers => _writers.All.Where(w => w.IsMember && IsQuiet(w)).Select(static w => w.Node.GetValueOrDefault());
 
     private bool HasPendingCalls => _acks.IsAwaitingAcks || _lookups.HasPending || !_chunkSender.IsIdle;
@@ -122,7 +122,7 @@ internal sealed partial class CacheCore
     public PeerId? FindPeerWithoutAck(long sequenceNumber) => _acks.FindWriterWithoutAck(sequenceNumber)?.Node;
 
     /// <summary>
-    /// Queries other nodes after a local miss. With <paramref name="hasFactory"/>, this node computes a value that no node has.
+    /// Asks the members for a key after a local miss. With <paramref name="hasFactory"/>, also asks to compute the value if no member has it.
     /// </summary>
     public Lookup StartLookup(byte[] key, bool hasFactory, TimeSpan now) => _lookups.Start(key, hasFactory, _tick, now);
 
@@ -241,7 +241,7 @@ internal sealed partial class CacheCore
         foreach (var invalidation in invalidations)
             _writers.OnWriteDropped(invalidation.Version);
 
-        // As after missed writes, the value factories that are already running may return outdated results.
+        // A running value factory may have read its data before the invalidation. Do not cache its result, whatever its key.
         _lookups.OnMissedWrites(invalidations.Max(static i => i.Version.Timestamp));
     }
 
@@ -257,13 +257,13 @@ internal sealed partial class CacheCore
         if (_tick - writer.LastReceivedTick > _settings.SilenceTimeoutTicks)
             writer.LastReceivedTick = null; // marks the writer as disconnected
 
-        // Heartbeats on every tick help a one-way connection to become two-way.
+        // The writer has not confirmed that it receives this node's messages. Send a heartbeat on every tick until it does.
         var isConnectedOneWay = writer is { LastReceivedTick: not null, IsReceivingOurMessages: false };
         _isHeartbeatDue |= isConnectedOneWay;
         writer.WasResendRequestedThisTick = false;
 
-        // Acknowledge the writes received so far. Otherwise, the writer could time out this node while it waits for the acknowledgement of
-        // a later write that is still queued.
+        // Acknowledge the writes received so far, even unasked. A writer that awaits write 900 while this node has only reached 300 then sees
+        // progress, and does not time out this node.
         if (writer.NeedsAck)
             ScheduleReply(writer);
         var hasMissingWrites = writer.AnnouncedWatermark.Sequence > writer.KnownWatermark.Sequence;
@@ -273,11 +273,11 @@ internal sealed partial class CacheCore
 
     private void RetryOrSkipMissingWrites(RemoteWriter writer, bool isConnectedOneWay, long currentTimestamp)
     {
-        // A partition is long if it outlasts the tombstones. Node is null for a writer that has never sent this node a message.
+        // Node is null for a writer that is known only from other nodes' reports. Its silence does not indicate a partition.
         var isLongPartition = writer.Node is not null && currentTimestamp - writer.LastMessageTimestamp > TombstoneRetention;
 
-        // StalledTicks counts toward the timeout for the missing writes. It pauses for a while during a reconnect, because the writer cannot
-        // resend until both directions work, and a skip would make both sides invalidate all their older entries.
+        // After a partition, this node can learn of missing writes before its resend requests can reach the writer. A skip would needlessly
+        // invalidate all older values, so the first ReconnectTimeoutTicks of a reconnect do not count toward the timeout (StalledTicks).
         var isReconnecting = isConnectedOneWay || isLongPartition;
         if (isReconnecting && writer.ReconnectingTicks < CacheSettings.ReconnectTimeoutTicks)
             writer.ReconnectingTicks++;

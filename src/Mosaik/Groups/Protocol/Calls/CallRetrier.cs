@@ -5,18 +5,18 @@ using static Mosaik.Primitives.TimeMath;
 namespace Mosaik.Groups.Protocol.Calls;
 
 /// <summary>
-/// Retries this node's calls across leader changes (docs/protocol/groups.md#writes-during-a-failover). A call is a write (one or more
-/// commands) or a strong query (a leader read). The class performs no I/O, and needs no support from the state machine or other members.
+/// When a leader fails, this node's writes and strong queries (leader reads) get no answer. This class holds those calls and, where it is safe,
+/// resubmits them to the next leader (docs/protocol/groups.md#writes-during-a-failover). It performs no I/O.
 /// </summary>
 /// <remarks>
-/// <para>A write is <i>in doubt</i> if the old leader may or may not have appended it. With <see cref="RetryPolicy.Idempotent"/>, it is
-/// simply resubmitted. With <see cref="RetryPolicy.IfNotExecuted"/>, it is resubmitted only if it is provably not among the log entries that
-/// survived the leader change. Even setting a value twice is unsafe, because the retry could overwrite another client's newer value.</para>
-/// <para>Calls keep their order. While one call is waiting, all later calls wait too, and an IfNotExecuted call is not retried once a later
-/// call has been executed.</para>
-/// <para>The owner submits commands through <see cref="Submit"/> instead of directly to the Raft core, passes each completion to
-/// <see cref="TryComplete"/> or <see cref="TryRetryQuery"/>, and calls <see cref="Advance"/> when <see cref="HasWork"/> is true and at
-/// <see cref="NextDeadline"/>. Calls that this class completes are added to the core's effects (its list of outputs).</para>
+/// <para>Suppose that the leader fails after this node has sent "x = 1". The write is <i>in doubt</i>: it may have been executed, and a retry could
+/// then overwrite another client's "x = 2". Under <see cref="RetryPolicy.IfNotExecuted"/>, this class therefore searches the log entries that
+/// survived the leader change. If the write is at the index that the old leader assigned, it succeeds once committed. If it is provably absent, it is
+/// resubmitted. Otherwise, it fails with an unknown outcome. Queries and <see cref="RetryPolicy.Idempotent"/> writes need no such search.</para>
+/// <para>To keep the order, new writes queue behind waiting ones. An IfNotExecuted write is not retried if a later one may have been executed.</para>
+/// <para><c>GroupCalls</c> passes writes to <see cref="Submit"/>, their outcomes to <see cref="TryComplete"/>, and unanswered queries to
+/// <see cref="TryRetryQuery"/>. It calls <see cref="Advance"/> when <see cref="HasWork"/> is true and at <see cref="NextDeadline"/>.
+/// Like the Raft core, this class reports the calls that it completes by adding them to <see cref="RaftEffects"/>.</para>
 /// </remarks>
 /// <param name="core">The Raft core.</param>
 /// <param name="isCommitFinal">
@@ -32,10 +32,10 @@ internal sealed class CallRetrier(RaftCore core, bool isCommitFinal, (int Comman
     private RaftCore _core = core;
     private long _lastSequenceNumber;
 
-    // The sequence number of the latest call that was or may have been executed.
+    // The sequence number of the latest write that was or may have been executed. Retrying an earlier write would reorder the two.
     private long _lastExecutedNumber;
 
-    // The number of calls in flight in the Raft core. All of them were submitted in the same term.
+    // The number of writes that the Raft core has yet to complete. All of them were passed to the core in _submissionTerm.
     private int _inFlightCount;
     private Term _submissionTerm;
     private int _inDoubtCount;
@@ -49,15 +49,15 @@ internal sealed class CallRetrier(RaftCore core, bool isCommitFinal, (int Comman
     /// <summary>When the waiting calls have to be checked for timeouts, or MaxValue if no call is waiting.</summary>
     public TimeSpan NextDeadline { get; private set; } = TimeSpan.MaxValue;
 
-    /// <summary>No timeout starts before this time. The owner advances it, for example, while a starting node waits for its peers.</summary>
+    /// <summary>No timeout starts before this time. It advances while a starting node waits for its peers, so that early calls do not fail.</summary>
     public TimeSpan TimeoutsStartAt { get; set; }
 
     /// <summary>Whether waiting calls can be submitted again.</summary>
     public bool HasWork => CanResumeWrites || (_waitingQueries.Count > 0 && CanSendToLeader);
 
     /// <summary>
-    /// Whether a write without a timeout is waiting for a leader, for more voters, or for a sealed (read-only) group. Such a write may
-    /// occupy the owner's bounded call queue indefinitely, so the owner lifts the queue's limits.
+    /// Whether a write without a timeout is waiting for a leader, for more voters, or for a sealed (read-only) group to accept writes again. Such
+    /// writes could fill the bounded call queue and block all other callers, so <c>GroupCalls</c> lifts the queue's limits.
     /// </summary>
     public bool WaitsIndefinitely => _hasCallWithoutTimeout && (_core.Leader is null || _core.HasTooFewVotersForWrites || _core.IsSealed);
 
@@ -67,11 +67,11 @@ internal sealed class CallRetrier(RaftCore core, bool isCommitFinal, (int Comman
 
     private bool IsGroupReadyForRetries => !_core.IsSealed && CanSendToLeader && HasAppliedEarlierTerms;
 
-    // In-doubt calls are looked up in the entries that survived the leader change. If the leader has not changed after all, they fail.
+    // In-doubt calls wait until the next leader's log can be searched, or until the old leader turns out to be alive, in which case they fail.
     private bool CanDecideInDoubtCalls => _inDoubtCount == 0 || IsSameLeaderAlive || _core.FindSurvivingEntries(_submissionTerm) is not null;
 
-    // Some calls carry an id, which the group remembers for a while to detect duplicates. Applying all entries from earlier terms reveals
-    // whether such a call survived the leader change. A retry sent sooner could be applied after the group has forgotten the id.
+    // With GroupOptions.RepeatableCalls, the group skips a retry only while it remembers the call's id. So first apply the old leaders' entries,
+    // which shows whether a retry is needed at all. In Raft, they are all applied once an entry of the current term is.
     private bool HasAppliedEarlierTerms => !isCommitFinal || _core.Committed.Term == _core.Term;
 
     // Whether the leader that received the in-doubt calls is still active. It may yet append them, so their outcome cannot be determined.
@@ -100,14 +100,11 @@ internal sealed class CallRetrier(RaftCore core, bool isCommitFinal, (int Comman
             Send(call, now, effects);
     }
 
-    /// <summary>
-    /// Handles the outcome of an attempt. Returns false if the call was queued for a retry, in which case its caller must not be notified
-    /// yet.
-    /// </summary>
+    /// <summary>Handles an attempt's outcome. Returns false if the write was queued again, so its caller must not be notified yet.</summary>
     public bool TryComplete(RetriedCall call, in CommandCompletion completion, TimeSpan now)
     {
         if (call.Phase == RetryPhase.Completed)
-            return true;
+            return true; // the completion came from this class, not from the core
         _inFlightCount--;
         if (completion.Failure is not { } failure)
         {
@@ -166,16 +163,16 @@ internal sealed class CallRetrier(RaftCore core, bool isCommitFinal, (int Comman
         Invariant.Holds(_inFlightCount >= 0 && _inDoubtCount >= 0 && _inDoubtCount <= _waitingWrites.Count);
     }
 
-    // An in-doubt call is kept even if its caller has abandoned it. Completing it with an unknown outcome would prevent retries of earlier
-    // calls.
+    // A canceled (abandoned) write is kept while it is in doubt. Suppose that writes 1 and 2 are in doubt, and 2 is canceled. Failing 2 now would
+    // count it as possibly executed, which forbids retrying 1. The log search may yet prove that neither was executed.
     private static bool CannotRetry(RetriedCall call) =>
         (call.IsAbandoned && call.Phase != RetryPhase.InDoubt)
         || call.Failure.Reason is OfflineReason.Diverged or OfflineReason.TooLarge or OfflineReason.UpgradePending;
 
     private void Send(RetriedCall call, TimeSpan now, RaftEffects effects)
     {
-        // A later search for the call starts after IndexLowerBound, normally the local commit index. In Available mode, an offline
-        // member's log may differ from the leader's, so the search must start at 0.
+        // Record where to start searching if this attempt ends in doubt: the leader can only append it after the current commit index. In
+        // Available mode, an offline member's commits may yet be rolled back, so the search must start at 0.
         call.IndexLowerBound = Math.Min(call.IndexLowerBound, isCommitFinal || _core.IsOnline ? _core.Committed.Index.Value : 0);
         call.Term = _core.Term;
         call.OnSubmitting();
@@ -219,7 +216,7 @@ internal sealed class CallRetrier(RaftCore core, bool isCommitFinal, (int Comman
         var (commands, bytes) = (0L, 0L);
         foreach (var call in _waitingWrites.Where(static call => call.Phase == RetryPhase.Waiting))
         {
-            call.RebuildPayload(); // lets the caller update its batch; this can clear IsAbandoned, so it must precede CannotRetry
+            call.RebuildPayload(); // a batch omits its canceled operations; this can clear IsAbandoned, so it must precede CannotRetry
             commands += call.Payload.Length;
             foreach (var command in call.Payload)
                 bytes += command.Length;
@@ -259,8 +256,9 @@ internal sealed class CallRetrier(RaftCore core, bool isCommitFinal, (int Comman
             return false;
         }
 
-        // A cumulative command (such as a list append) would take effect twice if both sides of a partition applied it. Finding identical
-        // bytes in the log does not prove success, because they may be an older command from another member.
+        // In Available mode, a write that is absent here may exist across a partition. After the merge, a retried cumulative command (such as a
+        // list append) would then have been applied twice. In either mode, a match by bytes alone leaves the outcome unknown, because another
+        // member may have sent an identical command.
         var couldApplyTwice = call.IsCumulative && !isCommitFinal;
         if (couldApplyTwice || survivingEntries is null || !survivingEntries.IsAbsent(new LogIndex(call.IndexLowerBound), call.Payload[0]))
         {
