@@ -107,6 +107,10 @@ stop() {
     [ "$peer" != postgres ] || { stop_postgres; return 0; }
     is_running "$peer" || { rm -f "$dir/$peer.pid"; return 0; }
     kill "$(cat "$dir/$peer.pid")"
+    # A server that is still stopping holds its ports, so the next start would fail.
+    local deadline=$((SECONDS + 10))
+    while is_running "$peer" && [ $SECONDS -lt $deadline ]; do sleep 0.1; done
+    ! is_running "$peer" || kill -KILL "$(cat "$dir/$peer.pid")"
     rm -f "$dir/$peer.pid"
     case $peer in etcd?) rm -rf "$(data_of "${peer#etcd}")" ;; esac
     say "$peer stopped"
