@@ -77,7 +77,7 @@ internal static partial class DiscoveryLog
 
     [LoggerMessage(2019, LogLevel.Warning,
         "This node's peer entry (tags, streams, groups, tickets) is {Length} bytes, but a gossip announcement holds only {Limit}, "
-        + "so its changes propagate more slowly. The entry cannot grow beyond {Most} bytes. Use fewer tags and "
+        + "so its changes propagate more slowly. The entry cannot grow beyond {Most} bytes. Use fewer collections, tags and "
         + "streams, or shorter tickets.")]
     public static partial void Oversized(ILogger logger, int length, int limit, int most);
 

@@ -128,6 +128,14 @@ internal sealed partial class GroupContext(GroupsContext node, GroupKey key, Gro
 
     public TimeSpan Now => NodeContext.Now;
 
+    /// <summary>
+    /// The time to add to the election timeout while the node creates many groups or recovers from an election storm. Heartbeats are late
+    /// in these periods, and further elections would add to the overload.
+    /// </summary>
+    public TimeSpan TimeoutExtension => Loop.Burst is { IsActive: true } || (NodeContext.Definitions.Pacing.StormBackoff.IsActive(Now) && RequiresQuorum)
+        ? TimeSpan.FromSeconds(5)
+        : TimeSpan.Zero;
+
     /// <summary>Switches to another group id. The node must have no bonds in the group.</summary>
     public void ChangeGroupId(GroupId id, Safety safety)
     {

@@ -196,8 +196,8 @@ internal sealed partial class GroupDriver : IBondObserver
     {
         using var step = _loop.Enter();
 
-        // 1. Pass the inputs to the core. Its timeouts are extended while many groups start at once, or while votes are slow to persist.
-        _core.SetTimeoutExtension(_loop.TimeoutExtension + (Journal?.VoteBackoff.Extension ?? TimeSpan.Zero));
+        // 1. Pass the inputs to the core. Its timeouts are extended while many groups overload the node, or while votes are slow to persist.
+        _core.SetTimeoutExtension(_context.TimeoutExtension + (Journal?.VoteBackoff.Extension ?? TimeSpan.Zero));
         PollSharedHeartbeats();
         if (Journal?.Advance() is { } durableState)
             _core.OnDurable(durableState, _context.Now, _effects.Current);

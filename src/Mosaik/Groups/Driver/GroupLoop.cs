@@ -34,9 +34,6 @@ internal sealed class GroupLoop(TaskScheduler scheduler, TimeProvider timeProvid
     /// <summary>Set if the group was created together with many other groups.</summary>
     public StartupBurst? Burst { get; set; }
 
-    /// <summary>Extra time for the election timeout, because creating many groups at once can delay heartbeats.</summary>
-    public TimeSpan TimeoutExtension => Burst?.TimeoutExtension ?? TimeSpan.Zero;
-
     public bool HasItems => _items.Count > 0;
 
     /// <summary>

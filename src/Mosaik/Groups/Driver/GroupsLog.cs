@@ -83,6 +83,11 @@ internal static partial class GroupsLog
     [LoggerMessage(4032, LogLevel.Information, "Group {Group:N}: {Leader:N} is the leader in term {Term}.")]
     public static partial void LeaderElected(ILogger logger, GroupId group, PeerId leader, Term term);
 
+    [LoggerMessage(9401, LogLevel.Warning,
+        "Many groups and collections of this node have lost their leaders repeatedly, so their election timeout is 5 seconds longer for the next "
+        + "2 minutes. Unless nodes are restarting, a host is overloaded. Add CPU capacity, use fewer collections, or raise ElectionTimeout.")]
+    public static partial void ElectionStorm(ILogger logger);
+
     [LoggerMessage(4033, LogLevel.Information, "Group {Group:N}: {Leader:N} is no longer the leader (term {Term}).")]
     public static partial void LeaderLost(ILogger logger, GroupId group, PeerId leader, Term term);
 

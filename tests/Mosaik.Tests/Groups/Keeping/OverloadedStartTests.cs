@@ -57,7 +57,7 @@ public sealed class OverloadedStartTests : IDisposable
         }
 
         await UntilCompleteAsync(Join(hosts, 1));
-        Assert.All(hosts.SelectMany(static host => host.Node.Groups.Drivers), static driver => Assert.Equal(TimeSpan.Zero, driver.Context.Loop.TimeoutExtension));
+        Assert.All(hosts.SelectMany(static host => host.Node.Groups.Drivers), static driver => Assert.Equal(TimeSpan.Zero, driver.Context.TimeoutExtension));
     });
 
     [Fact]

@@ -9,7 +9,6 @@ namespace Mosaik.Groups.Driver.Definitions;
 internal sealed class StartupBurst(TimeProvider time, IEnumerable<GroupId> startingGroups)
 {
     private static readonly TimeSpan ProgressTimeout = TimeSpan.FromSeconds(20);
-    private static readonly TimeSpan TimeoutExtensionWhileActive = TimeSpan.FromSeconds(5);
     private static readonly TimeSpan MaxAgeForNewGroups = TimeSpan.FromMinutes(1);
 
     private readonly HashSet<GroupId> _pendingGroups = [.. startingGroups];
@@ -18,12 +17,6 @@ internal sealed class StartupBurst(TimeProvider time, IEnumerable<GroupId> start
     private volatile bool _isComplete;
 
     public bool IsActive => !_isComplete && time.GetElapsedTime(Volatile.Read(ref _lastProgressAt)) < ProgressTimeout;
-
-    /// <summary>
-    /// The time to add to the election timeout of the new groups. Creating groups delays heartbeats on a slow host, and the resulting
-    /// elections would add to the overload.
-    /// </summary>
-    public TimeSpan TimeoutExtension => IsActive ? TimeoutExtensionWhileActive : TimeSpan.Zero;
 
     /// <summary>Records a change of a group's state. A group is starting until it is bootstrapped. Calls must not overlap.</summary>
     public void OnGroupChanged(GroupId group, bool isStarting)

@@ -5,7 +5,7 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Groups.Driver.Reporting;
 
-/// <summary>Logs the events of a group's Raft core and updates the related metrics.</summary>
+/// <summary>Logs the events of a group's Raft core, and reports them to the metrics and to the detection of election storms.</summary>
 internal sealed class RaftEventLog(GroupContext context)
 {
     private PeerId? _lastLeader;
@@ -30,6 +30,8 @@ internal sealed class RaftEventLog(GroupContext context)
                 break;
             case RaftEvent.LeaderLost e:
                 GroupsLog.LeaderLost(logger, group, e.Leader, e.Term);
+                if (context.RequiresQuorum && context.NodeContext.Definitions.Pacing.StormBackoff.OnLeaderLost(group, context.Now))
+                    GroupsLog.ElectionStorm(logger);
                 break;
             case RaftEvent.RivalLeader e:
                 GroupsLog.RivalLeader(logger, group, e.Rival, e.Term);

@@ -49,11 +49,11 @@ internal sealed class SharedHeartbeatMonitor(GroupContext context, BondConnectio
         Volatile.Write(ref _hasMissedHeartbeat, _failureDetector.MissedCount > 0);
 
         // An idle group pauses its Raft timers and relies on this heartbeat. Wake the group if the peer has not confirmed receiving this
-        // node's messages for an election timeout. That timeout is extended while many groups are starting.
+        // node's messages for an election timeout. That timeout is extended while many groups overload the node.
         var timing = context.Options.Consensus;
         if (hasTimedOut)
             Bond.Close(CloseCode.Timeout);
-        else if (_heartbeat.AcknowledgedAt + timing.ElectionTimeout + context.Loop.TimeoutExtension <= now)
+        else if (_heartbeat.AcknowledgedAt + timing.ElectionTimeout + context.TimeoutExtension <= now)
             WakeGroup();
     }
 
