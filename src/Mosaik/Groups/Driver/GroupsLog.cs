@@ -85,7 +85,7 @@ internal static partial class GroupsLog
 
     [LoggerMessage(9401, LogLevel.Warning,
         "Many groups and collections of this node have lost their leaders repeatedly, so their election timeout is 5 seconds longer for the next "
-        + "2 minutes. Unless nodes are restarting, a host is overloaded. Add CPU capacity, use fewer collections, or raise ElectionTimeout.")]
+        + "2 minutes. A host or the network is probably overloaded. Add CPU capacity, use fewer collections, or raise ElectionTimeout.")]
     public static partial void ElectionStorm(ILogger logger);
 
     [LoggerMessage(4033, LogLevel.Information, "Group {Group:N}: {Leader:N} is no longer the leader (term {Term}).")]

@@ -4,7 +4,7 @@ using LinesGroup = Mosaik.Groups.Group<string, Mosaik.Groups.Unit, string>;
 
 namespace Mosaik.Tests.Groups.Keeping;
 
-/// <summary>New groups on hosts that are too slow for the election timeout.</summary>
+/// <summary>Groups on hosts that are too slow for the election timeout.</summary>
 public sealed class OverloadedStartTests : IDisposable
 {
     private const int ManyGroups = 100;
@@ -77,6 +77,54 @@ public sealed class OverloadedStartTests : IDisposable
             await _world.World.DelayAsync(20);
             return steps;
         }
+    });
+
+    [Fact]
+    public void An_election_storm_ends_although_interruptions_continue_and_failover_is_fast_again_later() => _world.Run(async () =>
+    {
+        var hosts = await _world.StartAsync(3);
+        var groups = Join(hosts, ManyGroups);
+        await UntilCompleteAsync(groups);
+        var links = _world.World.Transports.Links;
+        for (var i = 0; i < 3; i++)
+            await InterruptLinksAsync();
+        Assert.All(hosts, static host => Assert.Single(host.Log.Lines, static line => line.Id == 9401));
+
+        var terms = Array.ConvertAll(groups[0], static group => group.LogPosition.Term);
+        await InterruptLinksAsync();
+        Assert.Equal(terms, groups[0].Select(static group => group.LogPosition.Term));
+
+        await _world.World.DelayAsync(120);
+        await AssertUsualFailoverAsync(hosts, groups);
+
+        async Task InterruptLinksAsync()
+        {
+            foreach (var host in hosts)
+                links.Partition([GroupWorld.HostOf(host.Node)], [.. hosts.Except([host]).Select(static other => GroupWorld.HostOf(other.Node))]);
+            await _world.World.DelayAsync(3.5);
+            links.Heal();
+            await _world.World.DelayAsync(5);
+            await UntilCompleteAsync(groups);
+        }
+    });
+
+    [Fact]
+    public void A_rolling_update_is_not_an_election_storm() => _world.Run(async () =>
+    {
+        var hosts = await _world.StartAsync(3);
+        var groups = Join(hosts, ManyGroups);
+        await UntilCompleteAsync(groups);
+        for (var i = 0; i < 4; i++)
+        {
+            var leader = Array.FindIndex(groups, static node => node[0].IsLeader);
+            await _world.StopAsync(hosts[leader]);
+            await _world.StartAsync(hosts[leader]);
+            await _world.DiscoverAllAsync();
+            groups[leader] = Join([hosts[leader]], ManyGroups)[0];
+            await UntilCompleteAsync(groups);
+        }
+
+        Assert.All(hosts, static host => Assert.DoesNotContain(host.Log.Lines, static line => line.Id == 9401));
     });
 
     private static LinesGroup[][] Join(StoredWorld.Host[] hosts, int count, string name = "group") => Array.ConvertAll(hosts, host => Enumerable.Range(0, count)

@@ -303,7 +303,7 @@ internal sealed partial class RaftCore
 
         // A repeated acknowledgement may be dropped. It is still sent well within the election timeout, so that a slow fsync does not look
         // like a failure.
-        var kind = leader.ClassifyResponse(response with { Index = index.Value }, _step.Now, maxSilence: _settings.ElectionTimeout / 10);
+        var kind = leader.ClassifyResponse(response with { Index = index.Value }, _step.Now, maxSilence: _settings.BaseElectionTimeout / 10);
         _step.Send(response.Destination, RaftFrames.EncodeAppendEntriesResponse(_term, index, response.Vote, tail), kind);
     }
 

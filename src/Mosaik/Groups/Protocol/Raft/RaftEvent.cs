@@ -15,7 +15,7 @@ internal abstract record RaftEvent
     /// <summary>A new leader is known, which may be this node.</summary>
     public sealed record LeaderElected(PeerId Leader, Term Term) : RaftEvent;
 
-    public sealed record LeaderLost(PeerId Leader, Term Term) : RaftEvent;
+    public sealed record LeaderLost(PeerId Leader, Term Term, bool IsTransfer) : RaftEvent;
 
     /// <summary>A second leader has appeared in the same term.</summary>
     public sealed record RivalLeader(PeerId Rival, Term Term) : RaftEvent;

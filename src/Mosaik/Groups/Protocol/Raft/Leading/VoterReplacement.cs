@@ -326,5 +326,5 @@ internal sealed class VoterReplacement(
     }
 
     private bool IsResponsive(GroupMember member) => member == settings.Member || (bonds.HasVoter(member)
-        && progress.GetLastContactTime(member) is { } lastContactAt && step.Now - lastContactAt <= settings.ElectionTimeout);
+        && progress.GetLastContactTime(member) is { } lastContactAt && step.Now - lastContactAt <= settings.BaseElectionTimeout);
 }

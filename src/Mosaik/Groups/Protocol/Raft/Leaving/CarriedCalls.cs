@@ -45,6 +45,9 @@ internal sealed class CarriedCalls(RaftSettings settings, StepContext step, Pend
     /// <summary>Returns the old leader's term if carried calls are waiting for acknowledgements on this connection; otherwise null.</summary>
     public Term? GetAwaitedAckTerm(BondView bond) => _handoverWithCalls?.LeaderBond == bond ? _handoverWithCalls.Term : null;
 
+    /// <summary>Whether the leader of a term has announced a leadership transfer.</summary>
+    public bool IsTransferAnnounced(Term term) => _latestHandover?.Term == term;
+
     /// <summary>
     /// Keeps the pending calls when the leader changes. Returns false if no transfer was announced, in which case the calls must fail.
     /// </summary>
