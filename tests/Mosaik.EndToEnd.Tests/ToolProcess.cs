@@ -140,7 +140,7 @@ internal sealed class ToolProcess : IAsyncDisposable
                 return Task.CompletedTask;
             var met = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
             _outputWaits.Add((condition, met));
-            return Within(met.Task, what);
+            return Within(UnlessOutputEndsAsync(met.Task, what), what);
         }
     }
 
@@ -297,6 +297,13 @@ internal sealed class ToolProcess : IAsyncDisposable
         }
 
         _address.TrySetException(new InvalidOperationException($"no address was printed:\n{Errors}"));
+    }
+
+    /// <summary>Fails as soon as the process has closed its output, so that a crash does not cost the whole deadline.</summary>
+    private async Task UnlessOutputEndsAsync(Task wait, string what)
+    {
+        await Task.WhenAny(wait, Task.WhenAll(_stdout, _stderr));
+        Assert.True(wait.IsCompleted, $"The process exited while the test waited for {what}. Its stderr:\n{Errors}");
     }
 
     private async Task Within(Task task, string what)

@@ -9,7 +9,7 @@ using Mosaik.Jobs;
 
 namespace Mosaik.EndToEnd.Worker;
 
-/// <summary>A replica for CapacityTests. It answers each line of stdin (fill, scan, halve, heap or used) with one number.</summary>
+/// <summary>A replica for CapacityTests. It answers each line of stdin (fill, scan, halve, overwrite, heap or used) with one number.</summary>
 internal sealed class CapacityReplica(Network node, int valueBytes, int firstId)
 {
     private static readonly CollectionOptions Patient = new() { WriteTimeout = TimeSpan.FromMinutes(5) };
@@ -37,6 +37,7 @@ internal sealed class CapacityReplica(Network node, int valueBytes, int firstId)
                 "fill" => await replica.FillAsync(stores, cache),
                 "scan" => (await Task.WhenAll(stores.Select(static store => store.Scan()))).Sum(),
                 "halve" => (await Task.WhenAll(stores.Select(static store => store.Halve()))).Sum(),
+                "overwrite" => await replica.OverwriteAsync(stores[0]),
                 "heap" => GC.GetTotalMemory(forceFullCollection: true),
                 "used" => Volatile.Read(ref used),
                 _ => throw new InvalidDataException(line),
@@ -75,6 +76,20 @@ internal sealed class CapacityReplica(Network node, int valueBytes, int firstId)
                 return 0;
             }
         }
+    }
+
+    /// <summary>Writes to random keys, whose values fill 28% of the heap, until it has written twice the heap. Returns the number of rows.</summary>
+    private async Task<long> OverwriteAsync(Store store)
+    {
+        var valuesPerHeap = (int)(GC.GetGCMemoryInfo().TotalAvailableMemoryBytes / valueBytes);
+        var (random, rows) = (new Random(1), valuesPerHeap * 28 / 100);
+        for (var key = 0; key < rows; key++)
+            await store.Write(key, ValueOf(key));
+        await Parallel.ForEachAsync(
+            Enumerable.Range(0, 2 * valuesPerHeap).Select(_ => random.Next(rows)),
+            new ParallelOptions { MaxDegreeOfParallelism = BatchSize },
+            async (key, _) => await store.Write(key, ValueOf(key)));
+        return rows;
     }
 
     private async Task<Store> OpenAsync(string kind)

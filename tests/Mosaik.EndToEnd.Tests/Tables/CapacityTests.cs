@@ -20,7 +20,7 @@ public sealed class CapacityTests(ITestOutputHelper output) : IAsyncDisposable
 
     public static MatrixTheoryData<string, int> Sizes => new(Kinds, [10, 100, 1000, 20_000, 1_048_000]);
 
-    private int HeapBytes => (_isShort ? 128 : 384) << 20;
+    private int HeapBytes { get; set; } = 384 << 20;
 
     public async ValueTask DisposeAsync()
     {
@@ -34,12 +34,24 @@ public sealed class CapacityTests(ITestOutputHelper output) : IAsyncDisposable
     public Task A_full_cluster_survives_a_replacement_and_a_crash()
     {
         _isShort = true;
+        HeapBytes = 128 << 20;
         return DrillAsync("table", isServerGc: true, valueBytes: 20_000);
     }
 
     [Theory(Explicit = true)]
     [MemberData(nameof(Drills))]
     public Task Every_type_survives_with_both_collectors(string kinds, bool isServerGc) => DrillAsync(kinds, isServerGc, valueBytes: 20_000);
+
+    [Fact(Explicit = true)]
+    public async Task A_small_heap_survives_sustained_overwrites_below_the_quota()
+    {
+        HeapBytes = 96 << 20;
+        var replicas = Enumerable.Range(0, 3).Select(index => StartStoredReplica(index, "table", isServerGc: true, valueBytes: 20_000)).ToArray();
+        await HoldAsync(replicas, 0);
+        foreach (var writer in replicas)
+            await HoldAsync(replicas, await AskAsync(writer, "overwrite"));
+        AssertNoOutOfMemory();
+    }
 
     [Theory(Explicit = true)]
     [MemberData(nameof(Sizes))]
@@ -97,14 +109,19 @@ public sealed class CapacityTests(ITestOutputHelper output) : IAsyncDisposable
         var (removed, added) = (await AskAsync(replicas[1], "halve"), 0L);
         await UntilAsync(replicas[1], "fill", count => (added += count) > full / 4);
         await HoldAsync(replicas, full - removed + added);
+        AssertNoOutOfMemory();
+
+        ToolProcess StartReplica(int index) => StartStoredReplica(index, kinds, isServerGc, valueBytes);
+    }
+
+    private void AssertNoOutOfMemory() =>
         Assert.All(_all, static process => Assert.False(process.Errors.Contains(nameof(OutOfMemoryException), StringComparison.Ordinal), process.Errors));
 
-        // The long election timeout keeps a busy machine from causing writes whose outcome is unknown.
-        ToolProcess StartReplica(int index) => Start(
-            isServerGc, $"--Capacity={kinds}", $"--ValueBytes={valueBytes}", "--Mosaik:Replicas=3", "--Mosaik:ElectionTimeout=00:00:10",
-            $"--Mosaik:Listen=127.0.0.1:{_port + index}", $"--Mosaik:Peers=dns:127.0.0.1:{_port},dns:127.0.0.1:{_port + 1}",
-            $"--FirstId={index * 100_000_000}", $"--Mosaik:DataDirectory={Path.Combine(_data.FullName, $"{index}")}");
-    }
+    // The long election timeout keeps a busy machine from causing writes whose outcome is unknown.
+    private ToolProcess StartStoredReplica(int index, string kinds, bool isServerGc, int valueBytes) => Start(
+        isServerGc, $"--Capacity={kinds}", $"--ValueBytes={valueBytes}", "--Mosaik:Replicas=3", "--Mosaik:ElectionTimeout=00:00:10",
+        $"--Mosaik:Listen=127.0.0.1:{_port + index}", $"--Mosaik:Peers=dns:127.0.0.1:{_port},dns:127.0.0.1:{_port + 1}",
+        $"--FirstId={index * 100_000_000}", $"--Mosaik:DataDirectory={Path.Combine(_data.FullName, $"{index}")}");
 
     private ToolProcess Start(bool isServerGc, params string[] settings)
     {

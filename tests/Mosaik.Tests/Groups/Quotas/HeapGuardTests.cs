@@ -32,6 +32,21 @@ public sealed class HeapGuardTests
         Assert.InRange(fullCollections, 0, maxFullCollections);
     }
 
+    [Theory]
+    [InlineData(64)]
+    [InlineData(128)]
+    [InlineData(384)]
+    [InlineData(16_384)]
+    public void The_guard_runs_before_the_data_reaches_half_of_the_default_quota(long limit) =>
+        Assert.True(HeapGuardCore.IsNeeded(limit * MiB, QuotaRules.GetDefaultMemoryQuota(limit * MiB) / 2, heapSize: 0, isRunning: false));
+
+    [Theory]
+    [InlineData(280, true, true)]
+    [InlineData(40, true, false)]
+    [InlineData(280, false, false)] // the application has filled the heap by itself
+    public void The_guard_continues_until_removed_data_has_been_collected(long heapSize, bool isRunning, bool expected) =>
+        Assert.Equal(expected, HeapGuardCore.IsNeeded(384 * MiB, dataBytes: 0, heapSize * MiB, isRunning));
+
     [Fact]
     public void Free_memory_that_stays_committed_causes_a_full_collection()
     {

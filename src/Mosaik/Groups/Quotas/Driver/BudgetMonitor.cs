@@ -77,7 +77,7 @@ internal sealed class BudgetMonitor(GroupsContext context, NetworkGroups groups)
         }
         finally
         {
-            _earlyGcTrigger?.SetEnabled(false);
+            _earlyGcTrigger?.Stop();
         }
     }
 
@@ -124,12 +124,8 @@ internal sealed class BudgetMonitor(GroupsContext context, NetworkGroups groups)
 
     private void MeasureHeap(IResourceProbe probe, bool isLoading)
     {
-        // Collect garbage early only if the data, including the state still to be fetched or loaded from disk, exceeds a third of the heap.
-        if (_earlyGcTrigger is not null)
-        {
-            var expectedBytes = Budget.TrackedBytes + Budget.IncomingState.Bytes + (isLoading ? Budget.FileBytes : 0);
-            _earlyGcTrigger.SetEnabled(expectedBytes > probe.HeapLimit / 3);
-        }
+        // The state that is still to be fetched or loaded from disk counts too, because it can fill the heap before the next check.
+        _earlyGcTrigger?.Update(Budget.TrackedBytes + Budget.IncomingState.Bytes + (isLoading ? Budget.FileBytes : 0));
 
         // TrackedBytes is the data that the quota covers. The estimator determines how much of the heap the application uses in addition.
         Budget.OnHeapMeasured(probe.HeapLimit, _heapEstimator.Update(probe.ReadHeap(), Budget.TrackedBytes, isLoading));

@@ -10,28 +10,33 @@ internal sealed class HeapGuard(long heapLimit)
 {
     private volatile Thread? _thread;
 
-    /// <summary>Starts or stops the thread. Calls must not overlap.</summary>
-    public void SetEnabled(bool isEnabled)
+    /// <summary>Starts or stops the thread, depending on the size of the node's data. Calls must not overlap.</summary>
+    public void Update(long dataBytes)
     {
-        if (!isEnabled)
-            _thread = null; // Run sees this and exits
-        if (!isEnabled || _thread is not null)
-            return;
-        var core = new HeapGuardCore(heapLimit);
-        (_thread = new Thread(() => Run(core)) { IsBackground = true, Name = "Mosaik heap" }).UnsafeStart();
+        var isRunning = _thread is not null;
+        if (!HeapGuardCore.IsNeeded(heapLimit, dataBytes, isRunning ? Measure().Size : 0, isRunning))
+        {
+            Stop();
+        }
+        else if (!isRunning)
+        {
+            var core = new HeapGuardCore(heapLimit);
+            (_thread = new Thread(() => Run(core)) { IsBackground = true, Name = "Mosaik heap" }).UnsafeStart();
+        }
     }
 
-    private static long GetHeapSize() => GC.GetTotalMemory(forceFullCollection: false);
+    public void Stop() => _thread = null; // Run sees this and exits
 
-    private static long GetCommittedBytes()
+    private (long Size, long CommittedBytes) Measure()
     {
         try
         {
-            return GC.GetGCMemoryInfo().TotalCommittedBytes;
+            var lastCollection = GC.GetGCMemoryInfo();
+            return (GC.GetTotalMemory(forceFullCollection: false) + lastCollection.FragmentedBytes, lastCollection.TotalCommittedBytes);
         }
         catch (OutOfMemoryException)
         {
-            return long.MaxValue; // The measurement allocates, so its failure shows that the heap is full.
+            return (heapLimit, heapLimit); // The measurement allocates, so its failure shows that the heap is full.
         }
     }
 
@@ -39,20 +44,22 @@ internal sealed class HeapGuard(long heapLimit)
     {
         while (_thread == Thread.CurrentThread)
         {
-            var shouldCollect = core.OnPolled(GetHeapSize());
+            var size = Measure().Size;
+            var shouldCollect = core.OnPolled(size);
             if (shouldCollect)
                 Collect(core);
-            Thread.Sleep(core.GetPollInterval(GetHeapSize()));
+            Thread.Sleep(core.GetPollInterval(size));
         }
     }
 
-    private static void Collect(HeapGuardCore core)
+    private void Collect(HeapGuardCore core)
     {
         GC.Collect(generation: 1);
-        var needsFullCollection = core.OnYoungCollected(GetHeapSize(), GetCommittedBytes());
+        var (size, committedBytes) = Measure();
+        var needsFullCollection = core.OnYoungCollected(size, committedBytes);
         if (!needsFullCollection)
             return;
         GC.Collect(GC.MaxGeneration, GCCollectionMode.Aggressive, blocking: true, compacting: true);
-        core.OnFullyCollected(GetHeapSize());
+        core.OnFullyCollected(Measure().Size);
     }
 }

@@ -6,6 +6,7 @@ namespace Mosaik.Groups.Quotas.Protocol;
 /// <see cref="OutOfMemoryException"/> although a third of the heap is garbage. This is frequent with server GC.
 /// <para>The caller therefore polls the heap's size. Once the size is within a safety margin of the limit (30%, at most 384 MiB), the caller
 /// collects the young generations. If that frees too little, a full collection follows.</para>
+/// <para>The heap's size includes garbage and fragmentation. A background collection does not compact, so it only turns one into the other.</para>
 /// </remarks>
 internal sealed class HeapGuardCore(long heapLimit)
 {
@@ -17,10 +18,18 @@ internal sealed class HeapGuardCore(long heapLimit)
     // Requiring some growth between two collections prevents constant collecting when live objects fill the heap.
     private long MinGrowth => _margin / 4;
 
+    /// <summary>Returns whether a node with <paramref name="dataBytes"/> of replicated data must guard its heap.</summary>
+    /// <remarks>
+    /// Under sustained overwrites, the heap grows to about three times the data plus the replication buffers. Removed data stays on the heap
+    /// as garbage, so a running guard continues until the heap has shrunk.
+    /// </remarks>
+    public static bool IsNeeded(long heapLimit, long dataBytes, long heapSize, bool isRunning) =>
+        dataBytes > heapLimit / 8 || (isRunning && heapSize > heapLimit / 2);
+
     /// <summary>Returns a poll interval that is short enough that the process cannot fill the rest of the heap between two polls.</summary>
     public TimeSpan GetPollInterval(long heapSize) => TimeSpan.FromMilliseconds(Math.Clamp((heapLimit - heapSize) / MaxAllocatedBytesPerMs, 10, 1000));
 
-    /// <summary>Records the heap's size, including garbage, and returns whether the young generations must be collected.</summary>
+    /// <summary>Records the heap's size, and returns whether the young generations must be collected.</summary>
     public bool OnPolled(long heapSize)
     {
         // Growth is measured from the lowest size seen, because the runtime also collects on its own.
