@@ -43,6 +43,26 @@ public sealed class LogMemoryTests : IDisposable
     }
 
     [Fact]
+    public void Reading_a_short_log_allocates_no_buffer_for_the_preallocated_rest_of_its_segment()
+    {
+        var (disk, random, batch) = (_stored.NewDisk().Root, new SimulationRandom(1), new JournalBatch());
+        var log = new StoredLog(disk);
+        batch.Append(LogIndex.One, Term.One, "entry"u8.ToArray());
+        using (var empty = Open())
+            empty.Write(batch, Term.One, null, LogIndex.One);
+        using var files = Open();
+
+        var allocatedBefore = GC.GetAllocatedBytesForCurrentThread();
+        Assert.True(log.TryGet(LogIndex.One, out _));
+        log.ReleaseBuffers();
+        Assert.True(log.TryGet(LogIndex.One, out var entry));
+        Assert.InRange(GC.GetAllocatedBytesForCurrentThread() - allocatedBefore, 0, new SegmentSizes().MinBytes / 4);
+        Assert.Equal("entry"u8, entry.Bytes.Span);
+
+        JournalFiles Open() => JournalFiles.Open(disk, default, Incarnation.Random(random), random, log, out _);
+    }
+
+    [Fact]
     public void A_restart_compacts_the_log_while_it_replays_it() => _stored.Run(async () =>
     {
         _stored.Limits = new JournalLimits();

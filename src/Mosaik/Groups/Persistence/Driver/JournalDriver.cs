@@ -116,7 +116,7 @@ internal sealed class JournalDriver(GroupContext context, NodeDataDirectory data
         await jobs.WaitForAsync(_directoryReservation.Free).ConfigureAwait(false);
         try
         {
-            await jobs.RunAsync(() => _openResult = Open(settings, conversionSource, shouldConvert), opensGroup: true).ConfigureAwait(false);
+            await jobs.RunAsync(OpenOnDiskThread, opensGroup: true).ConfigureAwait(false);
         }
         catch (Exception error) when (error is IOException or UnauthorizedAccessException)
         {
@@ -143,6 +143,14 @@ internal sealed class JournalDriver(GroupContext context, NodeDataDirectory data
             settings.Incarnation = opened.Files.Incarnation;
         context.RestoreIncarnation(settings.Incarnation);
         return opened;
+
+        void OpenOnDiskThread()
+        {
+            _openResult = Open(settings, conversionSource, shouldConvert);
+
+            // Hundreds of opened groups can wait for their turn to replay, and their buffers together would exhaust the heap.
+            (_openResult?.Log as StoredLog)?.ReleaseBuffers();
+        }
     }
 
     /// <summary>Handles completed jobs, or tries to recover from a full disk. Called at the start of each step.</summary>

@@ -1,3 +1,4 @@
+using System.Buffers;
 using System.Runtime.InteropServices;
 using Mosaik.FileSystem;
 using Mosaik.Primitives;
@@ -25,16 +26,23 @@ internal sealed partial class JournalFiles
         SegmentSizes? sizes = null)
     {
         var files = new JournalFiles(disk, group, incarnation, random, sizes ?? new SegmentSizes());
+
+        // Most groups have only segments of the minimum size. Larger buffers are not pooled, because the pool would keep them alive.
+        var pooledBuffer = files._readBuffer = ArrayPool<byte>.Shared.Rent((int)files._sizes.MinBytes);
         try
         {
             restored = files.ReplayAndCleanUp(log);
-            files._readBuffer = [];
             return files;
         }
         catch
         {
             files.Dispose();
             throw;
+        }
+        finally
+        {
+            files._readBuffer = [];
+            ArrayPool<byte>.Shared.Return(pooledBuffer);
         }
     }
 

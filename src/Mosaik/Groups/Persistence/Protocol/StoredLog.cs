@@ -14,6 +14,8 @@ internal sealed class StoredLog(IDisk disk) : ILogStore
 
     private static readonly Comparer<Run> FirstIndexComparer = Comparer<Run>.Create(static (a, b) => a.FirstIndex.CompareTo(b.FirstIndex));
 
+    // Reading ahead stops at a file's last entry. The rest is preallocated space, for which each small group would allocate a full buffer.
+    private readonly Dictionary<string, long> _entriesEndByFile = new(StringComparer.Ordinal);
     private List<Run> _runs = [];
     private LogCursor _start; // the position before the first entry
     private byte[] _buffer = [];
@@ -37,6 +39,7 @@ internal sealed class StoredLog(IDisk disk) : ILogStore
         var range = _runs[^1].Range;
         var extendedRange = range with { Length = range.Length + encoded.Length, Checksum = UpdateChecksum(range.Checksum, encoded) };
         _runs[^1] = _runs[^1] with { Range = extendedRange };
+        _entriesEndByFile[file] = extendedRange.End;
     }
 
     public Term? TermAt(LogIndex index)
@@ -75,6 +78,13 @@ internal sealed class StoredLog(IDisk disk) : ILogStore
     {
         _start = Last = cursor;
         _runs = [];
+        _entriesEndByFile.Clear();
+        ReleaseBuffers();
+    }
+
+    /// <summary>Frees the cached file content. Later reads load it again.</summary>
+    public void ReleaseBuffers()
+    {
         _buffer = [];
         _bufferedRange = default;
         _cachedRun = default;
@@ -103,7 +113,7 @@ internal sealed class StoredLog(IDisk disk) : ILogStore
             // Align the read-ahead window, so that both forward and backward scans benefit from it.
             using var file = disk.OpenFile(range.FileName);
             var start = range.Offset / ReadAheadBytes * ReadAheadBytes;
-            var length = (int)(Math.Max(range.End, Math.Min(file.Length, start + ReadAheadBytes)) - start);
+            var length = (int)(Math.Max(range.End, Math.Min(_entriesEndByFile[range.FileName], start + ReadAheadBytes)) - start);
             if (_buffer.Length < length)
                 _buffer = GC.AllocateUninitializedArray<byte>(length);
             file.Read(start, _buffer.AsSpan(0, length));
