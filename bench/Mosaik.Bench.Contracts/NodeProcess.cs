@@ -7,7 +7,7 @@ namespace Mosaik.Bench.Contracts;
 /// <summary>A child process that runs one <see cref="INodeRole"/>, controlled through its standard input and output.</summary>
 public sealed partial class NodeProcess : INode
 {
-    private static readonly TimeSpan WaitTimeout = TimeSpan.FromSeconds(60);
+    private static readonly TimeSpan WaitTimeout = TimeSpan.FromMinutes(3);
     private readonly Process _process;
     private readonly NodeChannel _channel;
     private readonly int? _core;
