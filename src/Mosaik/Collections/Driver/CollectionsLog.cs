@@ -30,8 +30,9 @@ internal static partial class CollectionsLog
     public static partial void ReadTooEarly(ILogger logger, StoreId store);
 
     [LoggerMessage(EventId = 5004,
-        Message = "Collection {Store:N} is still offline, and no other node has it open so far. This is expected while a release that adds it is "
-        + "rolled out. Otherwise, other nodes may have opened it with different types or options: compare the group id in their log event 5000 with {Group}.", EventName = "Alone")]
+        Message = "Collection {Store:N} is still offline, and has not connected to another replica so far. This is expected while a release that adds "
+        + "it is rolled out, or while the hosts are overloaded. Otherwise, other nodes may have opened it with different types or options: compare the "
+        + "group id in their log event 5000 with {Group}.", EventName = "Alone")]
     public static partial void OfflineWithoutPeers(ILogger logger, LogLevel level, StoreId store, GroupId group);
 
     [LoggerMessage(5014, LogLevel.Warning,

@@ -32,7 +32,7 @@ internal static partial class NetworkLog
 
     [LoggerMessage(1007, LogLevel.Warning,
         "Shutdown took longer than {Timeout} and was aborted. Still running: {Unfinished}. Check whether one of the "
-        + "application's callbacks is blocking.")]
+        + "application's callbacks is blocking. A node with hundreds of collections may need a longer ShutdownTimeout.")]
     public static partial void LeaveTimedOut(ILogger logger, TimeSpan timeout, string unfinished);
 
     [LoggerMessage(1008, LogLevel.Error, "The handler for protocol {Protocol} failed while serving {Peer:N}")]

@@ -1,3 +1,4 @@
+using Microsoft.Extensions.Logging;
 using Mosaik.Groups;
 using Mosaik.Groups.Driver.Definitions;
 using LinesGroup = Mosaik.Groups.Group<string, Mosaik.Groups.Unit, string>;
@@ -100,12 +101,22 @@ public sealed class OverloadedStartTests : IDisposable
         async Task InterruptLinksAsync()
         {
             foreach (var host in hosts)
-                links.Partition([GroupWorld.HostOf(host.Node)], [.. hosts.Except([host]).Select(static other => GroupWorld.HostOf(other.Node))]);
+                _world.World.Partition([host.Node], hosts.Except([host]).Select(static other => other.Node));
             await _world.World.DelayAsync(3.5);
             links.Heal();
             await _world.World.DelayAsync(5);
             await UntilCompleteAsync(groups);
         }
+    });
+
+    [Fact]
+    public void Many_groups_that_lose_their_quorum_together_log_one_warning_per_second() => _world.Run(async () =>
+    {
+        var hosts = await _world.StartAsync(3);
+        await UntilCompleteAsync(Join(hosts, ManyGroups));
+        _world.World.Partition([hosts[0].Node], [hosts[1].Node, hosts[2].Node]);
+        await _world.World.DelayAsync(40);
+        Assert.InRange(hosts[0].Log.Lines.Count(static line => line is { Id: 4041, Level: LogLevel.Warning }), 1, 40);
     });
 
     [Fact]

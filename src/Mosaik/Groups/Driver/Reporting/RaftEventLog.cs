@@ -1,4 +1,5 @@
 using Microsoft.Extensions.Logging;
+using Mosaik.Groups.Driver.Definitions;
 using Mosaik.Groups.Persistence.Driver;
 using Mosaik.Groups.Protocol.Raft;
 using Mosaik.Primitives;
@@ -30,7 +31,7 @@ internal sealed class RaftEventLog(GroupContext context)
                 break;
             case RaftEvent.LeaderLost e:
                 GroupsLog.LeaderLost(logger, group, e.Leader, e.Term);
-                if (context.RequiresQuorum && !e.IsTransfer && context.NodeContext.Definitions.Pacing.StormBackoff.OnLeaderLost(group, context.Now))
+                if (context.RequiresQuorum && !e.IsTransfer && context.NodeContext.StormBackoff.OnLeaderLost(group))
                     GroupsLog.ElectionStorm(logger);
                 break;
             case RaftEvent.RivalLeader e:
@@ -53,9 +54,7 @@ internal sealed class RaftEventLog(GroupContext context)
                 GroupsLog.TooManyVoters(logger, group, e.Count, e.Limit);
                 break;
             case RaftEvent.NoQuorum e:
-                // Before the first leader, the group may just be waiting for the other replicas to start.
-                var level = _lastLeader is null ? context.NodeContext.WaitingLogLevel : LogLevel.Warning;
-                GroupsLog.NoQuorum(logger, level, group, e.PresentCount, e.QuorumSize);
+                GroupsLog.NoQuorum(logger, ChooseNoQuorumLevel(), group, e.PresentCount, e.QuorumSize);
                 break;
             case RaftEvent.WaitsForData:
                 StorageLog.WaitsForData(logger, context.NodeContext.WaitingLogLevel, group);
@@ -80,5 +79,16 @@ internal sealed class RaftEventLog(GroupContext context)
                 GroupsLog.VoterRemoved(logger, group, e.Member, e.Reason?.ToString() ?? "decided by the leader", e.Index, e.VoterCount);
                 break;
         }
+    }
+
+    private LogLevel ChooseNoQuorumLevel()
+    {
+        // Before the first leader, the group may just be waiting for the other replicas to start.
+        var node = context.NodeContext;
+        var level = _lastLeader is null ? node.WaitingLogLevel : LogLevel.Warning;
+
+        // All groups lose their quorum together, so a node with many groups reports only one of them per second and level.
+        var hasManyGroups = node.Definitions.Count > DefinitionRegistry.MaxUnbatchedGroups;
+        return hasManyGroups && !node.LogLimiter.ShouldLog($"{nameof(GroupsLog.NoQuorum)} {level}", out _) ? LogLevel.Debug : level;
     }
 }

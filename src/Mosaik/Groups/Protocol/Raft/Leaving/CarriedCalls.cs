@@ -53,7 +53,7 @@ internal sealed class CarriedCalls(RaftSettings settings, StepContext step, Pend
     /// </summary>
     public bool TryCarry(Term term)
     {
-        if (_handoverWithCalls is null && _latestHandover?.Term != term)
+        if (_handoverWithCalls is null && !IsTransferAnnounced(term))
             return false;
         pendingCalls.RedirectQueries(step.Effects); // queries are always safe to repeat
         if (_handoverWithCalls is null && pendingCalls.Count > 0)
