@@ -106,8 +106,11 @@ public abstract partial class CollectionReader : IAsyncDisposable, IDisposable
     /// <exception cref="CollectionClosedException">
     /// The collection was closed or has failed, or the node is shutting down.
     /// </exception>
-    public async ValueTask<Revision> CatchUpAsync(CancellationToken cancellationToken = default) =>
-        new((await CatchUpAndGetStateAsync(cancellationToken).ConfigureAwait(false)).Revision);
+    public async ValueTask<Revision> CatchUpAsync(CancellationToken cancellationToken = default)
+    {
+        await WaitUntilCurrentAsync(cancellationToken).ConfigureAwait(false);
+        return new(ReadCurrent(default(Unit), static (state, _) => state.Revision));
+    }
 
     /// <summary>Closes this handle. Other handles to the same collection stay open.</summary>
     /// <returns>
@@ -133,9 +136,9 @@ public abstract partial class CollectionReader : IAsyncDisposable, IDisposable
     /// <summary>Returns the value codec. Do not call it for a set, which has only keys.</summary>
     private protected ValueCodec<T> GetValueCodec<T>() => (ValueCodec<T>)Instance.Codec!; // a handle has the same value type as its instance
 
-    /// <summary>Waits for and returns a state that contains every write acknowledged before the call.</summary>
-    [AsyncMethodBuilder(typeof(PoolingAsyncValueTaskMethodBuilder<>))]
-    private protected async ValueTask<CollectionState> CatchUpAndGetStateAsync(CancellationToken cancellationToken)
+    /// <summary>Waits until the state contains every write acknowledged before the call.</summary>
+    [AsyncMethodBuilder(typeof(PoolingAsyncValueTaskMethodBuilder))]
+    private protected async ValueTask WaitUntilCurrentAsync(CancellationToken cancellationToken)
     {
         ThrowIfDisposed();
         cancellationToken.ThrowIfCancellationRequested();
@@ -143,8 +146,21 @@ public abstract partial class CollectionReader : IAsyncDisposable, IDisposable
         if (Instance.MigrationGate is { IsOpen: false } gate) // a migration is still filling the collection: queue a no-op to wait for it
             await gate.RunWhenOpenAsync(default(Unit), static () => default(ValueTask<Unit>), timeout, cancellationToken).ConfigureAwait(false);
         await Instance.ReadBarrier.WaitAsync(timeout, cancellationToken).ConfigureAwait(false);
-        return State;
     }
+
+    /// <summary>Reads the state for an async method, whose own stack frame must not reference the state.</summary>
+    /// <remarks>
+    /// The caller's continuation runs on top of that frame. If it then blocks, as <c>app.Run()</c> does, the frame would keep this version of
+    /// every item alive, and the collection would need twice its memory.
+    /// </remarks>
+    [MethodImpl(MethodImplOptions.NoInlining)]
+    private protected TResult ReadCurrent<TArgument, TResult>(TArgument argument, Func<CollectionState, TArgument, TResult> read) => read(State, argument);
+
+    private protected StoredItem? FindCurrent<TKey>(TKey key) =>
+        ReadCurrent(key, static (state, wanted) => StoredItemReader.TryFind(state.Items, wanted, out var item) ? item : null);
+
+    private protected StoredItem? FindCurrentAt(long index) =>
+        ReadCurrent(index, static (state, at) => at >= 0 && at < state.Items.Count ? state.Items[(int)at] : null);
 
     /// <summary>Encodes and submits a write before returning. The task completes when the write is committed.</summary>
     private protected ValueTask<Revision> SubmitAsync<TArguments>(

@@ -51,8 +51,8 @@ public class MapReader<TKey, TValue> : CollectionReader, IReadOnlyDictionary<TKe
     {
         if (key is null)
             throw new ArgumentNullException(nameof(key));
-        var state = await CatchUpAndGetStateAsync(cancellationToken).ConfigureAwait(false);
-        return StoredItemReader.TryFind(state.Items, key, out var item) ? new Optional<TValue>(Codec.Decode(item.GetPart(1), key)) : default; // part 1 is the value
+        await WaitUntilCurrentAsync(cancellationToken).ConfigureAwait(false);
+        return FindCurrent(key) is { } item ? new Optional<TValue>(Codec.Decode(item.GetPart(1), key)) : default; // part 1 is the value
     }
 
     /// <summary>

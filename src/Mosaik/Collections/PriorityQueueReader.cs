@@ -66,8 +66,8 @@ public class PriorityQueueReader<TPriority, TKey, TValue> : CollectionReader, IR
     {
         if (key is null)
             throw new ArgumentNullException(nameof(key));
-        var state = await CatchUpAndGetStateAsync(cancellationToken).ConfigureAwait(false);
-        return StoredItemReader.TryFind(state.Items, key, out var item)
+        await WaitUntilCurrentAsync(cancellationToken).ConfigureAwait(false);
+        return FindCurrent(key) is { } item
             ? new Optional<PriorityEntry<TPriority, TKey, TValue>>(new(DecodePriority(item), key, Codec.Decode(item.GetPart(2), key))) // part 2 is the value
             : default;
     }

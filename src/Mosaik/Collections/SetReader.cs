@@ -37,7 +37,8 @@ public class SetReader<T> : CollectionReader, IReadOnlySet<T>
     {
         if (item is null)
             throw new ArgumentNullException(nameof(item));
-        return GetSnapshot(await CatchUpAndGetStateAsync(cancellationToken).ConfigureAwait(false)).Contains(item);
+        await WaitUntilCurrentAsync(cancellationToken).ConfigureAwait(false);
+        return FindCurrent(item) is not null;
     }
 
     /// <inheritdoc/>

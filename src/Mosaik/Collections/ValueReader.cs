@@ -42,8 +42,8 @@ public abstract class ValueReader<T> : CollectionReader
     /// <inheritdoc cref="CollectionReader.CatchUpAsync" path="/remarks|/exception"/>
     public async ValueTask<Optional<T>> GetAsync(CancellationToken cancellationToken = default)
     {
-        var items = (await CatchUpAndGetStateAsync(cancellationToken).ConfigureAwait(false)).Items;
-        return items.Count > 0 ? new Optional<T>(Codec.Decode(items[0].GetPart(0))) : default;
+        await WaitUntilCurrentAsync(cancellationToken).ConfigureAwait(false);
+        return FindCurrentAt(0) is { } item ? new Optional<T>(Codec.Decode(item.GetPart(0))) : default;
     }
 
     /// <inheritdoc cref="MapReader{TKey, TValue}.WatchAsync"/>

@@ -60,8 +60,8 @@ public class VecReader<T> : CollectionReader, IReadOnlyList<T>
     /// <inheritdoc cref="CollectionReader.CatchUpAsync" path="/remarks|/exception"/>
     public async ValueTask<Optional<T>> GetAsync(long index, CancellationToken cancellationToken = default)
     {
-        var items = (await CatchUpAndGetStateAsync(cancellationToken).ConfigureAwait(false)).Items;
-        return index >= 0 && index < items.Count ? new Optional<T>(Codec.Decode(items[(int)index].GetPart(0), (int)index)) : default;
+        await WaitUntilCurrentAsync(cancellationToken).ConfigureAwait(false);
+        return FindCurrentAt(index) is { } item ? new Optional<T>(Codec.Decode(item.GetPart(0), (int)index)) : default;
     }
 
     /// <inheritdoc cref="MapReader{TKey, TValue}.WatchAsync"/>

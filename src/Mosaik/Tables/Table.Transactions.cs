@@ -1,3 +1,4 @@
+using System.Runtime.CompilerServices;
 using System.Runtime.ExceptionServices;
 using Mosaik.Tables.Driver;
 using Mosaik.Tables.Protocol;
@@ -38,6 +39,9 @@ public sealed partial class Table<TKey, TValue>
         // Whether the local state is known to contain all writes that were acknowledged before this call.
         var isCurrent = false;
         Proposal? rejectedProposal = null;
+
+        // The state that the last attempt has read. Only local functions access it, for the reason given at ReadCurrent.
+        TableState? state = null;
         try
         {
             for (var conflictCount = 0u; ; conflictCount++)
@@ -46,13 +50,13 @@ public sealed partial class Table<TKey, TValue>
                 if (!Instance.Group.IsOnline || Instance.IsMigrating)
                     await EnsureCurrentAsync().ConfigureAwait(false);
                 var historyDiscarded = _driver.HistoryDiscarded; // canceled if the table's log is replaced, which invalidates the reads
-                var (state, proposal, error) = RunAttempt(transaction, conflictCount);
+                var (proposal, error) = Attempt(conflictCount);
                 if (proposal.Writes.Length == 0 && !isCurrent)
                 {
                     // A read-only transaction usually skips the log, which would validate its reads. It must therefore read current data.
                     await EnsureCurrentAsync().ConfigureAwait(false);
-                    if (Instance.State.Revision != state.Revision || historyDiscarded.IsCancellationRequested)
-                        (state, proposal, error) = RunAttempt(transaction, conflictCount);
+                    if (HasStateChanged() || historyDiscarded.IsCancellationRequested)
+                        (proposal, error) = Attempt(conflictCount);
                 }
 
                 // 2. Commit, unless other transactions are queued on a written key, or one with more conflicts needs that key.
@@ -62,16 +66,7 @@ public sealed partial class Table<TKey, TValue>
                     var hasJobs = proposal.HasJobs();
                     if (hasJobs) // the group must enable the outbox feature before its first use
                         await _driver.Writer.ActivateOutboxAsync(cancellationToken).ConfigureAwait(false);
-                    ulong? outcome = NothingChanged; // the committed revision, or null after a conflict
-                    if (NeedsLogEntry(state, proposal, rejectedProposal))
-                    {
-                        var commit = waiter is null
-                            ? CommitAsync(proposal, chain: null, GetRemainingTime(), historyDiscarded, cancellationToken)
-                            : CommitQueuedAsync(waiter, state, proposal, GetRemainingTime(), historyDiscarded, cancellationToken);
-                        outcome = await commit.ConfigureAwait(false);
-                    }
-
-                    if (outcome is { } revision)
+                    if (await CommitAttemptAsync(proposal, historyDiscarded).ConfigureAwait(false) is { } revision)
                     {
                         error?.Throw(); // the reads were valid, so stale data did not cause the function's exception
                         if (hasJobs)
@@ -103,8 +98,31 @@ public sealed partial class Table<TKey, TValue>
         }
         finally
         {
+            state = null;
             if (waiter is not null)
                 _driver.Contention.LeaveQueue(waiter);
+        }
+
+        [MethodImpl(MethodImplOptions.NoInlining)]
+        (Proposal, ExceptionDispatchInfo?) Attempt(uint conflictCount)
+        {
+            (state, var proposal, var error) = RunAttempt(transaction, conflictCount);
+            return (proposal, error);
+        }
+
+        [MethodImpl(MethodImplOptions.NoInlining)]
+        bool HasStateChanged() => Instance.State.Revision != state?.Revision;
+
+        // Returns the committed revision, or null after a conflict.
+        [MethodImpl(MethodImplOptions.NoInlining)]
+        ValueTask<ulong?> CommitAttemptAsync(Proposal proposal, CancellationToken historyDiscarded)
+        {
+            var readState = state!; // an attempt precedes each commit
+            if (!NeedsLogEntry(readState, proposal, rejectedProposal))
+                return new(NothingChanged);
+            return waiter is null
+                ? CommitAsync(proposal, chain: null, GetRemainingTime(), historyDiscarded, cancellationToken)
+                : CommitQueuedAsync(waiter, readState, proposal, GetRemainingTime(), historyDiscarded, cancellationToken);
         }
 
         TimeSpan GetRemainingTime() => new(Math.Max(0, (deadline - _context.Now).Ticks));

@@ -85,7 +85,8 @@ public sealed partial class Table<TKey, TValue> : CollectionReader, IReadOnlyCol
     public async ValueTask<TableRow<TKey, TValue>?> GetAsync(TKey key, CancellationToken cancellationToken = default)
     {
         var sortKey = Codec.EncodeSortKey(key);
-        var item = (await CatchUpAndGetStateAsync(cancellationToken).ConfigureAwait(false)).Items.Find(sortKey);
+        await WaitUntilCurrentAsync(cancellationToken).ConfigureAwait(false);
+        var item = ReadCurrent(sortKey, static (state, wanted) => state.Items.Find(wanted));
         if (item is null)
             return null;
         if (item.IsOverdue(QuorumTimeMs)) // the row looks expired, but the leader's clock decides, which takes a transaction
@@ -158,8 +159,9 @@ public sealed partial class Table<TKey, TValue> : CollectionReader, IReadOnlyCol
         // Unknown fields are copied from the expected row. The caller may have read that row on another node, so catch up first if
         // necessary.
         var sortKey = Codec.EncodeSortKey(key);
-        var state = expected > Revision ? await CatchUpAndGetStateAsync(cancellationToken).ConfigureAwait(false) : Instance.State;
-        var originalRow = state.Items.Find(sortKey) is { } row && row.Revision == expected.Value ? row : null;
+        if (expected > Revision)
+            await WaitUntilCurrentAsync(cancellationToken).ConfigureAwait(false);
+        var originalRow = Instance.State.Items.Find(sortKey) is { } row && row.Revision == expected.Value ? row : null;
         var write = Codec.EncodeSet(sortKey, key, value, lifetime, originalRow);
         var revision = await WriteAsync(write, expected, cancellationToken).ConfigureAwait(false);
         return revision is null ? null : new Revision(revision.Value);

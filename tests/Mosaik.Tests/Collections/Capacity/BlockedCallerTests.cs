@@ -1,0 +1,67 @@
+using System.Runtime.CompilerServices;
+using Mosaik.Collections;
+using Mosaik.Testing;
+
+namespace Mosaik.Tests.Collections.Capacity;
+
+/// <summary>
+/// An application may block after a call, as in <c>await table.GetAsync(1); app.Run();</c>. The library's frames then stay on its stack, and
+/// must not keep the old version of the collection alive.
+/// </summary>
+public sealed class BlockedCallerTests : IAsyncDisposable
+{
+    private readonly LoopbackNodes _nodes = new();
+
+    public ValueTask DisposeAsync() => _nodes.DisposeAsync();
+
+    [Theory]
+    [InlineData("catch up")]
+    [InlineData("get")]
+    [InlineData("set")]
+    [InlineData("read-only transaction")]
+    [InlineData("transaction")]
+    public async Task A_table_call_does_not_retain_the_state(string call)
+    {
+        await using var table = (await _nodes.StartAsync()).Collections.Table<int, int>("table");
+        await AssertReleasedAsync(table, value => table.SetAsync(1, value).AsTask(), () => call switch
+        {
+            "catch up" => table.CatchUpAsync().AsTask(),
+            "get" => table.GetAsync(1).AsTask(),
+            "set" => table.SetAsync(2, 2).AsTask(),
+            "read-only transaction" => table.TransactAsync(static transaction => transaction.Find(1)).AsTask(),
+            _ => table.TransactAsync(static transaction => transaction.Set(2, 2)).AsTask(),
+        });
+    }
+
+    [Fact]
+    public async Task A_map_read_does_not_retain_the_state()
+    {
+        await using var map = (await _nodes.StartAsync()).Collections.Map<int, int>("map");
+        await AssertReleasedAsync(map, value => map.SetAsync(1, value).AsTask(), () => map.GetAsync(1).AsTask());
+    }
+
+    private static async Task AssertReleasedAsync(CollectionReader collection, Func<int, Task> write, Func<Task> call)
+    {
+        await collection.When.Online();
+        await write(0);
+
+        // A call that happens to complete synchronously leaves no frame behind, so the check is repeated.
+        for (var value = 1; value <= 3; value++)
+        {
+            var oldState = GetWeakState(collection);
+            await call().ConfigureAwait(false);
+            var overwrite = write(value);
+            Assert.True(SpinWait.SpinUntil(() => overwrite.IsCompleted && IsCollected(oldState), BusyMachine.Timeout), "The old state is still alive.");
+            await overwrite;
+        }
+    }
+
+    [MethodImpl(MethodImplOptions.NoInlining)]
+    private static WeakReference GetWeakState(CollectionReader collection) => new(collection.State);
+
+    private static bool IsCollected(WeakReference reference)
+    {
+        GC.Collect();
+        return !reference.IsAlive;
+    }
+}
