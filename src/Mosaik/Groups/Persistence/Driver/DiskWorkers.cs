@@ -1,3 +1,4 @@
+using Mosaik.Groups.Persistence.Protocol;
 using Mosaik.Waiting;
 
 namespace Mosaik.Groups.Persistence.Driver;
@@ -14,7 +15,8 @@ internal sealed class DiskWorkers(TaskScheduler scheduler, Func<Task>? latency)
     private const int MaxThreads = 16;
 
     // Limits concurrent jobs that open or create a group, which takes several fsyncs. This keeps threads free for running groups.
-    private const int MaxConcurrentOpens = 4;
+    // Each job also reads a whole log segment into memory, and together they may use a quarter of the heap.
+    private static readonly long MaxConcurrentOpens = Math.Clamp(GC.GetGCMemoryInfo().TotalAvailableMemoryBytes / 4 / new SegmentSizes().MaxBytes, 1, 4);
     private static readonly TimeSpan IdleTimeout = TimeSpan.FromSeconds(10);
 
     // This queue is also the lock object, and the monitor on which idle threads wait.
