@@ -132,7 +132,7 @@ internal sealed partial class GroupContext(GroupsContext node, GroupKey key, Gro
     /// The time to add to the election timeout while the node creates many groups or recovers from an election storm. Heartbeats are late
     /// in these periods, and further elections would add to the overload.
     /// </summary>
-    public TimeSpan TimeoutExtension => Loop.Burst is { IsActive: true } || (NodeContext.StormBackoff.IsActive && RequiresQuorum)
+    public TimeSpan TimeoutExtension => Loop.Burst is { IsActive: true } || (NodeContext.Definitions.Pacing.StormBackoff.IsActive && RequiresQuorum)
         ? TimeSpan.FromSeconds(5)
         : TimeSpan.Zero;
 

@@ -65,9 +65,6 @@ internal sealed class GroupsContext(NetworkDiscovery discovery, ILogger logger) 
     /// <summary>The open groups, and the groups that peers announce.</summary>
     public DefinitionRegistry Definitions { get; } = new(discovery, discovery.Driver.TimeProvider);
 
-    /// <summary>Lets the groups recover from an overload, for example when all of them restart at once.</summary>
-    public ElectionStormBackoff StormBackoff { get; } = new(discovery.Driver.TimeProvider);
-
     /// <summary>The peer entries that one group has already sent, so that others need not repeat them.</summary>
     public SentPeerEntries SentEntries { get; } = new();
 

@@ -24,6 +24,9 @@ internal sealed class StartupPacing(PeerId localId, TimeProvider time)
     /// <summary>Limits the concurrent handshakes with each peer.</summary>
     public AdmissionQueue Dials { get; } = new(peer => localId < peer ? MaxConcurrentStarts : MaxDialsFromLargerId);
 
+    /// <summary>Lets groups that already exist recover from an overload, for example when all of them restart at once.</summary>
+    public ElectionStormBackoff StormBackoff { get; } = new(time);
+
     /// <summary>The latest burst, or null. While it is active, new groups use a longer election timeout.</summary>
     public StartupBurst? Burst { get; private set; }
 

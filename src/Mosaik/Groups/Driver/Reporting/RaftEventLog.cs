@@ -31,7 +31,7 @@ internal sealed class RaftEventLog(GroupContext context)
                 break;
             case RaftEvent.LeaderLost e:
                 GroupsLog.LeaderLost(logger, group, e.Leader, e.Term);
-                if (context.RequiresQuorum && !e.IsTransfer && context.NodeContext.StormBackoff.OnLeaderLost(group))
+                if (context.RequiresQuorum && !e.IsTransfer && context.NodeContext.Definitions.Pacing.StormBackoff.OnLeaderLost(group))
                     GroupsLog.ElectionStorm(logger);
                 break;
             case RaftEvent.RivalLeader e:

@@ -1,7 +1,7 @@
 using Mosaik.Groups.Protocol.Raft.Voting;
 using Mosaik.Primitives;
 
-namespace Mosaik.Groups.Driver;
+namespace Mosaik.Groups.Driver.Definitions;
 
 /// <summary>Decides for how long a node extends its election timeouts after an election storm. This class is thread-safe.</summary>
 internal sealed class ElectionStormBackoff(TimeProvider time)
