@@ -34,10 +34,10 @@ public sealed class CollectionWhen
     /// <returns>The condition.</returns>
     public CollectionCondition Updated()
     {
-        // Compare references instead of revisions, because the state that is installed after a partition heals can have the same revision
+        // Compare identities instead of revisions, because the state that is installed after a partition heals can have the same revision
         // as the old state. The condition is re-evaluated on each status update, and a new state is always published before that update.
-        var initialState = _instance.PublishedState;
-        return CreateCondition(_ => !ReferenceEquals(_instance.PublishedState, initialState) && !_instance.IsMigrating);
+        var initialIdentity = _instance.PublishedState.Identity;
+        return CreateCondition(_ => !ReferenceEquals(_instance.PublishedState.Identity, initialIdentity) && !_instance.IsMigrating);
     }
 
     /// <summary>

@@ -161,10 +161,13 @@ public sealed partial class Table<TKey, TValue> : CollectionReader, IReadOnlyCol
         var sortKey = Codec.EncodeSortKey(key);
         if (expected > Revision)
             await WaitUntilCurrentAsync(cancellationToken).ConfigureAwait(false);
-        var originalRow = Instance.State.Items.Find(sortKey) is { } row && row.Revision == expected.Value ? row : null;
-        var write = Codec.EncodeSet(sortKey, key, value, lifetime, originalRow);
+        var write = Codec.EncodeSet(sortKey, key, value, lifetime, FindOriginalRow(Instance, sortKey, expected));
         var revision = await WriteAsync(write, expected, cancellationToken).ConfigureAwait(false);
         return revision is null ? null : new Revision(revision.Value);
+
+        [MethodImpl(MethodImplOptions.NoInlining)] // for the reason given at ReadCurrent
+        static TableItem? FindOriginalRow(CollectionInstance instance, byte[] sortKey, Revision expected) =>
+            instance.State.Items.Find(sortKey) is { } row && row.Revision == expected.Value ? row : null;
     }
 
     /// <summary>Removes a row.</summary>

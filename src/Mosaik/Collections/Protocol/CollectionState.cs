@@ -25,6 +25,9 @@ internal class CollectionState(ulong revision, Tree<StoredItem> items, Tree<Stor
     /// <summary>For a priority queue, the same items in ascending priority order.</summary>
     public Tree<StoredItem> ByPriority => byPriority;
 
+    /// <summary>An object that identifies this state without keeping its items alive.</summary>
+    public object Identity { get; } = new();
+
     /// <summary>
     /// Whether both states reference the same tree of items. This is the case if only no-op log entries, such as snapshot requests, lie
     /// between them.

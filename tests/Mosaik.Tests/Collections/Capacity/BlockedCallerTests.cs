@@ -1,5 +1,6 @@
 using System.Runtime.CompilerServices;
 using Mosaik.Collections;
+using Mosaik.Groups;
 using Mosaik.Testing;
 
 namespace Mosaik.Tests.Collections.Capacity;
@@ -8,8 +9,12 @@ namespace Mosaik.Tests.Collections.Capacity;
 /// An application may block after a call, as in <c>await table.GetAsync(1); app.Run();</c>. The library's frames then stay on its stack, and
 /// must not keep the old version of the collection alive.
 /// </summary>
+[Collection(nameof(BlockedCallerTests))]
+[CollectionDefinition(nameof(BlockedCallerTests), DisableParallelization = true)] // forced garbage collections would pause other tests
 public sealed class BlockedCallerTests : IAsyncDisposable
 {
+    private static readonly CollectionOptions Options = new() { Safety = Safety.Majority(1) };
+
     private readonly LoopbackNodes _nodes = new();
 
     public ValueTask DisposeAsync() => _nodes.DisposeAsync();
@@ -22,7 +27,7 @@ public sealed class BlockedCallerTests : IAsyncDisposable
     [InlineData("transaction")]
     public async Task A_table_call_does_not_retain_the_state(string call)
     {
-        await using var table = (await _nodes.StartAsync()).Collections.Table<int, int>("table");
+        await using var table = (await _nodes.StartAsync()).Collections.Table<int, int>("table", Options);
         await AssertReleasedAsync(table, value => table.SetAsync(1, value).AsTask(), () => call switch
         {
             "catch up" => table.CatchUpAsync().AsTask(),
@@ -36,8 +41,21 @@ public sealed class BlockedCallerTests : IAsyncDisposable
     [Fact]
     public async Task A_map_read_does_not_retain_the_state()
     {
-        await using var map = (await _nodes.StartAsync()).Collections.Map<int, int>("map");
+        await using var map = (await _nodes.StartAsync()).Collections.Map<int, int>("map", Options);
         await AssertReleasedAsync(map, value => map.SetAsync(1, value).AsTask(), () => map.GetAsync(1).AsTask());
+    }
+
+    [Fact]
+    public async Task A_condition_does_not_retain_the_state()
+    {
+        await using var map = (await _nodes.StartAsync()).Collections.Map<int, int>("map", Options);
+        List<CollectionCondition> conditions = [];
+        await AssertReleasedAsync(map, value => map.SetAsync(1, value).AsTask(), () =>
+        {
+            conditions.Add(map.When.Updated());
+            return Task.CompletedTask;
+        });
+        Assert.All(conditions, static condition => Assert.True(condition.IsMet));
     }
 
     private static async Task AssertReleasedAsync(CollectionReader collection, Func<int, Task> write, Func<Task> call)
@@ -51,8 +69,9 @@ public sealed class BlockedCallerTests : IAsyncDisposable
             var oldState = GetWeakState(collection);
             await call().ConfigureAwait(false);
             var overwrite = write(value);
-            Assert.True(SpinWait.SpinUntil(() => overwrite.IsCompleted && IsCollected(oldState), BusyMachine.Timeout), "The old state is still alive.");
-            await overwrite;
+            Assert.True(SpinWait.SpinUntil(() => overwrite.IsCompleted, BusyMachine.Timeout), "The write has not completed.");
+            await overwrite; // does not yield, so the call's frames remain
+            Assert.True(SpinWait.SpinUntil(() => IsCollected(oldState), BusyMachine.Timeout), "The old state is still alive.");
         }
     }
 

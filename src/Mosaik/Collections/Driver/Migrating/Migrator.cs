@@ -267,6 +267,7 @@ internal sealed class Migrator : IAsyncDisposable
         switch (step)
         {
             case MigrationStep.Open:
+                _lastConversion = null; // it would keep an old version of the source alive
                 Gate.Open();
                 _readiness.Step = step;
 
