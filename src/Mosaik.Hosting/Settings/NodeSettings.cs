@@ -74,7 +74,7 @@ internal sealed class NodeSettings(SettingsSection section)
     public TimeSpan? BackupRetention { get; } = section.GetValue(nameof(BackupRetention), static text => (TimeSpan?)DurationText.Parse(text), null);
 
     /// <summary>
-    /// The memory use at which writes that add data are refused: <c>50%</c>, <c>512MiB</c> or <c>off</c>. Default: 62% of the heap limit.
+    /// The memory use at which writes that add data are refused: <c>50%</c>, <c>512MiB</c> or <c>off</c>. Default: up to 62% of the heap limit.
     /// </summary>
     public string? MemoryQuota { get; } = section.GetValue<string?>(nameof(MemoryQuota), ReadQuota, null);
 
