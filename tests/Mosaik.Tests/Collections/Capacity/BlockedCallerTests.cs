@@ -1,7 +1,6 @@
 using System.Runtime.CompilerServices;
 using Mosaik.Collections;
 using Mosaik.Groups;
-using Mosaik.Testing;
 
 namespace Mosaik.Tests.Collections.Capacity;
 

@@ -54,7 +54,8 @@ internal sealed class RaftEventLog(GroupContext context)
                 GroupsLog.TooManyVoters(logger, group, e.Count, e.Limit);
                 break;
             case RaftEvent.NoQuorum e:
-                GroupsLog.NoQuorum(logger, ChooseNoQuorumLevel(), group, e.PresentCount, e.QuorumSize);
+                var level = ChooseNoQuorumLevel();
+                GroupsLog.NoQuorum(logger, level, group, e.PresentCount, e.QuorumSize);
                 break;
             case RaftEvent.WaitsForData:
                 StorageLog.WaitsForData(logger, context.NodeContext.WaitingLogLevel, group);
