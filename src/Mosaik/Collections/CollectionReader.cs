@@ -202,6 +202,21 @@ public abstract partial class CollectionReader : IAsyncDisposable, IDisposable
         Func<IReadOnlyList<T>, ValueCodec<TValue>, byte[]> encode, ValueCodec<TValue> codec, IEnumerable<T> items, CancellationToken cancellationToken) =>
         SubmitManyAsync(list => encode(list, codec), items, cancellationToken);
 
+    private protected IAsyncEnumerable<T> WatchUpdatesAsync<T>(Func<CollectionState?, CollectionState, T> createUpdate, CancellationToken cancellationToken)
+    {
+        return ReleaseStackOnExit(EnumerateAsync(cancellationToken));
+
+        async IAsyncEnumerable<T> EnumerateAsync([EnumeratorCancellation] CancellationToken token)
+        {
+            await foreach (var (before, after) in WatchStatesAsync(token).ConfigureAwait(false))
+                yield return createUpdate(before, after);
+        }
+    }
+
+    // The wrapper resumes its caller on the thread pool, which would take a simulation off its scheduler.
+    private protected IAsyncEnumerable<T> ReleaseStackOnExit<T>(IAsyncEnumerable<T> watch) =>
+        _handle.Collections.Context.Scheduler == TaskScheduler.Default ? new StackReleasingWatch<T>(watch) : watch;
+
     /// <summary>Yields the current state, and then the latest state after each change, paired with the previously yielded state.</summary>
     private protected async IAsyncEnumerable<(CollectionState? Before, CollectionState After)> WatchStatesAsync(
         [EnumeratorCancellation] CancellationToken cancellationToken)

@@ -1,6 +1,5 @@
 using System.Collections;
 using System.Diagnostics.CodeAnalysis;
-using System.Runtime.CompilerServices;
 using Mosaik.Codecs.Protocol;
 using Mosaik.Collections.Driver;
 using Mosaik.Collections.Protocol;
@@ -61,15 +60,8 @@ public class MapReader<TKey, TValue> : CollectionReader, IReadOnlyDictionary<TKe
     /// </summary>
     /// <param name="cancellationToken">Cancels the enumeration.</param>
     /// <returns>The updates. The enumeration throws when the collection is closed.</returns>
-    public async IAsyncEnumerable<MapUpdate<TKey, TValue>> WatchAsync(
-        [EnumeratorCancellation] CancellationToken cancellationToken = default)
-    {
-        await foreach (var (before, after) in WatchStatesAsync(cancellationToken).ConfigureAwait(false))
-        {
-            yield return new MapUpdate<TKey, TValue>(
-                before is null ? null : GetSnapshot(before), GetSnapshot(after));
-        }
-    }
+    public IAsyncEnumerable<MapUpdate<TKey, TValue>> WatchAsync(CancellationToken cancellationToken = default) =>
+        WatchUpdatesAsync<MapUpdate<TKey, TValue>>((before, after) => new(before is null ? null : GetSnapshot(before), GetSnapshot(after)), cancellationToken);
 
     /// <summary>
     /// Reports the merges that follow network partitions, from this call on. When a partition heals, one side's history is kept and the

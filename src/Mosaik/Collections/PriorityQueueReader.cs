@@ -1,6 +1,5 @@
 using System.Collections;
 using System.Diagnostics.CodeAnalysis;
-using System.Runtime.CompilerServices;
 using Mosaik.Codecs.Protocol;
 using Mosaik.Collections.Driver;
 using Mosaik.Collections.Protocol;
@@ -96,16 +95,9 @@ public class PriorityQueueReader<TPriority, TKey, TValue> : CollectionReader, IR
     public IEnumerable<PriorityEntry<TPriority, TKey, TValue>> Descending() => Snapshot().Descending();
 
     /// <inheritdoc cref="MapReader{TKey, TValue}.WatchAsync"/>
-    public async IAsyncEnumerable<PriorityQueueUpdate<TPriority, TKey, TValue>> WatchAsync(
-        [EnumeratorCancellation] CancellationToken cancellationToken = default)
-    {
-        await foreach (var (before, after) in WatchStatesAsync(cancellationToken).ConfigureAwait(false))
-        {
-            yield return new PriorityQueueUpdate<TPriority, TKey, TValue>(
-                before is null ? null : GetSnapshot(before),
-                GetSnapshot(after));
-        }
-    }
+    public IAsyncEnumerable<PriorityQueueUpdate<TPriority, TKey, TValue>> WatchAsync(CancellationToken cancellationToken = default) =>
+        WatchUpdatesAsync<PriorityQueueUpdate<TPriority, TKey, TValue>>(
+            (before, after) => new(before is null ? null : GetSnapshot(before), GetSnapshot(after)), cancellationToken);
 
     /// <inheritdoc cref="MapReader{TKey, TValue}.DivergencesAsync"/>
     public IAsyncEnumerable<PriorityQueueDivergence<TPriority, TKey, TValue>> DivergencesAsync(CancellationToken cancellationToken = default) =>

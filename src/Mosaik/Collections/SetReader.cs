@@ -1,5 +1,4 @@
 using System.Collections;
-using System.Runtime.CompilerServices;
 using Mosaik.Collections.Driver;
 using Mosaik.Collections.Protocol;
 
@@ -60,11 +59,8 @@ public class SetReader<T> : CollectionReader, IReadOnlySet<T>
     public bool SetEquals(IEnumerable<T> other) => Snapshot().SetEquals(other);
 
     /// <inheritdoc cref="MapReader{TKey, TValue}.WatchAsync"/>
-    public async IAsyncEnumerable<SetUpdate<T>> WatchAsync([EnumeratorCancellation] CancellationToken cancellationToken = default)
-    {
-        await foreach (var (before, after) in WatchStatesAsync(cancellationToken).ConfigureAwait(false))
-            yield return new SetUpdate<T>(before is null ? null : GetSnapshot(before), GetSnapshot(after));
-    }
+    public IAsyncEnumerable<SetUpdate<T>> WatchAsync(CancellationToken cancellationToken = default) =>
+        WatchUpdatesAsync<SetUpdate<T>>((before, after) => new(before is null ? null : GetSnapshot(before), GetSnapshot(after)), cancellationToken);
 
     /// <inheritdoc cref="MapReader{TKey, TValue}.DivergencesAsync"/>
     public IAsyncEnumerable<CollectionDivergence> DivergencesAsync(CancellationToken cancellationToken = default) =>

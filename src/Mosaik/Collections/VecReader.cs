@@ -1,6 +1,5 @@
 using System.Collections;
 using System.Diagnostics.CodeAnalysis;
-using System.Runtime.CompilerServices;
 using Mosaik.Codecs.Protocol;
 using Mosaik.Collections.Driver;
 using Mosaik.Collections.Protocol;
@@ -65,13 +64,8 @@ public class VecReader<T> : CollectionReader, IReadOnlyList<T>
     }
 
     /// <inheritdoc cref="MapReader{TKey, TValue}.WatchAsync"/>
-    public async IAsyncEnumerable<VecUpdate<T>> WatchAsync([EnumeratorCancellation] CancellationToken cancellationToken = default)
-    {
-        await foreach (var (before, after) in WatchStatesAsync(cancellationToken).ConfigureAwait(false))
-        {
-            yield return new VecUpdate<T>(before is null ? null : GetSnapshot(before), GetSnapshot(after));
-        }
-    }
+    public IAsyncEnumerable<VecUpdate<T>> WatchAsync(CancellationToken cancellationToken = default) =>
+        WatchUpdatesAsync<VecUpdate<T>>((before, after) => new(before is null ? null : GetSnapshot(before), GetSnapshot(after)), cancellationToken);
 
     /// <inheritdoc cref="MapReader{TKey, TValue}.DivergencesAsync"/>
     public IAsyncEnumerable<VecDivergence<T>> DivergencesAsync(CancellationToken cancellationToken = default) =>

@@ -226,8 +226,11 @@ public sealed partial class Table<TKey, TValue> : CollectionReader, IReadOnlyCol
     /// <param name="cancellationToken">Stops the feed.</param>
     /// <returns>The changes. During an outage, the feed waits instead of failing.</returns>
     /// <exception cref="CollectionClosedException">The table was closed or has failed, or the node is shutting down.</exception>
-    public async IAsyncEnumerable<TableChange<TKey, TValue>> WatchAsync(
-        TableCheckpoint after = default, [EnumeratorCancellation] CancellationToken cancellationToken = default)
+    public IAsyncEnumerable<TableChange<TKey, TValue>> WatchAsync(TableCheckpoint after = default, CancellationToken cancellationToken = default) =>
+        ReleaseStackOnExit(EnumerateChangesAsync(after, cancellationToken));
+
+    private async IAsyncEnumerable<TableChange<TKey, TValue>> EnumerateChangesAsync(
+        TableCheckpoint after, [EnumeratorCancellation] CancellationToken cancellationToken)
     {
         ThrowIfDisposed();
 

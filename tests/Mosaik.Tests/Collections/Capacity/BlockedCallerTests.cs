@@ -24,6 +24,7 @@ public sealed class BlockedCallerTests : IAsyncDisposable
     [InlineData("set")]
     [InlineData("read-only transaction")]
     [InlineData("transaction")]
+    [InlineData("watch")]
     public async Task A_table_call_does_not_retain_the_state(string call)
     {
         await using var table = (await _nodes.StartAsync()).Collections.Table<int, int>("table", Options);
@@ -31,6 +32,7 @@ public sealed class BlockedCallerTests : IAsyncDisposable
         {
             "catch up" => table.CatchUpAsync().AsTask(),
             "get" => table.GetAsync(1).AsTask(),
+            "watch" => table.WatchAsync().AnyAsync().AsTask(),
             "set" => table.SetAsync(2, 2).AsTask(),
             "read-only transaction" => table.TransactAsync(static transaction => transaction.Find(1)).AsTask(),
             _ => table.TransactAsync(static transaction => transaction.Set(2, 2)).AsTask(),
@@ -42,6 +44,23 @@ public sealed class BlockedCallerTests : IAsyncDisposable
     {
         await using var map = (await _nodes.StartAsync()).Collections.Map<int, int>("map", Options);
         await AssertReleasedAsync(map, value => map.SetAsync(1, value).AsTask(), () => map.GetAsync(1).AsTask());
+    }
+
+    [Fact]
+    public async Task A_map_watch_that_was_left_does_not_retain_the_state()
+    {
+        await using var map = (await _nodes.StartAsync()).Collections.Map<int, int>("map", Options);
+        var key = 1;
+        await AssertReleasedAsync(map, value => map.SetAsync(1, value).AsTask(), async () =>
+        {
+            Task? write = null;
+            await foreach (var _ in map.WatchAsync().ConfigureAwait(false))
+            {
+                if (write is not null)
+                    break;
+                write = map.SetAsync(++key, 0).AsTask();
+            }
+        });
     }
 
     [Fact]
