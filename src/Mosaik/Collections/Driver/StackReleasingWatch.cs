@@ -1,4 +1,5 @@
 using System.Threading.Tasks.Sources;
+using Mosaik.Waiting;
 
 namespace Mosaik.Collections.Driver;
 
@@ -13,14 +14,27 @@ internal sealed class StackReleasingWatch<T>(IAsyncEnumerable<T> watch) : IAsync
 
     private sealed class Enumerator(IAsyncEnumerator<T> inner) : IAsyncEnumerator<T>
     {
+        private bool _hasWaited;
+
         public T Current => inner.Current;
 
-        public ValueTask<bool> MoveNextAsync() => inner.MoveNextAsync();
+        // The watch resumes its caller inline only after a wait, on a pool thread without a context. In any other case a yield is needless, and
+        // could deadlock a caller that blocks on the result. The node's own work must not depend on the thread pool.
+        private bool MustYield =>
+            _hasWaited && Thread.CurrentThread.IsThreadPoolThread && !NodeWork.IsCurrent
+            && SynchronizationContext.Current is null && TaskScheduler.Current == TaskScheduler.Default;
+
+        public ValueTask<bool> MoveNextAsync()
+        {
+            var next = inner.MoveNextAsync();
+            _hasWaited |= !next.IsCompleted;
+            return next;
+        }
 
         public ValueTask DisposeAsync()
         {
             var disposal = inner.DisposeAsync();
-            if (!disposal.IsCompletedSuccessfully)
+            if (!MustYield || !disposal.IsCompletedSuccessfully)
                 return disposal;
             disposal.GetAwaiter().GetResult();
             return new(new YieldSource(), token: 0);
@@ -28,7 +42,7 @@ internal sealed class StackReleasingWatch<T>(IAsyncEnumerable<T> watch) : IAsync
     }
 
     /// <summary>
-    /// A completed operation that reports itself as pending once, so that an await always yields and a blocking caller never waits.
+    /// A completed operation that reports itself as pending once, so that an await always yields.
     /// An async method that yields would not suffice, because it can complete before its caller awaits it.
     /// </summary>
     private sealed class YieldSource : IValueTaskSource

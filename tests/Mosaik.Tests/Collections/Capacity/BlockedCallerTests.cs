@@ -64,6 +64,33 @@ public sealed class BlockedCallerTests : IAsyncDisposable
     }
 
     [Fact]
+    public async Task Leaving_a_watch_that_has_not_waited_needs_no_other_thread()
+    {
+        await using var map = (await _nodes.StartAsync()).Collections.Map<int, int>("map", Options);
+        await map.When.Online();
+        var watch = map.WatchAsync().GetAsyncEnumerator();
+        Assert.True(await watch.MoveNextAsync());
+
+        Assert.True(await Task.Run(() => IsDisposedSynchronouslyAsync(watch)));
+    }
+
+    [Fact]
+    public async Task Leaving_a_watch_does_not_post_to_the_scheduler_of_its_caller()
+    {
+        await using var map = (await _nodes.StartAsync()).Collections.Map<int, int>("map", Options);
+        await map.When.Online();
+        var watch = map.WatchAsync().GetAsyncEnumerator();
+        Assert.True(await watch.MoveNextAsync());
+        var update = watch.MoveNextAsync().AsTask();
+        await map.SetAsync(1, 1);
+        Assert.True(await update);
+
+        var scheduler = new ConcurrentExclusiveSchedulerPair().ExclusiveScheduler;
+        var disposal = Task.Factory.StartNew(() => IsDisposedSynchronouslyAsync(watch), CancellationToken.None, TaskCreationOptions.None, scheduler);
+        Assert.True(await disposal.Unwrap());
+    }
+
+    [Fact]
     public async Task A_condition_does_not_retain_the_state()
     {
         await using var map = (await _nodes.StartAsync()).Collections.Map<int, int>("map", Options);
@@ -74,6 +101,14 @@ public sealed class BlockedCallerTests : IAsyncDisposable
             return Task.CompletedTask;
         });
         Assert.All(conditions, static condition => Assert.True(condition.IsMet));
+    }
+
+    private static async Task<bool> IsDisposedSynchronouslyAsync(IAsyncDisposable watch)
+    {
+        var disposal = watch.DisposeAsync();
+        var isCompleted = disposal.IsCompleted;
+        await disposal;
+        return isCompleted;
     }
 
     private static async Task AssertReleasedAsync(CollectionReader collection, Func<int, Task> write, Func<Task> call)
