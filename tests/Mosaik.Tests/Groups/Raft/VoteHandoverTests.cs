@@ -1,5 +1,6 @@
 using Mosaik.Groups.Protocol.Raft;
 using Mosaik.Groups.Protocol.Raft.Leaving;
+using Mosaik.Groups.Protocol.Raft.Messages;
 using Mosaik.Networking;
 
 namespace Mosaik.Tests.Groups.Raft;
@@ -50,6 +51,38 @@ public sealed class VoteHandoverTests
         group.Depart("BD");
         Assert.Contains(group["A"].Events, static e => e is RaftEvent.VoterRemoved { Reason: VoterRemoval.Leaving });
         Assert.Equal("ACE", group.VoterSet);
+    }
+
+    [Fact]
+    public void A_voter_that_is_not_connected_to_its_replacement_stays_until_it_is_replaced()
+    {
+        var group = new VoterCluster("ABC");
+        group.Join("DE");
+        group.Cluster.Unbond("B", "D");
+        group.Cluster.Unbond("B", "E");
+        group.Cluster.Crash("C");
+        group.Announce("B");
+        while (group.VoterSet.Contains('B', StringComparison.Ordinal))
+        {
+            Assert.Equal(DeparturePhase.Announced, group["B"].Core.Departure);
+            var (from, to) = group.Cluster.PendingLinks[0];
+            group.Cluster.Deliver(from, to, 1);
+        }
+
+        group.Depart("B");
+        group.AssertWritable();
+    }
+
+    [Fact]
+    public void A_release_from_a_member_other_than_the_leader_is_ignored()
+    {
+        var group = new VoterCluster("ABC");
+        group.Join("D");
+        group.Announce("D");
+        group.Cluster.Inject("B", "D", RaftFrames.EncodeLeaving(LeavingStep.Released).Payload[1..].ToArray());
+        group.Cluster.Deliver("B", "D");
+        Assert.Equal(DeparturePhase.Announced, group["D"].Core.Departure);
+        group.Depart("D");
     }
 
     [Fact]

@@ -37,6 +37,8 @@ internal sealed partial class RaftCore
 
     private BondView? LeaderBond => _acceptedLeader is { } leader ? _bonds.Find(leader.Member) : null; // the connection to the leader
 
+    private GroupMember? CurrentLeader => _leadership is not null ? _settings.Member : LeaderBond?.Member;
+
     /// <summary>
     /// Announces that this node is leaving. The driver waits, for a limited time, until <see cref="Departure"/> is final, and then calls
     /// <see cref="FinishLeaving"/> and <see cref="TransferLeadership"/>.
@@ -89,8 +91,7 @@ internal sealed partial class RaftCore
     {
         RecordEntriesSurvivingTransfer();
         _callsAcrossLeaderTransfer.EndStep(); // redirects the calls that are not in the log, and fails those that have waited too long
-        var currentLeader = _leadership is not null ? _settings.Member : LeaderBond?.Member;
-        _departure.Evaluate(currentLeader, AwaitsSuccessor); // decides whether a leaving node may stop without the leader's permission
+        _departure.Evaluate(CurrentLeader, AwaitsSuccessor); // decides whether a leaving node may stop without the leader's permission
     }
 
     // Records which entries of the old leader's term are in the successor's log, which shows whether a pending call must be sent again. This

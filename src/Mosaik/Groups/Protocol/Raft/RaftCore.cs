@@ -379,7 +379,7 @@ internal sealed partial class RaftCore
             RaftMessageKind.Seal => OnSealRequest(bond, message.Span), // a sealed group is read-only for a migration
             RaftMessageKind.DurableWatermark => _staleCopyDetector.TryReceive(bond, message.Span, _term),
             RaftMessageKind.Wake => bond.HasSharedHeartbeat, // EndLeaderQuiescence has handled it; valid only if the peer can quiesce
-            RaftMessageKind.Leaving => _departure.TryReceive(bond, message.Span),
+            RaftMessageKind.Leaving => _departure.TryReceive(bond, message.Span, CurrentLeader),
             RaftMessageKind.PreVote or RaftMessageKind.PreVoteGranted => TryHandlePreVote(bond, kind, message.Span),
             _ => false,
         };

@@ -110,7 +110,7 @@ internal sealed class DepartureTracker(RaftSettings settings, StepContext step, 
     }
 
     /// <summary>Handles a Leaving message. Returns false if it is malformed.</summary>
-    public bool TryReceive(BondView bond, ReadOnlySpan<byte> message)
+    public bool TryReceive(BondView bond, ReadOnlySpan<byte> message, GroupMember? leader)
     {
         // The bytes are the message kind, a LeavingStep and an optional urgent flag.
         if (!bond.AnnouncesDeparture || message.Length < 2 || message[1] > (byte)LeavingStep.Released)
@@ -126,7 +126,9 @@ internal sealed class DepartureTracker(RaftSettings settings, StepContext step, 
                 bond.Departure = DeparturePhase.Final;
                 break;
             case LeavingStep.Released when Phase == DeparturePhase.Announced:
-                MarkFinal();
+                // A deposed leader does not know whether its successor has just chosen this node as a voter.
+                if (leader is null || leader == bond.Member)
+                    MarkFinal();
                 break;
         }
 
@@ -141,7 +143,7 @@ internal sealed class DepartureTracker(RaftSettings settings, StepContext step, 
         if (Phase != DeparturePhase.Announced)
             return;
         var voterSet = configs.Current;
-        if (settings.IsMajorityMode && (voterSet is null || CountConnectedNonFinalVoters(voterSet) < configs.QuorumSize))
+        if (settings.IsMajorityMode && (voterSet is null || IsQuorumLost(voterSet, leader)))
         {
             MarkFinal();   // no membership change can be committed, with or without this node
             return;
@@ -176,6 +178,14 @@ internal sealed class DepartureTracker(RaftSettings settings, StepContext step, 
         _graceDeadline ??= step.Now + GracePeriod;
         if (step.Now >= _graceDeadline)
             MarkFinal();
+    }
+
+    // A follower's own connections prove nothing while it has an active leader. That leader may reach a voter, such as this node's
+    // replacement, that this node is not connected to yet. A leader without a quorum steps down, which ends the wait.
+    private bool IsQuorumLost(VoterSet voterSet, GroupMember? leader)
+    {
+        var followsActiveLeader = leader is { } member && bonds.Find(member) is { AnnouncesDeparture: true, Departure: not DeparturePhase.Final };
+        return !followsActiveLeader && CountConnectedNonFinalVoters(voterSet) < configs.QuorumSize;
     }
 
     private int CountConnectedNonFinalVoters(VoterSet voterSet) =>
