@@ -11,6 +11,7 @@ internal static class RegressionSeeds
         ("groups", [0x1f, 0xf2]),
         ("disks", [0x35307]),
         ("disks/memory", [0x3c, 0x2e3]),
+        ("disks/voters", [0x3e, 0x1c7]),
         ("deployments/disasters", [0x2b2, 0x30a, 0x3fb, 0x61b, 0x736]),
         ("collections", [0x85a9330]),
         ("collections/disks", [0xe]),

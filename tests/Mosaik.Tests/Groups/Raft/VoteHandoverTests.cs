@@ -74,15 +74,21 @@ public sealed class VoteHandoverTests
     }
 
     [Fact]
-    public void A_release_from_a_member_other_than_the_leader_is_ignored()
+    public void A_release_from_a_member_other_than_the_leader_takes_effect_only_when_that_member_leads()
     {
         var group = new VoterCluster("ABC");
         group.Join("D");
         group.Announce("D");
+        group.Cluster.Drop("D", "A"); // without the announcement, the injected release is the only one
+        group.Cluster.Drop("D", "B");
         group.Cluster.Inject("B", "D", RaftFrames.EncodeLeaving(LeavingStep.Released).Payload[1..].ToArray());
         group.Cluster.Deliver("B", "D");
         Assert.Equal(DeparturePhase.Announced, group["D"].Core.Departure);
-        group.Depart("D");
+
+        group.Cluster.Step(group["A"], "hands over", static n => n.Core.TransferLeadership(n.Now, n.Effects));
+        group.Cluster.DeliverAll();
+        Assert.Equal("B", group.Leader.Name);
+        Assert.Equal(DeparturePhase.Final, group["D"].Core.Departure);
     }
 
     [Fact]

@@ -29,7 +29,8 @@ internal sealed class CarriedCalls(RaftSettings settings, StepContext step, Pend
     /// <param name="lastIndex">The last index of the leader's log, if the leader itself has reported it.</param>
     public void OnHandoverAnnounced(Term term, BondView? leaderBond, LogIndex? lastIndex)
     {
-        if (_latestHandover is null || _latestHandover.Term != term || _latestHandover.LeaderBond != leaderBond)
+        // The old leader may disconnect before its successor's RequestVote arrives. Its final heartbeat remains valid for that connection.
+        if (_latestHandover is null || _latestHandover.Term != term || (leaderBond is not null && _latestHandover.LeaderBond != leaderBond))
             _latestHandover = new Handover(term, leaderBond);
         _latestHandover.LastAcknowledgedIndex = lastIndex ?? _latestHandover.LastAcknowledgedIndex;
         Deadline = step.Now + settings.ForwardTimeout;

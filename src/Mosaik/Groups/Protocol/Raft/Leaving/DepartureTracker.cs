@@ -126,6 +126,8 @@ internal sealed class DepartureTracker(RaftSettings settings, StepContext step, 
                 bond.Departure = DeparturePhase.Final;
                 break;
             case LeavingStep.Released when Phase == DeparturePhase.Announced:
+                bond.HasSentRelease = true;
+
                 // A deposed leader does not know whether its successor has just chosen this node as a voter.
                 if (leader is null || leader == bond.Member)
                     MarkFinal();
@@ -143,16 +145,19 @@ internal sealed class DepartureTracker(RaftSettings settings, StepContext step, 
         if (Phase != DeparturePhase.Announced)
             return;
         var voterSet = configs.Current;
-        if (settings.IsMajorityMode && (voterSet is null || IsQuorumLost(voterSet, leader)))
+        var leaderBond = leader is { } leaderMember ? bonds.Find(leaderMember) : null;
+        if (settings.IsMajorityMode && (voterSet is null || IsQuorumLost(voterSet, leaderBond)))
         {
             MarkFinal();   // no membership change can be committed, with or without this node
             return;
         }
 
         var isLocalVoteNeeded = voterSet is not null && IsLocalVoteNeeded(voterSet);
-        var isLegacyLeader = leader is { } leaderMember && bonds.Find(leaderMember) is { AnnouncesDeparture: false };
+        var isLegacyLeader = leaderBond is { AnnouncesDeparture: false };
         var canLeaderRelease = leader is not null && !isLegacyLeader;
-        if (awaitsSuccessor)
+        if (leaderBond is { HasSentRelease: true })
+            MarkFinal(); // the release arrived while another member was the leader
+        else if (awaitsSuccessor)
             _graceDeadline = null; // stay for the election
         else if (!isLocalVoteNeeded && !canLeaderRelease)
             MarkFinal(); // no release will arrive
@@ -181,10 +186,10 @@ internal sealed class DepartureTracker(RaftSettings settings, StepContext step, 
     }
 
     // A follower's own connections prove nothing while it has an active leader. That leader may reach a voter, such as this node's
-    // replacement, that this node is not connected to yet. A leader without a quorum steps down, which ends the wait.
-    private bool IsQuorumLost(VoterSet voterSet, GroupMember? leader)
+    // replacement, that this node is not connected to yet. If the quorum is really lost, the wait ends when this node times out on its leader.
+    private bool IsQuorumLost(VoterSet voterSet, BondView? leaderBond)
     {
-        var followsActiveLeader = leader is { } member && bonds.Find(member) is { AnnouncesDeparture: true, Departure: not DeparturePhase.Final };
+        var followsActiveLeader = leaderBond is { AnnouncesDeparture: true, Departure: not DeparturePhase.Final };
         return !followsActiveLeader && CountConnectedNonFinalVoters(voterSet) < configs.QuorumSize;
     }
 
