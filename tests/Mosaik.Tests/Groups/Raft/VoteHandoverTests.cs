@@ -27,13 +27,7 @@ public sealed class VoteHandoverTests
         var group = new VoterCluster("ABC");
         group.Join("D");
         group.Announce("B");
-        while (group.VoterSet != "ACD")
-        {
-            Assert.Equal(DeparturePhase.Announced, group["B"].Core.Departure);
-            var (from, to) = group.Cluster.PendingLinks[0];
-            group.Cluster.Deliver(from, to, 1);
-        }
-
+        AssertStaysWhile(group, "B", () => group.VoterSet != "ACD");
         group.Depart("B");
     }
 
@@ -62,13 +56,7 @@ public sealed class VoteHandoverTests
         group.Cluster.Unbond("B", "E");
         group.Cluster.Crash("C");
         group.Announce("B");
-        while (group.VoterSet.Contains('B', StringComparison.Ordinal))
-        {
-            Assert.Equal(DeparturePhase.Announced, group["B"].Core.Departure);
-            var (from, to) = group.Cluster.PendingLinks[0];
-            group.Cluster.Deliver(from, to, 1);
-        }
-
+        AssertStaysWhile(group, "B", () => group.VoterSet.Contains('B', StringComparison.Ordinal));
         group.Depart("B");
         group.AssertWritable();
     }
@@ -190,5 +178,16 @@ public sealed class VoteHandoverTests
         group.Cluster.Inject("B", "A", [66, 3]);
         group.Cluster.DeliverAll();
         Assert.Equal([(group["B"].Peer, CloseCode.ProtocolViolation)], group["A"].Closes);
+    }
+
+    /// <summary>Delivers messages one at a time while the condition holds, and checks that the leaving member is still waiting.</summary>
+    private static void AssertStaysWhile(VoterCluster group, string name, Func<bool> condition)
+    {
+        while (condition())
+        {
+            Assert.Equal(DeparturePhase.Announced, group[name].Core.Departure);
+            var (from, to) = group.Cluster.PendingLinks[0];
+            group.Cluster.Deliver(from, to, 1);
+        }
     }
 }
