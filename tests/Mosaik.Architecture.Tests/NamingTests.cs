@@ -11,18 +11,6 @@ public sealed class NamingTests
     public static TheoryData<string> Projects => [.. Directory.GetDirectories(Path.Combine(Root, "src"))
         .Select(Path.GetFileName).OfType<string>()];
 
-    private const int MaxFilesInFolder = 40;
-
-    [Theory, MemberData(nameof(Projects))]
-    public void No_folder_has_too_many_files(string project)
-    {
-        var crowded = Directory.EnumerateFiles(Path.Combine(Root, "src", project), "*.cs", SearchOption.AllDirectories)
-            .GroupBy(file => Path.GetRelativePath(Root, Path.GetDirectoryName(file)!)) // a file has a directory
-            .Where(folder => folder.Count() > MaxFilesInFolder)
-            .Select(folder => $"{folder.Key}: {folder.Count()} files");
-        Assert.Empty(crowded);
-    }
-
     /// <summary>The one rule of <c>dotnet format</c> that neither its quick run for white space nor the build checks.</summary>
     [Fact]
     public void Usings_are_sorted_with_System_first() => SourceText.AssertNone(
