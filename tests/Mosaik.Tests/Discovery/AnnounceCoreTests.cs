@@ -67,7 +67,7 @@ public sealed class AnnounceCoreTests
     }
 
     [Fact]
-    public void Fix_14_announcements_are_deferred_without_neighbors_and_the_first_neighbor_gets_the_latest()
+    public void Announcements_are_deferred_without_neighbors_and_the_first_neighbor_gets_the_latest()
     {
         Online(withNeighbor: false);
         for (var i = 1; i <= 50; i++)
@@ -85,7 +85,7 @@ public sealed class AnnounceCoreTests
     [Theory]
     [InlineData(5000, "announce")]
     [InlineData(5001, "restamp")]
-    public void Fix_7_a_new_neighbor_gets_the_same_bytes_up_to_half_the_drift(long age, string expected)
+    public void A_new_neighbor_gets_the_same_bytes_up_to_half_the_drift(long age, string expected)
     {
         Online();
         At(age);
@@ -350,7 +350,7 @@ public sealed class AnnounceCoreTests
     }
 
     [Fact]
-    public void Fix_5_an_oversized_entry_is_never_announced_and_neighbors_are_synced_with()
+    public void An_oversized_entry_is_never_announced_and_neighbors_are_synced_with()
     {
         Online();
         _core.OnNeighborUp(Id(2), true, Now);

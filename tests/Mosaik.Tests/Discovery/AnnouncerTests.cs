@@ -47,7 +47,7 @@ public sealed partial class AnnouncerTests
     });
 
     [Fact]
-    public void Fix_7_a_young_entry_is_sent_again_as_it_is_and_an_old_one_refreshed() => Run(async world =>
+    public void A_young_entry_is_sent_again_as_it_is_and_an_old_one_refreshed() => Run(async world =>
     {
         (var node, var gossip) = await StartAsync(world);
         var first = node.Discovery.Me.Version;
@@ -253,7 +253,7 @@ public sealed partial class AnnouncerTests
         var other = await world.StartAsync();
         gossip.Up(Hop);
         await world.DelayAsync(Second);
-        var answered = (await other.Discovery.PingAsync(node.Local.Address)).Entry.Version; // fix 6
+        var answered = (await other.Discovery.PingAsync(node.Local.Address)).Entry.Version;
         gossip.Broadcasts.Clear();
         var start = world.Scheduler.Now;
         var leaving = node.DisposeAsync().AsTask();
@@ -445,7 +445,7 @@ public sealed partial class AnnouncerTests
     });
 
     [Fact]
-    public void Fix_5_an_oversized_entry_never_reaches_gossip_and_neighbors_are_synced_with() => Run(async world =>
+    public void An_oversized_entry_never_reaches_gossip_and_neighbors_are_synced_with() => Run(async world =>
     {
         ImmutableArray<Tag> tags = [.. Enumerable.Range(0, 130).Select(i => (Tag)$"tag {i}")];
         (var node, var gossip) = await StartAsync(world);
@@ -463,7 +463,7 @@ public sealed partial class AnnouncerTests
     });
 
     [Fact]
-    public void Fix_19_the_node_supersedes_a_newer_announcement_of_its_own_id() => Run(async world =>
+    public void The_node_supersedes_a_newer_announcement_of_its_own_id() => Run(async world =>
     {
         var key = TestEntries.Key(7);
         (var node, var gossip) = await StartAsync(world, key: key);

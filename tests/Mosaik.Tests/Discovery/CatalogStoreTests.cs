@@ -78,7 +78,7 @@ public sealed class CatalogStoreTests
     }
 
     [Fact]
-    public void Fix_15_an_entry_is_fresh_exactly_until_it_expires()
+    public void An_entry_is_fresh_exactly_until_it_expires()
     {
         var store = Store();
         store.Upsert(TestEntries.Make(1, Now, Now), Now);
@@ -126,7 +126,7 @@ public sealed class CatalogStoreTests
     }
 
     [Fact]
-    public void Fix_8_A2_a_future_dated_entry_expires_relative_to_its_receipt()
+    public void A_future_dated_entry_expires_relative_to_its_receipt()
     {
         const long ahead = Now + 7_200_000;
         var store = Store();
@@ -193,7 +193,7 @@ public sealed class CatalogStoreTests
     }
 
     [Fact]
-    public void A7_of_two_entries_with_one_version_the_stored_one_stays()
+    public void Of_two_entries_with_one_version_the_stored_one_stays()
     {
         var store = Store();
         var first = TestEntries.Make(1, Now, Now);
@@ -204,7 +204,7 @@ public sealed class CatalogStoreTests
     }
 
     [Fact]
-    public void Fix_12_A4_a_departed_run_does_not_come_back()
+    public void A_departed_run_does_not_come_back()
     {
         var store = Store();
         var old = TestEntries.Make(1, Now, Now);
@@ -259,7 +259,7 @@ public sealed class CatalogStoreTests
     }
 
     [Fact]
-    public void A6_a_full_catalog_keeps_recently_refreshed_peers()
+    public void A_full_catalog_keeps_recently_refreshed_peers()
     {
         var store = Store(maxEntries: 3);
         for (var i = 1; i <= 3; i++)
@@ -308,7 +308,7 @@ public sealed class CatalogStoreTests
     }
 
     [Fact]
-    public void Fix_16_peers_above_the_rtt_limit_are_hidden_and_not_counted()
+    public void Peers_above_the_rtt_limit_are_hidden_and_not_counted()
     {
         var store = Store(Options with { MaxRtt = TimeSpan.FromMilliseconds(100) });
         for (var i = 1; i <= 3; i++)

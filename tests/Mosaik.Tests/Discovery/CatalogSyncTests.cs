@@ -59,7 +59,7 @@ public sealed class CatalogSyncTests
     }
 
     [Fact]
-    public void Fix_22_a_sync_with_another_network_tells_both_sides_nothing()
+    public void A_sync_with_another_network_tells_both_sides_nothing()
     {
         using var world = new DiscoveryWorld();
         world.Run(async () =>
@@ -115,7 +115,7 @@ public sealed class CatalogSyncTests
     }
 
     [Fact]
-    public void Fix_10_an_unreachable_bootstrap_peer_is_tried_until_it_is_there()
+    public void An_unreachable_bootstrap_peer_is_tried_until_it_is_there()
     {
         using var world = new DiscoveryWorld();
         world.Run(async () =>
@@ -177,7 +177,7 @@ public sealed class CatalogSyncTests
     }
 
     [Fact]
-    public void Fix_11_ten_concurrent_calls_use_at_most_two_connections()
+    public void Ten_concurrent_calls_use_at_most_two_connections()
     {
         using var world = new DiscoveryWorld();
         world.Run(async () =>

@@ -47,7 +47,7 @@ public sealed class DiscoveryEventTests
     }
 
     [Fact]
-    public void Fix_23_excluded_keep_alives_do_not_fill_the_backlog()
+    public void Excluded_keep_alives_do_not_fill_the_backlog()
     {
         using var world = new DiscoveryWorld();
         world.Run(async () =>

@@ -144,7 +144,7 @@ public sealed class GossipDiscoveryTests
     });
 
     [Fact]
-    public void Fix_12_a_departure_missed_by_one_node_is_not_undone_by_it() => Run(async world =>
+    public void A_departure_missed_by_one_node_is_not_undone_by_it() => Run(async world =>
     {
         var nodes = await StartNetworkAsync(world, 4);
         EventReader events = new(world, nodes[0], new DiscoveryEventOptions { IncludeKeepAlives = false });
@@ -168,7 +168,7 @@ public sealed class GossipDiscoveryTests
     [Theory]
     [InlineData(110, 0)]
     [InlineData(130, 1)]
-    public void Fix_5_entries_below_and_above_the_limit_reach_everybody_and_stay_fresh(int tags, int oversized) => Run(async world =>
+    public void Entries_below_and_above_the_limit_reach_everybody_and_stay_fresh(int tags, int oversized) => Run(async world =>
     {
         var options = Defaults with
         {

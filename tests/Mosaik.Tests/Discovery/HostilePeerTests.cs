@@ -47,7 +47,7 @@ public sealed class HostilePeerTests
     }
 
     [Fact]
-    public void Fix_9_A9_one_bad_entry_does_not_void_a_snapshot()
+    public void One_bad_entry_does_not_void_a_snapshot()
     {
         using var world = new DiscoveryWorld();
         world.Run(async () =>
@@ -89,7 +89,7 @@ public sealed class HostilePeerTests
     }
 
     [Fact]
-    public void A10_an_initiator_without_own_entry_gets_only_ours()
+    public void An_initiator_without_own_entry_gets_only_ours()
     {
         using var world = new DiscoveryWorld();
         world.Run(async () =>
@@ -177,7 +177,7 @@ public sealed class HostilePeerTests
     }
 
     [Fact]
-    public void Fix_17_a_claim_of_64_MiB_with_ten_bytes_takes_no_memory_and_ends_after_ten_seconds()
+    public void A_claim_of_64_MiB_with_ten_bytes_takes_no_memory_and_ends_after_ten_seconds()
     {
         using var world = new DiscoveryWorld();
         world.Run(async () =>
@@ -196,7 +196,7 @@ public sealed class HostilePeerTests
     }
 
     [Fact]
-    public void Fix_4_A17_a_hundred_silent_peers_do_not_slow_discovery_down()
+    public void A_hundred_silent_peers_do_not_slow_discovery_down()
     {
         using var world = new DiscoveryWorld();
         world.Run(async () =>

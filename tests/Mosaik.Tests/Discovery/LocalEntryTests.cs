@@ -24,7 +24,7 @@ public sealed class LocalEntryTests
     }
 
     [Fact]
-    public void Fix_13_a_change_that_changes_nothing_signs_nothing()
+    public void A_change_that_changes_nothing_signs_nothing()
     {
         var local = Make("a");
         var notified = 0;
@@ -69,7 +69,7 @@ public sealed class LocalEntryTests
     }
 
     [Fact]
-    public void A3_versions_grow_although_the_clock_is_set_back()
+    public void Versions_grow_although_the_clock_is_set_back()
     {
         var local = Make();
         var before = local.RenewVersion(Now + 50_000).Version;
@@ -78,7 +78,7 @@ public sealed class LocalEntryTests
     }
 
     [Fact]
-    public void Fix_6_answers_and_departures_use_up_versions_that_are_not_stored()
+    public void Answers_and_departures_use_up_versions_that_are_not_stored()
     {
         var local = Make();
         var answer = local.SignForPingResponse(Now);
@@ -102,7 +102,7 @@ public sealed class LocalEntryTests
     }
 
     [Fact]
-    public void Fix_19_a_later_version_of_the_local_id_is_superseded()
+    public void A_later_version_of_the_local_id_is_superseded()
     {
         var local = Make("a");
         var foreign = new PeerVersion(Now + 5000, Now + 90_000);

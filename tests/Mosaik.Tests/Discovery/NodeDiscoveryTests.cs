@@ -254,7 +254,7 @@ public sealed class NodeDiscoveryTests
     }
 
     [Fact]
-    public void Fix_19_a_restart_with_the_clock_set_back_supersedes_its_old_entry()
+    public void A_restart_with_the_clock_set_back_supersedes_its_old_entry()
     {
         using var world = new DiscoveryWorld();
         world.Run(async () =>

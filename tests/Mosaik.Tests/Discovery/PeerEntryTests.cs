@@ -123,7 +123,7 @@ public sealed class PeerEntryTests
         default));
 
     [Fact]
-    public void Fix_20_addresses_that_differ_only_in_scope_survive_the_round_trip()
+    public void Addresses_that_differ_only_in_scope_survive_the_round_trip()
     {
         var octets = System.Net.IPAddress.Parse("fec0::1").GetAddressBytes();
         var address = new EndpointAddress(

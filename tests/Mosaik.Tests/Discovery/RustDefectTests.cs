@@ -7,15 +7,13 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Tests.Discovery;
 
-/// <summary>
-/// Regression tests for defects of Rust's discovery. More <c>Fix_N</c> tests are in the test classes of the affected components.
-/// </summary>
-public sealed class RequiredFixesTests
+/// <summary>Checks that whole nodes do not have the known defects of Rust mosaik's discovery.</summary>
+public sealed class RustDefectTests
 {
     private static readonly TimeSpan Second = TimeSpan.FromSeconds(1);
 
     [Fact]
-    public void Fix_1_ids_of_integers_are_their_bytes_and_not_hashed()
+    public void Ids_of_integers_are_their_bytes_and_not_hashed()
     {
         var expected = new byte[UniqueId.Length];
         BinaryPrimitives.WriteUInt64LittleEndian(expected.AsSpan(24), 42);
@@ -23,7 +21,7 @@ public sealed class RequiredFixesTests
     }
 
     [Fact]
-    public void Fix_2_a_node_without_relay_starts_within_the_limit() => Run(async world =>
+    public void A_node_without_relay_starts_within_the_limit() => Run(async world =>
     {
         var start = world.Scheduler.Now;
         var node = await world.StartAsync(configure: o => o with { Relay = RelayMode.Default, OnlineTimeout = 2 * Second });
@@ -32,7 +30,7 @@ public sealed class RequiredFixesTests
     });
 
     [Fact]
-    public void Fix_3_peer_addresses_are_stored_and_never_published_as_local_ones() => Run(async world =>
+    public void Peer_addresses_are_stored_and_never_published_as_local_ones() => Run(async world =>
     {
         var node = await world.StartAsync();
         var own = node.Discovery.Me.Entry.Address;
@@ -50,7 +48,7 @@ public sealed class RequiredFixesTests
     [InlineData("ping", (256 * 1024) + 1)]
     [InlineData("sync", -1)]
     [InlineData("ping", int.MaxValue)]
-    public void Fix_18_a_frame_above_the_limit_closes_the_link(string protocol, int claim) => Run(async world =>
+    public void A_frame_above_the_limit_closes_the_link(string protocol, int claim) => Run(async world =>
     {
         var node = await world.StartAsync();
         var peer = new RawPeer(world, TestEntries.Key(1));
@@ -64,7 +62,7 @@ public sealed class RequiredFixesTests
     });
 
     [Fact]
-    public void Fix_21_rtt_is_sampled_from_a_live_connection_instead_of_a_ping() => Run(async world =>
+    public void Rtt_is_sampled_from_a_live_connection_instead_of_a_ping() => Run(async world =>
     {
         var node = await world.StartAsync(
             DiscoveryWorld.Quiet with { RttProbe = RttProbe.Always, RttProbeInterval = 10 * Second }, gossip: _ => null);
@@ -84,7 +82,7 @@ public sealed class RequiredFixesTests
     });
 
     [Fact]
-    public void Fix_21_inbound_connections_are_live_as_well() => Run(async world =>
+    public void Inbound_connections_are_live_as_well() => Run(async world =>
     {
         var node = await world.StartAsync();
         var peer = new RawPeer(world, TestEntries.Key(1));
@@ -95,7 +93,7 @@ public sealed class RequiredFixesTests
     });
 
     [Fact]
-    public void Fix_24_a_network_syncs_directly() => Run(async world =>
+    public void A_network_syncs_directly() => Run(async world =>
     {
         Network a = await world.StartAsync(), b = await world.StartAsync();
         await a.SyncWithAsync(b.Local.Address);
@@ -103,7 +101,7 @@ public sealed class RequiredFixesTests
     });
 
     [Fact]
-    public void Fix_25_each_network_measures_with_the_meters_it_is_given() => Run(async world =>
+    public void Each_network_measures_with_the_meters_it_is_given() => Run(async world =>
     {
         using var first = new Factory();
         using var second = new Factory();
@@ -116,7 +114,7 @@ public sealed class RequiredFixesTests
     });
 
     [Fact]
-    public void Fix_26_a_timeout_is_not_a_cancellation() => Run(async world =>
+    public void A_timeout_is_not_a_cancellation() => Run(async world =>
     {
         var node = await world.StartAsync();
         using var silent = new SilentPeer(world);
