@@ -92,8 +92,7 @@ public sealed class SystemDiskTests : IDisposable
     [Fact]
     public void A_file_system_that_cannot_flush_directories_is_usable()
     {
-        if (!OperatingSystem.IsLinux())
-            return; // procfs answers EINVAL
+        Assert.SkipUnless(OperatingSystem.IsLinux(), "Only Linux has procfs, which answers a flush with EINVAL.");
         SystemFiles.Operations.FlushDirectory("/proc");
         Assert.Throws<IOException>(() => SystemFiles.Operations.FlushDirectory(Path.Combine(_folder, "missing")));
     }
@@ -101,8 +100,7 @@ public sealed class SystemDiskTests : IDisposable
     [Fact]
     public void The_calls_of_macOS_fall_back_to_fsync()
     {
-        if (!OperatingSystem.IsLinux())
-            return; // Linux does not know F_FULLFSYNC, like some file systems of macOS
+        Assert.SkipUnless(OperatingSystem.IsLinux(), "The test needs Linux, which rejects F_FULLFSYNC as some file systems of macOS do.");
         using var file = File.OpenHandle(Path.Combine(_folder, "one"), FileMode.Create, FileAccess.Write);
         using var full = File.OpenHandle("/dev/full", FileMode.Open, FileAccess.Write);
         FileOperations calls = new AppleFiles();
@@ -133,8 +131,9 @@ public sealed class SystemDiskTests : IDisposable
     [Fact]
     public void Only_the_owner_can_read_stored_files()
     {
+        Assert.SkipWhen(OperatingSystem.IsWindows(), "On Windows, a directory inherits its parent's permissions.");
         if (OperatingSystem.IsWindows())
-            return; // on Windows, a directory inherits its parent's permissions
+            return; // for the analyzer
         var disk = new SystemDisk(Path.Combine(_folder, "mine"));
         disk.CreateFile("secret").Dispose();
         disk.TryLock()?.Dispose();
@@ -148,8 +147,7 @@ public sealed class SystemDiskTests : IDisposable
     [Fact]
     public void A_failed_flush_throws()
     {
-        if (!OperatingSystem.IsLinux())
-            return; // /dev/full exists only on Linux
+        Assert.SkipUnless(OperatingSystem.IsLinux(), "Only Linux has /dev/full.");
         using var full = File.OpenHandle("/dev/full", FileMode.Open, FileAccess.Write);
 
         var thrown = Assert.Throws<IOException>(() => SystemFiles.Operations.Flush(full, "/dev/full"));
