@@ -37,15 +37,18 @@ jobs:
       matrix:
         os: [ubuntu-latest, windows-latest, macos-latest]
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v7
         with:
           persist-credentials: false
-      - uses: actions/setup-dotnet@v4
+      - uses: actions/setup-dotnet@v6
         with:
           dotnet-version: ${{ env.SDK_VERSION }}
       - name: Add the second loopback address, which some tests bind
         if: runner.os == 'macOS'
         run: sudo ifconfig lo0 alias 127.0.0.2 up
+      - name: Install the programs that tests start
+        if: runner.os == 'Linux'
+        run: sudo apt-get update && sudo apt-get install -y --no-install-recommends curl tmux
       - run: dotnet restore Mosaik.slnx --locked-mode
       - run: dotnet build Mosaik.slnx -c Checked --no-restore -warnaserror
       - run: dotnet test -c Checked --no-build
@@ -55,15 +58,30 @@ jobs:
     runs-on: ubuntu-latest
     timeout-minutes: 45
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v7
         with:
           persist-credentials: false
-      - uses: actions/setup-dotnet@v4
+      - uses: actions/setup-dotnet@v6
         with:
           dotnet-version: ${{ env.SDK_VERSION }}
       - run: dotnet restore Mosaik.slnx --locked-mode
       - run: dotnet format whitespace --folder --exclude artifacts --verify-no-changes
       - run: dotnet build Mosaik.slnx -c Checked --no-restore -warnaserror -p:RunAnalyzersDuringBuild=true
+
+  audit:
+    name: Audit the dependencies
+    runs-on: ubuntu-latest
+    timeout-minutes: 15
+    steps:
+      - uses: actions/checkout@v7
+        with:
+          persist-credentials: false
+      - uses: actions/setup-dotnet@v6
+        with:
+          dotnet-version: ${{ env.SDK_VERSION }}
+      # Other builds do not audit, because a new advisory must not change the result for an old commit.
+      - run: dotnet restore Mosaik.slnx --locked-mode -warnaserror -p:NuGetAudit=true -p:NuGetAuditMode=all
+      - run: npm audit --prefix tests/ui && npm audit --prefix tests/interop/iroh
 
   scripts:
     name: eng/${{ matrix.script }}
@@ -72,12 +90,16 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        script: [simulate, scenarios/install-packages, scenarios/release, platforms/native-aot, docs/site]
+        script: [simulate, compat, test-scripts, scenarios/install-packages, scenarios/release, platforms/native-aot, docs/site]
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v7
         with:
+          fetch-depth: 0 # eng/compat builds the releases from the history
           persist-credentials: false
-      - uses: actions/setup-dotnet@v4
+      - uses: actions/setup-dotnet@v6
         with:
           dotnet-version: ${{ env.SDK_VERSION }}
-      - run: eng/${{ matrix.script }}
+      - run: sudo apt-get update && sudo apt-get install -y --no-install-recommends clang unzip zlib1g-dev
+      - run: eng/${{ matrix.script }} 2>&1 | tee "$RUNNER_TEMP/output"
+      - name: Fail if anything was skipped
+        run: . eng/lib/common.sh && ! list_skips "$RUNNER_TEMP/output" | grep .

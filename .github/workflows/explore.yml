@@ -15,14 +15,22 @@ jobs:
     container:
       image: debian:12
       options: --privileged # for network namespaces
-    timeout-minutes: 100
+    timeout-minutes: 240
+    env:
+      MOSAIK_CI_SECONDS: 13200
     steps:
-      - run: apt-get update && apt-get install -y build-essential curl git libicu72 procps python3 xz-utils zlib1g-dev
-      - uses: actions/checkout@v4
+      # .ci/run installs the programs that it tests against, with apt-get, npm and micromamba.
+      - run: apt-get update && apt-get install -y build-essential bzip2 curl git libicu72 procps python3 unzip xz-utils zlib1g-dev
+      - name: Install micromamba
+        run: curl -fsSL https://conda.anaconda.org/conda-forge/linux-64/micromamba-2.9.0-0.tar.bz2 | tar -xj -C /usr/local bin/micromamba
+      - uses: actions/setup-node@v7
+        with:
+          node-version: 22
+      - uses: actions/checkout@v7
         with:
           fetch-depth: 0
           persist-credentials: false
-      - uses: actions/setup-dotnet@v4
+      - uses: actions/setup-dotnet@v6
         with:
           dotnet-version: 10.0.401
       - run: git config --global safe.directory '*' && .ci/run --all
@@ -33,11 +41,11 @@ jobs:
     env:
       DOTNET_CLI_TELEMETRY_OPTOUT: 1
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v7
         with:
           persist-credentials: false
-      - uses: actions/setup-dotnet@v4
+      - uses: actions/setup-dotnet@v6
         with:
-          global-json-file: global.json
+          dotnet-version: 10.0.401
       - run: eng/simulate --explore 5000
       - run: MOSAIK_PROPERTY_SEED=$GITHUB_RUN_ID dotnet test -c Checked

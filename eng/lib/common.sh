@@ -15,7 +15,21 @@ give_up() {
     exit 1
 }
 
-# skip REASON: ends a run that this machine cannot make.
+# list_skips FILE: prints "skip  WHAT: WHY" for each skip in the output of a script, of `dotnet test` or of a test assembly.
+# If the output's totals count more skips than it names, one more line says so, so that a change of format cannot hide a skip.
+list_skips() {
+    sed -E 's/\x1b\[[0-9;]*[A-Za-z]//g; s/\r$//' "$1" | awk '
+        test != "" { sub(/^ +/, ""); print "skip  " test ": " $0; test = ""; next }
+        /^skip  / { named++; print }
+        /^skipped [A-Za-z0-9_]+\./ { named++; test = substr($0, 9); sub(/ \([0-9][0-9a-z ]*s\)$/, "", test) }
+        / \[SKIP\]$/ { named++; test = $0; gsub(/^ +| \[SKIP\]$/, "", test) }
+        /^ *skipped: [0-9]+$/ { counted = $2 }
+        /^[0-9]+ passed, [0-9]+ failed, [0-9]+ skipped$/ { counted = $5 }
+        match($0, /Total: .* Skipped: [0-9]+/) { split(substr($0, RSTART, RLENGTH), parts, "Skipped: "); counted = parts[2] }
+        END { if (counted + 0 > named + 0) print "skip  " counted - named " checks that the output does not name" }'
+}
+
+# skip REASON: ends a run that this machine cannot make. .ci/run fails unless .ci/allowed-skips lists the reason.
 skip() {
     echo "skip  $1"
     echo "0 passed, 0 failed, 1 skipped"
