@@ -28,8 +28,8 @@ public sealed class DeploymentTests : IDisposable
 
     public static bool HasRelease => Released is not null;
 
-    /// <summary>Only the latest release comes with its CLI. It has tables and queues.</summary>
-    public static bool HasLatestRelease => HasRelease && ReleasedTool is not null;
+    /// <summary>Only the recent releases, which have tables and queues, come with their CLI.</summary>
+    public static bool HasRecentRelease => HasRelease && ReleasedTool is not null;
 
     public void Dispose()
     {
@@ -86,13 +86,13 @@ public sealed class DeploymentTests : IDisposable
     [InlineData(true), InlineData(false)]
     public Task An_upgrade_and_a_rollback_lose_no_write(bool startsReleased)
     {
-        Assert.SkipUnless(startsReleased || HasLatestRelease, "Earlier releases are only upgraded and rolled back.");
-        _cluster.Settings = HasLatestRelease ? [Traffic.WithOrders] : [];
+        Assert.SkipUnless(startsReleased || HasRecentRelease, "Earlier releases are only upgraded and rolled back.");
+        _cluster.Settings = HasRecentRelease ? [Traffic.WithOrders] : [];
         var (first, second) = startsReleased ? (Released!, Current) : (Current, Released!); // skipped without it
         return RunAsync(first, () => _cluster.RollAsync(second), () => _cluster.RollAsync(first));
     }
 
-    [Fact(Skip = "see eng/compat", SkipUnless = nameof(HasLatestRelease))]
+    [Fact(Skip = "see eng/compat", SkipUnless = nameof(HasRecentRelease))]
     public async Task Released_directories_and_backups_open_whole()
     {
         _cluster.Settings = [Traffic.WithOrders];
@@ -119,7 +119,7 @@ public sealed class DeploymentTests : IDisposable
         Report($"{traffic.Writes} writes verified in the directories and in {Directory.GetFiles(backups).Length} backups");
     }
 
-    [Fact(Skip = "see eng/compat", SkipUnless = nameof(HasLatestRelease))]
+    [Fact(Skip = "see eng/compat", SkipUnless = nameof(HasRecentRelease))]
     public async Task Released_members_block_a_feature_level_and_are_refused_after_it()
     {
         await _cluster.StartAsync(Current, null, null, null);
