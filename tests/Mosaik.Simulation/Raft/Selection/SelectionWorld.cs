@@ -60,6 +60,30 @@ internal sealed class SelectionWorld(ulong seed)
         CheckQuorum();
     }
 
+    /// <summary>A follower without a disk begins to stop while it is cut off, and the third voter has crashed.</summary>
+    public void StopWhileCutOff()
+    {
+        _voters = 3;
+        var followers = Elect(Start(3, disks: 0))[1..];
+        var leaving = _random.Pick(followers);
+        var crashed = followers.Single(node => node != leaving);
+        Cluster.Crash(crashed.Name);
+        Cluster.Isolate(leaving.Name);
+        Announce(leaving);
+        Cluster.Advance(leaving.Name, TimeSpan.FromSeconds(_random.NextBelow(20)));
+        if (leaving.Core.Departure == DeparturePhase.Final)
+        {
+            Cluster.Crash(leaving.Name, departs: true);
+        }
+        else
+        {
+            Cluster.Mesh();
+            Stop([leaving]);
+        }
+
+        CheckQuorum();
+    }
+
     private static bool HasDisk(ClusterNode node) => node.Settings.IsDurable;
 
     private static bool IsStaying(ClusterNode node) => node.Core.Departure == DeparturePhase.None;

@@ -14,6 +14,9 @@ internal sealed class SelectionWorldKind(string name, string summary, Action<Sel
     public static IWorld SilentVoter { get; } = new SelectionWorldKind(
         "raft/silent-voter", "a graceful stop while the crash of another voter is still undetected", static world => world.StopBesideSilentVoter());
 
+    public static IWorld CutOffVoter { get; } = new SelectionWorldKind(
+        "raft/cut-off-voter", "a graceful stop of a voter that is cut off, beside a crashed voter", static world => world.StopWhileCutOff());
+
     public string Name => name;
 
     public int Plan => 1;

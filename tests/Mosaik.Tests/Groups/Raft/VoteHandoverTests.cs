@@ -109,12 +109,87 @@ public sealed class VoteHandoverTests
     }
 
     [Fact]
-    public void A_voter_does_not_wait_for_a_group_without_a_quorum()
+    public void A_member_without_a_leader_ignores_a_release()
+    {
+        var group = new VoterCluster("ABC");
+        group.Join("D");
+        group.Cluster.Unbond("A", "B");
+        group.Announce("B");
+        group.Cluster.Inject("C", "B", RaftFrames.EncodeLeaving(LeavingStep.Released).Payload[1..].ToArray());
+        group.Cluster.Deliver("C", "B");
+        Assert.Equal(DeparturePhase.Announced, group["B"].Core.Departure);
+    }
+
+    [Theory, InlineData("DE"), InlineData("")]
+    public void A_voter_that_is_cut_off_beside_a_crashed_voter_stays_until_it_is_removed(string standbys)
+    {
+        var group = new VoterCluster("ABC");
+        group.Join(standbys);
+        group.Cluster.Crash("C");
+        group.Cluster.Isolate("B");
+        group.Announce("B");
+        group.Cluster.Advance("B", TimeSpan.FromSeconds(8));
+        Assert.Equal(DeparturePhase.Announced, group["B"].Core.Departure);
+
+        // The leader has lost its quorum too, so the removal follows an election.
+        group.Cluster.Mesh();
+        for (var round = 0; round < 40 && group["B"].Core.Departure != DeparturePhase.Final; round++)
+        {
+            foreach (var node in group.Cluster.Nodes)
+            {
+                group.Cluster.Heartbeat(node.Name);
+                group.Cluster.DeliverAll();
+            }
+        }
+
+        group.Depart("B");
+        Assert.DoesNotContain('B', group.VoterSet);
+    }
+
+    [Fact]
+    public void The_last_voter_waits_for_silent_voters_only_while_they_are_expected_to_reconnect()
     {
         var group = new VoterCluster("ABC");
         group.Join("D");
         group.Cluster.Crash("A");
         group.Cluster.Crash("C");
+        group.Announce("B");
+        Assert.Equal(DeparturePhase.Announced, group["B"].Core.Departure);
+        group.Cluster.Advance("B", TimeSpan.FromSeconds(40));
+        Assert.Equal(DeparturePhase.Final, group["B"].Core.Departure);
+    }
+
+    [Theory, InlineData(false), InlineData(true)]
+    public void The_last_voter_does_not_wait_for_voters_that_have_departed_or_whose_ports_are_closed(bool departs)
+    {
+        var group = new VoterCluster("ABC");
+        group.Join("D");
+        foreach (var name in VoterCluster.Names("AC"))
+        {
+            var peer = group[name].Peer;
+            if (!departs)
+                group.Cluster.Step(group["B"], "finds a closed port", n => n.Core.OnPortClosed(peer, n.Now, n.Effects));
+            group.Cluster.Crash(name, departs);
+        }
+
+        group.Announce("B");
+        Assert.Equal(DeparturePhase.Final, group["B"].Core.Departure);
+    }
+
+    [Fact]
+    public void A_whole_cluster_stops_immediately_beside_a_crashed_voter()
+    {
+        var group = new VoterCluster("ABC");
+        group.Cluster.Crash("C");
+        group.Announce("AB");
+        group.Depart("BA");
+    }
+
+    [Fact]
+    public void A_voter_that_is_cut_off_does_not_wait_if_the_disks_keep_the_votes()
+    {
+        var group = new VoterCluster("ABC", disks: "ABC");
+        group.Cluster.Isolate("B");
         group.Announce("B");
         Assert.Equal(DeparturePhase.Final, group["B"].Core.Departure);
     }

@@ -59,6 +59,9 @@ internal sealed class BondView(long number, GroupMember member, bool supportsExt
     /// </summary>
     public bool IsFailedLeader { get; set; }
 
+    /// <summary>Whether the peer's host has reported that nothing listens on the peer's port. Cleared when the peer sends a message.</summary>
+    public bool IsPortClosed { get; set; }
+
     /// <summary>
     /// When the peer last agreed to unseal the group, that is, to allow writes again after a migration made the group read-only.
     /// </summary>

@@ -91,7 +91,7 @@ internal sealed partial class RaftCore
     {
         RecordEntriesSurvivingTransfer();
         _callsAcrossLeaderTransfer.EndStep(); // redirects the calls that are not in the log, and fails those that have waited too long
-        _departure.Evaluate(CurrentLeader, AwaitsSuccessor); // decides whether a leaving node may stop without the leader's permission
+        _departure.Evaluate(CurrentLeader, AwaitsSuccessor); // decides whether a leaving node may stop
     }
 
     // Records which entries of the old leader's term are in the successor's log, which shows whether a pending call must be sent again. This

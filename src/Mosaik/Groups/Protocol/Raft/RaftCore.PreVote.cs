@@ -50,6 +50,7 @@ internal sealed partial class RaftCore
     public void OnPortClosed(PeerId peer, TimeSpan now, RaftEffects effects)
     {
         BeginInput(now, effects);
+        _bonds.Find(peer)?.IsPortClosed = true;
         var detectsCrashes = State == RaftState.Running && CanPreVote;
         if (detectsCrashes && _acceptedLeader is { } leader && leader.Member.PeerId == peer)
             OnLeaderCrashed(leader);

@@ -360,6 +360,7 @@ internal sealed partial class RaftCore
         var kind = (RaftMessageKind)message.Span[0];
         EndLeaderQuiescence(kind);
         bond.IsFailedLeader = false; // any message shows that the peer is alive
+        bond.IsPortClosed = false;
         return kind switch
         {
             RaftMessageKind.AppendEntries =>
@@ -379,7 +380,7 @@ internal sealed partial class RaftCore
             RaftMessageKind.Seal => OnSealRequest(bond, message.Span), // a sealed group is read-only for a migration
             RaftMessageKind.DurableWatermark => _staleCopyDetector.TryReceive(bond, message.Span, _term),
             RaftMessageKind.Wake => bond.HasSharedHeartbeat, // EndLeaderQuiescence has handled it; valid only if the peer can quiesce
-            RaftMessageKind.Leaving => _departure.TryReceive(bond, message.Span, CurrentLeader),
+            RaftMessageKind.Leaving => _departure.TryReceive(bond, message.Span),
             RaftMessageKind.PreVote or RaftMessageKind.PreVoteGranted => TryHandlePreVote(bond, kind, message.Span),
             _ => false,
         };

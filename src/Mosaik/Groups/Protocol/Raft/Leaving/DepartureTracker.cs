@@ -8,8 +8,8 @@ namespace Mosaik.Groups.Protocol.Raft.Leaving;
 /// <para>A leaving member goes from phase None to Announced (it still votes) to Final (it may stop), and sends each phase on its bonds
 /// (connections). Meanwhile the leader replaces it with a standby (a member that could become a voter), or shrinks the voter set.</para>
 /// <para>Only the leader knows when the leaving member's vote is no longer needed, so normally the leader <i>releases</i> the member, which
-/// makes it Final. <see cref="Evaluate"/> lets this node stop without a release if there is no leader, if the leader does not respond within
-/// a grace period, or if it is a legacy leader, which runs an earlier version that sends no releases.</para>
+/// makes it Final. <see cref="Evaluate"/> applies the release. It also lets this node stop without a release if the quorum is lost, if its
+/// vote is not needed and no leader responds, or under a legacy leader, which runs an earlier version that sends no releases.</para>
 /// </remarks>
 /// <param name="settings">The group's settings. <c>Member</c> is this node.</param>
 /// <param name="step">Supplies the time of the current event loop iteration, and sends messages.</param>
@@ -110,7 +110,7 @@ internal sealed class DepartureTracker(RaftSettings settings, StepContext step, 
     }
 
     /// <summary>Handles a Leaving message. Returns false if it is malformed.</summary>
-    public bool TryReceive(BondView bond, ReadOnlySpan<byte> message, GroupMember? leader)
+    public bool TryReceive(BondView bond, ReadOnlySpan<byte> message)
     {
         // The bytes are the message kind, a LeavingStep and an optional urgent flag.
         if (!bond.AnnouncesDeparture || message.Length < 2 || message[1] > (byte)LeavingStep.Released)
@@ -126,18 +126,14 @@ internal sealed class DepartureTracker(RaftSettings settings, StepContext step, 
                 bond.Departure = DeparturePhase.Final;
                 break;
             case LeavingStep.Released when Phase == DeparturePhase.Announced:
-                bond.HasSentRelease = true;
-
-                // A deposed leader does not know whether its successor has just chosen this node as a voter.
-                if (leader is null || leader == bond.Member)
-                    MarkFinal();
+                bond.HasSentRelease = true; // Evaluate decides whether the release is valid
                 break;
         }
 
         return true;
     }
 
-    /// <summary>Decides whether this node may stop without a release from the leader. Called after each event loop iteration.</summary>
+    /// <summary>Decides whether this node may stop, with or without a release. Called after each event loop iteration.</summary>
     /// <param name="leader">The current leader, which may be this node; null if there is none.</param>
     /// <param name="awaitsSuccessor">Whether a leadership transfer is in progress. The successor's election may need this node's vote.</param>
     public void Evaluate(GroupMember? leader, bool awaitsSuccessor)
@@ -146,18 +142,27 @@ internal sealed class DepartureTracker(RaftSettings settings, StepContext step, 
             return;
         var voterSet = configs.Current;
         var leaderBond = leader is { } leaderMember ? bonds.Find(leaderMember) : null;
-        if (settings.IsMajorityMode && (voterSet is null || IsQuorumLost(voterSet, leaderBond)))
+
+        // Only the current leader's release is valid. A deposed leader does not know whether its successor relies on this node's vote.
+        if (leaderBond is { HasSentRelease: true })
         {
-            MarkFinal();   // no membership change can be committed, with or without this node
+            MarkFinal();
+            return;
+        }
+
+        if (settings.IsMajorityMode && (voterSet is null || IsQuorumUnreachable(voterSet, leaderBond)))
+        {
+            if (voterSet is not null && MayRegainQuorum(voterSet) && IsHandoverWorthAwaiting(voterSet))
+                _graceDeadline = null; // this node may be the one that is cut off
+            else
+                MarkFinal();
             return;
         }
 
         var isLocalVoteNeeded = voterSet is not null && IsLocalVoteNeeded(voterSet);
         var isLegacyLeader = leaderBond is { AnnouncesDeparture: false };
         var canLeaderRelease = leader is not null && !isLegacyLeader;
-        if (leaderBond is { HasSentRelease: true })
-            MarkFinal(); // the release arrived while another member was the leader
-        else if (awaitsSuccessor)
+        if (awaitsSuccessor)
             _graceDeadline = null; // stay for the election
         else if (!isLocalVoteNeeded && !canLeaderRelease)
             MarkFinal(); // no release will arrive
@@ -186,12 +191,24 @@ internal sealed class DepartureTracker(RaftSettings settings, StepContext step, 
     }
 
     // A follower's own connections prove nothing while it has an active leader. That leader may reach a voter, such as this node's
-    // replacement, that this node is not connected to yet. If the quorum is really lost, the wait ends when this node times out on its leader.
-    private bool IsQuorumLost(VoterSet voterSet, BondView? leaderBond)
+    // replacement, that this node is not connected to yet. If the leader has no quorum either, this node soon times out on that leader.
+    private bool IsQuorumUnreachable(VoterSet voterSet, BondView? leaderBond)
     {
         var followsActiveLeader = leaderBond is { AnnouncesDeparture: true, Departure: not DeparturePhase.Final };
         return !followsActiveLeader && CountConnectedNonFinalVoters(voterSet) < configs.QuorumSize;
     }
+
+    // A lost connection does not prove that a voter has stopped, so the voters that may reconnect count toward the quorum.
+    private bool MayRegainQuorum(VoterSet voterSet) =>
+        CountConnectedNonFinalVoters(voterSet) + voterSet.Members.Count(knownMembers.MayVoteAgain) >= configs.QuorumSize;
+
+    // Whether a quorum, once regained, would replace this voter, or remove it so that the staying members keep a quorum. If all known
+    // members are leaving, as when the whole cluster stops, nobody benefits from a delay.
+    private bool IsHandoverWorthAwaiting(VoterSet voterSet) => HasVote(settings.Member)
+        && (IsNeededByConnectedMember() || Selection.ExpectsReplacement(settings.Member)
+            || (Selection.NeedsPermissionToStop(settings.Member) && voterSet.Members.Any(knownMembers.MayReturnAndStay)));
+
+    private bool IsNeededByConnectedMember() => bonds.Any(this, static (self, bond) => self.CanReplaceThisNode(bond) || self.IsQuorumAtRiskFor(bond));
 
     private int CountConnectedNonFinalVoters(VoterSet voterSet) =>
         voterSet.Members.Count(member => GetPhase(member) is { } phase && phase < DeparturePhase.Final);
@@ -203,9 +220,7 @@ internal sealed class DepartureTracker(RaftSettings settings, StepContext step, 
     {
         if (!HasVote(settings.Member))
             return false;
-        if (IsMembershipChanging(voterSet) || ShouldPreserveQuorum)
-            return true;
-        if (bonds.Any(this, static (self, bond) => self.CanReplaceThisNode(bond) || self.IsQuorumAtRiskFor(bond)))
+        if (IsMembershipChanging(voterSet) || ShouldPreserveQuorum || IsNeededByConnectedMember())
             return true;
         return Selection.ExpectsReplacement(settings.Member) || Selection.FindVoterToDrop(voterSet) is not null;
     }

@@ -1,4 +1,5 @@
 using Mosaik.Groups.Protocol.Raft.Durability;
+using Mosaik.Groups.Protocol.Raft.Leaving;
 
 namespace Mosaik.Groups.Protocol.Raft.Voting;
 
@@ -10,14 +11,13 @@ internal sealed class KnownMembers(RaftSettings settings, StepContext step, Bond
 {
     private const int MaxAbsentMembers = 64;
 
-    /// <summary>How long a standby is expected to reconnect after an unannounced disconnect.</summary>
+    /// <summary>How long a voter or standby is expected to reconnect after an unannounced disconnect.</summary>
     private static readonly TimeSpan ReconnectTimeout = TimeSpan.FromSeconds(30);
 
     private static readonly TimeSpan NotExpected = TimeSpan.MinValue;
 
-    // The members whose bond (connection) has closed, oldest first, and until when each is expected to reconnect.
-    private readonly List<(VoterRecord Record, TimeSpan ExpectedUntil)> _absentMembers =
-        [.. settings.StoredVoters.Select(static voter => (voter, NotExpected))];
+    // The members whose bond (connection) has closed, oldest first.
+    private readonly List<AbsentMember> _absentMembers = [.. settings.StoredVoters.Select(static voter => new AbsentMember(voter, NotExpected))];
     private (VoterSet? Source, IReadOnlyList<VoterRecord> Records) _cachedVoters = (null, []);
 
     /// <summary>
@@ -51,7 +51,18 @@ internal sealed class KnownMembers(RaftSettings settings, StepContext step, Bond
     /// Whether a standby recently disconnected without announcing it, for example because of a long process pause, and may still return.
     /// </summary>
     public bool ExpectsStandby(bool requiresDisk) => _absentMembers.Exists(entry =>
-        step.Now < entry.ExpectedUntil && (!requiresDisk || entry.Record.HasDisk == true) && IsOutsideVoterSet(entry.Record.Member));
+        step.Now < entry.ExpectedUntil && !entry.IsLeaving
+        && (!requiresDisk || entry.Record.HasDisk == true) && IsOutsideVoterSet(entry.Record.Member));
+
+    /// <summary>
+    /// Whether a voter is disconnected but may still be running. That is so if this node has never been connected to it, or if it
+    /// disconnected recently with no sign of having stopped: a final departure, a closed port, or a restart as another member.
+    /// </summary>
+    public bool MayVoteAgain(GroupMember voter) => voter.PeerId != settings.LocalId && bonds.Find(voter.PeerId) is null
+        && (FindEntry(voter) is not { } entry || (step.Now < entry.ExpectedUntil && !entry.IsPortClosed));
+
+    /// <summary>Whether a voter <see cref="MayVoteAgain"/> and has not announced its departure.</summary>
+    public bool MayReturnAndStay(GroupMember voter) => MayVoteAgain(voter) && FindEntry(voter) is not { IsLeaving: true };
 
     public void OnBondUp(BondView bond)
     {
@@ -61,7 +72,7 @@ internal sealed class KnownMembers(RaftSettings settings, StepContext step, Bond
         for (var i = 0; i < _absentMembers.Count; i++)
         {
             if (_absentMembers[i].Record.Member.PeerId == bond.Peer)
-                _absentMembers[i] = (_absentMembers[i].Record, NotExpected);
+                _absentMembers[i] = _absentMembers[i] with { ExpectedUntil = NotExpected };
         }
     }
 
@@ -72,8 +83,8 @@ internal sealed class KnownMembers(RaftSettings settings, StepContext step, Bond
             return;
         var record = new VoterRecord(bond.Member, bond.Profile.Name ?? FindAbsent(bond.Member)?.Name, bond.IsDurable);
         _absentMembers.RemoveAll(entry => entry.Record.Member == bond.Member);
-        var isUnannounced = bond is { IsStayingVoterOrStandby: true, HasDeparted: false };
-        _absentMembers.Add((record, isUnannounced ? step.Now + ReconnectTimeout : NotExpected));
+        var hasLeft = bond.HasDeparted || bond.Departure == DeparturePhase.Final;
+        _absentMembers.Add(new(record, hasLeft ? NotExpected : step.Now + ReconnectTimeout, bond.Departure != DeparturePhase.None, bond.IsPortClosed));
 
         // If the list is full, evict the oldest member that is not a voter.
         if (_absentMembers.Count > MaxAbsentMembers + (configs.Current?.Count ?? 0))
@@ -82,11 +93,16 @@ internal sealed class KnownMembers(RaftSettings settings, StepContext step, Bond
 
     private bool IsOutsideVoterSet(GroupMember member) => configs.Current is { } voterSet && !voterSet.Contains(member);
 
-    private VoterRecord? FindAbsent(GroupMember member) => _absentMembers.Find(entry => entry.Record.Member == member).Record;
+    private VoterRecord? FindAbsent(GroupMember member) => FindEntry(member)?.Record;
+
+    private AbsentMember? FindEntry(GroupMember member) => _absentMembers.Find(entry => entry.Record.Member == member);
 
     private VoterRecord CreateRecord(GroupMember member) => new(
         member,
         Name: member.PeerId == settings.LocalId ? settings.Name : bonds.Find(member.PeerId)?.Profile.Name ?? FindAbsent(member)?.Name,
         HasDisk: HasDisk(member),
         IsPresent: member == settings.Member || bonds.HasVoter(member));
+
+    /// <summary>A disconnected member, until when it is expected to reconnect, and what its bond showed last.</summary>
+    private sealed record AbsentMember(VoterRecord Record, TimeSpan ExpectedUntil, bool IsLeaving = false, bool IsPortClosed = false);
 }
