@@ -32,6 +32,13 @@ public sealed class SwitchingTests : ClusterHosts
         bool IsHalted() => node.CheckReadiness() is { IsReady: false } result && result.Reasons.Any(static reason => reason.Contains("Mosaik:Format", StringComparison.Ordinal));
     }
 
+    [Fact]
+    public async Task A_cluster_without_a_data_directory_reports_a_missing_cluster_id()
+    {
+        using var host = await StartReleaseAsync(isCluster: true, static mosaik => mosaik.AddMap<string, int>("stock"), "Replicas=1", "Allow=NoPersistence");
+        await BusyMachine.UntilAsync(() => Get<Network>(host).Local.Findings.GetFindings().Any(static finding => finding.Code == "cluster-id-missing"));
+    }
+
     [Theory]
     [InlineData("Name=next"), InlineData("Format=Postcard")]
     public async Task Tables_queues_and_protection_keys_are_kept_with_either_format(string setting)

@@ -54,11 +54,13 @@ internal static class ClusterPreset
     /// </summary>
     public static IEnumerable<Finding> FindMissingClusterId(Network node)
     {
-        if (node.Groups.Context is not { ClusterId: null, DataDirectory: not null, Definitions.Anchor: not null })
+        if (node.Groups.Context is not { ClusterId: null, Definitions.Anchor: not null } context)
             yield break;
         yield return new Finding(
             "cluster-id-missing", FindingLevel.Notice, "Mosaik:ClusterId is not set.", "The cluster has been bootstrapped, but the settings do not say so.",
-            "If the volumes of all replicas are missing at a start, the replicas create a new, empty cluster.",
+            context.DataDirectory is null
+                ? "If new replicas cannot reach the running ones, or all replicas restart at once, the replicas create a new, empty cluster."
+                : "If the volumes of all replicas are missing at a start, the replicas create a new, empty cluster.",
             "Set Mosaik:ClusterId on all replicas to the cluster id that 'mosaik status' shows.");
     }
 
