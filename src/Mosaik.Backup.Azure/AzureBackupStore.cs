@@ -3,7 +3,7 @@ using Azure;
 using Azure.Identity;
 using Azure.Storage.Blobs;
 using Azure.Storage.Blobs.Models;
-using Mosaik.Groups.Backups.Driver;
+using Mosaik.Backups.Driver;
 
 namespace Mosaik.Backup.Azure;
 

@@ -4,7 +4,7 @@ using Amazon;
 using Amazon.Runtime;
 using Amazon.S3;
 using Amazon.S3.Model;
-using Mosaik.Groups.Backups.Driver;
+using Mosaik.Backups.Driver;
 
 namespace Mosaik.Backup.S3;
 

@@ -1,6 +1,6 @@
 using Microsoft.AspNetCore.Http;
-using Mosaik.Groups.Backups.Driver;
-using Mosaik.Groups.Backups.Protocol;
+using Mosaik.Backups.Driver;
+using Mosaik.Backups.Protocol;
 using Mosaik.Monitoring.Protocol.Presentation;
 
 namespace Mosaik.Ui;

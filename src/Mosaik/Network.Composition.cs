@@ -2,6 +2,7 @@ using System.Net;
 using System.Net.Sockets;
 using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.Logging.Abstractions;
+using Mosaik.Backups.Driver;
 using Mosaik.Collections;
 using Mosaik.Diagnostics;
 using Mosaik.Discovery;
@@ -10,10 +11,7 @@ using Mosaik.Discovery.Driver.Rust;
 using Mosaik.Discovery.Gossip;
 using Mosaik.Discovery.Gossip.Driver;
 using Mosaik.Groups;
-using Mosaik.Groups.Backups.Driver;
 using Mosaik.Groups.Driver;
-using Mosaik.Groups.Quotas.Driver;
-using Mosaik.Groups.Quotas.Protocol;
 using Mosaik.Jobs;
 using Mosaik.Mainline;
 using Mosaik.Mdns.Driver;
@@ -27,7 +25,10 @@ using Mosaik.Networking.Transport;
 using Mosaik.Primitives;
 using Mosaik.Protocols;
 using Mosaik.Protocols.Driver;
+using Mosaik.Quotas.Driver;
+using Mosaik.Quotas.Protocol;
 using Mosaik.Services.Driver;
+using Mosaik.Storage.Driver;
 using Mosaik.Streams.Driver;
 using Mosaik.Waiting;
 
@@ -227,8 +228,7 @@ public sealed partial class Network
         {
             Options = _options.Groups,
             DefaultFormat = _options.Format,
-            DataDirectory = _dataDirectory,
-            Budget = new NodeBudget(
+            QuotaPort = new NodeBudget(
                 QuotaSetting.Parse(_options.MemoryQuota),
                 _dataDirectory is null ? null : QuotaSetting.Parse(_options.DiskQuota),
                 _options.ResourceProbe ?? (isSimulated ? null : new SystemProbe())),
@@ -238,9 +238,10 @@ public sealed partial class Network
             DefaultSafety = _options.Replicas is { } replicas ? Safety.Majority(replicas) : Safety.Available,
             Meter = MosaikDiagnostics.GetMeter(_options.MeterFactory),
         };
+        context.Storage = _dataDirectory is null ? null : new NodeStorage(context, _dataDirectory);
         var subsystem = new GroupsSubsystem(Local, context);
         _groups = subsystem.Groups;
-        context.Backup = _options.ParseBackupSettings() is { } backup ? new NodeBackup(_groups, backup) : null;
+        context.BackupPort = _options.ParseBackupSettings() is { } backup ? new NodeBackup(_groups, backup) : null;
         var services = new ServiceRegistry(_groups);
         _collections = new NetworkCollections(services, Streams, CreateLogger("Collections"));
         _groups.BeforeLeaving = services.PrepareToLeaveAsync;

@@ -5,7 +5,6 @@ using Mosaik.Diagnostics;
 using Mosaik.Diagnostics.Prometheus;
 using Mosaik.Discovery;
 using Mosaik.Groups;
-using Mosaik.Groups.Persistence.Driver;
 using Mosaik.Jobs;
 using Mosaik.Monitoring;
 using Mosaik.Networking;
@@ -16,6 +15,7 @@ using Mosaik.Primitives;
 using Mosaik.Protocols;
 using Mosaik.Quic;
 using Mosaik.Services.Driver;
+using Mosaik.Storage.Driver;
 using Mosaik.Streams;
 using Mosaik.Waiting;
 

@@ -1,5 +1,5 @@
-using Mosaik.Groups.Backups.Driver;
-using Mosaik.Groups.Backups.Protocol;
+using Mosaik.Backups.Driver;
+using Mosaik.Backups.Protocol;
 using Mosaik.Primitives;
 
 namespace Mosaik;

@@ -7,7 +7,7 @@ namespace Mosaik.Architecture.Tests;
 internal static class Modules
 {
     private const string Node = "Waiting Postcard Quic Primitives Diagnostics Networking Discovery";
-    private const string Replication = "Groups Codecs Services";
+    private const string Replication = "Groups Storage Backups Quotas Codecs Services";
     private const string DataTypes = "Collections Tables Caching Jobs";
 
     /// <summary>The modules that each module may use. "Mosaik" is the facade: <c>Network</c> and its options.</summary>
@@ -26,7 +26,10 @@ internal static class Modules
         ["Discovery"] = $"{Node} Mdns Mainline",
         ["Streams"] = Node,
         ["Protocols"] = "Waiting Postcard Primitives Networking Discovery",
-        ["Groups"] = $"{Node} FileSystem",
+        ["Groups"] = Node,
+        ["Storage"] = $"{Node} FileSystem Groups",
+        ["Backups"] = $"{Node} FileSystem Groups Storage",
+        ["Quotas"] = $"{Node} Groups Storage",
         ["Codecs"] = "Waiting Postcard Primitives Groups",
         ["Services"] = $"{Node} Groups Codecs",
         ["Collections"] = $"{Node} {Replication}",

@@ -1,4 +1,4 @@
-using Mosaik.Groups.Backups.Driver;
+using Mosaik.Backups.Driver;
 
 namespace Mosaik.Backup.Tests;
 

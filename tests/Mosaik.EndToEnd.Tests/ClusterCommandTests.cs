@@ -1,4 +1,5 @@
 using System.Net;
+using Mosaik.Backups.Driver;
 using Mosaik.Collections;
 using Mosaik.Groups;
 using Mosaik.Primitives;

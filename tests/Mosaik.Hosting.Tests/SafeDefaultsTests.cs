@@ -11,6 +11,7 @@ using Mosaik.Hosting.Driver.Presets;
 using Mosaik.Jobs;
 using Mosaik.Networking;
 using Mosaik.Primitives;
+using Mosaik.Quotas.Driver;
 using Mosaik.Streams;
 
 namespace Mosaik.Hosting.Tests;

@@ -1,10 +1,10 @@
 using System.Security.Cryptography;
 using Mosaik.FileSystem;
 using Mosaik.Groups;
-using Mosaik.Groups.Persistence.Driver;
-using Mosaik.Groups.Persistence.Protocol;
 using Mosaik.Quic;
 using Mosaik.Simulation.Disks;
+using Mosaik.Storage.Driver;
+using Mosaik.Storage.Protocol;
 using Mosaik.Waiting;
 
 namespace Mosaik.Simulation;

@@ -1,9 +1,9 @@
 using System.CommandLine;
+using Mosaik.Backups.Driver;
+using Mosaik.Backups.Protocol;
 using Mosaik.Cli.Cluster;
 using Mosaik.Cli.Commands;
 using Mosaik.Cli.Groups;
-using Mosaik.Groups.Backups.Driver;
-using Mosaik.Groups.Backups.Protocol;
 using Mosaik.Monitoring.Protocol.Analysis;
 using Mosaik.Primitives;
 using Mosaik.Quic;

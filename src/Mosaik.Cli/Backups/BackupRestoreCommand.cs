@@ -1,7 +1,7 @@
 using System.CommandLine;
+using Mosaik.Backups.Protocol;
 using Mosaik.Cli.Cluster;
 using Mosaik.Cli.Commands;
-using Mosaik.Groups.Backups.Protocol;
 using Mosaik.Monitoring.Driver.Operations;
 using Mosaik.Monitoring.Protocol.Analysis;
 using Mosaik.Monitoring.Protocol.Operations;

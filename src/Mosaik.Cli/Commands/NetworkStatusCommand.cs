@@ -1,9 +1,9 @@
 using System.CommandLine;
 using Mosaik.Cli.Watching;
-using Mosaik.Groups.Quotas.Protocol;
 using Mosaik.Monitoring.Protocol.Analysis;
 using Mosaik.Monitoring.Protocol.Presentation;
 using Mosaik.Monitoring.Protocol.Watching;
+using Mosaik.Quotas.Protocol;
 
 namespace Mosaik.Cli.Commands;
 

@@ -3,9 +3,9 @@ using System.IO.Hashing;
 using System.Text;
 using Mosaik.FileSystem;
 using Mosaik.FileSystem.Driver;
-using Mosaik.Groups.Driver.Definitions;
-using Mosaik.Groups.Persistence.Protocol;
 using Mosaik.Primitives;
+using Mosaik.Storage.Driver;
+using Mosaik.Storage.Protocol;
 
 namespace Mosaik.Cli.DataDirectories;
 

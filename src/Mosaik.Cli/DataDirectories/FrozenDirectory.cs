@@ -1,7 +1,7 @@
 using Mosaik.FileSystem;
 using Mosaik.FileSystem.Driver;
-using Mosaik.Groups.Persistence.Protocol;
-using Mosaik.Groups.Persistence.Protocol.Redo;
+using Mosaik.Storage.Protocol;
+using Mosaik.Storage.Protocol.Redo;
 
 namespace Mosaik.Cli.DataDirectories;
 

@@ -1,8 +1,8 @@
 using Mosaik.FileSystem.Driver;
-using Mosaik.Groups.Persistence.Driver;
-using Mosaik.Groups.Persistence.Protocol;
-using Mosaik.Groups.Persistence.Protocol.Redo;
 using Mosaik.Primitives;
+using Mosaik.Storage.Driver;
+using Mosaik.Storage.Protocol;
+using Mosaik.Storage.Protocol.Redo;
 
 namespace Mosaik.Cli.DataDirectories;
 

@@ -1,10 +1,10 @@
 using Mosaik.FileSystem;
 using Mosaik.FileSystem.Driver;
 using Mosaik.Groups;
-using Mosaik.Groups.Persistence.Driver;
-using Mosaik.Groups.Persistence.Protocol;
 using Mosaik.Primitives;
 using Mosaik.Quic;
+using Mosaik.Storage.Driver;
+using Mosaik.Storage.Protocol;
 
 namespace Mosaik.Cli.DataDirectories;
 

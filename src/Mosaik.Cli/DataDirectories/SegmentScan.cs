@@ -1,4 +1,4 @@
-using Mosaik.Groups.Persistence.Protocol;
+using Mosaik.Storage.Protocol;
 
 namespace Mosaik.Cli.DataDirectories;
 

@@ -1,9 +1,9 @@
 using System.Globalization;
 using Mosaik.Groups;
-using Mosaik.Groups.Persistence.Protocol;
 using Mosaik.Hosting.Settings;
 using Mosaik.Primitives;
 using Mosaik.Quic;
+using Mosaik.Storage.Protocol;
 
 namespace Mosaik.Cli.DataDirectories;
 

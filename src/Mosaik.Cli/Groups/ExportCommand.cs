@@ -7,8 +7,8 @@ using Mosaik.Codecs.Protocol;
 using Mosaik.Collections.Persistent;
 using Mosaik.Collections.Protocol;
 using Mosaik.Groups;
-using Mosaik.Groups.Persistence.Protocol;
 using Mosaik.Groups.Protocol;
+using Mosaik.Groups.Protocol.Definitions;
 using Mosaik.Groups.Protocol.Layouts;
 using Mosaik.Groups.Protocol.Raft;
 using Mosaik.Services.Protocol;
@@ -40,7 +40,7 @@ internal static class ExportCommand
         var (node, id) = GroupCommands.ResolveGroup(parseResult);
         using var directory = node.CaptureGroup(id); // a frozen, read-only view of the files
         var group = GroupCommands.ReadGroup(directory, id);
-        var shape = CollectionShape.Parse(GroupFile.RemoveCollectionId(group.Metadata.Label), static name => new RawType(name))
+        var shape = CollectionShape.Parse(GroupDefinition.RemoveCollectionId(group.Metadata.Label), static name => new RawType(name))
             ?? throw new ToolException($"group {id:S} is a state machine, not a collection; use 'mosaik group backup'");
         shape.ApplyLayout(group.Metadata.Layout is { } layout ? LayoutRecord.Parse(layout) : null);
         ExportedState state;

@@ -2,9 +2,9 @@ using System.CommandLine;
 using Mosaik.Cli.Commands;
 using Mosaik.Cli.DataDirectories;
 using Mosaik.Cli.Watching;
-using Mosaik.Groups.Persistence.Protocol;
 using Mosaik.Monitoring.Protocol.Presentation;
 using Mosaik.Primitives;
+using Mosaik.Storage.Protocol;
 
 namespace Mosaik.Cli.Groups;
 

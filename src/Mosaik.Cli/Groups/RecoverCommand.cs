@@ -1,7 +1,7 @@
 using System.CommandLine;
 using Mosaik.Cli.Cluster;
 using Mosaik.Cli.DataDirectories;
-using Mosaik.Groups.Persistence.Protocol;
+using Mosaik.Storage.Protocol;
 
 namespace Mosaik.Cli.Groups;
 

@@ -1,9 +1,9 @@
 using System.CommandLine;
 using Mosaik.Cli.Commands;
 using Mosaik.Cli.DataDirectories;
-using Mosaik.Groups.Persistence.Driver;
 using Mosaik.Primitives;
 using Mosaik.Quic;
+using Mosaik.Storage.Driver;
 
 namespace Mosaik.Cli.Groups;
 

@@ -1,7 +1,7 @@
 using Microsoft.Extensions.Logging;
 using Mosaik.DistributedLock.Protocol;
 using Mosaik.Groups;
-using Mosaik.Groups.Backups.Protocol;
+using Mosaik.Groups.Driver;
 using Mosaik.Primitives;
 using Mosaik.Services.Driver.Sessions;
 using Mosaik.Waiting;

@@ -1,10 +1,10 @@
 using System.Globalization;
 using System.Net;
-using Mosaik.Groups.Quotas.Protocol;
 using Mosaik.Networking;
 using Mosaik.Networking.Protocol;
 using Mosaik.Primitives;
 using Mosaik.Quic;
+using Mosaik.Quotas.Protocol;
 
 namespace Mosaik.Hosting.Settings;
 

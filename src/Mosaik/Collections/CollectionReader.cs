@@ -8,6 +8,7 @@ using Mosaik.Groups;
 using Mosaik.Groups.Driver.Calls;
 using Mosaik.Groups.Protocol.Calls;
 using Mosaik.Primitives;
+using Mosaik.Quotas.Driver;
 using Mosaik.Waiting;
 
 namespace Mosaik.Collections;

@@ -54,14 +54,10 @@ public partial class Group<TCommand, TQuery, TResult>
     internal ValueTask<string?> RequestSealAsync() => EvaluateOnLoopAsync(() => _driver.RequestSeal(isSealed: true)?.Reason);
 
     /// <summary>Tells backups and point-in-time restores (<c>Rollback</c>) that a migration fills this group, and whether it is pending.</summary>
-    internal void MarkAsMigrationTargetForBackup(Func<bool> isMigrationPending)
-    {
-        _driver.Backup?.IsMigrationPending = isMigrationPending;
-        _driver.Backup?.Rollback.IsMigrationTarget = true;
-    }
+    internal void MarkAsMigrationTargetForBackup(Func<bool> isMigrationPending) => _driver.BackupPort?.MarkAsMigrationTarget(isMigrationPending);
 
     /// <summary>Keeps the group's current state when an operator restores the running cluster to an earlier time.</summary>
-    internal void ExcludeFromPointInTimeRestore() => _driver.Backup?.Rollback.IsExcluded = true;
+    internal void ExcludeFromPointInTimeRestore() => _driver.BackupPort?.ExcludeFromRollback();
 
     /// <summary>Adds or removes seal holders: the migrations on this node that need the group to stay sealed.</summary>
     internal void AdjustSealHolderCount(int delta)

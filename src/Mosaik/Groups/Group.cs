@@ -4,6 +4,7 @@ using System.Runtime.CompilerServices;
 using Mosaik.Diagnostics;
 using Mosaik.Groups.Driver;
 using Mosaik.Groups.Driver.Calls;
+using Mosaik.Groups.Driver.Ports;
 using Mosaik.Groups.Driver.Reporting;
 using Mosaik.Groups.Protocol.Calls;
 using Mosaik.Groups.Protocol.Raft;
@@ -127,7 +128,7 @@ public partial class Group<TCommand, TQuery, TResult> : IAsyncDisposable, IDispo
 
     internal GroupsContext NodeContext => _groups.Context;
 
-    internal Quotas.Driver.GroupQuota Quota => _driver.Quota;
+    internal IGroupQuota QuotaPort => _driver.QuotaPort;
 
     /// <summary>Promotes this node from learner to voter, in a group with a quorum.</summary>
     internal void BecomeVoter() => _driver.BecomeVoter();

@@ -5,7 +5,6 @@ using Mosaik.Groups.Driver.Clocks;
 using Mosaik.Groups.Driver.Definitions;
 using Mosaik.Groups.Driver.Layouts;
 using Mosaik.Groups.Driver.Reporting;
-using Mosaik.Groups.Persistence.Protocol;
 using Mosaik.Groups.Protocol;
 using Mosaik.Groups.Protocol.Definitions;
 using Mosaik.Groups.Protocol.Layouts;
@@ -257,7 +256,7 @@ public sealed class NetworkGroups
             instance.Readiness = new GroupReadiness(Context, instance); // the group's part of the node's readiness probe
             Context.Discovery.Driver.Readiness.Add(instance.Readiness);
             instance.Driver.Start();
-            Context.Budget.RequestCheck?.Invoke(); // check the node's quotas, because the group may be about to load a large state
+            Context.QuotaPort.OnGroupStarted();
             FirstJoined.TrySetResult();
             return instance;
         }
@@ -298,7 +297,7 @@ public sealed class NetworkGroups
         var family = GetFamilyId(callerKey, familyBaseId, machine.Signature, options);
         var idWithoutSafety = ComputeIdWithoutSafety(key, adapter.Format.WireName, options.Tickets); // GroupDefinition adds the safety mode
         var isCollectionWithSecret = options is { Collection: not null, Secret: not null };
-        return new GroupDefinition(idWithoutSafety, family, options.Safety, GroupFile.RemoveCollectionId(GetLabel(adapter, options)))
+        return new GroupDefinition(idWithoutSafety, family, options.Safety, GroupDefinition.RemoveCollectionId(GetLabel(adapter, options)))
         {
             AllowsEmptyStart = options.AllowEmptyStart,
             // Detects data that the collection stored before it was given a secret.
@@ -339,12 +338,12 @@ public sealed class NetworkGroups
         return ApplyNodeConstraints(adjustedOptions ?? options);
     }
 
-    private bool IsPersisted(GroupOptions options) => Context.DataDirectory is not null && (options.IsStored ?? true);
+    private bool IsPersisted(GroupOptions options) => Context.Storage is not null && (options.IsStored ?? true);
 
     /// <summary>Validates and adjusts the options that depend on this node's id and data directory.</summary>
     private GroupOptions ApplyNodeConstraints(GroupOptions options)
     {
-        if (options.IsStored == true && Context.DataDirectory is null)
+        if (options.IsStored == true && Context.Storage is null)
             throw new MosaikConfigurationException(nameof(options.IsStored), "is true, so NetworkOptions.DataDirectory must be set");
         if (options.Safety is not Safety.StrictProfile)
             return options;
@@ -428,10 +427,10 @@ public sealed class NetworkGroups
 
         // The driver runs Raft on the group's event loop, and calls the application's state machine through the adapter.
         var log = options.LogStore ?? new InMemoryLogStore();
-        var dataDirectory = IsPersisted(options) ? Context.DataDirectory : null;
-        var isDurable = dataDirectory is not null && context.RequiresQuorum;
+        var storage = IsPersisted(options) ? Context.Storage : null;
+        var isDurable = storage is not null && context.RequiresQuorum;
         var settings = CreateRaftSettings(context, sync as LogReplaySync) with { IsDurable = isDurable, MaxLevel = adapter.MaxFeatureLevel };
-        var driver = new GroupDriver(context, new RaftCoreComponents(settings, log, adapter, catchUpScheme), registration, dataDirectory, OnFailed);
+        var driver = new GroupDriver(context, new RaftCoreComponents(settings, log, adapter, catchUpScheme), registration, storage, OnFailed);
         adapter.Traces = driver.Traces;
         return new GroupInstance<TCommand, TQuery, TResult>(driver, registration, adapter);
     }

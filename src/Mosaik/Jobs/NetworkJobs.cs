@@ -7,7 +7,9 @@ using Mosaik.Jobs.Driver;
 using Mosaik.Jobs.Protocol;
 using Mosaik.Networking;
 using Mosaik.Primitives;
+using Mosaik.Quotas.Driver;
 using Mosaik.Services.Driver;
+using Mosaik.Storage.Driver;
 
 namespace Mosaik.Jobs;
 

@@ -6,6 +6,7 @@ using Mosaik.Jobs.Driver;
 using Mosaik.Jobs.Protocol;
 using Mosaik.Networking;
 using Mosaik.Primitives;
+using Mosaik.Quotas.Driver;
 using Mosaik.Services.Driver;
 using Mosaik.Waiting;
 

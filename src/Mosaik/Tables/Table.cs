@@ -6,6 +6,7 @@ using Mosaik.Collections.Driver;
 using Mosaik.Collections.Protocol;
 using Mosaik.Groups.Driver;
 using Mosaik.Groups.Protocol.Raft.Messages;
+using Mosaik.Quotas.Driver;
 using Mosaik.Tables.Driver;
 using Mosaik.Tables.Protocol;
 

@@ -1,12 +1,12 @@
 using System.Reflection;
 using Mosaik.Discovery;
 using Mosaik.Groups;
-using Mosaik.Groups.Persistence.Driver;
-using Mosaik.Groups.Persistence.Protocol;
 using Mosaik.Groups.Protocol.Definitions;
 using Mosaik.Monitoring.Driver.Operations;
 using Mosaik.Networking;
 using Mosaik.Primitives;
+using Mosaik.Storage.Driver;
+using Mosaik.Storage.Protocol;
 
 namespace Mosaik.Integrations.Tests.Conformance;
 

@@ -2,8 +2,8 @@ using System.Globalization;
 using System.Net;
 using System.Net.Http.Json;
 using System.Net.Sockets;
-using Mosaik.Groups.Backups.Driver;
-using Mosaik.Groups.Backups.Protocol;
+using Mosaik.Backups.Driver;
+using Mosaik.Backups.Protocol;
 
 namespace Mosaik.Integrations.Tests.Processes;
 

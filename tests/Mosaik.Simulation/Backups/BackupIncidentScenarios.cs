@@ -1,4 +1,5 @@
-using Mosaik.Groups.Backups.Protocol;
+using Mosaik.Backups.Driver;
+using Mosaik.Backups.Protocol;
 using Mosaik.Simulation.Deployments;
 using static Mosaik.Simulation.Backups.BackupWorld;
 

@@ -1,6 +1,6 @@
 using System.Net;
+using Mosaik.Backups.Driver;
 using Mosaik.Groups;
-using Mosaik.Groups.Backups.Driver;
 using Mosaik.Groups.Driver;
 using Mosaik.Groups.Protocol.Raft;
 using Mosaik.Primitives;

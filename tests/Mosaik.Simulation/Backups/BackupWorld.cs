@@ -1,9 +1,9 @@
 using System.Net;
-using Mosaik.Groups.Backups.Protocol;
-using Mosaik.Groups.Persistence.Driver;
+using Mosaik.Backups.Protocol;
 using Mosaik.Primitives;
 using Mosaik.Quic;
 using Mosaik.Simulation.Deployments;
+using Mosaik.Storage.Driver;
 
 namespace Mosaik.Simulation.Backups;
 

@@ -1,4 +1,4 @@
-using Mosaik.Groups.Backups.Protocol;
+using Mosaik.Backups.Protocol;
 using Mosaik.Simulation.Deployments;
 
 namespace Mosaik.Simulation.Backups;

@@ -1,7 +1,7 @@
+using Mosaik.Backups.Protocol;
 using Mosaik.Collections;
 using Mosaik.FileSystem;
 using Mosaik.Groups;
-using Mosaik.Groups.Backups.Protocol;
 using Mosaik.Primitives;
 using Mosaik.Simulation.Deployments;
 using static Mosaik.Simulation.Backups.BackupWorld;

@@ -1,5 +1,5 @@
 using System.Runtime.CompilerServices;
-using Mosaik.Groups.Backups.Driver;
+using Mosaik.Backups.Driver;
 using Mosaik.Quic;
 
 namespace Mosaik.Simulation.Backups;

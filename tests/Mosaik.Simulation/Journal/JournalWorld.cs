@@ -1,9 +1,9 @@
 using System.Buffers.Binary;
 using Mosaik.Groups;
-using Mosaik.Groups.Persistence.Protocol;
 using Mosaik.Primitives;
 using Mosaik.Quic;
 using Mosaik.Simulation.Disks;
+using Mosaik.Storage.Protocol;
 
 namespace Mosaik.Simulation.Journal;
 

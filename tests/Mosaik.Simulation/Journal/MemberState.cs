@@ -1,6 +1,6 @@
 using System.Buffers.Binary;
 using Mosaik.Groups;
-using Mosaik.Groups.Persistence.Protocol;
+using Mosaik.Storage.Protocol;
 
 namespace Mosaik.Simulation.Journal;
 

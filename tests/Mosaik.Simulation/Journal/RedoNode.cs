@@ -1,13 +1,13 @@
 using Microsoft.Extensions.Logging.Abstractions;
 using Mosaik.FileSystem;
 using Mosaik.Groups;
-using Mosaik.Groups.Persistence.Driver;
-using Mosaik.Groups.Persistence.Protocol;
-using Mosaik.Groups.Persistence.Protocol.Redo;
 using Mosaik.Groups.Protocol.Raft.Durability;
 using Mosaik.Primitives;
 using Mosaik.Quic;
 using Mosaik.Simulation.Disks;
+using Mosaik.Storage.Driver;
+using Mosaik.Storage.Protocol;
+using Mosaik.Storage.Protocol.Redo;
 
 namespace Mosaik.Simulation.Journal;
 

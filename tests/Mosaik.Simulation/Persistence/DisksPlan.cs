@@ -1,6 +1,6 @@
-using Mosaik.Groups.Persistence.Protocol;
 using Mosaik.Quic;
 using Mosaik.Simulation.Deployments;
+using Mosaik.Storage.Protocol;
 
 namespace Mosaik.Simulation.Persistence;
 

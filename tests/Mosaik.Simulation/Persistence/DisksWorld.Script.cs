@@ -1,5 +1,5 @@
-using Mosaik.Groups.Persistence.Protocol;
 using Mosaik.Groups.Protocol.Raft;
+using Mosaik.Storage.Protocol;
 
 namespace Mosaik.Simulation.Persistence;
 

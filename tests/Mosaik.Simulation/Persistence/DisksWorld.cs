@@ -1,8 +1,8 @@
-using Mosaik.Groups.Persistence.Protocol;
 using Mosaik.Groups.Protocol.Raft;
 using Mosaik.Primitives;
 using Mosaik.Quic;
 using Mosaik.Simulation.Raft.Cluster;
+using Mosaik.Storage.Protocol;
 
 namespace Mosaik.Simulation.Persistence;
 

@@ -1,11 +1,11 @@
 using System.Diagnostics.CodeAnalysis;
 using System.Text;
 using Mosaik.Groups;
-using Mosaik.Groups.Persistence.Driver;
-using Mosaik.Groups.Persistence.Protocol;
 using Mosaik.Groups.Protocol.Raft;
 using Mosaik.Groups.Protocol.Sync;
 using Mosaik.Simulation.Raft.Cluster;
+using Mosaik.Storage.Driver;
+using Mosaik.Storage.Protocol;
 
 namespace Mosaik.Simulation.Persistence;
 

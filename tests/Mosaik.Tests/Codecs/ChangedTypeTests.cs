@@ -3,14 +3,14 @@ using System.Text.Json.Serialization;
 using Mosaik.Codecs.Protocol;
 using Mosaik.Collections;
 using Mosaik.Groups;
-using Mosaik.Groups.Persistence.Protocol;
 using Mosaik.Groups.Protocol.Layouts;
 using Mosaik.Postcard.Layouts;
 using Mosaik.Primitives;
+using Mosaik.Storage.Protocol;
 using Mosaik.Tests.Groups;
-using Mosaik.Tests.Groups.Keeping;
+using Mosaik.Tests.Groups.Restarts;
 using static Mosaik.Tests.Codecs.ChangedTypes;
-using Host = Mosaik.Tests.Groups.Keeping.StoredWorld.Host;
+using Host = Mosaik.Tests.Groups.Restarts.StoredWorld.Host;
 
 namespace Mosaik.Tests.Codecs;
 

@@ -18,7 +18,7 @@ public sealed partial class MigrationTests
         await _stored.CutPowerAsync(hosts);
         var folder = hosts[0].FolderOf(empty[0].GroupId);
         folder.ListFiles().ToList().ForEach(folder.Delete);
-        Groups.Keeping.StoredWorld.Copy(backup.Root.OpenDirectory("groups").OpenDirectory($"{empty[0].GroupId}"), folder);
+        Groups.Restarts.StoredWorld.Copy(backup.Root.OpenDirectory("groups").OpenDirectory($"{empty[0].GroupId}"), folder);
         _stored.Restore(hosts[0], peer, [empty[0].GroupId]);
 
         await HasAsync(await DeployAsync(hosts, Declared), 10);

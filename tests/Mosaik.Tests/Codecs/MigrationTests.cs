@@ -1,12 +1,13 @@
 using Mosaik.Collections;
 using Mosaik.Groups;
-using Mosaik.Groups.Persistence.Protocol;
 using Mosaik.Networking;
 using Mosaik.Primitives;
+using Mosaik.Storage.Driver;
+using Mosaik.Storage.Protocol;
 using Mosaik.Testing;
 using Mosaik.Tests.Groups;
-using Mosaik.Tests.Groups.Keeping;
-using Host = Mosaik.Tests.Groups.Keeping.StoredWorld.Host;
+using Mosaik.Tests.Groups.Restarts;
+using Host = Mosaik.Tests.Groups.Restarts.StoredWorld.Host;
 
 namespace Mosaik.Tests.Codecs;
 

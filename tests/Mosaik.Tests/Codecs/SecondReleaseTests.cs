@@ -4,7 +4,7 @@ using Mosaik.Collections;
 using Mosaik.Groups;
 using Mosaik.Primitives;
 using Mosaik.Tests.Collections;
-using Mosaik.Tests.Groups.Keeping;
+using Mosaik.Tests.Groups.Restarts;
 
 namespace Mosaik.Tests.Codecs;
 

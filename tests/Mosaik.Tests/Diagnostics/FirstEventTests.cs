@@ -1,6 +1,6 @@
 using System.Diagnostics.Metrics;
-using Mosaik.Groups.Persistence.Driver;
 using Mosaik.Simulation.Disks;
+using Mosaik.Storage.Driver;
 using Mosaik.Testing;
 using Mosaik.Tests.Collections;
 

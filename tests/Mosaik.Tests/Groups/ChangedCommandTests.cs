@@ -2,10 +2,10 @@ using Mosaik.Groups;
 using Mosaik.Groups.Protocol.Definitions;
 using Mosaik.Groups.Protocol.Layouts;
 using Mosaik.Primitives;
-using Mosaik.Tests.Groups.Keeping;
+using Mosaik.Tests.Groups.Restarts;
 using PolyType;
 using static Mosaik.Tests.Codecs.ChangedTypes;
-using Host = Mosaik.Tests.Groups.Keeping.StoredWorld.Host;
+using Host = Mosaik.Tests.Groups.Restarts.StoredWorld.Host;
 
 namespace Mosaik.Tests.Groups;
 

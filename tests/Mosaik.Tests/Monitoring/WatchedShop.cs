@@ -1,12 +1,12 @@
 using System.Net;
 using Mosaik.Collections;
 using Mosaik.Groups;
-using Mosaik.Groups.Persistence.Driver;
 using Mosaik.Monitoring.Driver;
 using Mosaik.Monitoring.Protocol.Analysis;
 using Mosaik.Monitoring.Protocol.Watching;
 using Mosaik.Primitives;
 using Mosaik.Simulation.Disks;
+using Mosaik.Storage.Driver;
 using Mosaik.Testing;
 
 namespace Mosaik.Tests.Monitoring;

@@ -1,7 +1,7 @@
 using Mosaik.Groups;
-using Mosaik.Groups.Driver.Definitions;
 using Mosaik.Groups.Protocol.Definitions;
 using Mosaik.Networking;
+using Mosaik.Storage.Driver;
 
 namespace Mosaik.Tests.Readiness;
 

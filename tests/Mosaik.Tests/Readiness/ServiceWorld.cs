@@ -1,8 +1,8 @@
 using System.Net;
 using System.Net.Sockets;
 using Mosaik.Collections;
-using Mosaik.Groups.Persistence.Driver;
 using Mosaik.Simulation.Disks;
+using Mosaik.Storage.Driver;
 using Mosaik.Testing;
 using Mosaik.Tests.Discovery;
 using Mosaik.Tests.Networking;

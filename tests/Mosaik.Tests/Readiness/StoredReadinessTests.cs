@@ -3,7 +3,7 @@ using Mosaik.Groups;
 using Mosaik.Groups.Protocol.Raft;
 using Mosaik.Groups.Protocol.Raft.Voting;
 using Mosaik.Groups.Protocol.Readiness;
-using Mosaik.Tests.Groups.Keeping;
+using Mosaik.Tests.Groups.Restarts;
 
 namespace Mosaik.Tests.Readiness;
 

@@ -1,4 +1,5 @@
 using System.Net.Sockets;
+using Mosaik.Backups.Driver;
 using Mosaik.Groups;
 using Mosaik.Testing;
 using Mosaik.Tests.Groups;

@@ -5,7 +5,7 @@ using Mosaik.Bench.Contracts;
 using Mosaik.Bench.Workloads.Collections;
 using Mosaik.Collections;
 using Mosaik.Groups;
-using Mosaik.Groups.Persistence.Protocol;
+using Mosaik.Storage.Protocol;
 
 namespace Mosaik.Bench.Workloads.Disks;
 

@@ -3,6 +3,7 @@ using System.Globalization;
 using System.Net;
 using System.Net.Sockets;
 using System.Text.Json;
+using Mosaik.Backups.Driver;
 using Mosaik.Bench.Contracts;
 using Mosaik.Groups;
 

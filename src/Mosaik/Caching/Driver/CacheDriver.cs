@@ -8,6 +8,7 @@ using Mosaik.Groups.Driver;
 using Mosaik.Networking.Driver;
 using Mosaik.Postcard;
 using Mosaik.Primitives;
+using Mosaik.Quotas.Driver;
 using Mosaik.Streams;
 using Mosaik.Streams.Driver;
 using Mosaik.Streams.Driver.Broadcasting;

@@ -1,6 +1,7 @@
 using Microsoft.Extensions.Logging;
 using Mosaik.Groups.Driver;
 using Mosaik.Groups.Driver.Definitions;
+using Mosaik.Storage.Driver;
 
 namespace Mosaik.Collections.Driver;
 

@@ -4,7 +4,6 @@ using Mosaik.Groups.Driver.Calls;
 using Mosaik.Groups.Driver.Clocks;
 using Mosaik.Groups.Driver.Layouts;
 using Mosaik.Groups.Driver.Reporting;
-using Mosaik.Groups.Persistence.Protocol;
 using Mosaik.Groups.Protocol.Definitions;
 using Mosaik.Networking.Driver;
 using Mosaik.Primitives;
@@ -50,13 +49,8 @@ internal sealed partial class GroupContext(GroupsContext node, GroupKey key, Gro
     /// </summary>
     public UniqueId? HostedId { get; init; }
 
-    /// <summary>The contents of the metadata file (named <c>group</c>) in the group's directory.</summary>
-    public GroupFile Metadata => new(Label, Safety.SettingValue, KeyFingerprint: $"{Key.Secret.Hashed().Derive("folder")}")
-    {
-        Name = Options.Collection is { } collection ? collection.Name : Options.Name,
-        DefinitionFingerprint = $"{Definition.Family}", // the same for all definitions with this name
-        RegistrationFingerprint = HostedId?.ToString(null, null),
-    };
+    /// <summary>The name that the application gave to the collection or group; null if it has none.</summary>
+    public string? Name => Options.Collection is { } collection ? collection.Name : Options.Name;
 
     /// <summary>
     /// Checks that the group's serialized types are compatible with the data on disk and with the peers' types. Null if types are not

@@ -1,5 +1,3 @@
-using Mosaik.Groups.Backups.Driver;
-using Mosaik.Groups.Backups.Protocol;
 using Mosaik.Groups.Protocol.Histories;
 using Mosaik.Groups.Protocol.Raft;
 using Mosaik.Primitives;
@@ -34,7 +32,9 @@ internal sealed partial class GroupDriver
         RunOperatorCommandAsync(gate => gate.KeepLocalHistory(historiesToDiscard, _context.Random, WallTime, _context.Now, _effects.Current));
 
     /// <summary>Restores the group that this node leads to a point in its backup.</summary>
-    public async Task<string?> RollBackAsync(GroupRollback rollback, RestorePoint point, UniqueId expectedHistory, CancellationToken cancellationToken)
+    /// <remarks><paramref name="start"/> runs on the loop if the group can be restored now, and returns the pending result.</remarks>
+    public async Task<string?> RollBackAsync(
+        Func<HistoryGate, RaftCore, RaftEffects, Completion<string?>> start, UniqueId expectedHistory, CancellationToken cancellationToken)
     {
         Completion<string?>? result = null;
         var refusalReason = await RunOperatorCommandAsync(gate =>
@@ -47,7 +47,7 @@ internal sealed partial class GroupDriver
             // The rollback first discards this member's copy of the data, which the group tolerates only if no other voter has failed.
             if (!_core.Voters.All(gate.IsConnectedWithHistorySupport))
                 return "not all of its voters are connected";
-            result = rollback.Start(point, gate, _core, _effects.Current);
+            result = start(gate, _core, _effects.Current);
             return null;
         }).ConfigureAwait(false);
         return result is null ? refusalReason : await result.WaitAsync(cancellationToken).ConfigureAwait(false);
@@ -81,7 +81,7 @@ internal sealed partial class GroupDriver
         if (gate.NeedsWallTime) // the group has just had its first write, or gained a quorum
             gate.RecordWallTime(WallTime, _context.Now, _effects.Current);
         Journal?.History = gate.Claim.History;
-        Backup?.EndStep(_core, gate);
+        BackupPort?.EndStep(_core, gate);
     }
 
     /// <summary>

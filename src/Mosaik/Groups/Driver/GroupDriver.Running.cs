@@ -1,11 +1,9 @@
-using Mosaik.Groups.Backups.Driver;
 using Mosaik.Groups.Driver.Calls;
+using Mosaik.Groups.Driver.Ports;
 using Mosaik.Groups.Driver.Reporting;
-using Mosaik.Groups.Persistence.Driver;
-using Mosaik.Groups.Persistence.Protocol;
 using Mosaik.Groups.Protocol.Histories;
 using Mosaik.Groups.Protocol.Raft;
-using Mosaik.Groups.Quotas.Driver;
+using Mosaik.Groups.Protocol.Raft.Durability;
 using Mosaik.Waiting;
 
 namespace Mosaik.Groups.Driver;
@@ -26,15 +24,15 @@ internal sealed partial class GroupDriver
     /// <summary>The member's disk statistics, or null if it has no directory.</summary>
     public DiskTotals? DiskTotals => Journal?.Totals;
 
-    public GroupQuota Quota => _localMember.Quota;
+    public IGroupQuota QuotaPort { get; }
 
     /// <summary>Counts the migrations on this node that keep the group sealed (read-only) while they copy its data.</summary>
-    public SealHolders SealHolders => _localMember.SealHolders;
+    public SealHolders SealHolders { get; } = new();
 
-    /// <inheritdoc cref="LocalMemberManager.Backup"/>
-    public GroupBackup? Backup => _localMember.Backup;
+    /// <summary>The group's continuous backup and restore, or null if the node has neither or the group is excluded.</summary>
+    public IGroupBackup? BackupPort { get; }
 
-    private JournalDriver? Journal => _localMember.Journal;
+    private IJournal? Journal => _localMember.Journal;
 
     /// <summary>Whether the state machine is one of the library's data types, such as a map, rather than application code.</summary>
     private bool IsBuiltInMachine => _components.Machine.LargeState is not null; // only built-in types implement ILargeState
@@ -79,7 +77,7 @@ internal sealed partial class GroupDriver
         _retainedLogBudget.Release();
         Terminate(cause);
         await _localMember.CloseAsync(cause).ConfigureAwait(false);
-        if (Backup is { } backup)
+        if (BackupPort is { } backup)
             await backup.DisposeAsync().ConfigureAwait(false);
     }
 
@@ -104,7 +102,7 @@ internal sealed partial class GroupDriver
         }
     }
 
-    private void StartMember(RaftSettings settings, OpenedJournal? openedJournal)
+    private void StartMember(RaftSettings settings, IOpenedJournal? openedJournal)
     {
         using var step = _loop.Enter();
         try
@@ -116,7 +114,7 @@ internal sealed partial class GroupDriver
                 DiscardState(discard);
             _core = new RaftCore(settings, _components.Log, _components.Machine, _context.Random, _components.Sync);
             _calls.Attach(_core, _effects.Current);
-            Backup?.Attach(_core);
+            BackupPort?.Attach(_core);
             _retainedLogBudget.Enforce(_core);
             openedJournal?.RestoreStateMachine(_components.Sync?.SnapshotStore);
             if (openedJournal is null)
@@ -159,11 +157,11 @@ internal sealed partial class GroupDriver
             _core.Retire(_context.Now, _effects.Current);
     }
 
-    private void UpdateQuota() => Quota.Update(
+    private void UpdateQuota() => QuotaPort.Update(
         _core, LogBytes, isCompactionEnabled: _components.Sync is { RetainsFullLog: false },
         diskBytes: Journal?.StoredBytes ?? 0, isSavingSnapshot: Journal is { IsSavingSnapshot: true });
 
-    private bool TryDrain(JournalDriver journal)
+    private bool TryDrain(IJournal journal)
     {
         using var step = _loop.Enter();
         return journal.TryDrain();

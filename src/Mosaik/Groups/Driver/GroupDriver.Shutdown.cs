@@ -37,7 +37,7 @@ internal sealed partial class GroupDriver
     /// <param name="timeout">The maximum time to wait for a standby voter.</param>
     public Task HandOverVoteAsync(TimeSpan timeout)
     {
-        Backup?.IsStopping = true; // all replicas may be stopping, so the backup cannot be left to the next leader
+        BackupPort?.IsStopping = true; // all replicas may be stopping, so the backup cannot be left to the next leader
         return _shutdown.BeginVoteHandover(() => DrainAndHandOverVoteAsync(timeout));
     }
 
@@ -69,7 +69,7 @@ internal sealed partial class GroupDriver
         // The loop keeps running until every bond has reported that it is closed.
         await _loop.PostAsync(_bonds.Close).ConfigureAwait(false);
         await _bonds.WhenStoppedAsync().ConfigureAwait(false);
-        if (isGraceful && Backup is { } backup)
+        if (isGraceful && BackupPort is { } backup)
             await backup.FlushAsync().ConfigureAwait(false);
         _shutdown.StopLoop();
         _loop.Wake();
@@ -192,7 +192,7 @@ internal sealed partial class GroupDriver
         _effects.Current.Clear();
         _calls.FailAll(outcome => CreateTerminatedException(cause, outcome));
         _context.ApplyWatchdog.Dispose();
-        Quota.Close();
+        QuotaPort.Close();
         Traces.Flush();
         _publisher.Terminate(error);
         _bonds.Terminate(error);

@@ -1,11 +1,10 @@
 using Mosaik.Discovery;
-using Mosaik.Groups.Backups.Driver;
 using Mosaik.Groups.Driver.Bonds;
 using Mosaik.Groups.Driver.Calls;
 using Mosaik.Groups.Driver.Definitions;
+using Mosaik.Groups.Driver.Ports;
 using Mosaik.Groups.Driver.Reporting;
 using Mosaik.Groups.Driver.Traces;
-using Mosaik.Groups.Persistence.Driver;
 using Mosaik.Groups.Protocol.Bonds;
 using Mosaik.Groups.Protocol.Definitions;
 using Mosaik.Groups.Protocol.Histories;
@@ -59,20 +58,16 @@ internal sealed partial class GroupDriver : IBondObserver
     private bool _isAwaitingFsync;
 
     public GroupDriver(
-        GroupContext context, RaftCoreComponents components, OpenGroupRegistration registration, NodeDataDirectory? dataDirectory,
+        GroupContext context, RaftCoreComponents components, OpenGroupRegistration registration, INodeStorage? storage,
         Action<GroupDriver> onFailed)
     {
         var (settings, log, machine, sync) = components;
         _components = components;
         _context = context;
         _shutdown = new GroupShutdown(context.Scheduler);
-        _localMember = new LocalMemberManager(context, registration, dataDirectory, () => _shutdown.IsLeaving)
-        {
-            Quota = new(context, machine.LargeState),
-            Backup = context.NodeContext.Backup is { } backup && GroupBackup.GetExclusionReason(context) is null
-                ? new GroupBackup(backup, context, components)
-                : null,
-        };
+        QuotaPort = context.NodeContext.QuotaPort.CreateGroupQuota(context, machine.LargeState);
+        BackupPort = context.NodeContext.BackupPort?.CreateGroupBackup(context, components);
+        _localMember = new LocalMemberManager(context, registration, storage, QuotaPort, BackupPort, () => _shutdown.IsLeaving);
         _loop = context.Loop;
         _retainedLogBudget = new(context.NodeContext.Memory, _loop);
         _onFailed = onFailed;
@@ -252,7 +247,7 @@ internal sealed partial class GroupDriver : IBondObserver
         PollLeaderActivity();
         _bonds.Advance();
         if (Gate is { } gate)
-            Backup?.Restore.CompleteIfLoaded(gate, _effects.Current);
+            BackupPort?.CompleteRestoreIfLoaded(gate, _effects.Current);
         _localMember.Advance(_core, _bonds);
 
         // A new group may hold its first election early once there are no more members to wait for.

@@ -2,13 +2,11 @@ using System.Diagnostics.Metrics;
 using Microsoft.Extensions.Logging;
 using Mosaik.Discovery;
 using Mosaik.Discovery.Driver;
-using Mosaik.Groups.Backups.Driver;
 using Mosaik.Groups.Driver.Bonds;
 using Mosaik.Groups.Driver.Bonds.Heartbeats;
 using Mosaik.Groups.Driver.Definitions;
+using Mosaik.Groups.Driver.Ports;
 using Mosaik.Groups.Driver.Traces;
-using Mosaik.Groups.Persistence.Driver;
-using Mosaik.Groups.Quotas.Driver;
 using Mosaik.Networking.Driver;
 using Mosaik.Networking.Driver.Sharing;
 using Mosaik.Networking.Protocol;
@@ -28,17 +26,17 @@ internal sealed class GroupsContext(NetworkDiscovery discovery, ILogger logger) 
     /// <summary>The monotonic time that measures TTLs. The time follows <see cref="NodePolicy.ApplicationTime"/> if that clock is set.</summary>
     public TimeSpan ApplicationNow => Policy.ElapsedApplicationTime ?? Now;
 
-    /// <summary>The memory limits for the groups' own buffers, such as recent log entries. <see cref="Budget"/> covers their data.</summary>
+    /// <summary>The memory limits for the groups' own buffers, such as recent log entries. <see cref="QuotaPort"/> covers their data.</summary>
     public GroupMemory Memory { get; } = new();
 
-    /// <summary>The data directory, or null if groups are kept only in memory.</summary>
-    public NodeDataDirectory? DataDirectory { get; init; }
+    /// <summary>The data directory, or null if groups are kept only in memory. Set before the node starts.</summary>
+    public INodeStorage? Storage { get; set; }
 
-    /// <summary>The continuous backup, or null if neither a backup nor a restore is configured. Set before a group can be joined.</summary>
-    public NodeBackup? Backup { get; set; }
+    /// <summary>The continuous backup, or null if neither a backup nor a restore is configured. Set before the node starts.</summary>
+    public INodeBackup? BackupPort { get; set; }
 
     /// <summary>The node's quotas for the heap and the disk.</summary>
-    public NodeBudget Budget { get; init; } = new(memory: null, disk: null, probe: null);
+    public required INodeQuotas QuotaPort { get; init; }
 
     /// <summary>The safety mode (whether writes need a quorum) of groups and collections whose options do not specify one.</summary>
     public Safety DefaultSafety { get; init; } = Safety.Available;

@@ -216,4 +216,17 @@ internal static partial class GroupsLog
         "Group {Group:N}: this node has released its outdated state, because the heap has no room for both that state and the snapshot "
         + "that replaces it. Local reads fail until the snapshot has arrived.", EventName = "Unloaded")]
     public static partial void StateUnloaded(ILogger logger, GroupId group);
+
+    [LoggerMessage(EventId = 4107,
+        Message = "Group {Group:N}: this node has no data for the group and waits for a member that does. It does not "
+        + "bootstrap an empty group, because AllowBootstrap is false or its directory was corrupted.")]
+    public static partial void WaitsForData(ILogger logger, LogLevel level, GroupId group);
+
+    [LoggerMessage(4108, LogLevel.Warning,
+        "Group {Group:N}: before it can become leader, this node waits up to {Time} for members that may have "
+        + "newer data on disk: {Missing}")]
+    public static partial void WaitsForKnownPeers(ILogger logger, GroupId group, TimeSpan time, IEnumerable<string> missing);
+
+    [LoggerMessage(9203, LogLevel.Information, "Group {Group:N}: this node is downloading the backup.", EventName = "BackupRestoring")]
+    public static partial void Restoring(ILogger logger, GroupId group);
 }

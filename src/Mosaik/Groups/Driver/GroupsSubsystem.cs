@@ -1,7 +1,6 @@
 using Mosaik.Groups.Driver.Bonds.Heartbeats;
 using Mosaik.Groups.Driver.Definitions;
 using Mosaik.Groups.Driver.Traces;
-using Mosaik.Groups.Quotas.Driver;
 using Mosaik.Networking;
 using Mosaik.Networking.Driver;
 using Mosaik.Networking.Driver.Sharing;
@@ -62,8 +61,8 @@ internal sealed class GroupsSubsystem : ISubsystem
         _backgroundTasks.Add(_context.Scheduler.Start(WatchCatalogAsync));
         var hasStoredGroups = TryAnnounceStoredGroups();
         _context.Cluster.Start(hasStoredGroups);
-        _backgroundTasks.Add(new BudgetMonitor(_context, Groups).Start(_cancellation.Token)); // for the memory and disk quotas
-        if (_context.Backup is { } backup)
+        _backgroundTasks.Add(_context.QuotaPort.MonitorAsync(Groups, _cancellation.Token));
+        if (_context.BackupPort is { } backup)
             _backgroundTasks.Add(_context.Scheduler.Start(() => backup.MonitorAsync(_node.Findings, _cancellation.Token)));
         return ValueTask.CompletedTask;
     }
@@ -83,7 +82,7 @@ internal sealed class GroupsSubsystem : ISubsystem
         _cancellation.Cancel();
         foreach (var task in _backgroundTasks)
             await task.ConfigureAwait(false);
-        _context.Backup?.Dispose();
+        _context.BackupPort?.Dispose();
         await clusterFileTask.ConfigureAwait(false);
         if (_context.Traces is { } traces)
             await traces.DisposeAsync().ConfigureAwait(false);
@@ -94,10 +93,9 @@ internal sealed class GroupsSubsystem : ISubsystem
     // A second announcement later marks the groups that the application has still not opened.
     private bool TryAnnounceStoredGroups()
     {
-        var announcer = _context.DataDirectory is { } directory ? new ClosedGroupAnnouncer(_context, directory) : null;
-        if (announcer is null || !announcer.TryAnnounceStoredGroups())
+        if (_context.Storage is not { } storage || !storage.TryAnnounceStoredGroups())
             return false;
-        _backgroundTasks.Add(_context.Scheduler.Start(() => announcer.AnnounceAfterGracePeriodAsync(_cancellation.Token)));
+        _backgroundTasks.Add(_context.Scheduler.Start(() => storage.AnnounceClosedGroupsAsync(_cancellation.Token)));
         return true;
     }
 

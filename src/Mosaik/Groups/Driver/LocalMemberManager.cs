@@ -1,14 +1,11 @@
-using Mosaik.Groups.Backups.Driver;
 using Mosaik.Groups.Driver.Bonds;
-using Mosaik.Groups.Driver.Calls;
 using Mosaik.Groups.Driver.Definitions;
-using Mosaik.Groups.Persistence.Driver;
-using Mosaik.Groups.Persistence.Protocol;
+using Mosaik.Groups.Driver.Ports;
 using Mosaik.Groups.Protocol.Definitions;
 using Mosaik.Groups.Protocol.Histories;
 using Mosaik.Groups.Protocol.Raft;
+using Mosaik.Groups.Protocol.Raft.Durability;
 using Mosaik.Groups.Protocol.Raft.Voting;
-using Mosaik.Groups.Quotas.Driver;
 using Mosaik.Primitives;
 
 namespace Mosaik.Groups.Driver;
@@ -29,7 +26,8 @@ namespace Mosaik.Groups.Driver;
 /// <see cref="HandleHistoryChanges"/> and <see cref="AnnounceAndGetStatus"/>. On <see cref="MustRestart"/>, it closes and starts again.</para>
 /// </remarks>
 internal sealed class LocalMemberManager(
-    GroupContext context, OpenGroupRegistration registration, NodeDataDirectory? dataDirectory, Func<bool> isLeaving)
+    GroupContext context, OpenGroupRegistration registration, INodeStorage? storage, IGroupQuota quota, IGroupBackup? backup,
+    Func<bool> isLeaving)
 {
     private static readonly GroupSuspension HistoryReplacedSuspension = new(
         SuspensionKind.Rejoining, "its history was replaced by another one, and this node waits for a leader from which it can copy the data")
@@ -50,7 +48,7 @@ internal sealed class LocalMemberManager(
     // decides whether this node may bootstrap the group. When a node creates many groups, its Pacer makes their first elections take turns.
     private readonly DefinitionDriver _definitionDriver = new(context, registration);
     private readonly RejoinTimer _rejoinTimer = new(context);
-    private DiskJobTracker? _diskJobs;
+    private IMemberStorage? _disk;
 
     // A suspension that only a restart can lift. The member restarts when _rejoinTimer fires.
     private GroupSuspension? _suspensionUntilRejoin;
@@ -62,16 +60,8 @@ internal sealed class LocalMemberManager(
     private HistoryDiscard? _discard;
     private bool _mustArchiveFiles;
 
-    public required GroupQuota Quota { get; init; }
-
-    /// <summary>The group's continuous backup and restore, or null if the node has neither or the group is excluded.</summary>
-    public GroupBackup? Backup { get; init; }
-
-    /// <summary>Counts the migrations that need the group to stay sealed (read-only).</summary>
-    public SealHolders SealHolders { get; } = new();
-
     /// <summary>The journal of the current member, or null if it has no open directory.</summary>
-    public JournalDriver? Journal { get; private set; }
+    public IJournal? Journal { get; private set; }
 
     /// <summary>
     /// Isolates this member from members with a different history. Its <c>Claim</c> describes the local history to peers. Null with
@@ -92,14 +82,14 @@ internal sealed class LocalMemberManager(
 
     private TimeSpan RejoinDeadline => _suspensionUntilRejoin is not null && !isLeaving() ? _rejoinTimer.Deadline : TimeSpan.MaxValue;
 
-    private GroupSuspension? RestoreSuspension => Backup?.Restore.Suspension;
+    private GroupSuspension? RestoreSuspension => backup is { IsLoading: true } ? GroupSuspension.Restoring : null;
 
     // A conflict of the definition, or of the layouts (the schemas of the serialized types), with those of the existing group.
     private GroupSuspension? ConfigurationConflict => _definitionDriver.Conflict ?? context.Layouts?.Conflict;
 
     /// <summary>Resolves the group's id, and opens its directory unless the node is suspended.</summary>
     /// <returns>The settings of the new member, and its replayed journal if it has one.</returns>
-    public async Task<(RaftSettings Settings, OpenedJournal? Journal)> StartAsync(RaftCoreComponents components)
+    public async Task<(RaftSettings Settings, IOpenedJournal? Journal)> StartAsync(RaftCoreComponents components)
     {
         // Prepare, below, clears the decision that this node converts its old data. The decision still applies if the group id stays the same.
         var conversionTargetId = _definitionDriver.Bootstrap is { ShouldConvert: true } ? context.GroupId : (GroupId?)null;
@@ -110,8 +100,9 @@ internal sealed class LocalMemberManager(
         if (context.Now >= _rejoinTimer.Deadline)
             _suspensionUntilRejoin = null;
 
-        _diskJobs = dataDirectory is null ? null : new DiskJobTracker(context, dataDirectory.Workers, isLeaving);
-        await ScanDirectoryAsync().ConfigureAwait(false);
+        _disk = storage?.CreateMemberStorage(context, isLeaving);
+        if (_disk is not null)
+            _definitionDriver.Scan ??= await _disk.ScanAsync(registration).ConfigureAwait(false);
         _definitionDriver.Prepare();
         context.Layouts?.ResetIfGroupChanged();
         var settings = components.Settings with
@@ -125,9 +116,9 @@ internal sealed class LocalMemberManager(
 
         // While waiting to rejoin, the member opens its journal only to archive the files of a discarded history.
         var mayOpenJournal = _definitionDriver.Conflict is null && (_suspensionUntilRejoin is null || _mustArchiveFiles);
-        if (dataDirectory is null || _diskJobs is null || !mayOpenJournal)
+        if (_disk is null || !mayOpenJournal)
             return (settings, null);
-        Journal = new JournalDriver(context, dataDirectory, _diskJobs, components.Log) { DiscardedHistory = _mustArchiveFiles ? _discard : null };
+        Journal = _disk.CreateJournal(components.Log, _mustArchiveFiles ? _discard : null);
         var conversionSourceId = _definitionDriver.Resolution.ConversionSource is { ConversionSourceEnd: not null } source
             ? source.Id
             : (GroupId?)null;
@@ -142,14 +133,15 @@ internal sealed class LocalMemberManager(
             }
 
             _mustArchiveFiles = false;
-            if (journal.IsNew && conversionSourceId is null)
-                LogIfRelatedGroupIsStored(dataDirectory);
+            var relatedGroups = _definitionDriver.Scan?.RelatedGroups.Where(id => id != context.GroupId).ToList();
+            if (journal.IsNew && conversionSourceId is null && relatedGroups is [var relatedGroup, ..])
+                _disk.LogEmptyStart(relatedGroup);
             return (settings, journal);
         }
         catch (StorageException error) when (error.Problem == StorageProblem.Full)
         {
             await CloseAsync(error).ConfigureAwait(false);
-            SuspendAndScheduleRejoin(JournalDriver.FullDiskOutage);
+            SuspendAndScheduleRejoin(GroupSuspension.FullDisk);
             return (settings, null);
         }
     }
@@ -164,13 +156,13 @@ internal sealed class LocalMemberManager(
         if (RestoreSuspension is not null)
             return;
         context.Layouts?.RemoveDepartedPeers(core, bonds);
-        _definitionDriver.Advance(core, bonds, Backup?.Restore);
+        _definitionDriver.Advance(core, bonds, backup);
         core.SetBootstrapPermit(_definitionDriver.Bootstrap?.Permit ?? BootstrapPermit.Bounded); // Bounded: the ordinary quorum rule applies
         core.IsAwaitingBootstrapTurn = _definitionDriver.Pacer.IsWaiting;
         MustRestart |= !isLeaving() && HasReasonToRestart();
         var mayRestore = _definitionDriver.Bootstrap is { ShouldRestore: true } && !MustRestart && ConfigurationConflict is null;
         if (mayRestore && core is { Leader: null, LogPosition.Index.IsZero: true }) // an empty group starts from its backup
-            Backup?.Restore.Start();
+            backup?.StartRestore();
         UpdateSuspension(bonds);
     }
 
@@ -178,7 +170,7 @@ internal sealed class LocalMemberManager(
     public void UpdateSuspension(BondManager bonds)
     {
         var suspension = ConfigurationConflict ?? RestoreSuspension ?? _suspensionUntilRejoin
-            ?? Journal?.Outage ?? Quota.CheckCapacity(bonds.All);
+            ?? Journal?.Outage ?? quota.CheckCapacity(bonds.All);
         if (!ReferenceEquals(suspension, Suspension))
             LogSuspension(suspension);
         Suspension = suspension;
@@ -242,7 +234,7 @@ internal sealed class LocalMemberManager(
 
     /// <summary>Waits until the disk has completed a job, or until the timeout. Used while the member is closing.</summary>
     /// <exception cref="DiskTimeoutException">The disk does not respond.</exception>
-    public ValueTask WaitForDiskAsync(TimeSpan timeout) => _diskJobs?.WaitAsync(timeout, isClosing: true) ?? ValueTask.CompletedTask;
+    public ValueTask WaitForDiskAsync(TimeSpan timeout) => _disk?.WaitWhileClosingAsync(timeout) ?? ValueTask.CompletedTask;
 
     /// <summary>Releases the directory of the current member.</summary>
     /// <param name="cause">Why the member has stopped; null if it has not failed.</param>
@@ -258,10 +250,10 @@ internal sealed class LocalMemberManager(
     // If StartDownload is given a blocker, it abandons the rollback and reports that reason.
     private void AdvanceRollback(RaftCore core, BondManager bonds)
     {
-        if (Backup?.Rollback is { IsActive: true } rollback && RestoreSuspension is null && Gate is { PendingDiscard: null })
+        if (backup is { IsRollingBack: true } && RestoreSuspension is null && Gate is { PendingDiscard: null })
         {
             var logBlocker = core.LogPosition.Index.IsZero ? null : "the node has rejoined the group; try again";
-            rollback.StartDownload(blocker: (ConfigurationConflict ?? _suspensionUntilRejoin)?.Reason ?? logBlocker);
+            backup.StartRollbackDownload(blocker: (ConfigurationConflict ?? _suspensionUntilRejoin)?.Reason ?? logBlocker);
             UpdateSuspension(bonds);
         }
     }
@@ -286,37 +278,7 @@ internal sealed class LocalMemberManager(
             return true;
         if (_suspensionUntilRejoin is not null)
             return context.Now >= _rejoinTimer.Deadline;
-        return dataDirectory is not null && Journal is null && ConfigurationConflict is null; // the journal can be opened now
-    }
-
-    // Logs that this group starts empty although the directory has another group with the same key or name.
-    private void LogIfRelatedGroupIsStored(NodeDataDirectory directory)
-    {
-        if (_definitionDriver.Scan?.RelatedGroups.Where(id => id != context.GroupId).ToList() is not [var relatedGroup, ..])
-            return;
-        var label = WireNames.FormatForDisplay(context.Label);
-        StorageLog.StartsEmptyWithRelatedGroup(context.Logger, context.GroupId, label, directory.GetGroupPath(relatedGroup));
-    }
-
-    private async Task ScanDirectoryAsync()
-    {
-        if (dataDirectory is null || _diskJobs is null || _definitionDriver.Scan is not null)
-            return;
-        try
-        {
-            // The scan can reuse any directory listing that another group starts from now on.
-            var earlierListings = dataDirectory.GroupFiles.ListingCount;
-
-            // Only a few jobs marked opensGroup run at a time. With many groups, that limit keeps the scans from occupying all disk threads.
-            var hasManyGroups = context.NodeContext.Definitions.Count > DefinitionRegistry.MaxUnbatchedGroups;
-            await _diskJobs.RunAsync(
-                () => _definitionDriver.Scan = DirectoryScan.Run(dataDirectory, context, registration, earlierListings),
-                opensGroup: hasManyGroups).ConfigureAwait(false);
-        }
-        catch (Exception error) when (error is IOException or UnauthorizedAccessException)
-        {
-            throw dataDirectory.ToStorageException(dataDirectory.GroupsDirectory.Path, error);
-        }
+        return storage is not null && Journal is null && ConfigurationConflict is null; // the journal can be opened now
     }
 
     private void SuspendAndScheduleRejoin(GroupSuspension suspension)
@@ -327,8 +289,8 @@ internal sealed class LocalMemberManager(
 
     private void LogSuspension(GroupSuspension? suspension)
     {
-        if (ReferenceEquals(suspension, GroupRestore.LoadingSuspension))
-            BackupLog.Restoring(context.Logger, context.GroupId);
+        if (ReferenceEquals(suspension, GroupSuspension.Restoring))
+            GroupsLog.Restoring(context.Logger, context.GroupId);
         else if (suspension is null)
             DefinitionsLog.Resumed(context.Logger, context.GroupId);
         else if (suspension.Kind == SuspensionKind.Rejoining)

@@ -3,7 +3,6 @@ using System.Diagnostics.CodeAnalysis;
 using System.Runtime.InteropServices;
 using Microsoft.Extensions.Logging;
 using Mosaik.Diagnostics;
-using Mosaik.Groups.Backups.Protocol;
 using Mosaik.Groups.Driver.Calls;
 using Mosaik.Groups.Driver.Traces;
 using Mosaik.Groups.Protocol;

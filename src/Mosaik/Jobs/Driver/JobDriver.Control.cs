@@ -1,6 +1,7 @@
 using Mosaik.Jobs.Protocol;
 using Mosaik.Jobs.Protocol.Outbox;
 using Mosaik.Networking;
+using Mosaik.Quotas.Driver;
 using Mosaik.Waiting;
 
 namespace Mosaik.Jobs.Driver;

@@ -1,7 +1,6 @@
 using Microsoft.Extensions.Logging;
 using Mosaik.Codecs.Json;
 using Mosaik.Groups;
-using Mosaik.Groups.Backups.Protocol;
 using Mosaik.Groups.Driver;
 using Mosaik.Groups.Protocol.Histories;
 using Mosaik.Groups.Protocol.Sync;

@@ -5,8 +5,6 @@ using Mosaik.Groups;
 using Mosaik.Groups.Driver;
 using Mosaik.Groups.Driver.Reporting;
 using Mosaik.Groups.Protocol.Definitions;
-using Mosaik.Groups.Quotas.Driver;
-using Mosaik.Groups.Quotas.Protocol;
 using Mosaik.Jobs;
 using Mosaik.Monitoring.Driver.Operations;
 using Mosaik.Monitoring.Protocol;
@@ -14,6 +12,8 @@ using Mosaik.Monitoring.Protocol.Analysis;
 using Mosaik.Monitoring.Protocol.Details;
 using Mosaik.Networking;
 using Mosaik.Primitives;
+using Mosaik.Quotas.Driver;
+using Mosaik.Quotas.Protocol;
 using Mosaik.Services.Driver;
 using Mosaik.Streams;
 

@@ -1,7 +1,7 @@
 using Mosaik.Groups;
-using Mosaik.Groups.Persistence.Protocol;
 using Mosaik.Monitoring.Driver.Operations;
 using Mosaik.Monitoring.Protocol.Operations;
+using Mosaik.Storage.Protocol;
 
 namespace Mosaik.Simulation.Deployments.Scenarios;
 

@@ -1,7 +1,7 @@
 using Mosaik.Groups;
 using Mosaik.Groups.Driver;
-using Mosaik.Groups.Persistence.Protocol;
 using Mosaik.Jobs;
+using Mosaik.Storage.Protocol;
 
 namespace Mosaik.Simulation.Deployments.Scenarios;
 

@@ -2,10 +2,10 @@ using System.Net;
 using Mosaik.FileSystem;
 using Mosaik.Groups;
 using Mosaik.Groups.Driver;
-using Mosaik.Groups.Persistence.Driver;
-using Mosaik.Groups.Persistence.Protocol;
 using Mosaik.Groups.Protocol.Raft;
 using Mosaik.Primitives;
+using Mosaik.Storage.Driver;
+using Mosaik.Storage.Protocol;
 
 namespace Mosaik.Simulation.Deployments.Scenarios;
 

@@ -1,8 +1,8 @@
 using Mosaik.FileSystem;
 using Mosaik.Groups;
-using Mosaik.Groups.Persistence.Protocol;
 using Mosaik.Groups.Protocol.Raft.Durability;
 using Mosaik.Primitives;
+using Mosaik.Storage.Protocol;
 
 namespace Mosaik.Simulation.Deployments.Scenarios;
 

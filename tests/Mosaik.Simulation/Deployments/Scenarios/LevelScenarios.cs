@@ -1,5 +1,5 @@
 using Mosaik.Groups;
-using Mosaik.Groups.Persistence.Protocol;
+using Mosaik.Storage.Protocol;
 
 namespace Mosaik.Simulation.Deployments.Scenarios;
 

@@ -1,8 +1,8 @@
 using Mosaik.Groups;
-using Mosaik.Groups.Persistence.Protocol;
 using Mosaik.Primitives;
+using Mosaik.Storage.Protocol;
 using Mosaik.Testing;
-using Mosaik.Tests.Groups.Keeping;
+using Mosaik.Tests.Groups.Restarts;
 
 namespace Mosaik.Tests.Collections.Capacity;
 

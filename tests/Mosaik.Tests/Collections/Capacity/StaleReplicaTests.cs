@@ -1,7 +1,7 @@
 using Mosaik.Collections;
 using Mosaik.Groups;
 using Mosaik.Jobs;
-using Mosaik.Tests.Groups.Keeping;
+using Mosaik.Tests.Groups.Restarts;
 
 namespace Mosaik.Tests.Collections.Capacity;
 

@@ -1,7 +1,7 @@
 using Mosaik.Collections;
 using Mosaik.Groups;
 using Mosaik.Jobs;
-using Host = Mosaik.Tests.Groups.Keeping.StoredWorld.Host;
+using Host = Mosaik.Tests.Groups.Restarts.StoredWorld.Host;
 
 namespace Mosaik.Tests.Groups.Histories;
 

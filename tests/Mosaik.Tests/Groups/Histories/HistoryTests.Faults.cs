@@ -1,7 +1,7 @@
 using Mosaik.Groups;
-using Mosaik.Groups.Persistence.Protocol;
 using Mosaik.Primitives;
-using Mosaik.Tests.Groups.Keeping;
+using Mosaik.Storage.Protocol;
+using Mosaik.Tests.Groups.Restarts;
 
 namespace Mosaik.Tests.Groups.Histories;
 

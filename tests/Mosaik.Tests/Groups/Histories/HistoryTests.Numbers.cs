@@ -3,7 +3,7 @@ using Mosaik.Groups;
 using Mosaik.Groups.Protocol.Histories;
 using Mosaik.Jobs;
 using Mosaik.Simulation.Disks;
-using Host = Mosaik.Tests.Groups.Keeping.StoredWorld.Host;
+using Host = Mosaik.Tests.Groups.Restarts.StoredWorld.Host;
 
 namespace Mosaik.Tests.Groups.Histories;
 

@@ -1,12 +1,12 @@
 using Mosaik.Groups;
 using Mosaik.Groups.Driver;
-using Mosaik.Groups.Persistence.Protocol;
 using Mosaik.Groups.Protocol.Histories;
 using Mosaik.Primitives;
 using Mosaik.Simulation.Disks;
+using Mosaik.Storage.Protocol;
 using Mosaik.Testing;
-using Mosaik.Tests.Groups.Keeping;
-using Host = Mosaik.Tests.Groups.Keeping.StoredWorld.Host;
+using Mosaik.Tests.Groups.Restarts;
+using Host = Mosaik.Tests.Groups.Restarts.StoredWorld.Host;
 using LinesGroup = Mosaik.Groups.Group<string, Mosaik.Groups.Unit, string>;
 
 namespace Mosaik.Tests.Groups.Histories;

@@ -2,6 +2,7 @@ using Mosaik.Collections.Protocol;
 using Mosaik.Collections.Protocol.Migrating;
 using Mosaik.Groups;
 using Mosaik.Postcard;
+using Mosaik.Quotas.Driver;
 
 namespace Mosaik.Collections.Driver.Migrating;
 

@@ -1,7 +1,8 @@
 using Mosaik.Groups.Driver;
-using Mosaik.Groups.Persistence.Protocol;
 using Mosaik.Groups.Protocol;
 using Mosaik.Groups.Protocol.Definitions;
+using Mosaik.Quotas.Driver;
+using Mosaik.Storage.Driver;
 
 namespace Mosaik.Collections.Driver.Migrating;
 
@@ -70,7 +71,7 @@ internal sealed class MigrationSource(CollectionReader source, GroupsContext con
             await data.Workers.RunAsync(() =>
             {
                 _similarStoredGroups = [];
-                foreach (var (id, file) in data.GroupFiles.Find(file => GroupFile.RemoveCollectionId(file.Label) == description))
+                foreach (var (id, file) in data.GroupFiles.Find(file => GroupDefinition.RemoveCollectionId(file.Label) == description))
                     _similarStoredGroups.Add((id, file.Name));
             }).ConfigureAwait(false);
         }

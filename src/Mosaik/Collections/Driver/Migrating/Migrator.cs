@@ -5,6 +5,7 @@ using Mosaik.Groups.Driver;
 using Mosaik.Groups.Protocol.Definitions;
 using Mosaik.Networking.Driver;
 using Mosaik.Primitives;
+using Mosaik.Quotas.Driver;
 using Mosaik.Waiting;
 
 namespace Mosaik.Collections.Driver.Migrating;

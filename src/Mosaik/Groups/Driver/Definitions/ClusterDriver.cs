@@ -2,6 +2,7 @@ using Mosaik.Discovery;
 using Mosaik.Discovery.Driver.Readiness;
 using Mosaik.Discovery.Protocol.Entries;
 using Mosaik.Discovery.Protocol.Readiness;
+using Mosaik.Groups.Driver.Ports;
 using Mosaik.Groups.Protocol.Definitions;
 using Mosaik.Primitives;
 
@@ -32,7 +33,7 @@ internal sealed class ClusterDriver(GroupsContext context) : IReadinessComponent
     public bool AffectsReadiness => true;
 
     /// <summary>The file that persists the cluster ids, or null if the node has no data directory.</summary>
-    public ClusterFile? File { get; } = context.DataDirectory is { } data ? new(context, data) : null;
+    public IClusterIdStore? File => context.Storage?.ClusterIds;
 
     /// <summary>The id that the operator should configure: the oldest known id (ids sort by creation time), or null if none is known.</summary>
     public Guid? Id => GetKnownIds().Min(static id => (Guid?)id);

@@ -1,6 +1,5 @@
-using Mosaik.Groups.Backups.Driver;
 using Mosaik.Groups.Driver.Bonds;
-using Mosaik.Groups.Persistence.Driver;
+using Mosaik.Groups.Driver.Ports;
 using Mosaik.Groups.Protocol.Definitions;
 using Mosaik.Groups.Protocol.Raft;
 using Mosaik.Primitives;
@@ -81,7 +80,7 @@ internal sealed class DefinitionDriver(GroupContext context, OpenGroupRegistrati
     /// <summary>
     /// Updates the resolution and the bootstrap decision. It runs before the Raft timers, so that no election starts on stale information.
     /// </summary>
-    public void Advance(RaftCore core, BondManager bonds, GroupRestore? restore)
+    public void Advance(RaftCore core, BondManager bonds, IGroupBackup? backup)
     {
         var progress = GetProgress(core, context);
         Resolve(progress);
@@ -99,7 +98,7 @@ internal sealed class DefinitionDriver(GroupContext context, OpenGroupRegistrati
 
         // The guard decides whether bootstrapping is safe, given the peers' groups, the conversion source's members and any backup.
         _bootstrapGuard ??= new BootstrapGuard(context);
-        Bootstrap = _bootstrapGuard.Evaluate(Resolution, _peerGroups, Scan?.ConversionSourceMembers ?? [], bonds, restore?.GetDecision());
+        Bootstrap = _bootstrapGuard.Evaluate(Resolution, _peerGroups, Scan?.ConversionSourceMembers ?? [], bonds, backup?.LookUpRestorePoint());
         Bootstrap = Pacer.Apply(Bootstrap, bonds, core.ElectionDeadline);
         if (progress == LocalProgress.HasEntries)
             Bootstrap = Bootstrap with { ShouldConvert = false }; // another node has done the conversion, and this node is receiving the entries

@@ -1,11 +1,10 @@
 using Mosaik.Discovery;
-using Mosaik.FileSystem;
 using Mosaik.Groups.Driver.Bonds;
-using Mosaik.Groups.Persistence.Protocol;
 using Mosaik.Groups.Protocol.Bonds;
 using Mosaik.Groups.Protocol.Definitions;
 using Mosaik.Groups.Protocol.Layouts;
 using Mosaik.Groups.Protocol.Raft;
+using Mosaik.Postcard.Layouts;
 using Mosaik.Primitives;
 
 namespace Mosaik.Groups.Driver.Layouts;
@@ -63,25 +62,11 @@ internal sealed class LayoutGuard(GroupContext context, GroupLayouts localLayout
     }
 
     /// <summary>
-    /// Compares the layout recorded in a directory with this release's layout, without modifying any file. Runs on a disk worker thread
-    /// while the loop waits.
+    /// Compares the layout of a directory's log entries with this release's layout, and returns false if this release would misread them.
+    /// Runs on a disk worker thread while the loop waits.
     /// </summary>
-    /// <returns>False if the directory has entries that this release would misread.</returns>
-    /// <exception cref="IOException">The directory cannot be read.</exception>
-    public bool CheckCompatibility(IDisk directory)
+    public bool AcceptStoredLayout(Layout storedLayout)
     {
-        if (GroupFile.Read(directory) is not { Layout: { } text } file)
-            return true;
-        if (LayoutRecord.Parse(text) is not { } storedLayout)
-        {
-            LayoutsLog.Unreadable(context.Logger, _group, directory.Path);
-            return true;
-        }
-
-        // Accept a directory without log entries regardless of its layout. It contains no data to misread, and may have been created by a
-        // release that the group rejected.
-        if (storedLayout.Equals(Record.Layout) || !DirectoryProbe.Run(directory, file).HasEntries)
-            return true;
         if (Record.Layout.FindConflict(storedLayout) is { } conflict)
         {
             SetConflict(CreateSuspension("its data directory was written by a release", conflict));
@@ -95,17 +80,7 @@ internal sealed class LayoutGuard(GroupContext context, GroupLayouts localLayout
         return !IsDirectoryIncompatible;
     }
 
-    /// <summary>
-    /// Returns the layout to record when a compatible directory is opened. A directory with log entries keeps its stored layout until a new
-    /// entry is appended (<see cref="Persistence.Driver.GroupFileRecorder.WriteIfChanged"/>).
-    /// </summary>
-    /// <exception cref="IOException">The directory cannot be read.</exception>
-    public LayoutRecord GetInitialRecord(IDisk directory)
-    {
-        if (GroupFile.Read(directory) is not { Layout: { } text } file || LayoutRecord.Parse(text) is not { } storedLayout)
-            return Record;
-        return !storedLayout.Equals(Record.Layout) && DirectoryProbe.Run(directory, file).HasEntries ? new LayoutRecord(storedLayout) : Record;
-    }
+    public void LogUnreadableLayout(string directory) => LayoutsLog.Unreadable(context.Logger, _group, directory);
 
     /// <summary>Returns why this release would misread a backup with the given layout, or null if the layout is compatible or unknown.</summary>
     public string? FindBackupConflict(string? layout) =>

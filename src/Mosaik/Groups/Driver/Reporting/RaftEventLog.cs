@@ -1,6 +1,5 @@
 using Microsoft.Extensions.Logging;
 using Mosaik.Groups.Driver.Definitions;
-using Mosaik.Groups.Persistence.Driver;
 using Mosaik.Groups.Protocol.Raft;
 using Mosaik.Primitives;
 
@@ -58,10 +57,10 @@ internal sealed class RaftEventLog(GroupContext context)
                 GroupsLog.NoQuorum(logger, level, group, e.PresentCount, e.QuorumSize);
                 break;
             case RaftEvent.WaitsForData:
-                StorageLog.WaitsForData(logger, context.NodeContext.WaitingLogLevel, group);
+                GroupsLog.WaitsForData(logger, context.NodeContext.WaitingLogLevel, group);
                 break;
             case RaftEvent.WaitsForKnownPeers e:
-                StorageLog.WaitsForKnownPeers(logger, group, context.Options.RejoinTimeout, e.MissingPeers.Select(static p => p.ToString("N", null)));
+                GroupsLog.WaitsForKnownPeers(logger, group, context.Options.RejoinTimeout, e.MissingPeers.Select(static p => p.ToString("N", null)));
                 break;
             case RaftEvent.SealChanged e:
                 var state = e.IsSealed ? "sealed for a migration, and rejects writes" : "unsealed, and accepts writes again";

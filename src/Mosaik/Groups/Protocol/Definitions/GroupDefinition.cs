@@ -30,4 +30,8 @@ internal sealed record GroupDefinition(GroupId IdWithoutSafety, UniqueId Family,
 
     /// <summary>Whether another group matches this definition in everything except, possibly, its safety mode.</summary>
     public bool MatchesIgnoringSafety(DiscoveredGroup other) => other.Safety is { } safety && GroupIdentity.WithSafety(IdWithoutSafety, safety) == other.Id;
+
+    /// <summary>Removes the hexadecimal collection id, if there is one, from a label.</summary>
+    public static string RemoveCollectionId(string label) =>
+        string.Join(' ', label.Split(' ').Where(static word => word.Length != 2 * UniqueId.Length || !word.All(char.IsAsciiHexDigit)));
 }

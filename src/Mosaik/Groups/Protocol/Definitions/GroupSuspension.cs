@@ -18,6 +18,11 @@ internal sealed record GroupSuspension(SuspensionKind Kind, string Cause, string
         LacksState = true,
     };
 
+    public static GroupSuspension FullDisk { get; } = new(SuspensionKind.Rejoining, "its disk is full, and it rejoins when space has been freed");
+
+    /// <summary>The status of a member that loads a restore point. It reconnects automatically afterwards.</summary>
+    public static GroupSuspension Restoring { get; } = new(SuspensionKind.Rejoining, "this node is restoring it from the backup") { LacksState = true };
+
     /// <summary>Whether the state machine does not have the group's data, so that local queries must wait.</summary>
     public bool LacksState { get; init; }
 

@@ -1,5 +1,4 @@
 using Mosaik.Discovery.Protocol.Readiness;
-using Mosaik.Groups.Backups.Protocol;
 using Mosaik.Groups.Protocol.Raft;
 using Mosaik.Groups.Protocol.Raft.Voting;
 using Mosaik.Primitives;
@@ -139,7 +138,7 @@ internal static class ReadinessRule
         StorageException { Problem: StorageProblem.Damaged } => Stopped("its directory is corrupted. Restore a backup"),
         StorageException { Problem: StorageProblem.OldCopy } => Stopped("its directory is a stale copy. Delete that directory and restart"),
         StorageException => Stopped("a newer version of Mosaik has written its directory. Run that version"),
-        BackupException => Stopped($"it cannot be restored, because {failure.Message}"),
+        IRestoreFailure restore => Stopped($"it cannot be restored, because {restore.Message}"),
         GroupDivergedException => StoppedUntilRestart("its history was replaced, and its state machine cannot be reset without a restart"),
         OutOfMemoryException => StoppedUntilRestart("the process ran out of memory"),
         MosaikDecodeException => Stopped("it cannot decode its data, probably because a type has changed. See log event 4003"),

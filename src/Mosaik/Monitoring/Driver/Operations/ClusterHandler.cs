@@ -1,9 +1,10 @@
 using Microsoft.Extensions.Logging;
+using Mosaik.Backups.Driver;
 using Mosaik.Groups;
 using Mosaik.Groups.Driver;
 using Mosaik.Groups.Driver.Bonds;
-using Mosaik.Groups.Persistence.Protocol;
 using Mosaik.Groups.Protocol.Bonds;
+using Mosaik.Groups.Protocol.Definitions;
 using Mosaik.Groups.Protocol.Histories;
 using Mosaik.Monitoring.Protocol.Operations;
 using Mosaik.Networking;
@@ -75,7 +76,7 @@ internal sealed partial class ClusterHandler(NetworkGroups groups) : IProtocolHa
 
     private static IEnumerable<ClusterReply> Export(GroupContext group, ExportedState state)
     {
-        yield return new ClusterReply.ExportHeader(GroupFile.RemoveCollectionId(group.Label), group.Layouts?.Record.Text ?? "", state.Count);
+        yield return new ClusterReply.ExportHeader(GroupDefinition.RemoveCollectionId(group.Label), group.Layouts?.Record.Text ?? "", state.Count);
         var (batch, bytes) = (new List<ExportedItem>(), 0);
         foreach (var item in state.Items)
         {

@@ -1,5 +1,5 @@
-using Mosaik.Groups.Backups.Driver;
-using Mosaik.Groups.Backups.Protocol;
+using Mosaik.Backups.Driver;
+using Mosaik.Backups.Protocol;
 using Mosaik.Groups.Driver;
 using Mosaik.Monitoring.Protocol.Operations;
 using Mosaik.Networking.Driver;
@@ -62,7 +62,8 @@ internal static class RestoreRequestHandler
                     return ([], Refusal: plan.ExclusionReason);
 
                 // A rollback gives the group's log a new history id, so checking the expected id rejects a delayed or repeated request.
-                var refusal = await group.RollBackAsync(rollback, plan.Point, request.ExpectedHistoryId, cancellation).ConfigureAwait(false);
+                var refusal = await group.RollBackAsync(
+                    (gate, core, effects) => rollback.Start(plan.Point, gate, core, effects), request.ExpectedHistoryId, cancellation).ConfigureAwait(false);
                 return ([], refusal);
             }
 

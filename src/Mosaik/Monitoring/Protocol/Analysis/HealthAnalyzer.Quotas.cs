@@ -1,4 +1,4 @@
-using Mosaik.Groups.Quotas.Protocol;
+using Mosaik.Quotas.Protocol;
 
 namespace Mosaik.Monitoring.Protocol.Analysis;
 

@@ -1,10 +1,10 @@
 using Mosaik.Diagnostics;
 using Mosaik.Groups;
 using Mosaik.Groups.Protocol.Raft.Voting;
-using Mosaik.Groups.Quotas.Protocol;
 using Mosaik.Monitoring.Protocol.Operations;
 using Mosaik.Postcard;
 using Mosaik.Primitives;
+using Mosaik.Quotas.Protocol;
 using static Mosaik.Monitoring.Protocol.Details.DetailFields;
 
 namespace Mosaik.Monitoring.Protocol.Details;

@@ -1,9 +1,9 @@
 using Mosaik.Diagnostics;
 using Mosaik.Groups.Protocol.Raft.Voting;
-using Mosaik.Groups.Quotas.Protocol;
 using Mosaik.Jobs;
 using Mosaik.Monitoring.Protocol.Operations;
 using Mosaik.Primitives;
+using Mosaik.Quotas.Protocol;
 
 namespace Mosaik.Monitoring.Protocol.Details;
 

@@ -1,10 +1,10 @@
 using System.Globalization;
-using Mosaik.Groups.Quotas.Protocol;
 using Mosaik.Jobs;
 using Mosaik.Monitoring.Protocol.Analysis;
 using Mosaik.Monitoring.Protocol.Details;
 using Mosaik.Monitoring.Protocol.Watching;
 using Mosaik.Primitives;
+using Mosaik.Quotas.Protocol;
 
 namespace Mosaik.Monitoring.Protocol.Presentation;
 

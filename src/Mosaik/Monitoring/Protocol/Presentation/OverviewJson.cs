@@ -1,10 +1,10 @@
 using System.Globalization;
 using System.Text.Encodings.Web;
 using System.Text.Json;
-using Mosaik.Groups.Quotas.Protocol;
 using Mosaik.Monitoring.Protocol.Analysis;
 using Mosaik.Monitoring.Protocol.Watching;
 using Mosaik.Primitives;
+using Mosaik.Quotas.Protocol;
 using Properties = (string Name, object? Value)[];
 
 namespace Mosaik.Monitoring.Protocol.Presentation;

@@ -1,8 +1,8 @@
 using Mosaik.Groups;
-using Mosaik.Groups.Quotas.Protocol;
 using Mosaik.Monitoring.Protocol.Analysis;
 using Mosaik.Monitoring.Protocol.Details;
 using Mosaik.Primitives;
+using Mosaik.Quotas.Protocol;
 
 namespace Mosaik.Monitoring.Protocol.Watching;
 

@@ -1,0 +1,95 @@
+using Mosaik.Backups.Protocol;
+using Mosaik.Groups.Protocol.Histories;
+using Mosaik.Primitives;
+
+namespace Mosaik.Backups.Driver;
+
+/// <summary>
+/// Reserves a place in the backup store (the destination) before a group's leader uploads, and deletes expired data.
+/// </summary>
+/// <remarks>
+/// Each bootstrap, restore or recovery of a group starts an independent Raft log, called a <i>history</i>. Histories must not mix, so each
+/// is backed up to its own numbered section, an <i>epoch</i>. Two create-if-absent objects keep writers apart: the owner object assigns the
+/// destination to one cluster, and an epoch record assigns an epoch to one history. The index lists a group's epochs and snapshots.
+/// </remarks>
+internal sealed class EpochWriter(GroupBackup group, BackupReader reader)
+{
+    private const int MaxDeletionsPerListing = 50_000;
+
+    private readonly BackupClient _metadataClient = reader.Client.UnencryptedClient;
+
+    /// <summary>Returns the epoch of a history, and starts the epoch if the history is new.</summary>
+    /// <exception cref="BackupException">The destination belongs to another cluster, or to another history of the group.</exception>
+    public async Task<(BackupIndex Index, BackupEpoch Epoch)> ClaimAsync(GroupHistory history, CancellationToken stopToken)
+    {
+        await ClaimDestinationAsync(stopToken).ConfigureAwait(false);
+        var index = await reader.ReadIndexAsync(group.GroupDirectory, stopToken).ConfigureAwait(false);
+        if (index.CanStartEpoch(history, group.IsStateless))
+        {
+            var restoreDigest = group.NodeBackup.Settings.RestoreFrom?.Digest ?? UniqueId.Zero;
+            var record = new EpochRecord(history, group.NodeBackup.UnixTimeMs, group.Name, group.Context.Definition.Description, restoreDigest);
+            var epochNumber = index.EpochNumbers.LastOrDefault(0UL) + 1;
+            var recordName = BackupNames.GetEpochRecordName(group.GroupDirectory, epochNumber);
+
+            // An empty object lets readers find the directory by the group's name.
+            await _metadataClient.WriteAsync(group.NamePrefix + group.GroupDirectory, body: default, stopToken).ConfigureAwait(false);
+            await _metadataClient.CreateIfAbsentAsync(recordName, record.Encode(), stopToken).ConfigureAwait(false);
+            index = await reader.ReadIndexAsync(group.GroupDirectory, stopToken).ConfigureAwait(false); // another writer may have won
+        }
+
+        var epoch = index.FindEpoch(history) ?? throw new BackupException(
+            BackupProblem.Conflict,
+            "the destination holds another history of this group; resolve the split brain, or set Mosaik:Backup to an empty destination");
+        return (index, epoch);
+    }
+
+    /// <summary>Deletes everything before the snapshot that is needed to restore the start of the retention period.</summary>
+    public async Task ApplyRetentionAsync(BackupIndex index, CancellationToken stopToken)
+    {
+        var cutoffTime = group.NodeBackup.UnixTimeMs - (long)group.NodeBackup.Settings.Retention.TotalMilliseconds;
+        var oldestToKeep = index.FindBaseSnapshot(cutoffTime);
+        if (oldestToKeep is not null && (oldestToKeep.Epoch, oldestToKeep.Index) != (index.Snapshots[0].Epoch, index.Snapshots[0].Index))
+        {
+            // Before deleting, write a marker that makes all readers treat everything before this snapshot as expired.
+            await _metadataClient.WriteAsync(oldestToKeep.OldestRestorePointMarkerName, body: default, stopToken).ConfigureAwait(false);
+            index = await reader.ReadIndexAsync(group.GroupDirectory, stopToken).ConfigureAwait(false);
+        }
+
+        if (index is not { ExpiredObjects.Count: > 0, Snapshots: [var oldestSnapshot, ..] })
+            return;
+        var expiredNames = await _metadataClient.ListAsync(
+            BackupNames.GetDataPrefix(group.GroupDirectory),
+            parse: item => BackupNames.IsDataBefore(item.Name, oldestSnapshot) ? item.Name : null,
+            isLast: static (_, count) => count == MaxDeletionsPerListing,
+            stopToken).ConfigureAwait(false);
+
+        // Delete the objects that make up the BackupIndex last, so that the next run still finds and resumes an incomplete deletion.
+        var isListingComplete = expiredNames.Count < MaxDeletionsPerListing;
+        foreach (var name in isListingComplete ? expiredNames.Concat(index.ExpiredObjects) : expiredNames)
+            await _metadataClient.DeleteAsync(name, stopToken).ConfigureAwait(false);
+    }
+
+    private async Task ClaimDestinationAsync(CancellationToken stopToken)
+    {
+        var node = group.Context.NodeContext;
+        var network = (UniqueId)group.Context.NetworkId;
+        var owner = await reader.ReadOwnerAsync(stopToken).ConfigureAwait(false);
+        var ids = node.Cluster.GetLocalIds(); // several, if the leaders of different groups created an id at the same time
+        if (ids.Count == 0)
+            throw new BackupException(BackupProblem.Unreachable, "this node does not know its cluster id yet");
+        if (owner is null)
+        {
+            var newOwner = new BackupOwner(UniqueId.Random(node.Random), network, group.NodeBackup.UnixTimeMs, ids);
+            await _metadataClient.CreateIfAbsentAsync(BackupNames.OwnerObject, newOwner.Encode(), stopToken).ConfigureAwait(false);
+            owner = await reader.ReadOwnerAsync(stopToken).ConfigureAwait(false);
+        }
+
+        if (owner is null || !owner.Matches(network, ids))
+            throw new BackupException(
+                BackupProblem.Conflict, "the destination holds the backup of another cluster; set Mosaik:Backup to an empty destination");
+
+        // Also record the cluster ids that the owner object lacks, because a restore must accept each id as the ClusterId setting.
+        foreach (var id in ids.Except(owner.ClusterIds))
+            await _metadataClient.WriteAsync($"{BackupNames.ClustersPrefix}{id}", body: default, stopToken).ConfigureAwait(false);
+    }
+}

@@ -1,0 +1,196 @@
+using System.Runtime.ExceptionServices;
+using Mosaik.Backups.Protocol;
+using Mosaik.Groups;
+using Mosaik.Groups.Driver.Ports;
+using Mosaik.Groups.Protocol.Definitions;
+using Mosaik.Groups.Protocol.Histories;
+using Mosaik.Groups.Protocol.Raft;
+using Mosaik.Primitives;
+
+namespace Mosaik.Backups.Driver;
+
+/// <summary>
+/// Restores a Raft group that has no data from its backup. Downloads run in the background, and all else runs on the group's event loop.
+/// </summary>
+/// <remarks>
+/// <para>1. <see cref="GetDecision"/> looks for a restore point: a snapshot plus later log entries.</para>
+/// <para>2. One voter calls <see cref="Start()"/> to load the point into its state machine.</para>
+/// <para>3. <see cref="CompleteIfLoaded"/> starts a new Raft log from that state, with this member as the only voter.</para>
+/// <para>In a rollback, an operator returns a running group to an earlier time. A rollback skips step 1 and passes its own point to
+/// <see cref="Start(BackupReader, RestorePoint)"/>.</para>
+/// </remarks>
+internal sealed class GroupRestore(GroupBackup groupBackup, RestorePlanner planner)
+{
+    private static readonly TimeSpan LookupInterval = TimeSpan.FromSeconds(2);
+    private static readonly BackupLookupResult PendingDecision = new(ShouldRestore: false, "this node is checking whether it has a backup");
+
+    // Null: there is no restore point, so the group may start empty. Otherwise ShouldRestore selects between restoring and waiting.
+    private BackupLookupResult? _decision = PendingDecision;
+    private TimeSpan _nextLookupAt; // MaxValue while a lookup runs, and after a lookup has succeeded
+    private (RestoredState State, RestorePoint Point)? _loadResult;
+    private ExceptionDispatchInfo? _failure;
+
+    /// <inheritdoc cref="IGroupBackup.IsLoading"/>
+    public bool IsLoading { get; private set; }
+
+    /// <summary>Why the restored state differs from the state that the <c>RestoreFrom</c> setting requests, or null.</summary>
+    public string? DeviationReason { get; private set; }
+
+    /// <summary>Why the group can neither be restored nor start empty, or null.</summary>
+    public string? BlockedReason => _decision is { ShouldRestore: false } decision && decision != PendingDecision ? decision.Reason : null;
+
+    /// <summary>Discards the result of the lookup when the local member restarts, because the backup may have changed in the meantime.</summary>
+    public void Reset() => (_decision, _nextLookupAt) = (PendingDecision, TimeSpan.Zero);
+
+    /// <summary>Starts a lookup if one is due, and returns the latest result: restore, wait, or null to bootstrap empty.</summary>
+    public BackupLookupResult? GetDecision()
+    {
+        if (groupBackup.Context.Now >= _nextLookupAt)
+        {
+            _nextLookupAt = TimeSpan.MaxValue;
+            groupBackup.StartBackgroundTask(LookUpAsync);
+        }
+
+        return _decision;
+    }
+
+    /// <summary>Starts restoring the configured restore point. Repeats the lookup, because the previous result may be stale.</summary>
+    public void Start()
+    {
+        IsLoading = true;
+        groupBackup.StartBackgroundTask(async () =>
+        {
+            var plan = await LookUpAsync().ConfigureAwait(false);
+            await groupBackup.Context.Loop.PostAsync(() =>
+            {
+                IsLoading = false;
+                if (_decision is { ShouldRestore: true } && plan?.Source is var (reader, point))
+                    Start(reader, point);
+            }).ConfigureAwait(false);
+        });
+    }
+
+    /// <summary>Starts to load a point into a member whose log and state machine are empty.</summary>
+    public void Start(BackupReader reader, RestorePoint point)
+    {
+        var (context, components) = (groupBackup.Context, groupBackup.Components);
+        var voters = new VoterSet([new GroupMember(context.LocalId, context.Incarnation)], components.Settings.DesiredVoters);
+        var state = new RestoredState(components.Machine, components.Sync?.SnapshotStore, voters, components.Settings.MaxLevel);
+        IsLoading = true;
+        context.Layouts?.AddBackupLayout(point.Snapshot?.Manifest.Layout); // registers the schema with which the backup was serialized
+
+        // A rollback gives up on an unreachable store if the other voters are still serving. Any other restore keeps retrying.
+        var client = reader.Client with { ShouldRetry = groupBackup.Rollback.AbandonsOnDownloadFailure ? null : LogAndRetry };
+        groupBackup.StartBackgroundTask(() => LoadAsync(new BackupReader(client), point, state));
+    }
+
+    /// <summary>Once the point is loaded, replaces the local Raft log. Runs in each event loop iteration.</summary>
+    /// <param name="gate">Tracks the identity (history) of the local log, so that the restored log is never mixed with an older log.</param>
+    /// <param name="effects">Collects Raft's outputs.</param>
+    /// <exception cref="BackupException">The point cannot be restored. The exception stops the group.</exception>
+    public void CompleteIfLoaded(HistoryGate gate, RaftEffects effects)
+    {
+        if (_failure is not null && groupBackup.Rollback.AbandonsOnDownloadFailure)
+        {
+            groupBackup.Rollback.Abandon(_failure.SourceException);
+            _failure = null;
+            IsLoading = false;
+            gate.Discard(groupBackup.Context.Now, effects); // restarts the member without the partly loaded data
+        }
+
+        if (_failure is not null)
+        {
+            groupBackup.Components.Machine.TryReset(); // local reads must not see a partial restore
+            _failure.Throw();
+        }
+
+        if (_loadResult is not var (state, point))
+            return;
+        var context = groupBackup.Context;
+        var history = point.CreateHistory(state.LastTerm, UniqueId.Random(context.Random), context.TimeProvider.GetUtcNow());
+        history = groupBackup.Rollback.Complete(history); // unchanged unless this restore is a rollback
+        gate.StartRestored(history, state.AppliedPosition, state.Log, state.RecoveryEntry, context.Now, effects);
+        _loadResult = null;
+        IsLoading = false;
+        BackupLog.Restored(context.Logger, context.GroupId, DateTimeOffset.FromUnixTimeMilliseconds(point.Time));
+    }
+
+    /// <summary>Looks for a restore point and updates the decision. If the group is blocked, schedules another lookup.</summary>
+    private async Task<RestorePlan?> LookUpAsync()
+    {
+        RestorePlan? plan = null;
+        string? blockedReason = null;
+        try
+        {
+            plan = await planner.PlanAsync(groupBackup.StopToken).ConfigureAwait(false);
+        }
+        catch (BackupException error)
+        {
+            if (error.IsTransient)
+                groupBackup.LogFailure(error);
+            blockedReason = error.IsTransient
+                ? $"this node cannot check whether it has a backup, because {error.Message}; see log event 9200"
+                : error.Message;
+        }
+
+        await groupBackup.Context.Loop.PostAsync(() =>
+        {
+            blockedReason ??= groupBackup.Context.Layouts?.FindBackupConflict(plan?.Source?.Point.Snapshot?.Manifest.Layout);
+            _decision = blockedReason is not null
+                ? new BackupLookupResult(ShouldRestore: false, blockedReason)
+                : plan?.Source is null ? null : BackupLookupResult.Restore; // without a restore point, the group starts empty
+            _nextLookupAt = blockedReason is null ? TimeSpan.MaxValue : groupBackup.Context.Now + LookupInterval;
+
+            // A node that only joins a running group also finds a point, but does not load it and so has no deviation to report.
+            var isPointUnused = plan?.Source is not null && !IsLoading;
+            DeviationReason = isPointUnused ? null : plan?.DeviationReason;
+        }).ConfigureAwait(false);
+        return plan;
+    }
+
+    private async Task LoadAsync(BackupReader reader, RestorePoint point, RestoredState state)
+    {
+        try
+        {
+            List<byte[]> stateChunks = [];
+            await foreach (var chunk in reader.ReadStateChunksAsync(point, groupBackup.StopToken).ConfigureAwait(false))
+                stateChunks.AddRange(chunk);
+
+            // A state machine without snapshot support stores log entries as its snapshot. Those are applied with the other entries below.
+            if (point.Snapshot is (var name, { ContainsLogEntries: false } manifest))
+                await RunOnLoopAsync(() => state.Load(name, manifest, stateChunks)).ConfigureAwait(false);
+            await foreach (var entries in reader.ReadEntriesAsync(point, groupBackup.StopToken).ConfigureAwait(false))
+                await RunOnLoopAsync(() => state.Apply(entries)).ConfigureAwait(false);
+            await RunOnLoopAsync(() => _loadResult = (state, point)).ConfigureAwait(false);
+        }
+        catch (Exception error) when (!groupBackup.StopToken.IsCancellationRequested)
+        {
+            await groupBackup.Context.Loop.PostAsync(() => _failure ??= ExceptionDispatchInfo.Capture(error)).ConfigureAwait(false);
+        }
+    }
+
+    private async Task RunOnLoopAsync(Action action)
+    {
+        ExceptionDispatchInfo? failure = null;
+        var hasRun = await groupBackup.Context.Loop.RunAsync(() =>
+        {
+            try
+            {
+                action();
+            }
+            catch (Exception error)
+            {
+                failure = ExceptionDispatchInfo.Capture(error);
+            }
+        }).ConfigureAwait(false);
+        failure?.Throw();
+        if (!hasRun)
+            throw new OperationCanceledException();
+    }
+
+    private bool LogAndRetry(BackupException error)
+    {
+        groupBackup.LogFailure(error);
+        return true;
+    }
+}

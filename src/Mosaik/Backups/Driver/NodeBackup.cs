@@ -1,0 +1,139 @@
+using Mosaik.Backups.Protocol;
+using Mosaik.Diagnostics;
+using Mosaik.Groups;
+using Mosaik.Groups.Driver;
+using Mosaik.Groups.Driver.Ports;
+using Mosaik.Networking;
+using Mosaik.Networking.Driver;
+using Mosaik.Waiting;
+
+namespace Mosaik.Backups.Driver;
+
+/// <summary>
+/// The node-wide part of continuous backup. Each Raft group uploads its own log; this class holds the object stores and the memory budget
+/// that the groups share, and reports their status. Thread-safe.
+/// </summary>
+internal sealed class NodeBackup : INodeBackup
+{
+    private const int MiB = 1024 * 1024;
+
+    private static readonly TimeSpan MetricInterval = TimeSpan.FromSeconds(1);
+
+    private readonly NetworkGroups _groups;
+    private long _bufferedBytes;
+
+    /// <exception cref="MosaikConfigurationException">A URL cannot be used.</exception>
+    public NodeBackup(NetworkGroups groups, BackupSettings settings)
+    {
+        (_groups, Settings) = (groups, settings);
+        WarningLimiter = new LogLimiter(Context.TimeProvider, TimeSpan.FromMinutes(1));
+        Destination = OpenStore(settings.Backup, nameof(settings.Backup));
+        Source = OpenStore(settings.RestoreFrom, nameof(settings.RestoreFrom));
+    }
+
+    public BackupSettings Settings { get; }
+
+    /// <summary>The store that backups go to (the <c>Backup</c> setting), or null. Uploads use the reader's <c>Client</c>.</summary>
+    public BackupReader? Destination { get; }
+
+    /// <summary>The store to restore from (the <c>RestoreFrom</c> setting), or null. It is only read.</summary>
+    public BackupReader? Source { get; }
+
+    public LogLimiter WarningLimiter { get; }
+
+    public long UnixTimeMs => Context.TimeProvider.GetUtcNow().ToUnixTimeMilliseconds();
+
+    /// <inheritdoc cref="BackupLimits.MaxBufferedBytes"/>
+    public long MaxBufferedBytes => Settings.Limits.MaxBufferedBytes ?? Math.Clamp(Context.Memory.HeapLimit / 16, 12 * MiB, 64 * MiB);
+
+    private GroupsContext Context => _groups.Context;
+
+    /// <summary>Adjusts the total size of the log entries that await their upload, and returns the new total.</summary>
+    public long AddBufferedBytes(long bytes) => Interlocked.Add(ref _bufferedBytes, bytes);
+
+    /// <summary>Each group has a directory in the store. Returns whether that directory's group is open on this node.</summary>
+    public bool IsGroupOpen(string directory) => Array.Exists(_groups.Drivers, driver => driver.Backup?.GroupDirectory == directory);
+
+    /// <summary>Describes the groups in which this node can vote. Backing up any other group is the job of that group's voters.</summary>
+    public BackupStatus GetStatus(IEnumerable<GroupDriver> drivers) => new(
+        Settings.Backup?.ToString(), Settings.Retention, Settings.Codec.IsEncrypting,
+        [.. drivers.Where(driver => Destination is not null && driver.Status.Current.Core.CanVote)
+            .Select(GetGroupStatus).OrderBy(static group => group.Name, StringComparer.Ordinal)]);
+
+    public IGroupBackup? CreateGroupBackup(GroupContext group, RaftCoreComponents components) =>
+        GroupBackup.GetExclusionReason(group) is null ? new GroupBackup(this, group, components) : null;
+
+    public async Task MonitorAsync(FindingSources findings, CancellationToken stopToken)
+    {
+        using var registration = findings.Register(GetFindings);
+        GuardedGauge lagGauge = Context.Meter.CreateGauge<long>("mosaik.groups.backup.lag", "ms", "Age of the oldest committed write that the backup lacks.");
+        var stopSignal = new Signal(Context.Scheduler, Context.TimeProvider);
+        using var stopRegistration = stopToken.Register(stopSignal.Set);
+        var interval = Destination is null ? Timeout.InfiniteTimeSpan : MetricInterval;
+        while (!await stopSignal.WaitAsync(interval, CancellationToken.None).ConfigureAwait(false)) // false when the interval elapses
+        {
+            if (!lagGauge.Enabled)
+                continue;
+            foreach (var driver in _groups.Drivers.Where(static driver => driver.Backup is not null))
+                lagGauge.Record((long)(GetGroupStatus(driver).Lag?.TotalMilliseconds ?? 0), driver.Context.Metrics.Labels);
+        }
+    }
+
+    /// <summary>Returns the current backup and restore problems of all groups.</summary>
+    public IEnumerable<Finding> GetFindings()
+    {
+        var drivers = _groups.Drivers;
+        return BackupFindings.Create(
+            GetStatus(drivers).Groups,
+            blockedGroups: drivers.Select(static driver => (GetName(driver), FindBlockedReason(driver))),
+            deviatingGroups: drivers.Select(driver => (GetName(driver), FindDeviationReason(driver))));
+    }
+
+    public void Dispose()
+    {
+        Destination?.Client.Dispose();
+        Source?.Client.Dispose();
+    }
+
+    private static string GetName(GroupDriver driver) => driver.Statistics.Name ?? $"{driver.GroupId:S}";
+
+    private static GroupBackupStatus GetGroupStatus(GroupDriver driver)
+    {
+        var status = new GroupBackupStatus(driver.GroupId, GetName(driver));
+        return driver.Backup?.PopulateStatus(status) ?? status with { ExclusionReason = GroupBackup.GetExclusionReason(driver.Context) };
+    }
+
+    /// <summary>Returns why a group can neither be restored nor start empty, or null.</summary>
+    private static string? FindBlockedReason(GroupDriver driver) =>
+        driver.Status.Current.Core is { AwaitsBackup: true, Leader: null } ? driver.Backup?.Restore.BlockedReason : null;
+
+    /// <summary>Returns why a group's state differs from the state that <c>RestoreFrom</c> requests, or null.</summary>
+    private string? FindDeviationReason(GroupDriver driver)
+    {
+        if (driver.Backup?.Restore.DeviationReason is { } reason)
+            return reason;
+        if (driver.Status.Current.Core is not { IsLeader: true, History: { } history } || Settings.RestoreFrom?.Time is not { } requestedTime)
+            return null;
+
+        // History describes how the current Raft log began. A restore begins a new log, so a log that is older than the requested time
+        // was not restored. The exception is a log that is still marked as restored, because no operator has confirmed the restore yet.
+        var hasOriginalLog = history.StartedAt < requestedTime.ToUnixTimeMilliseconds() && !history.IsUnconfirmedRestore;
+        return hasOriginalLog ? "the replicas still have their data, which the setting never replaces" : null;
+    }
+
+    private BackupReader? OpenStore(BackupLocation? location, string option)
+    {
+        if (location is null)
+            return null;
+        try
+        {
+            var store = Settings.StoreFactory?.Invoke(location.Url) ?? BackupStores.Open(location.Url, Context.Scheduler);
+            return new BackupReader(new BackupClient(store, Settings.Codec, Context.TimeProvider, Context.Scheduler, Context.Random));
+        }
+        catch (FormatException error)
+        {
+            Dispose();
+            throw new MosaikConfigurationException($"NetworkOptions.{option}", $"cannot be used: {error.Message.TrimEnd('.')}");
+        }
+    }
+}

@@ -1,0 +1,130 @@
+using Mosaik.Backups.Protocol;
+using Mosaik.Primitives;
+
+namespace Mosaik.Backups.Driver;
+
+/// <summary>Decides how a group starts if no member has its data (docs/protocol/continuous-backup.md#starting-without-data).</summary>
+/// <remarks>
+/// Two optional stores matter, and they may be the same: the destination (<c>Mosaik:Backup</c>), to which this cluster uploads, and the source
+/// (<c>Mosaik:RestoreFrom</c>). The group is restored from the source, or starts empty if there is none. The group must not start if the
+/// destination already holds a backup other than the one being restored.
+/// </remarks>
+internal sealed class RestorePlanner(GroupBackup groupBackup)
+{
+    /// <summary>Returns the point to restore, or a plan without a point if the group may start empty.</summary>
+    /// <exception cref="BackupException">The group must not start, or the store has failed.</exception>
+    public async Task<RestorePlan> PlanAsync(CancellationToken stopToken)
+    {
+        // Read the destination. Its index lists what is stored for this group, and its owner record identifies the cluster that writes there.
+        var destination = groupBackup.NodeBackup.Destination;
+        var index = destination is null ? null : await destination.ReadIndexAsync(groupBackup.GroupDirectory, stopToken).ConfigureAwait(false);
+        var owner = destination is null ? null : await destination.ReadOwnerAsync(stopToken).ConfigureAwait(false);
+        if (owner is not null && owner.Network != (UniqueId)groupBackup.Context.NetworkId)
+        {
+            throw CreateMismatchException("Mosaik:Backup holds the backup of a network with another name; "
+                + "give this cluster its own destination, and keep the other one only in Mosaik:RestoreFrom");
+        }
+
+        // Case 1: no restore is requested.
+        if (groupBackup.NodeBackup is not { Source: { } source, Settings.RestoreFrom: { } restoreFrom })
+        {
+            if (HasGroupData(index) || IsAnotherCluster(owner))
+            {
+                var prefix = BackupNames.GetIndexPrefix(groupBackup.GroupDirectory);
+                var alternative = IsAnotherCluster(owner) ? "choose an empty destination" : $"delete the objects below {prefix}";
+                throw CreateMismatchException("Mosaik:Backup holds a backup that this cluster has not restored; "
+                    + $"set Mosaik:RestoreFrom to that URL, or {alternative} to start empty");
+            }
+
+            await ThrowIfDefinitionChangedAsync(destination, stopToken).ConfigureAwait(false);
+            return new RestorePlan(Source: null, DeviationReason: null);
+        }
+
+        // Case 2: this restore was applied before. Repeating it would lose all later writes, so restore the destination's latest state.
+        if (destination is not null && owner is not null && index?.HasAppliedRestore(restoreFrom) == true)
+        {
+            AdoptCluster(owner);
+            var latestPlan = await CreatePlanAsync(destination, time: null, stopToken).ConfigureAwait(false);
+            if (restoreFrom.Digest == groupBackup.NodeBackup.Settings.Backup?.Digest)
+                return latestPlan; // both settings are equal, so this is the requested state
+            return latestPlan with { DeviationReason = "the setting had been applied before, so the latest state in Mosaik:Backup was restored instead" };
+        }
+
+        // Case 3: restore from the source.
+        var sourceOwner = await source.ReadOwnerAsync(stopToken).ConfigureAwait(false)
+            ?? throw CreateMismatchException("Mosaik:RestoreFrom holds no backup; correct the URL, or remove the setting to start empty");
+        if (owner is not null && sourceOwner.Id == owner.Id)
+            AdoptCluster(owner); // the source and the destination hold the same backup
+        else if (HasGroupData(index) || IsAnotherCluster(owner))
+            throw CreateMismatchException(
+                "Mosaik:Backup holds another backup than Mosaik:RestoreFrom; choose an empty destination, or restore from that destination");
+        var plan = await CreatePlanAsync(source, restoreFrom.Time, stopToken).ConfigureAwait(false);
+
+        // A mistyped year must not restore every group to the empty state before its first write.
+        var precedesBackup = restoreFrom.Time is { } time && time.ToUnixTimeMilliseconds() < sourceOwner.CreatedAt;
+        if (!precedesBackup || plan.Source?.Point.Snapshot is not null)
+            return plan;
+        var start = BackupLocation.FormatTime(sourceOwner.CreatedAt);
+        throw CreateMismatchException($"the time in Mosaik:RestoreFrom precedes the start of the backup at {start}; choose a later time");
+    }
+
+    private static BackupException CreateMismatchException(string reason) => new(BackupProblem.Mismatch, reason);
+
+    // A stateless group only elects a leader, so its snapshots hold no application data.
+    private bool HasGroupData(BackupIndex? index) => index is { Snapshots.Count: > 0 } && !groupBackup.IsStateless;
+
+    // A cluster can have several ids, because the leaders of different groups may each create one at the same time. One match is enough.
+    private bool IsAnotherCluster(BackupOwner? owner) =>
+        owner is not null && !owner.Matches((UniqueId)groupBackup.Context.NetworkId, groupBackup.Context.NodeContext.Cluster.GetKnownIds());
+
+    /// <summary>Adopts the ids of the cluster that wrote the backup, so that this cluster may write to the same destination.</summary>
+    private void AdoptCluster(BackupOwner owner)
+    {
+        if (groupBackup.Context.NodeContext.ClusterId is { } configuredId && !owner.ClusterIds.Contains(configuredId))
+            throw CreateMismatchException("Mosaik:Backup belongs to another cluster than Mosaik:ClusterId; correct the id, or give this cluster its own destination");
+        groupBackup.Context.NodeContext.Cluster.AddRestoredIds(owner.ClusterIds);
+    }
+
+    private async Task<RestorePlan> CreatePlanAsync(BackupReader reader, DateTimeOffset? time, CancellationToken stopToken)
+    {
+        if (await reader.FindRestorePointAsync(groupBackup.GroupDirectory, time, stopToken).ConfigureAwait(false) is { } point)
+        {
+            var gapNote = point.PrecedesGap ? $"the backup has a gap, so the state of {BackupLocation.FormatTime(point.Time)} was restored" : null;
+            return new RestorePlan((reader, point), gapNote);
+        }
+
+        await ThrowIfDefinitionChangedAsync(reader, stopToken).ConfigureAwait(false);
+
+        // The reason is reported with a list of groups, to which "them" refers.
+        return new RestorePlan(null, "the backup contains no write to them, so they started empty");
+    }
+
+    /// <summary>
+    /// Throws if the backup has a group with this name but another id. Otherwise a changed type or key would silently start the group
+    /// empty.
+    /// </summary>
+    private async Task ThrowIfDefinitionChangedAsync(BackupReader? reader, CancellationToken stopToken)
+    {
+        if (reader is null || groupBackup.Context.Options.AllowEmptyStart || groupBackup.IsStateless)
+            return;
+        foreach (var name in await reader.Client.ListAsync(groupBackup.NamePrefix, stopToken).ConfigureAwait(false))
+        {
+            var directory = name[groupBackup.NamePrefix.Length..];
+            if (groupBackup.NodeBackup.IsGroupOpen(directory))
+                continue; // this node runs that group too, so its data is not left behind
+
+            // An epoch is a section of a group's backup. The label of the latest epoch names the group's kind and types.
+            if (await reader.ReadIndexAsync(directory, stopToken).ConfigureAwait(false) is { Snapshots.Count: > 0, Epochs: [.., var otherEpoch] })
+            {
+                throw CreateMismatchException(
+                    $"the backup contains it as \"{WireNames.FormatForDisplay(otherEpoch.Record.Label)}\", with other types, another key or "
+                    + "other options; use that definition with Mosaik:RestoreFrom, or set AllowEmptyStart to start it empty");
+            }
+        }
+    }
+}
+
+/// <summary>How a group without data starts.</summary>
+/// <param name="Source">The point to restore and its store, or null to start empty.</param>
+/// <param name="DeviationReason">Why the restored state differs from the state that <c>RestoreFrom</c> requests, or null.</param>
+internal sealed record RestorePlan((BackupReader Reader, RestorePoint Point)? Source, string? DeviationReason);

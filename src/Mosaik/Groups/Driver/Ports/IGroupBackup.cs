@@ -1,0 +1,46 @@
+using Mosaik.Groups.Protocol.Definitions;
+using Mosaik.Groups.Protocol.Histories;
+using Mosaik.Groups.Protocol.Raft;
+using Mosaik.Groups.Protocol.Readiness;
+
+namespace Mosaik.Groups.Driver.Ports;
+
+/// <summary>The continuous backup and the restore of one group. Synchronous methods run on the group's event loop.</summary>
+/// <remarks>A <i>restore</i> fills an empty group. A <i>rollback</i> returns a running group to an earlier time.</remarks>
+internal interface IGroupBackup : IAsyncDisposable
+{
+    /// <summary>Whether a graceful stop has begun. All replicas may be stopping, so this node cannot leave its writes to the next leader.</summary>
+    bool IsStopping { get; set; }
+
+    /// <summary>Whether the member loads a restore point. The member is disconnected meanwhile, so no leader can change its state.</summary>
+    bool IsLoading { get; }
+
+    /// <summary>Whether an operator has requested a rollback that has not ended yet.</summary>
+    bool IsRollingBack { get; }
+
+    /// <summary>Records that a migration fills this group. Earlier states are then not in this group's backup.</summary>
+    void MarkAsMigrationTarget(Func<bool> isMigrationPending);
+
+    /// <summary>Keeps the group's current state when an operator rolls the cluster back.</summary>
+    void ExcludeFromRollback();
+
+    /// <summary>Switches to the Raft core of a new or restarted member.</summary>
+    void Attach(RaftCore raft);
+
+    /// <summary>Starts a lookup if one is due, and returns the latest result: restore, wait, or null to bootstrap empty.</summary>
+    BackupLookupResult? LookUpRestorePoint();
+
+    void StartRestore();
+
+    /// <summary>Starts the download of a rollback, or abandons the rollback if <paramref name="blocker"/> says why it cannot proceed.</summary>
+    void StartRollbackDownload(string? blocker);
+
+    /// <summary>Replaces the local log once a restore point is loaded. Throws an <see cref="IRestoreFailure"/> if it cannot be loaded.</summary>
+    void CompleteRestoreIfLoaded(HistoryGate gate, RaftEffects effects);
+
+    /// <summary>Starts or closes the uploader. Runs in each event loop iteration, after the history has been updated.</summary>
+    void EndStep(RaftCore raft, HistoryGate gate);
+
+    /// <summary>Waits until the store has all writes that this member committed as a leader. The member must no longer accept writes.</summary>
+    Task FlushAsync();
+}

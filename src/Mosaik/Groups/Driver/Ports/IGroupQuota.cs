@@ -1,0 +1,24 @@
+using Mosaik.Groups.Driver.Bonds;
+using Mosaik.Groups.Protocol.Definitions;
+using Mosaik.Groups.Protocol.Raft;
+
+namespace Mosaik.Groups.Driver.Ports;
+
+/// <summary>One group's share of the node's memory and disk quotas. Only the group's event loop calls these methods.</summary>
+internal interface IGroupQuota
+{
+    /// <summary>
+    /// Records the current sizes at the end of each loop iteration. A write reserves space in the budget while it is in flight. This method
+    /// runs before completed writes release that space, so their data is counted at all times.
+    /// </summary>
+    void Update(RaftCore core, long logBytes, bool isCompactionEnabled, long diskBytes, bool isSavingSnapshot);
+
+    /// <summary>Returns the reason why this replica must not fetch the group's state, or null if the state fits.</summary>
+    /// <remarks>
+    /// A voter that already has the state is never suspended, even if it exceeds its quota, because the quorum may depend on that voter.
+    /// </remarks>
+    GroupSuspension? CheckCapacity(ReadOnlySpan<BondConnection> bonds);
+
+    /// <summary>Removes a group that has stopped from the budget.</summary>
+    void Close();
+}

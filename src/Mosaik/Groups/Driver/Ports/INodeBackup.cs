@@ -1,0 +1,13 @@
+using Mosaik.Diagnostics;
+
+namespace Mosaik.Groups.Driver.Ports;
+
+/// <summary>What consensus needs from a node's continuous backup. The <c>Backups</c> module implements it. Thread-safe.</summary>
+internal interface INodeBackup : IDisposable
+{
+    /// <summary>Creates a group's backup, or returns null if the group is never backed up.</summary>
+    IGroupBackup? CreateGroupBackup(GroupContext group, RaftCoreComponents components);
+
+    /// <summary>Reports findings (problems for the status report), and records the lag of each group, until the node stops.</summary>
+    Task MonitorAsync(FindingSources findings, CancellationToken stopToken);
+}

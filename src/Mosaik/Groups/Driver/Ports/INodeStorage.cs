@@ -1,0 +1,16 @@
+namespace Mosaik.Groups.Driver.Ports;
+
+/// <summary>What consensus needs from a node's data directory. The <c>Storage</c> module implements it. Thread-safe.</summary>
+internal interface INodeStorage
+{
+    IClusterIdStore ClusterIds { get; }
+
+    /// <summary>Announces the stored groups before the node contacts any peer. Returns false if there are none. The call blocks.</summary>
+    bool TryAnnounceStoredGroups();
+
+    /// <summary>Waits for the application to open its groups, and then announces the remaining stored groups as closed.</summary>
+    Task AnnounceClosedGroupsAsync(CancellationToken cancellationToken);
+
+    /// <summary>Gives a starting member access to the disk. Once <paramref name="isLeaving"/> returns true, waits for the disk time out.</summary>
+    IMemberStorage CreateMemberStorage(GroupContext group, Func<bool> isLeaving);
+}

@@ -1,4 +1,0 @@
-namespace Mosaik.Groups.Persistence.Driver;
-
-/// <summary>Thrown when a group that is shutting down gives up waiting for an unresponsive disk.</summary>
-internal sealed class DiskTimeoutException() : Exception("The disk does not respond.");

@@ -1,0 +1,10 @@
+using Mosaik.Primitives;
+
+namespace Mosaik.Groups.Protocol.Definitions;
+
+/// <summary>The stored groups that have the same name or key as the group being opened (docs/protocol/definitions.md#on-the-disk).</summary>
+/// <param name="ConflictingGroups">The conflicting groups, plus the group being opened if it is stored too. Empty if there is no conflict.</param>
+/// <param name="ConversionSourceMembers">The last known members of the conversion source, or empty if there is no source.</param>
+/// <param name="RelatedGroups">The ids of all other stored groups that have the same key or name, whether or not they conflict.</param>
+internal sealed record DirectoryScan(
+    IReadOnlyList<DiscoveredGroup> ConflictingGroups, IReadOnlyList<PeerId> ConversionSourceMembers, IReadOnlyList<GroupId> RelatedGroups);

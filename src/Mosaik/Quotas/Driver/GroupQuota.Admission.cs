@@ -1,0 +1,121 @@
+using System.Runtime.CompilerServices;
+using Mosaik.Groups;
+using Mosaik.Quotas.Protocol;
+
+namespace Mosaik.Quotas.Driver;
+
+// Admission control: checks the quotas on the caller's thread before a write is submitted. Quotas are never checked when a command is
+// applied, because replicas could then reach different results and diverge. Every member stores the write, so it must fit the tightest
+// memory or disk quota among this node (Budget) and the other voters, which gossip reports of their usage (_members).
+internal sealed partial class GroupQuota
+{
+    // Other members may write concurrently, so this node's in-flight writes may use only 1/n of the free capacity, where n is the number of
+    // members. n is capped at this value, because a smaller fraction would reject ordinary bursts.
+    private const int MaxAssumedWriters = 4;
+
+    public void Release(long bytes) => Budget.AddInFlight(-bytes);
+
+    /// <summary>Submits a write if it fits within the quotas, and reserves the capacity until the write completes.</summary>
+    /// <param name="bytes">An upper bound on the number of bytes that the write adds to the state.</param>
+    /// <param name="state">The argument to pass to both callbacks.</param>
+    /// <param name="submit">Submits the write. It runs before this method returns, so writes keep their order.</param>
+    /// <param name="getGrowth">
+    /// Computes the exact number of bytes added. Called only if the upper bound does not fit, so that removals and overwrites are still
+    /// admitted.
+    /// </param>
+    /// <exception cref="QuotaExceededException">The write would exceed a quota.</exception>
+    [AsyncMethodBuilder(typeof(PoolingAsyncValueTaskMethodBuilder<>))]
+    public async ValueTask<T> AdmitAsync<TState, T>(long bytes, TState state, Func<TState, ValueTask<T>> submit, Func<TState, long>? getGrowth = null)
+    {
+        bytes = Reserve(bytes, state, getGrowth);
+        try
+        {
+            return await submit(state).ConfigureAwait(false);
+        }
+        finally
+        {
+            Release(bytes);
+        }
+    }
+
+    /// <summary>
+    /// Reserves capacity like <see cref="AdmitAsync"/>, for a caller that submits and awaits the write itself. Returns the number of bytes
+    /// to pass to <see cref="Release"/> afterwards.
+    /// </summary>
+    /// <exception cref="QuotaExceededException">The write would exceed a quota.</exception>
+    public long Reserve<TState>(long bytes, TState state, Func<TState, long>? getGrowth)
+    {
+        if (TryReserve(bytes))
+            return bytes;
+        if (getGrowth is null)
+            throw ReportQuotaExceeded(bytes);
+        var exactBytes = Math.Max(0, getGrowth(state));
+        return TryReserve(exactBytes) ? exactBytes : throw ReportQuotaExceeded(exactBytes);
+    }
+
+    /// <summary>
+    /// Verifies that the group's state can grow to <paramref name="stateBytes"/> in total. Used before a bulk copy that must not fail
+    /// halfway.
+    /// </summary>
+    /// <exception cref="QuotaExceededException">A state of that size would exceed a quota.</exception>
+    public void ThrowIfStateExceedsQuota(long stateBytes) => Release(Reserve(Math.Max(0, stateBytes - Size.Memory), this, getGrowth: null));
+
+    private bool TryReserve(long bytes)
+    {
+        var otherInFlightBytes = Budget.AddInFlight(bytes);
+
+        // Assume that each member has as many bytes in flight as this node.
+        var writerCount = Math.Min(_members.Length + 1, MaxAssumedWriters);
+        if (bytes == 0 || bytes + (otherInFlightBytes * writerCount) <= FindTightestQuota().FreeBytes)
+            return true;
+        Release(bytes);
+        return false;
+    }
+
+    // Member is null if the tightest quota is this node's.
+    private (long FreeBytes, MemberUsage? Member, bool IsDisk) FindTightestQuota()
+    {
+        var tightestQuota = GetFreeCapacity(member: null, Budget.Memory, Budget.Disk, growth: 0);
+        foreach (var member in _members)
+        {
+            if (member is not { CanVote: true, Report: { } report })
+                continue;
+
+            // The member's report may be outdated. The member applies the same writes as this node, so assume that its state has since
+            // grown to the size of the local state.
+            var growth = member.Size is { } reportedSize ? Math.Max(0, Volatile.Read(ref _stateBytes) - reportedSize.Memory) : 0;
+            var memberQuota = GetFreeCapacity(member, report.Memory, report.Disk, growth);
+            if (memberQuota.FreeBytes < tightestQuota.FreeBytes)
+                tightestQuota = memberQuota;
+        }
+
+        return tightestQuota;
+    }
+
+    private (long FreeBytes, MemberUsage? Member, bool IsDisk) GetFreeCapacity(MemberUsage? member, Usage memory, Usage disk, long growth)
+    {
+        // Each byte of state needs several bytes on disk, for snapshots and logs.
+        var diskCapacity = IsStoredOnDisk ? disk.FreeBytes / QuotaRules.DiskAmplification : long.MaxValue;
+        return (Math.Min(diskCapacity, memory.FreeBytes) - growth, member, IsDisk: diskCapacity < memory.FreeBytes);
+    }
+
+    private QuotaExceededException ReportQuotaExceeded(long bytes)
+    {
+        var (freeBytes, member, isDisk) = FindTightestQuota();
+        var report = member?.Report ?? Budget.CreateReport([]);
+        var (resource, usage, fix) = isDisk ? ("disk", report.Disk, UsageReport.DiskFix) : ("memory", report.Memory, report.MemoryFix);
+
+        // Show the estimate that caused the rejection, which can be higher than the member's last report.
+        usage = usage with { UsedBytes = usage.Limit - (freeBytes * (isDisk ? QuotaRules.DiskAmplification : 1)) };
+        var node = member is null ? "this node" : $"the voter {member.Name ?? member.Entry.Id.ToString("S", null)}";
+        var certainty = bytes <= freeBytes ? "with the writes in flight it could" : "it would";
+        var error = new QuotaExceededException(
+            $"A write of {Usage.FormatBytes(bytes)} to {context.GroupId:N} was refused, because {certainty} "
+            + $"exceed the {resource} quota of {node} ({usage} in use). Reads and removals continue. {fix}");
+        context.Metrics.RecordQuotaExceeded();
+        Budget.RequestCheck?.Invoke(); // request a new measurement, because the last one may be outdated
+        if (context.LogLimiter.ShouldLog(nameof(QuotasLog.Refused), out _))
+            QuotasLog.Refused(context.Logger, error.Message);
+        return error;
+    }
+}

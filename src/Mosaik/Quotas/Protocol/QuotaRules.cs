@@ -1,0 +1,76 @@
+namespace Mosaik.Quotas.Protocol;
+
+/// <summary>The formulas for a node's memory and disk quotas (docs/protocol/groups.md#quotas).</summary>
+/// <remarks>
+/// A <c>quota</c> is the configured maximum. A <c>limit</c> is the maximum in effect, which can be lower. Writes that would exceed it are
+/// rejected. The <c>heapLimit</c> is the memory that is available to the garbage collector.
+/// </remarks>
+internal static class QuotaRules
+{
+    /// <summary>The percentage of the heap limit that live objects can occupy before allocations start to fail.</summary>
+    public const int MaxHeapPercent = 85;
+
+    /// <summary>
+    /// The peak disk usage as a multiple of the snapshot size. While a group writes a new snapshot, it still keeps two older snapshots
+    /// and two logs, each about as large as a snapshot.
+    /// </summary>
+    public const int DiskAmplification = 5;
+
+    private const long DiskReserve = 64 << 20, HeapReserve = 96 << 20;
+
+    /// <summary>
+    /// Returns the default memory quota, which is between one third and 62% of the heap limit. The remainder is reserved for the
+    /// application, the garbage collector, and replication and recovery buffers. Part of that overhead is fixed, so the quota is a smaller
+    /// fraction of a small heap.
+    /// </summary>
+    public static long GetDefaultMemoryQuota(long heapLimit) => Math.Clamp(heapLimit - HeapReserve, heapLimit / 3, heapLimit / 100 * 62);
+
+    /// <summary>
+    /// Returns the effective memory limit: the quota, reduced if the application's own allocations leave too little heap. The limit is at
+    /// least one eighth of the quota, so that writes are never rejected for an application that stores little data.
+    /// </summary>
+    public static long GetMemoryLimit(long quota, long heapLimit, long untrackedHeapBytes) =>
+        Math.Clamp((heapLimit / 100 * MaxHeapPercent) - untrackedHeapBytes, quota / 8, quota);
+
+    /// <summary>
+    /// Returns the number of bytes that the node cannot discard. History (change feed tombstones, and logs kept for merging after a partition)
+    /// counts only up to one eighth of the limit. Removing items does not free history, so an emptied collection might otherwise reject writes.
+    /// </summary>
+    public static long GetNonEvictableBytes(long limit, long stateBytes, long historyBytes) => stateBytes + Math.Min(historyBytes, limit / 8);
+
+    /// <summary>
+    /// Removed items stay in memory while a snapshot references them. Returns how many of their bytes count against the limit. One eighth
+    /// of the limit is exempt, so that writes can always resume immediately after a removal.
+    /// </summary>
+    public static long GetChargedRemovedBytes(long limit, long removedBytes) => Math.Max(0, removedBytes - (limit / 8));
+
+    /// <summary>
+    /// Returns the minimum memory reserved for caches, retained logs and deserialized values, which otherwise shrink as the replicated data
+    /// grows.
+    /// </summary>
+    public static long GetMinSpareBytes(long limit) => limit / 16;
+
+    /// <summary>
+    /// Returns how much of a memory pool one consumer, such as a cache, may use: an equal share, or more if the others leave it unused.
+    /// </summary>
+    public static long GetFairShare(long pool, long usedByOthers, long consumerCount) => Math.Max(pool / Math.Max(1, consumerCount), pool - usedByOthers);
+
+    /// <summary>
+    /// Estimates the peak size of the data directory. The current file size is considered too, because the files may still contain removed
+    /// data. A reserve is added so that removals can still be written to the log when the quota is reached.
+    /// </summary>
+    public static Usage EstimateDiskUsage(long limit, long snapshotBytes, long fileBytes) =>
+        new(Math.Max(DiskAmplification * snapshotBytes, fileBytes + snapshotBytes) + Math.Min(DiskReserve, limit / 8), limit);
+
+    /// <summary>
+    /// Returns whether data fits within a quota, with a tolerance of one eighth. The tolerance lets a new replica join members that have
+    /// the same quota and have slightly exceeded it.
+    /// </summary>
+    public static bool Fits(long requiredBytes, long quota) => requiredBytes <= quota + (quota / 8);
+
+    /// <summary>
+    /// Returns whether the local state is much smaller than the state size that another member announced. Small differences are ignored,
+    /// because members announce only significant size changes (<see cref="UsageReport.DiffersSignificantlyFrom"/>).
+    /// </summary>
+    public static bool IsFarBehind(long localBytes, long announcedBytes) => announcedBytes - localBytes > announcedBytes / 8;
+}

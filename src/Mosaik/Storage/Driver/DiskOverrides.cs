@@ -1,0 +1,16 @@
+using Mosaik.FileSystem;
+using Mosaik.Storage.Protocol;
+
+namespace Mosaik.Storage.Driver;
+
+/// <summary>Lets tests and the simulation replace the operating system's disk and the journal's limits.</summary>
+internal sealed record DiskOverrides
+{
+    /// <summary>The disk to use instead of the data directory.</summary>
+    public IDisk? Disk { get; init; }
+
+    public JournalLimits Limits { get; init; } = new();
+
+    /// <summary>A simulated delay that is awaited before each job.</summary>
+    public Func<Task>? Latency { get; init; }
+}

@@ -1,0 +1,20 @@
+using Mosaik.Groups.Driver;
+using Mosaik.Groups.Driver.Ports;
+
+namespace Mosaik.Storage.Driver;
+
+/// <summary>Stores a node's groups in its data directory.</summary>
+internal sealed class NodeStorage(GroupsContext context, NodeDataDirectory dataDirectory) : INodeStorage
+{
+    private readonly ClosedGroupAnnouncer _announcer = new(context, dataDirectory);
+
+    public NodeDataDirectory DataDirectory => dataDirectory;
+
+    public IClusterIdStore ClusterIds { get; } = new ClusterFile(context, dataDirectory);
+
+    public bool TryAnnounceStoredGroups() => _announcer.TryAnnounceStoredGroups();
+
+    public Task AnnounceClosedGroupsAsync(CancellationToken cancellationToken) => _announcer.AnnounceAfterGracePeriodAsync(cancellationToken);
+
+    public IMemberStorage CreateMemberStorage(GroupContext group, Func<bool> isLeaving) => new MemberStorage(group, dataDirectory, isLeaving);
+}

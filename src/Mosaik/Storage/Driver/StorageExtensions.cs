@@ -1,0 +1,25 @@
+using Mosaik.Groups.Driver;
+using Mosaik.Storage.Protocol;
+
+namespace Mosaik.Storage.Driver;
+
+/// <summary>Gives the modules above <c>Groups</c> the details of storage that consensus itself does not need.</summary>
+internal static class StorageExtensions
+{
+    extension(GroupsContext node)
+    {
+        /// <summary>The data directory, or null if groups are kept only in memory.</summary>
+        public NodeDataDirectory? DataDirectory => ((NodeStorage?)node.Storage)?.DataDirectory;
+    }
+
+    extension(GroupContext group)
+    {
+        /// <summary>The contents of the metadata file (named <c>group</c>) in the group's directory.</summary>
+        public GroupFile Metadata => new(group.Label, group.Safety.SettingValue, KeyFingerprint: $"{group.Key.Secret.Hashed().Derive("folder")}")
+        {
+            Name = group.Name,
+            DefinitionFingerprint = $"{group.Definition.Family}", // the same for all definitions with this name
+            RegistrationFingerprint = group.HostedId?.ToString(null, null),
+        };
+    }
+}

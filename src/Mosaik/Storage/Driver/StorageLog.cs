@@ -1,0 +1,53 @@
+using Microsoft.Extensions.Logging;
+using Mosaik.Groups;
+using Mosaik.Primitives;
+
+namespace Mosaik.Storage.Driver;
+
+/// <summary>Log messages about the directories of groups. Most have event ids 41xx.</summary>
+internal static partial class StorageLog
+{
+    [LoggerMessage(4101, LogLevel.Information,
+        "Group {Group:N}: restored from disk up to log position {Last} (commit index {Committed}, term {Term}).")]
+    public static partial void Restored(ILogger logger, GroupId group, LogCursor last, LogIndex committed, Term term);
+
+    [LoggerMessage(4102, LogLevel.Error,
+        "Group {Group:N}: the directory '{Folder}' is corrupted ({Damage}). Its files were renamed to *.damaged. "
+        + "This member waits to fetch the state from other members, and will not bootstrap an empty group unless you "
+        + "delete the directory. Check the disk.", EventName = "PutAside")]
+    public static partial void Quarantined(ILogger logger, GroupId group, string folder, string damage);
+
+    [LoggerMessage(4250, LogLevel.Warning,
+        "Group {Group:N}: the snapshot '{File}' in '{Folder}' is corrupt and was deleted. The state was rebuilt from older files, so no " +
+        "data is lost. Check the disk.")]
+    public static partial void SnapshotSkipped(ILogger logger, GroupId group, string file, string folder);
+
+    [LoggerMessage(4103, LogLevel.Warning,
+        "Group {Group:N}: could not save a snapshot in '{Folder}'. The log on disk keeps growing until a retry "
+        + "succeeds.", EventName = "StateNotSaved")]
+    public static partial void SnapshotNotSaved(ILogger logger, Exception error, GroupId group, string folder);
+
+    [LoggerMessage(4104, LogLevel.Warning,
+        "Group {Group:N} ({Label}) starts with an empty directory, and '{Folder}' belongs to another group with the same key or name. " +
+        "That is expected after a new Signature, with AllowEmptyStart, and for a name that is used twice. Otherwise restore the earlier definition.", EventName = "BeginsBesideRelative")]
+    public static partial void StartsEmptyWithRelatedGroup(ILogger logger, GroupId group, string label, string folder);
+
+    [LoggerMessage(4105, LogLevel.Warning,
+        "Group {Group:N}: a flush (fsync) in '{Folder}' has been pending for more than {Time}. Check the disk.", EventName = "Slow")]
+    public static partial void FlushSlow(ILogger logger, GroupId group, string folder, TimeSpan time);
+
+    [LoggerMessage(4206, LogLevel.Warning,
+        "Group {Group:N}: the disk of '{Folder}' has not responded for {Time}, so the group is left without waiting for it. " +
+        "The directory stays locked until the disk responds.", EventName = "Abandoned")]
+    public static partial void HungDiskAbandoned(ILogger logger, GroupId group, string folder, TimeSpan time);
+
+    [LoggerMessage(9400, LogLevel.Warning,
+        "The redo log in '{Folder}' could not be written or emptied. No data is lost, but each group now flushes its own log, which is slower. "
+        + "Check the disk.")]
+    public static partial void RedoLogFailed(ILogger logger, Exception error, string folder);
+
+    [LoggerMessage(4106, LogLevel.Warning,
+        "Group {Group:N}: the directory '{Folder}' is a stale copy and could not be marked as such. Delete it "
+        + "before you restart the node.", EventName = "NotMarked")]
+    public static partial void StaleCopyNotMarked(ILogger logger, Exception error, GroupId group, string folder);
+}

@@ -1,0 +1,144 @@
+using System.Runtime.ExceptionServices;
+using Mosaik.Groups;
+using Mosaik.Groups.Protocol.Raft.Durability;
+
+namespace Mosaik.Storage.Protocol;
+
+// Plans the disk jobs that save snapshots next to the write-ahead log. Saving has two steps:
+// 1. A SnapshotSaver writes the state to a temporary file. Meanwhile it collects the suffix: the log entries that follow the snapshot.
+// 2. A checkpoint job renames the file into place, and starts a new log file (segment) with the suffix.
+//
+// Most snapshots are optional, and only compact the log. A snapshot is required after another member's snapshot has replaced the log in
+// memory: the unwritten changes (_pendingLog) then no longer continue the log on disk, and must wait until the snapshot is saved.
+//
+// _snapshotStore is null if the state machine does not support snapshots.
+internal sealed partial class JournalCore
+{
+    // What a snapshot taken now would cover. Its cursor is the term and index of the last applied entry. IsConsistent is false if the
+    // state machine has diverged from the log, or the group has stopped.
+    private SnapshotPoint _appliedPosition;
+    private SnapshotSaver? _snapshotSaver;
+    private LogCursor _lastSnapshotCursor;
+    private (LogCursor At, int Checkpoints) _requestedCompaction; // where RequestCompaction was last called, and the checkpoints left
+    private TimeSpan _snapshotRetryAt;
+    private Exception? _snapshotError;
+
+    // The size of all entries that were read or appended.
+    private long _entryBytes;
+
+    public bool IsSavingSnapshot => _snapshotSaver is not null;
+
+    private bool IsRequiredSnapshotDue =>
+        _pendingLog.DependsOnUnsavedSnapshot
+        && _snapshotStore is not { NeedsOldLog: true } // the old log must stay until its writes from a network partition have been merged
+        && !_appliedPosition.IsUnloaded; // a state machine that has discarded its data to free memory has nothing to save
+
+    /// <summary>The size of the log at which a snapshot is due.</summary>
+    /// <remarks>
+    /// The log must have grown by the size of the last snapshot, which bounds write amplification. If the state machine does not support
+    /// snapshots, all entries must be kept. Compaction then only removes the padding after each write, so it waits until half is padding.
+    /// </remarks>
+    private long CompactionThreshold => Math.Max(
+        Math.Max(_limits.SnapshotAfterBytes, _usage.SnapshotBytes),
+        _snapshotStore is null ? 2 * _entryBytes : 0);
+
+    /// <summary>Returns and clears the error of the last failed snapshot attempt. The snapshot will be retried.</summary>
+    public Exception? TakeSnapshotError()
+    {
+        var error = _snapshotError;
+        _snapshotError = null;
+        return error;
+    }
+
+    /// <summary>Releases the state machine's snapshot, if one is being saved. No job may be running.</summary>
+    public void AbandonSnapshot()
+    {
+        _snapshotSaver?.Abandon();
+        _snapshotSaver = null;
+    }
+
+    /// <summary>Compacts early to free disk space. A checkpoint keeps the previous checkpoint's files, so deleting them takes two.</summary>
+    public void RequestCompaction()
+    {
+        var canFreeSpace = _usage.SnapshotBytes > 0 || _usage.LogBytes > 2 * _limits.Segments.MinBytes;
+        var checkpoints = IsSavingSnapshot ? 3 : 2; // a snapshot in progress does not count, because it may contain data deleted since
+        if (canFreeSpace && _appliedPosition.Cursor != _requestedCompaction.At)
+            _requestedCompaction = (_appliedPosition.Cursor, checkpoints);
+    }
+
+    private void PlanSnapshot(TimeSpan now)
+    {
+        // Finish a failed or canceled attempt once its temporary file has been deleted.
+        if (_snapshotSaver is { IsAbandonedAndDeleted: true } abandonedSaver)
+        {
+            if (abandonedSaver.Error is { } error)
+            {
+                // Failing to save a required snapshot is a disk error, unless the log has since dropped entries that the snapshot covers.
+                if (_pendingLog.DependsOnUnsavedSnapshot && !abandonedSaver.CoversRemovedEntries)
+                    ExceptionDispatchInfo.Throw(error);
+                _snapshotError = error;
+                _snapshotRetryAt = now + _limits.SnapshotRetryDelay;
+            }
+
+            _snapshotSaver = null;
+        }
+
+        // Do not start a snapshot during a write. The write may be a checkpoint, which still needs the temporary snapshot file.
+        var isBusy = IsSavingSnapshot || _isWriting || _isDeleting;
+        if (!isBusy && IsSnapshotDue(now))
+            _snapshotSaver = BeginSnapshot();
+        if (_isClosing && !_pendingLog.DependsOnUnsavedSnapshot)
+            _snapshotSaver?.Abandon();
+        if (_snapshotSaver?.TakeNextJob() is { } job)
+            Jobs.Enqueue(job);
+    }
+
+    private bool IsSnapshotDue(TimeSpan now)
+    {
+        if (_pendingLog.DependsOnUnsavedSnapshot)
+            return IsRequiredSnapshotDue;
+        if (_isClosing || now < _snapshotRetryAt)
+            return false;
+        if (!_appliedPosition.IsConsistent || _appliedPosition.IsUnloaded || _appliedPosition.Cursor.Index.IsZero)
+            return false; // there is no valid state to save
+        return _requestedCompaction.Checkpoints > 0 || (_usage.LogBytes >= CompactionThreshold && _appliedPosition.Cursor != _lastSnapshotCursor);
+    }
+
+    private SnapshotSaver BeginSnapshot()
+    {
+        var cursor = _appliedPosition.Cursor;
+
+        // Only Majority mode writes synchronously. In that mode, each entry also starts with a tag that gives its kind.
+        var suffix = new JournalBatch { HasEntryKinds = _isSynchronous };
+
+        // The log was replaced, so record a full truncation. Otherwise replay could combine the older snapshot with the new log if the old
+        // log happens to contain an entry with this index and term.
+        if (_pendingLog.DependsOnUnsavedSnapshot)
+            suffix.Truncate(LogIndex.One);
+        suffix.StartAfterSnapshot(cursor);
+
+        // Record the active state machine version (feature level), which is 1 until a configuration entry raises it.
+        suffix.AddFeatureLevelMarker(_appliedPosition.Configuration?.Entry.Level ?? 1);
+        suffix.Append(_log, after: cursor.Index, _log.Last.Index);
+        return _snapshotStore is null // if the state machine has no snapshots, the log entries themselves are saved as the snapshot
+            ? new SnapshotSaver(_appliedPosition with { Configuration = null }, new EntrySnapshot(_log, cursor.Index), suffix)
+            : new SnapshotSaver(_appliedPosition, _snapshotStore.Save(), suffix);
+    }
+
+    private JournalJob.Checkpoint CreateCheckpointJob(SnapshotSaver saver)
+    {
+        // The suffix must be replayable without older segments, so it gets all metadata, not just the changes.
+        saver.Suffix.AddMetadata(_latestHardState, previous: HardState.Empty);
+
+        // Pending changes still go to the old segment, which needs only the difference from the last write that was started.
+        var changes = _pendingLog.BeginBatch(isCheckpoint: true);
+        if (!changes.IsEmpty)
+            changes.AddMetadata(_latestHardState, previous: _startedHardState);
+        _snapshotSaver = null;
+        _lastSnapshotCursor = saver.Point.Cursor;
+        if (_requestedCompaction.Checkpoints > 0)
+            _requestedCompaction.Checkpoints--;
+        _isLastBatchEmpty = false; // an empty batch must follow, which proves to a replay that this write was complete
+        return new JournalJob.Checkpoint(changes, _latestHardState, saver.Point, saver.Suffix, ContainsLogEntries: _snapshotStore is null);
+    }
+}

@@ -1,0 +1,120 @@
+using System.Buffers;
+using Mosaik.Groups.Protocol.Raft.Durability;
+using Mosaik.Groups.Protocol.Sync;
+
+namespace Mosaik.Storage.Protocol;
+
+/// <summary>
+/// Saves one snapshot while the group keeps running. On the group's event loop, it reads the snapshot from the state machine in chunks, and
+/// creates one disk job at a time. It also collects the suffix: the log entries that follow the snapshot. The journal (write-ahead log)
+/// will continue from the snapshot in a new segment file, which must start with those entries.
+/// </summary>
+internal sealed class SnapshotSaver(SnapshotPoint point, ISnapshotReader reader, JournalBatch suffix)
+{
+    private const int BytesPerJob = 1 << 20;
+    private const int MaxChunksPerJob = 1024;
+
+    private readonly Stack<byte[]> _rentedBuffers = new();
+    private ISnapshotReader? _reader = reader;
+    private JournalJob.Snapshot? _lastJob;
+    private bool _isJobRunning;
+    private bool _isAbandoned;
+
+    public SnapshotPoint Point => point;
+
+    /// <summary>The first batch of the segment that will follow the snapshot.</summary>
+    public JournalBatch Suffix => suffix;
+
+    /// <summary>The error that caused the snapshot to be abandoned, if any.</summary>
+    public Exception? Error { get; private set; }
+
+    /// <summary>Whether entries that the snapshot covers have been rolled back or replaced, which invalidates the snapshot.</summary>
+    public bool CoversRemovedEntries { get; private set; }
+
+    /// <summary>Whether all chunks are on the disk, so that the journal can make this snapshot its current one.</summary>
+    public bool IsComplete => !_isAbandoned && !_isJobRunning && _lastJob is JournalJob.WriteChunks { IsLast: true };
+
+    /// <summary>Whether the snapshot was abandoned and its file has been deleted.</summary>
+    public bool IsAbandonedAndDeleted => !_isJobRunning && _lastJob is JournalJob.Discard;
+
+    /// <summary>Adds a write request to the suffix, or abandons the snapshot if the request removes entries that the snapshot covers.</summary>
+    public void Add(WriteRequest request)
+    {
+        CoversRemovedEntries |= request.ReplacesLog || (request.TruncateFrom is { } firstRemoved && firstRemoved <= point.Cursor.Index);
+        if (CoversRemovedEntries)
+            Abandon();
+        if (!_isAbandoned)
+            suffix.Add(request);
+    }
+
+    /// <summary>Stops saving. The next job deletes the file.</summary>
+    public void Abandon()
+    {
+        _isAbandoned = true;
+        suffix.Clear();
+        DisposeReader();
+    }
+
+    /// <summary>Returns the next job, or null if a job is still running or no work remains.</summary>
+    public JournalJob? TakeNextJob()
+    {
+        if (_isJobRunning || IsComplete || IsAbandonedAndDeleted)
+            return null;
+        _lastJob = _isAbandoned ? null : CreateWriteJob();
+        _lastJob ??= new JournalJob.Discard(); // the snapshot was abandoned, either earlier or by a failure in CreateWriteJob
+        _isJobRunning = true;
+        return _lastJob;
+    }
+
+    /// <summary>Handles the outcome of the running job. An error abandons the snapshot.</summary>
+    public void OnCompleted(Exception? error)
+    {
+        _isJobRunning = false;
+        while (_rentedBuffers.TryPop(out var buffer))
+            ArrayPool<byte>.Shared.Return(buffer);
+        if (error is not null && !_isAbandoned)
+            Fail(error);
+    }
+
+    private JournalJob.WriteChunks? CreateWriteJob()
+    {
+        // The file's first chunk is the Raft configuration entry, if the group has one.
+        List<ArraySegment<byte>> chunks = _lastJob is null && point.Configuration is { } voterSet ? [voterSet.Entry.Encode().ToArray()] : [];
+        var bytes = 0;
+        while (_reader is not null && bytes < BytesPerJob && chunks.Count < MaxChunksPerJob)
+        {
+            var result = _reader.ReadNext(out var chunk);
+            if (result == SnapshotReadResult.Failed)
+                Fail(new InvalidOperationException("The state machine failed to save a snapshot."));
+            else if (result == SnapshotReadResult.End)
+                DisposeReader();
+            else
+                chunks.Add(Copy(chunk.Span)); // the state machine may reuse the memory for the next chunk
+            bytes += chunk.Length;
+        }
+
+        return _isAbandoned ? null : new JournalJob.WriteChunks(chunks, IsLast: _reader is null);
+    }
+
+    private ArraySegment<byte> Copy(ReadOnlySpan<byte> chunk)
+    {
+        if (chunk.Length > BytesPerJob)
+            return chunk.ToArray(); // the pool would keep a huge buffer alive
+        var buffer = ArrayPool<byte>.Shared.Rent(chunk.Length);
+        _rentedBuffers.Push(buffer);
+        chunk.CopyTo(buffer);
+        return new(buffer, 0, chunk.Length);
+    }
+
+    private void Fail(Exception error)
+    {
+        Error = error;
+        Abandon();
+    }
+
+    private void DisposeReader()
+    {
+        _reader?.Dispose();
+        _reader = null;
+    }
+}
