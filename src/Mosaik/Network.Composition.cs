@@ -232,7 +232,8 @@ public sealed partial class Network
                 QuotaSetting.Parse(_options.MemoryQuota),
                 _dataDirectory is null ? null : QuotaSetting.Parse(_options.DiskQuota),
                 _options.ResourceProbe ?? (isSimulated ? null : new SystemProbe())),
-            Profile = (_options.Zone, _options.SharesStatus ? Local.Name : null), // announced to the other members
+            Zone = _options.Zone,
+            SharedName = _options.SharesStatus ? Local.Name : null,
             ClusterId = _options.ClusterId is { } cluster ? Guid.Parse(cluster) : null,
             VoteHandoverTimeout = _options.ShutdownTimeout * VoteHandoverFraction, // how long a stopping voter waits to be replaced
             DefaultSafety = _options.Replicas is { } replicas ? Safety.Majority(replicas) : Safety.Available,

@@ -126,6 +126,9 @@ public partial class Group<TCommand, TQuery, TResult> : IAsyncDisposable, IDispo
     /// <summary>The loop that owns the state machine.</summary>
     internal GroupLoop Loop => _driver.Loop;
 
+    /// <inheritdoc cref="GroupContext.TimeoutsStartAt"/>
+    internal TimeSpan TimeoutsStartAt => _driver.Context.TimeoutsStartAt;
+
     internal GroupsContext NodeContext => _groups.Context;
 
     internal IGroupQuota QuotaPort => _driver.QuotaPort;

@@ -2,11 +2,10 @@ using Mosaik.Backups.Protocol;
 using Mosaik.Groups;
 using Mosaik.Groups.Driver;
 using Mosaik.Groups.Driver.Ports;
-using Mosaik.Groups.Protocol.Definitions;
+using Mosaik.Groups.Protocol.Bootstrap;
 using Mosaik.Groups.Protocol.Histories;
 using Mosaik.Groups.Protocol.Raft;
 using Mosaik.Networking.Driver;
-using Mosaik.Storage.Driver;
 
 namespace Mosaik.Backups.Driver;
 

@@ -2,7 +2,7 @@ using System.Runtime.ExceptionServices;
 using Mosaik.Backups.Protocol;
 using Mosaik.Groups;
 using Mosaik.Groups.Driver.Ports;
-using Mosaik.Groups.Protocol.Definitions;
+using Mosaik.Groups.Protocol.Bootstrap;
 using Mosaik.Groups.Protocol.Histories;
 using Mosaik.Groups.Protocol.Raft;
 using Mosaik.Primitives;

@@ -41,7 +41,7 @@ internal sealed class ReadBarrier(CollectionInstance instance, GroupsContext con
             if (!HasApplied(Status.Current, index))
                 await Status.WaitAsync(status => HasApplied(status, index), deadline.Token).ConfigureAwait(false);
         }
-        catch (OperationCanceledException) when (deadline.IsExpired && group.Loop.TimeoutsStartAt > startedAt)
+        catch (OperationCanceledException) when (deadline.IsExpired && group.TimeoutsStartAt > startedAt)
         {
             // The group has postponed all timeouts, because its creation is waiting for an unresponsive peer. Start again.
             await WaitAsync(timeout, cancellationToken).ConfigureAwait(false);

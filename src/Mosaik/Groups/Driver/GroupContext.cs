@@ -15,7 +15,7 @@ namespace Mosaik.Groups.Driver;
 internal sealed partial class GroupContext(GroupsContext node, GroupKey key, GroupDefinition definition, GroupOptions options, GroupMetrics metrics)
 {
     private ResolvedGroup _joinedGroup = new(definition.Id, definition.Safety);
-    private (Incarnation? StartId, Incarnation Incarnation) _localMemberIds = (null, Incarnation.Random(node.Random));
+    private long _timeoutsStartAt;
 
     /// <summary>The services that all groups on this node share.</summary>
     public GroupsContext NodeContext { get; } = node;
@@ -71,12 +71,12 @@ internal sealed partial class GroupContext(GroupsContext node, GroupKey key, Gro
     /// Identifies this instance of the member's Raft state (votes and log). Each join generates a random value, unless the state is
     /// restored from disk.
     /// </summary>
-    public Incarnation Incarnation => _localMemberIds.Incarnation;
+    public Incarnation Incarnation { get; private set; } = Incarnation.Random(node.Random);
 
     /// <summary>
     /// A random id that distinguishes restarts with the same persisted <see cref="Incarnation"/>. Null if the incarnation is not persisted.
     /// </summary>
-    public Incarnation? StartId => _localMemberIds.StartId;
+    public Incarnation? StartId { get; private set; }
 
     /// <summary>A description of the group for operators who inspect its directory.</summary>
     public string Label { get; init; } = "";
@@ -123,12 +123,16 @@ internal sealed partial class GroupContext(GroupsContext node, GroupKey key, Gro
     public TimeSpan Now => NodeContext.Now;
 
     /// <summary>
-    /// The time to add to the election timeout while the node creates many groups or recovers from an election storm. Heartbeats are late
-    /// in these periods, and further elections would add to the overload.
+    /// The earliest time from which call timeouts are measured. It is moved forward while the group's bootstrap is waiting for an
+    /// unresponsive peer. Otherwise a program that writes at startup would always time out and exit before that wait is over.
     /// </summary>
-    public TimeSpan TimeoutExtension => Loop.Burst is { IsActive: true } || (NodeContext.Definitions.Pacing.StormBackoff.IsActive && RequiresQuorum)
-        ? TimeSpan.FromSeconds(5)
-        : TimeSpan.Zero;
+    public TimeSpan TimeoutsStartAt { get => new(Volatile.Read(ref _timeoutsStartAt)); set => Volatile.Write(ref _timeoutsStartAt, value.Ticks); }
+
+    /// <summary>The number of the burst (see <see cref="NodePacing"/>) in which the group was created, or 0.</summary>
+    public int JoinedBurst { get; set; }
+
+    /// <inheritdoc cref="NodePacing.GetTimeoutExtension"/>
+    public TimeSpan TimeoutExtension => NodeContext.Definitions.Pacing.GetTimeoutExtension(JoinedBurst, RequiresQuorum);
 
     /// <summary>Switches to another group id. The node must have no bonds in the group.</summary>
     public void ChangeGroupId(GroupId id, Safety safety)
@@ -141,8 +145,16 @@ internal sealed partial class GroupContext(GroupsContext node, GroupKey key, Gro
     }
 
     /// <summary>Creates a new incarnation, because the next Raft core does not inherit the previous core's votes and log.</summary>
-    public void ResetIncarnation() => _localMemberIds = (StartId: null, Incarnation.Random(Random));
+    public void ResetIncarnation()
+    {
+        StartId = null;
+        Incarnation = Incarnation.Random(Random);
+    }
 
     /// <summary>Adopts the stored incarnation before any bond exists. The random one that it replaces becomes <see cref="StartId"/>.</summary>
-    public void RestoreIncarnation(Incarnation incarnation) => _localMemberIds = (StartId: Incarnation, Incarnation: incarnation);
+    public void RestoreIncarnation(Incarnation incarnation)
+    {
+        StartId = Incarnation;
+        Incarnation = incarnation;
+    }
 }

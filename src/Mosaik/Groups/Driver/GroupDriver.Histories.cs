@@ -1,4 +1,5 @@
 using Mosaik.Groups.Protocol.Histories;
+using Mosaik.Groups.Protocol.Lifecycle;
 using Mosaik.Groups.Protocol.Raft;
 using Mosaik.Primitives;
 using Mosaik.Waiting;
@@ -59,9 +60,9 @@ internal sealed partial class GroupDriver
         await _loop.RunAsync(() =>
         {
             // A suspended member is not connected to the other members, so it cannot determine whether a quorum exists.
-            if (Gate is not { } gate || _context.IsSuspended)
+            if (Gate is not { } gate || _localMember.Phase is not (MemberPhase.Joining or MemberPhase.Serving))
                 return;
-            if (!_shutdown.IsLeaving && _core.Status.IsAuthorized) // authorized: this node's own credentials are valid
+            if (_core.Status.IsAuthorized) // authorized: this node's own credentials are valid
                 refusalReason = command(gate);
         }).ConfigureAwait(false);
         return refusalReason;

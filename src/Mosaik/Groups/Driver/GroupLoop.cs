@@ -1,4 +1,3 @@
-using Mosaik.Groups.Driver.Definitions;
 using Mosaik.Waiting;
 
 namespace Mosaik.Groups.Driver;
@@ -18,21 +17,11 @@ internal sealed class GroupLoop(TaskScheduler scheduler, TimeProvider timeProvid
     private readonly Signal _wakeSignal = new(scheduler, timeProvider);
     private int _ownerThreadId = NoThread;
     private bool _isStopped;
-    private long _timeoutsStartAt;
 
     /// <summary>Whether the current thread is running a step of this loop.</summary>
     public bool IsCurrent => Volatile.Read(ref _ownerThreadId) == Environment.CurrentManagedThreadId;
 
     public bool IsStopped => Volatile.Read(ref _isStopped);
-
-    /// <summary>
-    /// The earliest time from which call timeouts are measured. It is moved forward while the group's bootstrap is waiting for an
-    /// unresponsive peer. Otherwise a program that writes at startup would always time out and exit before that wait is over.
-    /// </summary>
-    public TimeSpan TimeoutsStartAt { get => new(Volatile.Read(ref _timeoutsStartAt)); set => Volatile.Write(ref _timeoutsStartAt, value.Ticks); }
-
-    /// <summary>Set if the group was created together with many other groups.</summary>
-    public StartupBurst? Burst { get; set; }
 
     public bool HasItems => _items.Count > 0;
 

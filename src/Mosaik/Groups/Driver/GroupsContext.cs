@@ -41,8 +41,11 @@ internal sealed class GroupsContext(NetworkDiscovery discovery, ILogger logger) 
     /// <summary>The safety mode (whether writes need a quorum) of groups and collections whose options do not specify one.</summary>
     public Safety DefaultSafety { get; init; } = Safety.Available;
 
-    /// <summary>The zone and name that this node announces to other members. Each is null if it is unknown or not shared.</summary>
-    public (string? Zone, string? Name) Profile { get; init; }
+    /// <inheritdoc cref="NetworkOptions.Zone"/>
+    public string? Zone { get; init; }
+
+    /// <summary>The name that this node announces to other members; null if it is unknown or not shared.</summary>
+    public string? SharedName { get; init; }
 
     /// <inheritdoc cref="NetworkOptions.ClusterId"/>
     public Guid? ClusterId { get; init; }

@@ -122,7 +122,7 @@ internal sealed partial class JobDriver : SessionDriver<JobCommand, Unit>, IAsyn
             if (Context.Policy.ApplicationTime is not null)
                 _session.ObserveTime(QuorumUnixTimeMs); // ApplicationTime is a test clock, whose jumps can make delayed jobs due
             _session.IsSuspended = isReady is null or false;
-            var nextDeadline = _session.Advance(Context.Now, Group.IsLeader, Group.Loop.TimeoutsStartAt);
+            var nextDeadline = _session.Advance(Context.Now, Group.IsLeader, Group.TimeoutsStartAt);
             RunEffects();
             RequestFeatureLevelForWorkers();
             if (isReady is false)

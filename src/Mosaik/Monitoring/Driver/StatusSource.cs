@@ -105,7 +105,7 @@ internal sealed class StatusSource(
     /// <summary>Returns the node-level configuration. The per-group configuration is not included.</summary>
     public NodeConfiguration ReadConfiguration() => new()
     {
-        Zone = groups.Context.Profile.Zone ?? "",
+        Zone = groups.Context.Zone ?? "",
         SeedCount = seedCount,
         Faults = _node.Faults.Current, // configuration errors that prevent communication, such as a wrong network key
         SuspendedGroups = [.. groups.Drivers.Select(FindSuspension).OfType<SuspendedGroup>().OrderBy(static group => group.Id)],

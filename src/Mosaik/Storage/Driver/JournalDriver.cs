@@ -122,7 +122,6 @@ internal sealed class JournalDriver(GroupContext context, NodeDataDirectory data
             StorageLog.Restored(context.Logger, _groupId, opened.Log.Last, opened.HardState.CommitIndex, opened.HardState.Term);
         foreach (var name in opened.Files.CorruptedSnapshots)
             StorageLog.SnapshotSkipped(context.Logger, _groupId, name, Path);
-        settings.AllowBootstrap &= !opened.IsReplacement; // a member that has lost its journal must fetch the data instead of starting empty
 
         // The incarnation is a random id of this member's state, and a new one tells peers that the state was lost. A durable member fsyncs
         // before it acknowledges, so it reuses the stored id. Other members delay fsyncs, and may have forgotten a term that they led.

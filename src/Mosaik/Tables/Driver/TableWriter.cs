@@ -107,7 +107,7 @@ internal sealed class TableWriter(TableDriver driver, CollectionInstance instanc
         var next = driver.RunExpiration(out _needsLease);
         lock (SyncRoot)
         {
-            Calls.PostponeTimeouts(Group.Loop.TimeoutsStartAt); // timeouts do not run while the bootstrap waits for an unresponsive peer
+            Calls.PostponeTimeouts(Group.TimeoutsStartAt); // timeouts do not run while the bootstrap waits for an unresponsive peer
             return IsStalled ? TimeMath.Min(next, Calls.ExpireRequests(Context.Now)) : next;
         }
     }

@@ -26,7 +26,7 @@ internal sealed class GroupCalls(GroupContext context, RaftCore core)
 
     private readonly HashSet<GroupCall> _pendingCalls = [];
     private readonly List<GroupCall> _dequeuedCalls = [];
-    private readonly DeferredQueries _deferredQueries = new(context.Options, context.Loop);
+    private readonly DeferredQueries _deferredQueries = new(context);
     private readonly CallRetrier _retrier = new(
         core, isCommitFinal: context.RequiresQuorum, (context.Options.CommandQueueCapacity, CallQueue.MaxBytes));
     private readonly UncommittedFeeds _uncommittedFeeds = new();
@@ -67,7 +67,7 @@ internal sealed class GroupCalls(GroupContext context, RaftCore core)
         Invariant.Holds(context.Loop.IsCurrent);
         if (CanResubmitRedirected)
             ResubmitRedirected(effects);
-        _retrier.TimeoutsStartAt = context.Loop.TimeoutsStartAt;
+        _retrier.TimeoutsStartAt = context.TimeoutsStartAt;
         _retrier.Advance(context.Now, effects);
         Queue.IgnoresLimits = _retrier.WaitsIndefinitely; // a call without a timeout may never free its capacity, and must not block others
         Queue.DequeueBatch(_dequeuedCalls, MaxCallsPerStep, areCommandsPaused);

@@ -1,5 +1,5 @@
 using Mosaik.Groups.Driver.Bonds;
-using Mosaik.Groups.Protocol.Definitions;
+using Mosaik.Groups.Protocol.Bootstrap;
 using Mosaik.Groups.Protocol.Raft;
 using Mosaik.Groups.Protocol.Raft.Voting;
 
@@ -17,7 +17,6 @@ internal sealed class BootstrapPacer(GroupContext context)
 {
     // A turn is limited, so that groups that cannot win their elections do not block the other groups.
     private static readonly TimeSpan MaxTurn = TimeSpan.FromSeconds(10), RecheckInterval = TimeSpan.FromSeconds(10);
-    private static readonly BootstrapDecision WaitForTurnDecision = new(BootstrapPermit.Wait, "many groups are being created, and this group waits for its turn");
 
     private TimeSpan? _turnEndsAt;
     private bool _isQueued, _wasEverPermitted;
@@ -30,34 +29,33 @@ internal sealed class BootstrapPacer(GroupContext context)
     /// <summary>Whether the election timeout elapsed while the group was waiting, so that the election can start as soon as its turn does.</summary>
     public bool IsElectionDue { get; private set; }
 
-    /// <summary>Returns <paramref name="decision"/>, or a decision to wait if the election must not start yet.</summary>
-    public BootstrapDecision Apply(BootstrapDecision decision, BondManager bonds, TimeSpan electionDeadline)
+    private NodePacing Pacing => context.NodeContext.Definitions.Pacing;
+
+    /// <summary>Queues the group for a turn, or removes it from the queue. <see cref="IsWaiting"/> has the result.</summary>
+    public void Update(BootstrapDecision decision, BondManager bonds, TimeSpan electionDeadline)
     {
-        // The permit Refuse means that the group's data may exist on another node or in a backup. Wait only postpones the campaign.
-        var mayBootstrap = decision.Permit != BootstrapPermit.Refuse && context.Options.AllowBootstrap;
-        if (mayBootstrap && context.NodeContext.Definitions.Pacing.Burst is { IsActive: true } burst)
-            context.Loop.Burst = burst; // the group joins the node's burst, which also extends its election timeout
-        var isPermitted = mayBootstrap && decision.Permit != BootstrapPermit.Wait;
-        var lacksVoters = decision is { Permit: BootstrapPermit.Wait, Reason: null }; // every other cause of a wait has a Reason
-        _wasEverPermitted |= isPermitted;
+        // The permit Refuse means that the group will not start empty. Wait only postpones the campaign.
+        var mayBootstrap = decision.Permit != BootstrapPermit.Refuse;
+        if (mayBootstrap && Pacing.ActiveBurst is { } burst)
+            context.JoinedBurst = burst; // which also extends the group's election timeout
+        var lacksVoters = decision.Cause == BootstrapCause.TooFewVoters;
+        _wasEverPermitted |= decision.MayCampaign || decision.Cause == BootstrapCause.AwaitsTurn;
 
         // Pace a group that has been ready to campaign, or that only lacks voters. Once its turn has expired, it continues without pacing.
-        var needsPacing = context.Loop.Burst is { IsActive: true } && mayBootstrap && (_wasEverPermitted || lacksVoters);
+        var needsPacing = Pacing.IsActive(context.JoinedBurst) && mayBootstrap && (_wasEverPermitted || lacksVoters);
         if (!needsPacing || HasTurnExpired())
             Release();
         else if (lacksVoters || Array.Exists(bonds.All.ToArray(), PeerCampaignsFirst))
             WaitOutsideQueue();
         else
             RequestTurn(electionDeadline);
-
-        return IsWaiting && isPermitted ? WaitForTurnDecision : decision;
     }
 
-    /// <summary>Gives up the group's place in <see cref="StartupPacing.Bootstraps"/>.</summary>
+    /// <summary>Gives up the group's place in <see cref="NodePacing.Bootstraps"/>.</summary>
     public void Release()
     {
         if (_isQueued)
-            context.NodeContext.Definitions.Pacing.Bootstraps.Remove(context.LocalId, this);
+            Pacing.Bootstraps.Remove(context.LocalId, this);
         _isQueued = false;
         IsWaiting = false;
         IsElectionDue = false;
@@ -78,7 +76,7 @@ internal sealed class BootstrapPacer(GroupContext context)
     {
         _isQueued = true;
         IsElectionDue = IsWaiting && context.Now >= electionDeadline;
-        IsWaiting = !context.NodeContext.Definitions.Pacing.Bootstraps.TryAdmit(context.LocalId, this, context.Loop.Wake);
+        IsWaiting = !Pacing.Bootstraps.TryAdmit(context.LocalId, this, context.Loop.Wake);
         if (IsWaiting)
         {
             NextDeadline = TimeSpan.MaxValue; // the queue wakes the event loop when the turn starts

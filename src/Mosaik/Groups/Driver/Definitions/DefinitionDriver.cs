@@ -1,5 +1,3 @@
-using Mosaik.Groups.Driver.Bonds;
-using Mosaik.Groups.Driver.Ports;
 using Mosaik.Groups.Protocol.Definitions;
 using Mosaik.Groups.Protocol.Raft;
 using Mosaik.Primitives;
@@ -14,9 +12,7 @@ namespace Mosaik.Groups.Driver.Definitions;
 /// second, empty group. To prevent that, this class looks for <i>siblings</i>: groups with the same name.</para>
 /// <para>1. Resolve: passes the siblings on disk and on peers to the <see cref="DefinitionResolver"/>. The resolver picks the group to
 /// join, or reports a conflict. A conflict <i>suspends</i> this node, which then takes no part in the group.</para>
-/// <para>2. Advance: decides whether this node may bootstrap (create) that group. If the group needs a quorum now but used to run without one,
-/// its earlier log may still be on disk. That log, the <i>conversion source</i>, is then converted into the new group's initial state.</para>
-/// <para>3. Announce: publishes the group's state in this node's peer entry, which discovery gossips to all nodes.</para>
+/// <para>2. Announce: publishes the group's state in this node's peer entry, which discovery gossips to all nodes.</para>
 /// </remarks>
 /// <param name="context">The group's options and current id.</param>
 /// <param name="registration">The group's record in the node's list of open groups. It holds the definition.</param>
@@ -24,27 +20,20 @@ internal sealed class DefinitionDriver(GroupContext context, OpenGroupRegistrati
 {
     private readonly DefinitionResolver _resolver = new(registration.Definition, registration);
     private readonly StoredGroupTracker _storedGroups = new(registration.Definition);
-    private List<DiscoveredGroup> _peerGroups = [];
     private (long PeersVersion, int SiblingOpenCount, LocalProgress Progress)? _lastInputs; // Resolve skips unchanged inputs
     private (bool IsListed, GroupStateFlags Flags, ResolvedGroup Group)? _lastAnnouncement;
     private GroupSuspension? _clusterMismatch;
-    private BootstrapGuard? _bootstrapGuard;
 
     /// <summary>The groups with the same name in the data directory, or null until the directory has been scanned.</summary>
     public DirectoryScan? Scan { get; set; }
 
-    public BootstrapPacer Pacer { get; } = new(context); // staggers the first elections when a node creates many groups
+    /// <summary>The groups with the same name that peers announce.</summary>
+    public List<DiscoveredGroup> PeerGroups { get; private set; } = [];
 
     public ResolvedGroup Resolution => _resolver.Current;
 
     /// <summary>The conflict with another definition or cluster; null if there is none.</summary>
     public GroupSuspension? Conflict { get => _clusterMismatch ?? field; private set; }
-
-    /// <summary>Whether this node may bootstrap the group. Null if no decision is needed, for example once the log has a voter set.</summary>
-    public BootstrapDecision? Bootstrap { get; private set; }
-
-    public TimeSpan NextDeadline =>
-        Pacer.IsWaiting || _bootstrapGuard is null ? Pacer.NextDeadline : TimeMath.Min(_bootstrapGuard.NextDeadline, Pacer.NextDeadline);
 
     /// <summary>
     /// The announcement that a node publishes as soon as it opens a group. If the group has a directory (<paramref name="isStored"/>), the
@@ -66,8 +55,6 @@ internal sealed class DefinitionDriver(GroupContext context, OpenGroupRegistrati
     /// <summary>Resolves the group to join and updates the context's group id. It is called before the Raft core starts.</summary>
     public void Prepare()
     {
-        _bootstrapGuard = null;
-        Bootstrap = null;
         _lastInputs = null;
         Resolve(LocalProgress.None);
         if (Resolution.Id == context.GroupId || !context.NodeContext.Definitions.TryChangeId(registration, Resolution.Id))
@@ -77,32 +64,8 @@ internal sealed class DefinitionDriver(GroupContext context, OpenGroupRegistrati
             DefinitionsLog.AdoptedExistingSettings(context.Logger, context.GroupId, context.Options.Safety.SettingValue, context.Safety.SettingValue);
     }
 
-    /// <summary>
-    /// Updates the resolution and the bootstrap decision. It runs before the Raft timers, so that no election starts on stale information.
-    /// </summary>
-    public void Advance(RaftCore core, BondManager bonds, IGroupBackup? backup)
-    {
-        var progress = GetProgress(core, context);
-        Resolve(progress);
-        var isVoterOfNewGroup = context.RequiresQuorum && core.CanVote && core.CurrentVoters.Count == 0;
-        if (!isVoterOfNewGroup || context.IsSuspended)
-        {
-            // A group without a quorum waits for only one thing: this node must first find the cluster whose id is configured.
-            var isOutsideCluster = !context.RequiresQuorum && progress == LocalProgress.None
-                && !context.NodeContext.Cluster.AllowsBootstrap(requiresQuorum: false);
-            _bootstrapGuard = null;
-            Bootstrap = isOutsideCluster ? BootstrapDecision.OutsideCluster : null;
-            Pacer.Release();
-            return;
-        }
-
-        // The guard decides whether bootstrapping is safe, given the peers' groups, the conversion source's members and any backup.
-        _bootstrapGuard ??= new BootstrapGuard(context);
-        Bootstrap = _bootstrapGuard.Evaluate(Resolution, _peerGroups, Scan?.ConversionSourceMembers ?? [], bonds, backup?.LookUpRestorePoint());
-        Bootstrap = Pacer.Apply(Bootstrap, bonds, core.ElectionDeadline);
-        if (progress == LocalProgress.HasEntries)
-            Bootstrap = Bootstrap with { ShouldConvert = false }; // another node has done the conversion, and this node is receiving the entries
-    }
+    /// <summary>Updates the resolution from the peers' latest announcements.</summary>
+    public void Advance(RaftCore core) => Resolve(GetProgress(core, context));
 
     /// <summary>
     /// Updates the local peer entry after a loop iteration, if the member's state has changed.
@@ -175,20 +138,20 @@ internal sealed class DefinitionDriver(GroupContext context, OpenGroupRegistrati
         _lastInputs = inputs;
 
         // Some peers list only group ids, without definitions. Their siblings are inferred by computing the ids that a sibling could have.
-        _peerGroups = peers.Find(registration.Definition, includeInferred: progress == LocalProgress.None || Conflict is not null);
+        PeerGroups = peers.Find(registration.Definition, includeInferred: progress == LocalProgress.None || Conflict is not null);
         if (progress == LocalProgress.None) // this member is still empty, so look further for existing data
         {
             if (context.Options.Safety is Safety.MajorityProfile)
-                _peerGroups = _storedGroups.MergeRememberedGroups(_peerGroups); // adds the groups on the disks of stopped peers
+                PeerGroups = _storedGroups.MergeRememberedGroups(PeerGroups); // adds the groups on the disks of stopped peers
 
             // Siblings are found by their shared Family id. Giving a collection a secret changes that id, but other replicas may still store
             // the data without the secret. A node that refuses risky configurations (IsStrict) treats those groups as siblings too.
             if (context.NodeContext.Policy.IsStrict && registration.Definition.FamilyWithoutSecret is { } family)
-                _peerGroups = [.. _peerGroups, .. peers.Find(registration.Definition with { Family = family }, includeInferred: false)];
+                PeerGroups = [.. PeerGroups, .. peers.Find(registration.Definition with { Family = family }, includeInferred: false)];
         }
 
         var previous = Resolution;
-        var current = _resolver.Resolve(Scan?.ConflictingGroups ?? [], _peerGroups, progress);
+        var current = _resolver.Resolve(Scan?.ConflictingGroups ?? [], PeerGroups, progress);
         if (current.Conflict == previous.Conflict)
             return;
         Conflict = current.Conflict is { } sibling

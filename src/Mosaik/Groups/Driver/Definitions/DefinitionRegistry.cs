@@ -52,7 +52,7 @@ internal sealed class DefinitionRegistry(NetworkDiscovery discovery, TimeProvide
     public PeerDefinitions PeerDefinitionCache { get; } = new();
 
     /// <summary>Limits concurrent elections and handshakes, and detects a burst: a period in which many groups are starting.</summary>
-    public StartupPacing Pacing { get; } = new(discovery.Driver.Node.Id, time);
+    public NodePacing Pacing { get; } = new(discovery.Driver.Node.Id, time);
 
     /// <summary>
     /// An existing group whose quorum this node must reach before it bootstraps another group, or null. This keeps the minority side of a
@@ -252,7 +252,7 @@ internal sealed class DefinitionRegistry(NetworkDiscovery discovery, TimeProvide
             else
                 Publish(registration.PublishedId, idToPublish);
             registration.PublishedId = idToPublish;
-            Pacing.UpdateBurst(configuredId, isStarting: announcement is not null && !announcement.HasFlags(GroupStateFlags.Bootstrapped));
+            Pacing.OnGroupChanged(configuredId, isStarting: announcement is not null && !announcement.HasFlags(GroupStateFlags.Bootstrapped));
         }
         catch (EntryLimitException)
         {

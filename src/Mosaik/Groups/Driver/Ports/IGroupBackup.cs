@@ -1,4 +1,4 @@
-using Mosaik.Groups.Protocol.Definitions;
+using Mosaik.Groups.Protocol.Bootstrap;
 using Mosaik.Groups.Protocol.Histories;
 using Mosaik.Groups.Protocol.Raft;
 using Mosaik.Groups.Protocol.Readiness;

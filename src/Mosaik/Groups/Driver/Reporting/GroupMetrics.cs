@@ -32,40 +32,42 @@ internal sealed class GroupMetrics(Meter meter, NetworkId network, GroupId group
     private readonly GuardedGauge _logBytes = meter.CreateGauge<long>("mosaik.groups.log.bytes", "By", "Size of the in-memory log.");
     private readonly GuardedGauge _logEntries = meter.CreateGauge<long>(
         "mosaik.groups.log.entries", null, "Number of entries in the in-memory log.");
-    private readonly (GuardedGauge Bytes, GuardedCounter Refusals) _quota = (
-        meter.CreateGauge<long>("mosaik.groups.state.bytes", "By", "Estimated heap size of the data of a collection, table or work queue."),
-        meter.CreateCounter<long>("mosaik.quota.refusals", null, "Writes that were refused because of a memory or disk quota."));
+    private readonly GuardedGauge _stateBytes = meter.CreateGauge<long>(
+        "mosaik.groups.state.bytes", "By", "Estimated heap size of the data of a collection, table or work queue.");
+    private readonly GuardedCounter _quotaRefusals = meter.CreateCounter<long>(
+        "mosaik.quota.refusals", null, "Writes that were refused because of a memory or disk quota.");
     private readonly TagList _networkLabels = new() { { "network", network.ToString("S", null) } };
-    private (string Network, string Group) _ids = (network.ToString("S", null), group.ToString("S", null));
+    private readonly string _networkId = network.ToString("S", null);
+    private string _groupId = group.ToString("S", null);
     private TagList _labels = CreateLabels(network, group);
 
     public TagList Labels => _labels;
 
     public BondMetrics Bonds { get; private set; } = new(meter, CreateLabels(network, group));
 
-    public void RecordStateSize(long bytes) => _quota.Bytes.Record(bytes, _labels);
+    public void RecordStateSize(long bytes) => _stateBytes.Record(bytes, _labels);
 
-    public void RecordQuotaExceeded() => _quota.Refusals.Add(1, _labels);
+    public void RecordQuotaExceeded() => _quotaRefusals.Add(1, _labels);
 
     public void RecordJoined()
     {
         _activeGroups.Add(1, _networkLabels);
-        MetricsEndpoint.OnMembershipChanged(_ids.Network, _ids.Group, isMember: true);
-        GuardedCounter.Initialize(_labels, _elections, _leaderChanges, _rollbacks, _catchUps, _traceRecordsDropped, _quota.Refusals);
+        MetricsEndpoint.OnMembershipChanged(_networkId, _groupId, isMember: true);
+        GuardedCounter.Initialize(_labels, _elections, _leaderChanges, _rollbacks, _catchUps, _traceRecordsDropped, _quotaRefusals);
         Bonds.Initialize();
     }
 
     public void RecordLeft()
     {
         _activeGroups.Add(-1, _networkLabels);
-        MetricsEndpoint.OnMembershipChanged(_ids.Network, _ids.Group, isMember: false); // lets the endpoint remove the group's series
+        MetricsEndpoint.OnMembershipChanged(_networkId, _groupId, isMember: false); // lets the endpoint remove the group's series
     }
 
     /// <summary>Relabels the metrics when the node switches to a group with the same name but other settings, and therefore another id.</summary>
     public void ChangeGroupId(GroupId group)
     {
         RecordLeft();
-        _ids.Group = group.ToString("S", null);
+        _groupId = group.ToString("S", null);
         _labels = CreateLabels(network, group);
         Bonds = new BondMetrics(meter, _labels);
         RecordJoined();

@@ -30,7 +30,7 @@ internal sealed class RaftEventLog(GroupContext context)
                 break;
             case RaftEvent.LeaderLost e:
                 GroupsLog.LeaderLost(logger, group, e.Leader, e.Term);
-                if (context.RequiresQuorum && !e.IsTransfer && context.NodeContext.Definitions.Pacing.StormBackoff.OnLeaderLost(group))
+                if (context.RequiresQuorum && !e.IsTransfer && context.NodeContext.Definitions.Pacing.OnLeaderLost(group))
                     GroupsLog.ElectionStorm(logger);
                 break;
             case RaftEvent.RivalLeader e:

@@ -14,7 +14,8 @@ namespace Mosaik.Groups.Protocol.Raft;
 /// </remarks>
 internal sealed record RaftSettings
 {
-    private readonly (TimeSpan Normal, TimeSpan Fallback) _configuredTimeouts = (TimeSpan.FromSeconds(2), TimeSpan.Zero);
+    private readonly TimeSpan _electionTimeout = TimeSpan.FromSeconds(2);
+    private readonly TimeSpan _fallbackElectionTimeout;
 
     public required PeerId LocalId { get; init; }
 
@@ -55,7 +56,7 @@ internal sealed record RaftSettings
     public bool IsDurable { get; init; }
 
     /// <summary>Whether this node may take part in bootstrapping an empty group.</summary>
-    public bool AllowBootstrap { get; set; } = true;
+    public bool AllowBootstrap { get; init; } = true;
 
     /// <summary>In Available mode, how long a member that restarts from its disk waits for its last known peers. It may be infinite.</summary>
     public TimeSpan RejoinTimeout { get; init; } = TimeSpan.FromSeconds(30);
@@ -71,13 +72,13 @@ internal sealed record RaftSettings
     public bool MayQuiesce { get; init; }
 
     /// <summary>The minimum time without a leader before a node campaigns.</summary>
-    public TimeSpan ElectionTimeout { get => _configuredTimeouts.Normal + TimeoutExtension; init => _configuredTimeouts.Normal = value; }
+    public TimeSpan ElectionTimeout { get => _electionTimeout + TimeoutExtension; init => _electionTimeout = value; }
 
     /// <summary>
     /// The election timeout without <see cref="TimeoutExtension"/>. A leader must send heartbeats within this time, because its followers may
     /// not have extended their timeouts.
     /// </summary>
-    public TimeSpan BaseElectionTimeout => _configuredTimeouts.Normal;
+    public TimeSpan BaseElectionTimeout => _electionTimeout;
 
     /// <summary>A temporary addition to both election timeouts, while many groups start at once or votes are slow to persist.</summary>
     public TimeSpan TimeoutExtension { get; set; }
@@ -85,8 +86,8 @@ internal sealed record RaftSettings
     /// <summary>The election timeout to use when pre-vote is unavailable. The default is <see cref="ElectionTimeout"/>.</summary>
     public TimeSpan FallbackElectionTimeout
     {
-        get => _configuredTimeouts.Fallback > TimeSpan.Zero ? _configuredTimeouts.Fallback + TimeoutExtension : ElectionTimeout;
-        init => _configuredTimeouts.Fallback = value;
+        get => _fallbackElectionTimeout > TimeSpan.Zero ? _fallbackElectionTimeout + TimeoutExtension : ElectionTimeout;
+        init => _fallbackElectionTimeout = value;
     }
 
     /// <summary>Whether this node runs a pre-vote before it campaigns, provided that all connected members support pre-vote.</summary>

@@ -41,7 +41,7 @@ internal sealed class AvailableQuorumPolicy(
     public override bool MayRequestVotes(LogCursor last)
     {
         var isForbiddenEmptyStart = _permit == BootstrapPermit.Refuse && last.Index.IsZero;
-        return !isForbiddenEmptyStart && restartBarrier.AllowsCampaign(last);
+        return restartBarrier.AllowsCampaign(last) && !isForbiddenEmptyStart; // the barrier first, because it reports the wait
     }
 
     public override void SetBootstrapPermit(BootstrapPermit permit) => _permit = permit;

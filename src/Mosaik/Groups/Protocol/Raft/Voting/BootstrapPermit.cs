@@ -1,8 +1,7 @@
 namespace Mosaik.Groups.Protocol.Raft.Voting;
 
 /// <summary>
-/// Controls whether a voter may bootstrap a group that has no voter set yet. The driver chooses the value based on what other nodes
-/// announce.
+/// Controls whether a voter may bootstrap a group that has no voter set yet. <see cref="Bootstrap.BootstrapCore"/> chooses the value.
 /// </summary>
 internal enum BootstrapPermit
 {

@@ -1,0 +1,195 @@
+using Mosaik.Discovery.Protocol.Readiness;
+using Mosaik.Groups.Driver.Bonds;
+using Mosaik.Groups.Driver.Ports;
+using Mosaik.Groups.Protocol.Bootstrap;
+using Mosaik.Groups.Protocol.Definitions;
+using Mosaik.Groups.Protocol.Raft;
+using Mosaik.Primitives;
+
+namespace Mosaik.Groups.Driver.Definitions;
+
+/// <summary>
+/// Records the facts from which <see cref="BootstrapCore"/> decides whether one member may bootstrap its group, and performs the I/O that
+/// a decision asks for. It never changes a decision. Used only on the group's event loop.
+/// </summary>
+internal sealed class BootstrapDriver(GroupContext context, DefinitionDriver definitions, IGroupBackup? backup, MemberOrigin origin)
+{
+    // A decision depends on another group's status and on timeouts. Neither wakes this group's loop, so the driver polls.
+    private static readonly TimeSpan PollInterval = TimeSpan.FromMilliseconds(100), PollIntervalPerGroup = TimeSpan.FromMilliseconds(1);
+    private static readonly TimeSpan SyncRetryDelay = TimeSpan.FromSeconds(1);
+    private static readonly TimeSpan WarningDelay = TimeSpan.FromSeconds(30);
+
+    private Attempt? _attempt;
+    private TimeSpan _nextPollAt = TimeSpan.MaxValue;
+
+    public BootstrapDecision Decision { get; private set; }
+
+    /// <summary>Staggers the first elections when a node creates many groups.</summary>
+    public required BootstrapPacer Pacer { get; init; }
+
+    public TimeSpan NextDeadline => Pacer.IsWaiting ? Pacer.NextDeadline : TimeMath.Min(_nextPollAt, Pacer.NextDeadline);
+
+    // All groups of a node together poll at most a thousand times per second.
+    private TimeSpan PollDelay => TimeMath.Max(context.NodeContext.Definitions.Count * PollIntervalPerGroup, PollInterval);
+
+    /// <summary>Updates the decision. It runs before the Raft timers, so that no election starts on stale information.</summary>
+    public void Advance(RaftCore core, BondManager bonds)
+    {
+        var progress = DefinitionDriver.GetProgress(core, context);
+        var isVoterOfNewGroup = context.RequiresQuorum && core.CanVote && core.CurrentVoters.Count == 0;
+        var isNew = isVoterOfNewGroup || progress == LocalProgress.None; // a running group must not take the cluster's lock in every step
+        var facts = new BootstrapFacts
+        {
+            RequiresQuorum = context.RequiresQuorum,
+            IsVoterOfNewGroup = isVoterOfNewGroup,
+            Progress = progress,
+            Origin = origin,
+            HasLeader = core.Leader is not null,
+            IsSuspended = context.IsSuspended,
+            IsOutsideCluster = isNew && !context.NodeContext.Cluster.AllowsBootstrap(context.RequiresQuorum),
+            IsAwaitingTurn = Pacer.IsWaiting,
+        };
+        if (!facts.NeedsClusterView)
+        {
+            Decision = BootstrapCore.Decide(facts);
+            _attempt = null;
+            _nextPollAt = TimeSpan.MaxValue;
+            Pacer.Release();
+            return;
+        }
+
+        _attempt ??= new Attempt(context.Now);
+        facts = facts with { Cluster = ObserveCluster(_attempt, bonds) };
+        Decision = BootstrapCore.Decide(facts);
+
+        // The decision determines whether the group queues for a turn, and the result of that is a new fact.
+        Pacer.Update(Decision, bonds, core.ElectionDeadline);
+        if (Pacer.IsWaiting != facts.IsAwaitingTurn)
+            Decision = BootstrapCore.Decide(facts with { IsAwaitingTurn = Pacer.IsWaiting });
+        Execute(_attempt, Decision);
+    }
+
+    private ClusterView ObserveCluster(Attempt attempt, BondManager bonds)
+    {
+        var members = bonds.All.ToArray();
+        var voters = members.Where(bond => bond.Extension?.Role == GroupRole.Voter && context.Safety.AllowsVoter(bond.PeerId));
+        return new ClusterView
+        {
+            LocalId = context.LocalId,
+            Definition = context.Definition,
+            Group = definitions.Resolution,
+            Announcements = definitions.PeerGroups.ConvertAll(group => new AnnouncedGroup(group, GetEntryAge(group.Peer))),
+            ConnectedMembers = Array.ConvertAll(members, static bond => bond.PeerId),
+            ConnectedVoters = [.. voters.Select(static bond => bond.PeerId)],
+            AreAllMembersConnected = definitions.Resolution.ConversionSource is not null && bonds.AreAllMembersBonded(), // only a conversion asks
+            ConnectedVoterWithData = Array.Find(members, static bond => bond.Extension is { Role: GroupRole.Voter, History.BelongsToHistory: true })?.PeerId,
+            FormerMembers = definitions.Scan?.ConversionSourceMembers ?? [],
+            IsClusterIdConfigured = context.NodeContext.ClusterId is not null,
+            Backup = backup?.LookUpRestorePoint(),
+            Anchor = ObserveAnchor(attempt),
+            FindSilentPeers = FindSilentPeers,
+            Elapsed = context.Now - attempt.StartedAt,
+            RejoinTimeout = context.Options.RejoinTimeout,
+            BootstrapDelay = context.Options.Consensus.BootstrapDelay,
+        };
+    }
+
+    // Version.Update is the time of the last update of the peer entry, in Unix milliseconds.
+    private PeerEntryAge GetEntryAge(PeerId? peer)
+    {
+        if (peer is not { } id || !context.Discovery.Driver.State.SignedEntries.TryGetValue(id, out var entry))
+            return PeerEntryAge.Removed;
+        return entry.Version.Update < context.Discovery.Driver.Local.ProcessStartMs ? PeerEntryAge.OlderThanProcess : PeerEntryAge.Current;
+    }
+
+    // Only groups that are sized by the Replicas setting are known to run on the same nodes as the anchor.
+    private AnchorGroup? ObserveAnchor(Attempt attempt)
+    {
+        if (!context.UsesReplicasSetting || context.NodeContext.Definitions.Anchor is not { } anchor)
+            return null;
+        var status = anchor.Status.Current;
+        var voters = status.Voters.Select(static voter => voter.PeerId).ToList();
+        return new AnchorGroup(anchor.Statistics.Name ?? $"{anchor.GroupId:S}", status.IsOnline, voters, attempt.SyncedVoters);
+    }
+
+    private SilentPeers? FindSilentPeers(Func<PeerId, bool> isUnconfirmed)
+    {
+        var configuredPeers = context.Discovery.Driver.Seeds;
+        if (configuredPeers.DescribeUnresponsivePeers(isUnconfirmed) is not { } names)
+            return null;
+        var readiness = configuredPeers.GetReadinessContext();
+        return new SilentPeers(names, HasTimedOut: readiness.Uptime >= ReadinessContext.IsolationTimeout, IsMisconfigured: readiness.IsAwaitingFirstSync);
+    }
+
+    private void Execute(Attempt attempt, BootstrapDecision decision)
+    {
+        foreach (var peer in decision.PeersToContact ?? [])
+        {
+            if (attempt.NextSyncTimes.GetValueOrDefault(peer) > context.Now)
+                continue;
+            attempt.NextSyncTimes[peer] = TimeSpan.MaxValue;
+            context.Discovery.Driver.StartBackgroundTask(() => SyncAsync(attempt, peer)); // a later poll sees the result
+        }
+
+        if (decision.PostponesTimeouts)
+            context.TimeoutsStartAt = context.Now;
+        if (decision.IgnoredPeers is { } peers && !attempt.HasWarnedOfIgnoredPeers)
+        {
+            attempt.HasWarnedOfIgnoredPeers = true;
+            DefinitionsLog.BootstrapsWithoutPeers(context.Logger, context.GroupId, peers);
+        }
+
+        // The pacer wakes a group that waits for its turn, and such a wait is no reason for a warning.
+        var waitReason = decision.Cause == BootstrapCause.AwaitsTurn ? null : decision.Reason;
+        _nextPollAt = waitReason is null ? TimeSpan.MaxValue : context.Now + PollDelay;
+        WarnIfStuck(attempt, waitReason);
+    }
+
+    private async Task SyncAsync(Attempt attempt, PeerId peer)
+    {
+        Action recordResult = () => attempt.SyncedVoters.Add(peer);
+        try
+        {
+            await context.Discovery.SyncIgnoringClockSkewAsync(peer, CancellationToken.None).ConfigureAwait(false);
+        }
+        catch (Exception error) when (error is MosaikException or OperationCanceledException)
+        {
+            var retryAt = context.Now + SyncRetryDelay; // discovery has logged the cause
+            recordResult = () => attempt.NextSyncTimes[peer] = retryAt;
+        }
+
+        await context.Loop.PostAsync(recordResult).ConfigureAwait(false);
+    }
+
+    private void WarnIfStuck(Attempt attempt, string? reason)
+    {
+        if (reason is null)
+        {
+            attempt.WaitingSince = null;
+            return;
+        }
+
+        attempt.WaitingSince ??= context.Now;
+        if (context.Now - attempt.WaitingSince.Value >= WarningDelay)
+        {
+            attempt.WaitingSince = context.Now;
+            DefinitionsLog.BootstrapWaits(context.Logger, context.NodeContext.WaitingLogLevel, context.GroupId, reason);
+        }
+    }
+
+    /// <summary>The state of one uninterrupted period as a voter without a voter set.</summary>
+    private sealed class Attempt(TimeSpan startedAt)
+    {
+        public TimeSpan StartedAt => startedAt;
+
+        /// <summary>The anchor's voters with which a catalog exchange has succeeded.</summary>
+        public HashSet<PeerId> SyncedVoters { get; } = [];
+
+        /// <summary>When the exchange with a voter may be repeated. <see cref="TimeSpan.MaxValue"/> while it runs, and after it has succeeded.</summary>
+        public Dictionary<PeerId, TimeSpan> NextSyncTimes { get; } = [];
+
+        public TimeSpan? WaitingSince { get; set; }
+
+        public bool HasWarnedOfIgnoredPeers { get; set; }
+    }
+}

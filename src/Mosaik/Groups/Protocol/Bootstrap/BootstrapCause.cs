@@ -1,0 +1,48 @@
+namespace Mosaik.Groups.Protocol.Bootstrap;
+
+/// <summary>
+/// Why a member may or may not bootstrap (create) its group. The table in docs/protocol/definitions.md#bootstrapping has a row for each value,
+/// in the order in which the rules apply.
+/// </summary>
+internal enum BootstrapCause
+{
+    /// <summary>The group has a voter set, the member is a learner, or nothing keeps a group without a quorum from starting.</summary>
+    NotNeeded,
+
+    Suspended,
+    ExistsElsewhere,
+
+    /// <summary>Data from the time without a quorum exists, and this member cannot convert it now.</summary>
+    AwaitsConversion,
+
+    Converts,
+
+    /// <summary>The backup has not been checked, cannot be used, or is restored by another voter.</summary>
+    AwaitsBackup,
+
+    RestoresBackup,
+    OutsideCluster,
+
+    /// <summary>The option <c>AllowBootstrap</c> is false.</summary>
+    NotAllowed,
+
+    /// <summary>The member has lost its log, because the journal was corrupted or another history replaced it.</summary>
+    LostData,
+
+    TooFewVoters,
+
+    /// <summary>A peer is reading its data directory, or is bootstrapping a variant with fewer voters.</summary>
+    PeerIsBusy,
+
+    /// <summary>So many voters are known that all of them must agree, and some are not connected.</summary>
+    VotersUnreachable,
+
+    AwaitsAnchorQuorum,
+    AwaitsConfiguredPeers,
+
+    /// <summary>The member may bootstrap the group, but its node is creating many groups, which take turns.</summary>
+    AwaitsTurn,
+
+    AllowedWithAllVoters,
+    Allowed,
+}

@@ -1,0 +1,255 @@
+using Mosaik.Groups.Protocol.Definitions;
+using Mosaik.Groups.Protocol.Raft.Voting;
+using Mosaik.Primitives;
+
+namespace Mosaik.Groups.Protocol.Bootstrap;
+
+/// <summary>
+/// Decides whether a member may bootstrap (create) its group. A group must not start empty if its data exists elsewhere: on a peer, in a
+/// backup, or in a conversion source (docs/protocol/definitions.md#bootstrapping). Drivers record the facts and execute the decision.
+/// </summary>
+/// <remarks>
+/// The Describe methods return a reason not to proceed, or null if there is none. The reasons are written for operators, and call the group
+/// "it" and a voter a "replica".
+/// </remarks>
+internal sealed class BootstrapCore
+{
+    // Before a restore, a peer is ignored if it has not renewed its peer entry for this long; a running node renews it twice in that time.
+    // After a disaster, the surviving nodes of other services still gossip the entries of the destroyed replicas for minutes.
+    private static readonly TimeSpan PeerEntryRenewalTimeout = TimeSpan.FromSeconds(30);
+
+    private static readonly BootstrapDecision OutsideCluster = new(
+        BootstrapCause.OutsideCluster,
+        "Mosaik:ClusterId is set, and this node has no data of that cluster yet, so it waits for the replicas that do; "
+        + "remove the setting only for the first deployment of a service, or to start empty");
+
+    private readonly BootstrapFacts _facts;
+    private readonly ClusterView _view;
+    private readonly List<DiscoveredGroup> _liveGroups; // the announcements of peers that may still be alive
+
+    private BootstrapCore(BootstrapFacts facts, ClusterView view)
+    {
+        _facts = facts;
+        _view = view;
+        _liveGroups = [.. view.Announcements.Where(a => MayBeAlive(a) && !IsIgnoredForRestore(a)).Select(static a => a.Group)];
+    }
+
+    // The configured voter count, or a majority of the configured maximum number of members if that is larger.
+    private int RequiredVoters =>
+        BootstrapQuorum.ComputeSize(_view.Group.Safety.VoterCount, (_view.Group.Safety as Safety.MajorityProfile)?.Members ?? 0);
+
+    /// <summary>Returns the final decision. The first rule that applies decides.</summary>
+    public static BootstrapDecision Decide(in BootstrapFacts facts)
+    {
+        if (facts.NeedsClusterView)
+            return new BootstrapCore(facts, facts.Cluster ?? throw new ArgumentException("The cluster view must be set.", nameof(facts))).DecideForVoter();
+        if (facts.RequiresQuorum)
+            return new(facts.IsVoterOfNewGroup ? BootstrapCause.Suspended : BootstrapCause.NotNeeded);
+
+        // A group without a quorum can be merged if it is bootstrapped twice, so it does not wait for peers.
+        if (facts.Progress != LocalProgress.None)
+            return new(BootstrapCause.NotNeeded);
+        return facts.IsOutsideCluster ? OutsideCluster : new(FindPermanentBan(facts.Origin) ?? BootstrapCause.NotNeeded);
+    }
+
+    /// <summary>
+    /// Returns why a member may never start its group empty, or null. The Raft core needs this part of the decision from its first handshake.
+    /// </summary>
+    public static BootstrapCause? FindPermanentBan(MemberOrigin origin)
+    {
+        if (!origin.AllowsBootstrap)
+            return BootstrapCause.NotAllowed;
+        return origin.ReplacesJournal || origin.AwaitsOtherHistory ? BootstrapCause.LostData : null;
+    }
+
+    private static string FormatPeers(List<PeerId> peers) =>
+        string.Join(", ", peers.Take(3).Select(static p => p.ToString("N", null))) + (peers.Count > 3 ? " and others" : "");
+
+    private BootstrapDecision DecideForVoter()
+    {
+        if (DescribeExistingGroup() is { } refusalReason)
+            return new(BootstrapCause.ExistsElsewhere, refusalReason);
+        var members = _liveGroups.FindAll(group => group.Id == _view.Group.Id && group.HasFlags(GroupStateFlags.Voter)); // one per voting peer
+        var needsConversion = _view.Group.ConversionSource is not null || members.Exists(static s => s.ConversionSourceEnd is not null);
+        if (needsConversion)
+            return DecideConversion(members);
+        if (_view.Backup is { } backup)
+            return DecideRestore(backup, members);
+        if (_facts.IsOutsideCluster)
+            return OutsideCluster;
+        return FindPermanentBan(_facts.Origin) is { } ban ? new(ban) : DecideEmptyStart(members);
+    }
+
+    private BootstrapDecision DecideEmptyStart(List<DiscoveredGroup> members)
+    {
+        if (_view.ConnectedVoters.Count + 1 < RequiredVoters) // plus this node
+            return new(BootstrapCause.TooFewVoters);
+        if (DescribeBusyPeer() is { } busyPeer)
+            return new(BootstrapCause.PeerIsBusy, busyPeer);
+
+        // With at most 2n - 1 voters, any n = RequiredVoters of them may bootstrap the group. With more, two disjoint sets of n could each
+        // do so, so all voters must agree.
+        var expectedVoters = GetExpectedVoters(members);
+        var needsAllVoters = expectedVoters.Count + 1 > (2 * RequiredVoters) - 1;
+        if (needsAllVoters && DescribeMissingVoters(expectedVoters, needsConversion: false) is { } missingVoters)
+            return new(BootstrapCause.VotersUnreachable, missingVoters);
+        var decision = CheckWitnesses();
+        if (decision.Cause != BootstrapCause.Allowed)
+            return decision;
+        if (_facts.IsAwaitingTurn)
+            return decision with { Cause = BootstrapCause.AwaitsTurn, Reason = "many groups are being created, and this group waits for its turn" };
+        return needsAllVoters ? decision with { Cause = BootstrapCause.AllowedWithAllVoters } : decision;
+    }
+
+    /// <summary>Chooses the voter with the latest conversion source, which converts it into the initial state of the group.</summary>
+    private BootstrapDecision DecideConversion(List<DiscoveredGroup> members)
+    {
+        if (_view.ConnectedVoters.Count + 1 < RequiredVoters)
+            return new(BootstrapCause.AwaitsConversion);
+        if ((DescribeBusyPeer() ?? DescribeMissingVoters(GetExpectedVoters(members), needsConversion: true)) is { } obstacle)
+            return new(BootstrapCause.AwaitsConversion, obstacle);
+
+        // A member with entries is receiving the result of another node's conversion.
+        var mayConvert = _facts.Origin.AllowsBootstrap && _facts.Progress != LocalProgress.HasEntries
+            && (_view.Elapsed >= _view.BootstrapDelay || _view.AreAllMembersConnected);
+        return new(
+            mayConvert && HasLatestConversionSource(members) ? BootstrapCause.Converts : BootstrapCause.AwaitsConversion,
+            "the replica with the latest data from the time without Replicas is converting it");
+    }
+
+    /// <summary>
+    /// Chooses the one voter that restores the group. A restore has no election in which a member with data could object, so all known
+    /// voters must be connected and must have no data.
+    /// </summary>
+    private BootstrapDecision DecideRestore(BackupLookupResult backup, List<DiscoveredGroup> members)
+    {
+        if ((_view.ConnectedVoterWithData ?? members.Find(static s => s.HasFlags(GroupStateFlags.Bootstrapped))?.Peer) is { } dataOwner)
+            return new(BootstrapCause.ExistsElsewhere, $"it exists on {dataOwner:N}, and this node waits for a leader that has its data");
+        if ((backup.ShouldRestore ? DescribeRestoreObstacle(members) : backup.Reason) is { } obstacle)
+            return new(BootstrapCause.AwaitsBackup, obstacle);
+        var decision = CheckWitnesses();
+        var restores = decision.Cause == BootstrapCause.Allowed && !_facts.HasLeader && _facts.Progress == LocalProgress.None;
+        return decision with { Cause = restores ? BootstrapCause.RestoresBackup : BootstrapCause.AwaitsBackup, Reason = decision.Reason ?? backup.Reason };
+    }
+
+    /// <summary>
+    /// Gossip may be incomplete, so a new group waits for the nodes that would know whether it already exists: a quorum of the anchor, or
+    /// the configured peers if this node knows no anchor with other voters.
+    /// </summary>
+    private BootstrapDecision CheckWitnesses()
+    {
+        // Any two quorums overlap. So if two replicas each open a group and then exchange catalogs with a quorum, the second replica learns
+        // about the first. The minority side of a partition cannot bootstrap at all.
+        if (_view.Anchor is { } anchor)
+        {
+            var uncontactedVoters = anchor.Voters.Where(peer => peer != _view.LocalId).Except(_view.ConnectedMembers).Except(anchor.SyncedVoters).ToList();
+            var hasContactedQuorum = anchor.IsOnline && 2 * uncontactedVoters.Count < anchor.Voters.Count;
+            if (!hasContactedQuorum)
+            {
+                var reason = $"bootstrapping it needs a quorum of \"{anchor.Name}\", which rules out a second group in a network partition";
+                return new(BootstrapCause.AwaitsAnchorQuorum, reason) { PeersToContact = anchor.IsOnline ? uncontactedVoters : null };
+            }
+        }
+
+        // A fixed voter list (Strict), or the quorum of an anchor with other voters, already rules out a second group.
+        if (_view.Group.Safety is Safety.StrictProfile || _view.Anchor?.Voters.Any(voter => voter != _view.LocalId) == true)
+            return new(BootstrapCause.Allowed);
+        if (_view.FindSilentPeers(IsPresumedDead) is not { } silent)
+            return new(BootstrapCause.Allowed);
+        if (silent is { HasTimedOut: true, IsMisconfigured: false })
+            return new(BootstrapCause.Allowed) { IgnoredPeers = silent.Names };
+        var waitReason = $"this node waits for an answer from {silent.Names}, where it may exist already; "
+            + "restore the connection, or remove that peer from Mosaik:Peers";
+        return new(BootstrapCause.AwaitsConfiguredPeers, waitReason) { PostponesTimeouts = !silent.HasTimedOut };
+    }
+
+    // A killed node remains in the catalog for minutes. Unless a cluster id is configured, a bootstrapped group is therefore ignored if its
+    // node kept the group only in memory and was last seen before this process started.
+    private bool MayBeAlive(AnnouncedGroup announcement) =>
+        announcement.Group.HasFlags(GroupStateFlags.Stored) || _view.IsClusterIdConfigured || announcement.Age == PeerEntryAge.Current
+        || (announcement.Age == PeerEntryAge.OlderThanProcess && !announcement.Group.HasFlags(GroupStateFlags.Bootstrapped));
+
+    private bool IsIgnoredForRestore(AnnouncedGroup announcement) =>
+        _view.Backup is not null && _view.Elapsed >= PeerEntryRenewalTimeout
+        && announcement is { Age: PeerEntryAge.OlderThanProcess, Group.Peer: { } peer } && !_view.ConnectedVoters.Contains(peer);
+
+    // The catalog entry of such a peer is no answer, because the announcement in it was ignored.
+    private bool IsPresumedDead(PeerId peer) =>
+        !_view.ConnectedMembers.Contains(peer) && _view.Announcements.Any(a => a.Group.Peer == peer && !MayBeAlive(a));
+
+    private List<PeerId> GetExpectedVoters(List<DiscoveredGroup> members)
+    {
+        var awaitsFormerMembers = _view.RejoinTimeout < TimeSpan.Zero || _view.Elapsed < _view.RejoinTimeout;
+        var voters = members.Select(static member => member.Peer).OfType<PeerId>().Union(_view.ConnectedVoters);
+        return [.. awaitsFormerMembers ? voters.Union(_view.FormerMembers) : voters];
+    }
+
+    // Returns null if this node should restore now. The voter with the smallest id restores.
+    private string? DescribeRestoreObstacle(List<DiscoveredGroup> members)
+    {
+        var absentVoters = members.Select(static member => member.Peer).OfType<PeerId>().Except(_view.ConnectedVoters).ToList();
+        if (absentVoters.Count > 0)
+            return $"its restore waits for {FormatPeers(absentVoters)}, which is downloading the backup or cannot be reached";
+        if (_view.ConnectedVoters.Count + 1 < RequiredVoters)
+            return $"its restore starts when {RequiredVoters} replicas are connected";
+        return _view.ConnectedVoters.Append(_view.LocalId).Min() is var restorer && restorer != _view.LocalId
+            ? $"{restorer:N} restores it, and needs the same Mosaik:RestoreFrom as this node"
+            : DescribeBusyPeer();
+    }
+
+    private string? DescribeExistingGroup()
+    {
+        // Among the peers that have the data, prefer a voter, because only a voter can become the leader.
+        var dataOwner = _liveGroups
+            .Where(group => group.Id == _view.Group.Id && HasGroupData(group))
+            .MaxBy(static group => group.HasFlags(GroupStateFlags.Voter));
+        if (dataOwner is not null && !dataOwner.HasFlags(GroupStateFlags.Voter))
+            return $"{dataOwner.Peer:N} has its data on disk but is stopped or does not have it open; open it there, or set AllowEmptyStart to start it empty";
+        var joinsExistingVariant = _view.Group.Id != _view.Definition.Id && _view.Group.ConversionSource is null;
+        return dataOwner is not null || joinsExistingVariant
+            ? $"it exists on {dataOwner?.Peer?.ToString("N", null) ?? "other nodes"}, and this node waits for a leader that has its data"
+            : null;
+    }
+
+    // A peer has data in two cases:
+    // - It has the log on disk (Stored), but is not participating (Suspended).
+    // - It votes in a group that has had a leader (Bootstrapped). The log must be on disk here too, unless ClusterId is set.
+    private bool HasGroupData(DiscoveredGroup s) => s.HasFlags(GroupStateFlags.Stored | GroupStateFlags.Suspended)
+        || (s.HasFlags(GroupStateFlags.Voter | GroupStateFlags.Bootstrapped) && (_view.IsClusterIdConfigured || s.HasFlags(GroupStateFlags.Stored)));
+
+    // A peer is busy if it may yet find the group's data on its disk, or if it is bootstrapping a variant that takes precedence.
+    private string? DescribeBusyPeer()
+    {
+        if (_liveGroups.FirstOrDefault(static group => group.HasFlags(GroupStateFlags.Opening)) is { } opening)
+            return $"{opening.Peer:N} is still reading its data directory";
+        return FindSmallerVariant() is { } smaller ? $"{smaller.Peer:N} is bootstrapping it with {smaller.Safety?.SettingValue}" : null;
+    }
+
+    /// <summary>
+    /// Finds peers that can bootstrap the same group with a smaller configured voter count. They take precedence, and this node joins their
+    /// group.
+    /// </summary>
+    private DiscoveredGroup? FindSmallerVariant() => _liveGroups
+        .Where(static group => group.HasFlags(GroupStateFlags.Voter) && !group.HasFlags(GroupStateFlags.Bootstrapped))
+        .Where(group => group.Safety is { VoterCount: > 0 } safety && safety.VoterCount < _view.Group.Safety.VoterCount)
+        .Where(group => _view.Definition.MatchesIgnoringSafety(group))
+        .GroupBy(static group => group.Id)
+        .FirstOrDefault(static voters => voters.Count() >= voters.First().Safety?.VoterCount)?.First(); // the variant has all its voters
+
+    private string? DescribeMissingVoters(List<PeerId> expectedVoters, bool needsConversion)
+    {
+        var missing = expectedVoters.Except(_view.ConnectedVoters).ToList();
+        if (missing.Count == 0)
+            return null;
+        if (needsConversion)
+            return $"this node waits for {FormatPeers(missing)}, which may have later data from the time without Replicas";
+        var replicaCount = expectedVoters.Count + 1;
+        return $"{replicaCount} replicas have it open, so bootstrapping needs all of them, and {FormatPeers(missing)} cannot be reached; restore "
+            + $"the connection, or set Safety to Majority:{_view.Group.Safety.VoterCount}:{replicaCount} so that more than half are enough";
+    }
+
+    // Among equally recent conversion sources, the node with the smallest id wins.
+    private bool HasLatestConversionSource(List<DiscoveredGroup> members) =>
+        _view.Group.ConversionSource?.ConversionSourceEnd is { } localEnd
+        && members.TrueForAll(other => other.ConversionSourceEnd is not { } end || end < localEnd || (end == localEnd && other.Peer > _view.LocalId));
+}

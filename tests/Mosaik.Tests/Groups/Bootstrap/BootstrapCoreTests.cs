@@ -1,0 +1,166 @@
+using Mosaik.Groups;
+using Mosaik.Groups.Protocol.Bootstrap;
+using Mosaik.Groups.Protocol.Definitions;
+using Mosaik.Groups.Protocol.Raft.Voting;
+using Mosaik.Primitives;
+
+namespace Mosaik.Tests.Groups.Bootstrap;
+
+/// <summary>The decision on whether a member may bootstrap its group. Each case changes a few facts of a voter that may do so.</summary>
+public sealed class BootstrapCoreTests
+{
+    private const GroupStateFlags Voter = GroupStateFlags.Voter, Running = Voter | GroupStateFlags.Bootstrapped;
+    private const GroupStateFlags OnDisk = Running | GroupStateFlags.Stored;
+
+    private static readonly PeerId[] Peers = [.. Enumerable.Range(1, 7).Select(static i => SecretKey.FromId(UniqueId.From($"node {i}")).PeerId).Order()];
+    private static readonly PeerId Local = Peers[1], Smaller = Peers[0], B = Peers[2], C = Peers[3], D = Peers[4];
+    private static readonly GroupDefinition Definition = new(GroupId.From("orders"), UniqueId.From("orders"), Safety.Majority(3), "orders");
+    private static readonly MemberOrigin NotAllowed = new(AllowsBootstrap: false);
+    private static readonly SilentPeers Silent = new("10.0.0.1:7000", HasTimedOut: false, IsMisconfigured: false);
+    private static readonly AnchorGroup Anchor = new("anchor", IsOnline: true, Voters: [Local, D, Smaller], SyncedVoters: []);
+
+    private static readonly ClusterView View = new()
+    {
+        LocalId = Local,
+        Definition = Definition,
+        Group = new ResolvedGroup(Definition.Id, Definition.Safety),
+        Announcements = [Announce(B), Announce(C)],
+        ConnectedMembers = [B, C],
+        ConnectedVoters = [B, C],
+        RejoinTimeout = TimeSpan.FromMinutes(1),
+        BootstrapDelay = TimeSpan.FromSeconds(3),
+    };
+
+    private static readonly BootstrapFacts Ready = new()
+    {
+        RequiresQuorum = true,
+        IsVoterOfNewGroup = true,
+        Progress = LocalProgress.None,
+        Origin = new(AllowsBootstrap: true),
+        Cluster = View,
+    };
+
+    private static readonly BootstrapFacts Available = Ready with { RequiresQuorum = false, IsVoterOfNewGroup = false, Cluster = null };
+    private static readonly ClusterView Restorable = View with { Backup = BackupLookupResult.Restore };
+
+    private static readonly ClusterView Convertible = View with
+    {
+        Group = View.Group with { ConversionSource = new(Definition.IdWithoutSafety, Safety.Available, OnDisk) { ConversionSourceEnd = At(5) } },
+        AreAllMembersConnected = true,
+    };
+
+    private static readonly ClusterView SixVoters = View with { ConnectedMembers = Peers[2..], ConnectedVoters = Peers[2..] };
+
+    private static readonly (string Name, BootstrapFacts Facts, BootstrapCause Expected)[] Cases =
+    [
+        ("three new voters", Ready, BootstrapCause.Allowed),
+        ("a learner, or a member with a voter set", Ready with { IsVoterOfNewGroup = false, Cluster = null }, BootstrapCause.NotNeeded),
+        ("a suspended voter", Ready with { IsSuspended = true, Cluster = null }, BootstrapCause.Suspended),
+        ("no quorum", Available, BootstrapCause.NotNeeded),
+        ("no quorum, outside the cluster", Available with { IsOutsideCluster = true }, BootstrapCause.OutsideCluster),
+        ("no quorum, with a term", Available with { IsOutsideCluster = true, Progress = LocalProgress.Bootstrapped }, BootstrapCause.NotNeeded),
+        ("no quorum, not allowed", Available with { Origin = NotAllowed }, BootstrapCause.NotAllowed),
+        ("a voter has it on disk", With(Adding(View, Announce(D, OnDisk))), BootstrapCause.ExistsElsewhere),
+        ("a killed voter has it on disk", With(Adding(View, Announce(D, OnDisk, PeerEntryAge.Removed))), BootstrapCause.ExistsElsewhere),
+        ("it is closed on a disk", With(Adding(View, Announce(D, GroupStateFlags.Stored | GroupStateFlags.Suspended))), BootstrapCause.ExistsElsewhere),
+        ("a killed voter had it in memory", With(Adding(View, Announce(D, Running, PeerEntryAge.OlderThanProcess))), BootstrapCause.Allowed),
+        ("a killed voter had it in memory, with ClusterId",
+            With(Adding(View, Announce(D, Running, PeerEntryAge.OlderThanProcess)) with { IsClusterIdConfigured = true }), BootstrapCause.ExistsElsewhere),
+        ("a variant exists", With(View with { Group = new(GroupId.From("variant"), Safety.Majority(5)) }), BootstrapCause.ExistsElsewhere),
+        ("outside the cluster", Ready with { IsOutsideCluster = true }, BootstrapCause.OutsideCluster),
+        ("not allowed", Ready with { Origin = NotAllowed }, BootstrapCause.NotAllowed),
+        ("a corrupted journal", Ready with { Origin = new(AllowsBootstrap: true, ReplacesJournal: true) }, BootstrapCause.LostData),
+        ("a discarded history", Ready with { Origin = new(AllowsBootstrap: true, AwaitsOtherHistory: true) }, BootstrapCause.LostData),
+        ("two of three voters", With(View with { ConnectedVoters = [B] }), BootstrapCause.TooFewVoters),
+        ("a peer reads its directory", With(Adding(View, Announce(D, Voter | GroupStateFlags.Opening))), BootstrapCause.PeerIsBusy),
+        ("three of five voters", With(Adding(View, Announce(D), Announce(Smaller))), BootstrapCause.Allowed),
+        ("three of six voters", With(Adding(View, Announce(D), Announce(Smaller), Announce(Peers[5]))), BootstrapCause.VotersUnreachable),
+        ("six of six voters", With(SixVoters), BootstrapCause.AllowedWithAllVoters),
+        ("a minority of the anchor", With(View with { Anchor = Anchor }), BootstrapCause.AwaitsAnchorQuorum),
+        ("an offline anchor", With(View with { Anchor = Anchor with { IsOnline = false, SyncedVoters = [D] } }), BootstrapCause.AwaitsAnchorQuorum),
+        ("a quorum of the anchor replaces the configured peers",
+            With(View with { Anchor = Anchor with { SyncedVoters = [D] }, FindSilentPeers = static _ => Silent }), BootstrapCause.Allowed),
+        ("an anchor without other voters",
+            With(View with { Anchor = Anchor with { Voters = [Local] }, FindSilentPeers = static _ => Silent }), BootstrapCause.AwaitsConfiguredPeers),
+        ("a silent peer", With(View with { FindSilentPeers = static _ => Silent }), BootstrapCause.AwaitsConfiguredPeers),
+        ("a silent peer after the limit", With(View with { FindSilentPeers = static _ => Silent with { HasTimedOut = true } }), BootstrapCause.Allowed),
+        ("a peer with another key",
+            With(View with { FindSilentPeers = static _ => new(Silent.Names, HasTimedOut: true, IsMisconfigured: true) }), BootstrapCause.AwaitsConfiguredPeers),
+        ("a configured peer that is presumed dead",
+            With(Adding(View, Announce(D, Running, PeerEntryAge.OlderThanProcess)) with { FindSilentPeers = static isDead => isDead(D) ? Silent : null }),
+            BootstrapCause.AwaitsConfiguredPeers),
+        ("many new groups", Ready with { IsAwaitingTurn = true }, BootstrapCause.AwaitsTurn),
+        ("a backup", With(Restorable), BootstrapCause.RestoresBackup),
+        ("a backup, where an empty start is forbidden", With(Restorable) with { Origin = NotAllowed, IsOutsideCluster = true }, BootstrapCause.RestoresBackup),
+        ("an unchecked backup", With(View with { Backup = new(ShouldRestore: false, "checking") }), BootstrapCause.AwaitsBackup),
+        ("a backup and a smaller id", With(Restorable with { ConnectedVoters = [Smaller, B, C] }), BootstrapCause.AwaitsBackup),
+        ("a backup and a leader", With(Restorable) with { HasLeader = true }, BootstrapCause.AwaitsBackup),
+        ("a backup and a silent peer", With(Restorable with { FindSilentPeers = static _ => Silent }), BootstrapCause.AwaitsBackup),
+        ("a backup and a survivor", With(Restorable with { ConnectedVoterWithData = B }), BootstrapCause.ExistsElsewhere),
+        ("a backup and an absent voter", With(Adding(Restorable, Announce(D, Voter, PeerEntryAge.OlderThanProcess))), BootstrapCause.AwaitsBackup),
+        ("a backup and a destroyed voter",
+            With(Adding(Restorable, Announce(D, OnDisk, PeerEntryAge.OlderThanProcess)) with { Elapsed = TimeSpan.FromSeconds(30) }), BootstrapCause.RestoresBackup),
+        ("old data", With(Convertible), BootstrapCause.Converts),
+        ("old data and a backup", With(Convertible with { Backup = BackupLookupResult.Restore }), BootstrapCause.Converts),
+        ("old data, not allowed", With(Convertible) with { Origin = NotAllowed }, BootstrapCause.AwaitsConversion),
+        ("old data that a peer has converted", With(Convertible) with { Progress = LocalProgress.HasEntries }, BootstrapCause.AwaitsConversion),
+        ("old data, while members connect", With(Convertible with { AreAllMembersConnected = false }), BootstrapCause.AwaitsConversion),
+        ("old data and an absent former member", With(Convertible with { FormerMembers = [D] }), BootstrapCause.AwaitsConversion),
+        ("old data after the rejoin timeout", With(Convertible with { FormerMembers = [D], Elapsed = View.RejoinTimeout }), BootstrapCause.Converts),
+        ("later old data on a peer",
+            With(Convertible with { Announcements = [new(Announce(B).Group with { ConversionSourceEnd = At(6) })] }), BootstrapCause.AwaitsConversion),
+    ];
+
+    public static TheoryData<string> CaseNames => [.. Cases.Select(static row => row.Name)];
+
+    [Theory, MemberData(nameof(CaseNames))]
+    public void The_facts_decide(string name)
+    {
+        var (_, facts, expected) = Cases.Single(row => row.Name == name);
+        Assert.Equal(expected, BootstrapCore.Decide(facts).Cause);
+    }
+
+    [Fact]
+    public void Every_cause_has_a_case() => Assert.Equal(Enum.GetValues<BootstrapCause>(), Cases.Select(static row => row.Expected).Distinct().Order());
+
+    [Fact]
+    public void The_protocol_page_lists_every_cause_with_its_permit()
+    {
+        var rows = File.ReadLines(Repository.PathOf("docs", "protocol", "definitions.md"))
+            .SkipWhile(static line => !line.StartsWith("| Cause | Permit |", StringComparison.Ordinal)).Skip(2)
+            .TakeWhile(static line => line.StartsWith('|'))
+            .Select(static line => string.Join(' ', line.Split('|')[1..3].Select(static cell => cell.Trim(' ', '`'))));
+        Assert.Equal(Enum.GetValues<BootstrapCause>().Select(static cause => $"{cause} {new BootstrapDecision(cause).Permit}"), rows);
+    }
+
+    [Fact]
+    public void A_member_that_has_lost_its_data_never_campaigns_with_an_empty_log()
+    {
+        foreach (var (name, facts, _) in Cases.Where(static row => row.Facts.IsVoterOfNewGroup))
+        {
+            var decision = BootstrapCore.Decide(facts with { Origin = facts.Origin with { ReplacesJournal = true } });
+            Assert.False(decision.MayCampaign, name);
+            Assert.True(facts.IsSuspended || decision.Permit == BootstrapPermit.Refuse, name);
+        }
+    }
+
+    [Fact]
+    public void The_decision_names_the_work_that_ends_a_wait()
+    {
+        Assert.Equal([D, Smaller], BootstrapCore.Decide(With(View with { Anchor = Anchor })).PeersToContact);
+        Assert.Equal([D, Smaller], BootstrapCore.Decide(With(Restorable with { Anchor = Anchor })).PeersToContact);
+        Assert.True(BootstrapCore.Decide(With(View with { FindSilentPeers = static _ => Silent })).PostponesTimeouts);
+        var afterLimit = BootstrapCore.Decide(With(View with { FindSilentPeers = static _ => Silent with { HasTimedOut = true } }));
+        Assert.Equal((Silent.Names, false), (afterLimit.IgnoredPeers, afterLimit.PostponesTimeouts));
+    }
+
+    private static BootstrapFacts With(ClusterView view) => Ready with { Cluster = view };
+
+    private static ClusterView Adding(ClusterView view, params AnnouncedGroup[] announcements) =>
+        view with { Announcements = [.. view.Announcements, .. announcements] };
+
+    private static AnnouncedGroup Announce(PeerId peer, GroupStateFlags flags = Voter, PeerEntryAge age = PeerEntryAge.Current) =>
+        new(new DiscoveredGroup(Definition.Id, Definition.Safety, flags) { Peer = peer }, age);
+
+    private static LogCursor At(ulong index) => new(new Term(1), new LogIndex(index));
+}
