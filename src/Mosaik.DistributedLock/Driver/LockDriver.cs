@@ -1,7 +1,8 @@
 using Microsoft.Extensions.Logging;
 using Mosaik.DistributedLock.Protocol;
 using Mosaik.Groups;
-using Mosaik.Groups.Driver;
+using Mosaik.Groups.Protocol;
+using Mosaik.Groups.Protocol.Histories;
 using Mosaik.Primitives;
 using Mosaik.Services.Driver.Sessions;
 using Mosaik.Waiting;
@@ -180,13 +181,17 @@ internal sealed class LockDriver : SessionDriver<LockCommand, int>, IAsyncDispos
     /// <summary>Adapts the lock table to the state machine interfaces. A query returns the number of requests in the table.</summary>
     [WireName("mosaik::locks")]
     private sealed class Machine(LockDriver driver)
-        : IStateMachine<LockCommand, Unit, int>, ISnapshotable, IResettable, IFeatureLevels<LockCommand>, IKeepAliveClassifier<LockCommand>
+        : IStateMachine<LockCommand, Unit, int>, ISnapshotable, IResettable, IFeatureLevels<LockCommand>, IBuiltInMachine<LockCommand>
     {
         private readonly LockTableCore _table = new(driver._session);
 
         public UniqueId Signature { get; } = UniqueId.From("mosaik.net/locks/1");
 
         public int MaxFeatureLevel => 1;
+
+        public long? StateBytes => null; // a quota must not suspend the group, because the holders would lose their locks
+
+        public RestoreRule? RestoreRule => null; // fencing tokens follow the group's clock, so they keep increasing
 
         public IStateSync StateSync { get; } = new SnapshotSync(typeof(Machine)) { RetainedCommands = 10_000 };
 
@@ -201,7 +206,11 @@ internal sealed class LockDriver : SessionDriver<LockCommand, int>, IAsyncDispos
             driver.Wake();
         }
 
-        public bool IsKeepAlive(LockCommand command) => command.Verb == LockVerb.Renew;
+        // Even a log of renewals may show that a lock is held, so no log is discarded in a conflict.
+        public bool IsHousekeeping(ReadOnlySpan<byte> command) => false;
+
+        public bool IsKeepAlive(ReadOnlySpan<byte> command, IDatumCodec<LockCommand> codec) =>
+            codec.TryDecode(command, out var decoded) && decoded.Verb == LockVerb.Renew;
 
         public void Reset() => Load([]);
 

@@ -1,4 +1,6 @@
 using Mosaik.Groups;
+using Mosaik.Groups.Protocol;
+using Mosaik.Groups.Protocol.Histories;
 using Mosaik.Postcard;
 using Mosaik.Primitives;
 
@@ -20,7 +22,8 @@ internal enum MembershipReply
 /// <param name="capacity">The maximum number of rows. In a full table, a new silo evicts the silo that has been dead the longest.</param>
 [WireName("mosaik::orleans_members")]
 internal sealed class MembershipMachine(int capacity = MembershipMachine.Capacity)
-    : IStateMachine<MembershipCommand, MembershipQuery, MembershipSnapshot, MembershipReply>, ISnapshotable, IResettable, IFeatureLevels<MembershipCommand>
+    : IStateMachine<MembershipCommand, MembershipQuery, MembershipSnapshot, MembershipReply>, IBuiltInMachine<MembershipCommand>,
+        ISnapshotable, IResettable, IFeatureLevels<MembershipCommand>
 {
     public const int Capacity = 10_000;
 
@@ -35,6 +38,14 @@ internal sealed class MembershipMachine(int capacity = MembershipMachine.Capacit
     public int MaxFeatureLevel => 1;
 
     public IStateSync StateSync { get; } = new SnapshotSync(typeof(MembershipMachine)) { RetainedCommands = 10_000 };
+
+    public long? StateBytes => null; // the capacity bounds the table, and a quota must not cut a silo off from its cluster
+
+    public RestoreRule? RestoreRule => null; // the table lists running processes, so it is never restored from a backup
+
+    public bool IsHousekeeping(ReadOnlySpan<byte> command) => false;
+
+    public bool IsKeepAlive(ReadOnlySpan<byte> command, IDatumCodec<MembershipCommand> codec) => false;
 
     public MembershipReply Apply(MembershipCommand command, in ApplyContext context)
     {

@@ -235,8 +235,7 @@ public abstract partial class CollectionReader : IAsyncDisposable, IDisposable
             {
                 // The replica has discarded its state to free memory until a snapshot is loaded. Most watches must keep the previous
                 // state, to report old values. A table's watch can resume without that state, and releases it.
-                var isTable = Instance.CustomStateMachine is not null;
-                if (isTable)
+                if (Instance.CustomStateMachine is { ResumesWatchWithoutState: true })
                 {
                     previousState = null;
                     yield return (null, currentState);

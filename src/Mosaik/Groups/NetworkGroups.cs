@@ -240,7 +240,9 @@ public sealed class NetworkGroups
         if (options.AnnouncedRole == GroupRole.Voter && machine.Preference.IsObserver) // an observer never leads
             throw new MosaikConfigurationException(nameof(GroupOptions.Role), "must be Learner for a state machine whose Preference is Observer");
         var sync = machine.StateSync;
-        ValidateStateSync(machine, sync);
+        if (options.IsIdentifiedByKey && adapter.BuiltIn is null)
+            throw new InvalidOperationException($"{machine.GetType().Name} is the state machine of a data type, so it must implement {nameof(IBuiltInMachine)}.");
+        ValidateStateSync(machine, sync, hasOwnScheme: adapter.BuiltIn?.SyncSchemeFactory is not null);
         if (adapter.Format.IsPostcard) // with this format, the state machine's type name is part of the group id
             _wireNames.Resolve(machine.GetType());
         var definition = CreateDefinition(key, callerKey, machine, adapter, options, sync);
@@ -264,7 +266,7 @@ public sealed class NetworkGroups
 
     private DatumFormat ResolveFormat(GroupOptions? options) => options?.Format ?? Context.DefaultFormat;
 
-    private static void ValidateStateSync(object machine, IStateSync? sync)
+    private static void ValidateStateSync(object machine, IStateSync? sync, bool hasOwnScheme)
     {
         if (sync is LogReplaySync replay)
             replay.Validate();
@@ -273,7 +275,7 @@ public sealed class NetworkGroups
         else if (sync is SnapshotSync)
             throw new MosaikConfigurationException(
                 "StateSync", $"is {nameof(SnapshotSync)}, so {machine.GetType().Name} must implement {nameof(ISnapshotable)}");
-        else if (sync is not ISyncSchemeSource)
+        else if (!hasOwnScheme)
             throw new MosaikConfigurationException(
                 "StateSync", $"is {sync?.GetType().Name ?? "null"}, but must be {nameof(LogReplaySync)} or {nameof(SnapshotSync)}");
     }
@@ -419,10 +421,10 @@ public sealed class NetworkGroups
                 MaxRetainedEntries = snapshots.RetainedCommands,
                 MaxRetainedBytes = snapshots.RetainedBytes,
             }
-            : (sync as ISyncSchemeSource)?.CreateScheme();
+            : adapter.BuiltIn?.SyncSchemeFactory?.Invoke();
         context.RetainsSyncMessages = catchUpScheme?.RetainsMessages ?? true;
         adapter.Deduplication = options.RepeatableCalls ? new DeduplicationTable(options.DeduplicationCapacity, context.Loop) : null;
-        context.ClockSampler = options.AgreesOnTime ? new ClockSampler(context, machine as IWallClockStateMachine) : null;
+        context.ClockSampler = options.AgreesOnTime ? new ClockSampler(context, adapter.BuiltIn?.ClockRewindHandler) : null;
         adapter.Time = context.ClockSampler?.Time;
 
         // The driver runs Raft on the group's event loop, and calls the application's state machine through the adapter.

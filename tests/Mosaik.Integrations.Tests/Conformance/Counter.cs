@@ -1,4 +1,6 @@
 using Mosaik.Groups;
+using Mosaik.Groups.Protocol;
+using Mosaik.Groups.Protocol.Histories;
 using Mosaik.Primitives;
 using Mosaik.Services.Driver;
 using Mosaik.Services.Protocol;
@@ -25,7 +27,7 @@ internal sealed class Counter(ServiceRegistry services, Counter.Instance instanc
     public ValueTask DisposeAsync() => Interlocked.Exchange(ref _isDisposed, 1) == 0 ? services.ReleaseAsync(instance) : default;
 
     [WireName("tests::counter")]
-    internal sealed class Instance : ServiceInstance, IStateMachine<long, Unit, long>, ISnapshotable, IResettable
+    internal sealed class Instance : ServiceInstance, IStateMachine<long, Unit, long>, IBuiltInMachine<long>, ISnapshotable, IResettable
     {
         private long _value;
 
@@ -39,6 +41,14 @@ internal sealed class Counter(ServiceRegistry services, Counter.Instance instanc
         public IStateSync StateSync => Type.Sync;
 
         public override int? Count => 1;
+
+        public long? StateBytes => sizeof(long);
+
+        public RestoreRule? RestoreRule => null; // the counter issues no revisions or ids
+
+        public bool IsHousekeeping(ReadOnlySpan<byte> command) => false;
+
+        public bool IsKeepAlive(ReadOnlySpan<byte> command, IDatumCodec<long> codec) => false;
 
         public override ExportedState Export() => new(1, [new([Postcard.PostcardSerializer.Default.Encode(Volatile.Read(ref _value))], 0)]);
 

@@ -1,8 +1,10 @@
 using Mosaik.Groups;
-using Mosaik.Groups.Driver;
+using Mosaik.Groups.Protocol;
+using Mosaik.Groups.Protocol.Histories;
 using Mosaik.Groups.Protocol.Sync;
 using Mosaik.Networking;
 using Mosaik.Primitives;
+using Mosaik.Services.Protocol;
 
 namespace Mosaik.Tests.Groups;
 
@@ -50,11 +52,20 @@ public sealed class GroupHandleTests : IDisposable
     {
         var node = await _world.StartAsync();
         var replay = GroupWorld.Join(node);
-        var group = node.Groups.Join(GroupWorld.Key, new Synced(new OwnSync()));
+        var group = node.Groups.Join(GroupWorld.Key, new OwnSync());
         Assert.NotEqual(replay.Id, group.Id);
         await _world.WithinAsync(group.When.IsLeader().WaitAsync(), GroupWorld.ElectionWait);
         Assert.Equal(1UL, (await group.ExecuteAsync(4)).Value);
         Assert.Throws<MosaikConfigurationException>(() => node.Groups.Join(GroupWorld.Key, new Synced(new UnknownSync())));
+    });
+
+    [Fact]
+    public void A_data_type_whose_state_machine_lacks_the_built_in_contract_is_rejected() => _world.Run(async () =>
+    {
+        var node = await _world.StartAsync();
+        var options = new DataType("counter").CreateGroupOptions("visits", new GroupOptions(), Safety.Available);
+        var error = Assert.Throws<InvalidOperationException>(() => node.Groups.Join(GroupWorld.Key, new Failing(), options));
+        Assert.Contains(nameof(IBuiltInMachine), error.Message, StringComparison.Ordinal);
     });
 
     [Fact]
@@ -225,11 +236,28 @@ public sealed class GroupHandleTests : IDisposable
         public int Query(Unit query) => 0;
     }
 
-    private sealed class OwnSync : ISyncSchemeSource
+    private sealed class OwnSync : IStateMachine<int, Unit, int>, IBuiltInMachine<int>
     {
         public UniqueId Signature => UniqueId.From("a sync of its own");
 
-        public ISyncScheme CreateScheme() => LogReplayScheme.Instance;
+        public IStateSync StateSync { get; } = new UnknownSync();
+
+        public Func<ISyncScheme> SyncSchemeFactory => static () => LogReplayScheme.Instance;
+
+        public long? StateBytes => null;
+
+        public RestoreRule? RestoreRule => null;
+
+        public bool IsHousekeeping(ReadOnlySpan<byte> command) => false;
+
+        public bool IsKeepAlive(ReadOnlySpan<byte> command, IDatumCodec<int> codec) => false;
+
+        public void Apply(int command, in ApplyContext context)
+        {
+            // Only its sync matters here.
+        }
+
+        public int Query(Unit query) => 0;
     }
 
     private sealed class UnknownSync : IStateSync

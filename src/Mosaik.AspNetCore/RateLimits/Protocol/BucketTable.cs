@@ -1,5 +1,7 @@
 using System.Runtime.InteropServices;
 using Mosaik.Groups;
+using Mosaik.Groups.Protocol;
+using Mosaik.Groups.Protocol.Histories;
 using Mosaik.Postcard;
 using Mosaik.Primitives;
 using Mosaik.Services.Protocol;
@@ -29,7 +31,7 @@ internal sealed partial record SavedBuckets(KeyValuePair<BucketKey, Bucket>[] Bu
 /// <param name="capacity">The maximum number of buckets. When the table is full, the bucket that would refill first is evicted.</param>
 [WireName("mosaik::rate_limits")]
 internal sealed class BucketTable(int capacity = BucketTable.DefaultCapacity)
-    : IStateMachine<Take, Unit, int, Decision>, ISnapshotable, IFeatureLevels<Take>
+    : IStateMachine<Take, Unit, int, Decision>, IBuiltInMachine<Take>, ISnapshotable, IFeatureLevels<Take>
 {
     public const int DefaultCapacity = 250_000;
 
@@ -51,6 +53,14 @@ internal sealed class BucketTable(int capacity = BucketTable.DefaultCapacity)
     public int MaxFeatureLevel => 1;
 
     public IStateSync StateSync { get; } = new SnapshotSync(typeof(BucketTable)) { RetainedCommands = 20_000 };
+
+    public long? StateBytes => null; // the capacity bounds the table, and a quota must not make requests fail
+
+    public RestoreRule? RestoreRule => null; // the table issues no numbers
+
+    public bool IsHousekeeping(ReadOnlySpan<byte> command) => false;
+
+    public bool IsKeepAlive(ReadOnlySpan<byte> command, IDatumCodec<Take> codec) => false;
 
     /// <summary>Rate limits favor availability and speed, regardless of the node's defaults.</summary>
     public static GroupOptions GetGroupOptions(GroupOptions settings, Func<GroupOptions, GroupOptions>? configure)

@@ -105,7 +105,7 @@ internal sealed partial class Uploader
         // An open snapshot retains the values that later writes replace. Abandon it before a slow store doubles the memory use.
         if (_snapshot is { } snapshot)
         {
-            var retainedBytes = Math.Min(changedBytes, _groupBackup.Components.Machine.LargeState?.StateBytes ?? changedBytes);
+            var retainedBytes = Math.Min(changedBytes, _groupBackup.Components.Machine.BuiltIn?.StateBytes ?? changedBytes);
             if (retainedBytes > _groupBackup.Context.NodeContext.Memory.MaxRetainedLogBytes)
                 snapshot.Release();
         }

@@ -82,7 +82,7 @@ internal sealed class RestoredState(IRaftMachine machine, ISnapshotStore? snapsh
         machine.ApplyBatch(CollectionsMarshal.AsSpan(_batch), context);
 
         // A state machine may collect the values that it copies, so that the Raft log can share their memory. No log is kept here.
-        machine.LargeState?.CopiedValues.Clear();
+        machine.BuiltIn?.CopiedValues?.Clear();
         _batch.Clear();
         AppliedPosition = last;
     }

@@ -4,7 +4,7 @@ using Mosaik.Collections.Protocol;
 using Mosaik.Collections.Protocol.Merging;
 using Mosaik.Collections.Protocol.Sync;
 using Mosaik.Groups;
-using Mosaik.Groups.Driver;
+using Mosaik.Groups.Protocol;
 using Mosaik.Groups.Protocol.Histories;
 using Mosaik.Groups.Protocol.Sync;
 using Mosaik.Primitives;
@@ -23,14 +23,21 @@ namespace Mosaik.Collections.Driver;
 [WireName("mosaik::collections::Machine")]
 internal sealed class CollectionMachine(
     UniqueId signature, CollectionSync sync, Replica replica, bool requiresExtendedPeers, Func<LeadershipPreference> getPreference)
-    : IStateMachine<byte[], Unit, Unit, bool>, IInPlaceMachine<bool>, IResettable, IHousekeeping, ILargeState, ISkippableCounters, IFeatureLevels<byte[]>
+    : IStateMachine<byte[], Unit, Unit, bool>, IBuiltInMachine<byte[]>, IResettable, IFeatureLevels<byte[]>
 {
     public UniqueId Signature => signature;
 
     /// <summary>The values that the replica has copied out of applied commands. The Raft log shares these bytes to save memory.</summary>
     public List<ReadOnlyMemory<byte>> CopiedValues { get; } = replica.Core.CopiedValues = [];
 
-    public long StateBytes => replica.Core.HeapBytes;
+    public long? StateBytes => replica.Core.HeapBytes;
+
+    /// <summary>Republishes the state with a higher revision after a restore, so that the revisions of discarded writes are not reused.</summary>
+    public RestoreRule RestoreRule => new(skip => replica.Publish?.Invoke(replica.Core.Freeze(skip.Target.Index.Value)));
+
+    public InPlaceApplier<bool> InPlaceApplier => field ??= ApplyInPlace;
+
+    public Func<ISyncScheme> SyncSchemeFactory => sync.CreateScheme;
 
     public int MaxFeatureLevel => 2; // the newest version of this state machine's behavior
 
@@ -56,14 +63,13 @@ internal sealed class CollectionMachine(
     /// <summary>Empties the replica. Called only for a collection with a quorum, when this member discards its log to adopt another.</summary>
     public void Reset() => replica.Install(items: default, LogCursor.Zero, new PendingSnapshotInstall(default, []));
 
-    /// <summary>Republishes the state with a higher revision after a restore, so that the revisions of discarded writes are not reused.</summary>
-    public void SkipNumbers(NumberSkip skip) => replica.Publish?.Invoke(replica.Core.Freeze(skip.Target.Index.Value));
-
     /// <summary>Releases the items to free memory for an incoming snapshot.</summary>
     public bool TryUnload() => replica.TryUnload();
 
     /// <summary>A snapshot request is not application data, so a log with only such commands may be discarded in a conflict.</summary>
     public bool IsHousekeeping(ReadOnlySpan<byte> command) => command is [var tag, ..] && tag == replica.Core.SnapshotCommandTag;
+
+    public bool IsKeepAlive(ReadOnlySpan<byte> command, IDatumCodec<byte[]> codec) => IsHousekeeping(command);
 
     public int GetFeatureLevel(ReadOnlySpan<byte> command, IDatumCodec<byte[]> codec) => 1; // level 2 adds a read-only mode, but no commands
 
@@ -76,7 +82,7 @@ internal sealed class CollectionMachine(
 /// Configures a collection's group to bring lagging members up to date with snapshots. The signature is a fingerprint of the snapshot
 /// settings, on which all members must agree.
 /// </summary>
-internal sealed class CollectionSync(UniqueId signature, Replica replica, SnapshotSyncOptions options) : ISyncSchemeSource
+internal sealed class CollectionSync(UniqueId signature, Replica replica, SnapshotSyncOptions options) : IStateSync
 {
     public UniqueId Signature => signature;
 

@@ -1,12 +1,16 @@
 using Mosaik.Groups;
+using Mosaik.Groups.Protocol;
 
 namespace Mosaik.Collections.Driver;
 
 /// <summary>
 /// The state machine of a data type, such as a table, that builds on collection handles but defines its own commands and revisions.
 /// </summary>
-internal interface ICustomStateMachine : IStateMachine<byte[], Unit, Unit, bool>
+internal interface ICustomStateMachine : IStateMachine<byte[], Unit, Unit, bool>, IBuiltInMachine<byte[]>
 {
+    /// <summary>Whether a watch can resume without the previous state, and therefore releases that state while the replica is unloaded.</summary>
+    bool ResumesWatchWithoutState { get; }
+
     /// <summary>A task that completes when the group has stopped and the state machine's background loops have exited.</summary>
     Task Completion { get; }
 

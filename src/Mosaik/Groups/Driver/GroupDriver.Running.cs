@@ -35,17 +35,17 @@ internal sealed partial class GroupDriver
     private IJournal? Journal => _localMember.Journal;
 
     /// <summary>Whether the state machine is one of the library's data types, such as a map, rather than application code.</summary>
-    private bool IsBuiltInMachine => _components.Machine.LargeState is not null; // only built-in types implement ILargeState
+    private bool IsBuiltInMachine => _components.Machine.BuiltIn is not null;
 
     /// <summary>Whether input processing is paused until pending disk writes complete. A failed disk (an outage) is not waited for.</summary>
     private bool IsWaitingForDisk => Journal is { Outage: null } journal && (_isAwaitingFsync || journal.IsBacklogged);
 
-    /// <summary>Compacts the journal to free disk space. Skips an application's state machine, whose snapshot size is unknown.</summary>
-    public void ReclaimDisk()
+    /// <summary>Compacts the journal to free disk space. Skips a state machine whose size is unknown.</summary>
+    public void ReclaimDisk() => _ = _loop.PostAsync(() =>
     {
-        if (IsBuiltInMachine)
-            _ = _loop.PostAsync(() => Journal?.RequestCompaction()).AsTask(); // a stopped loop returns false
-    }
+        if (_components.Machine.BuiltIn?.StateBytes is not null)
+            Journal?.RequestCompaction();
+    }).AsTask(); // a stopped loop returns false
 
     private async Task RunAsync()
     {

@@ -65,7 +65,7 @@ internal sealed partial class GroupDriver : IBondObserver
         _components = components;
         _context = context;
         _shutdown = new GroupShutdown(context.Scheduler);
-        QuotaPort = context.NodeContext.QuotaPort.CreateGroupQuota(context, machine.LargeState);
+        QuotaPort = context.NodeContext.QuotaPort.CreateGroupQuota(context, machine);
         BackupPort = context.NodeContext.BackupPort?.CreateGroupBackup(context, components);
         _localMember = new LocalMemberManager(context, registration, storage, QuotaPort, BackupPort, () => _shutdown.IsLeaving);
         _loop = context.Loop;

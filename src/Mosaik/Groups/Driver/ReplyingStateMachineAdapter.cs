@@ -1,5 +1,6 @@
 using System.Runtime.InteropServices;
 using Mosaik.Groups.Driver.Calls;
+using Mosaik.Groups.Protocol;
 using Mosaik.Primitives;
 
 namespace Mosaik.Groups.Driver;
@@ -18,11 +19,14 @@ internal sealed class ReplyingStateMachineAdapter<TCommand, TQuery, TResult, TRe
     private ulong _firstRetainedIndex;
     private ulong _lastDeliveredIndex;
     private TReply[] _currentBatchReplies = [];
+    private bool? _appliesInPlace; // cached, because it is read for each command
 
     public override bool HasReplies => true;
 
     // In place means that the state machine reads the encoded commands directly from the log's memory.
-    private protected override bool AppliesInPlace { get; } = machine is IInPlaceMachine<TReply>;
+    private protected override bool AppliesInPlace => _appliesInPlace ??= InPlaceApplier is not null;
+
+    private InPlaceApplier<TReply>? InPlaceApplier => BuiltIn?.InPlaceApplier as InPlaceApplier<TReply>;
 
     /// <summary>Gives a call the replies to its commands, which are at <paramref name="assignedRange"/> in the log, if they were retained.</summary>
     public override void DeliverReplies(object call, LogRange assignedRange)
@@ -42,8 +46,8 @@ internal sealed class ReplyingStateMachineAdapter<TCommand, TQuery, TResult, TRe
     {
         EnsureCapacity(offset + commands.Length);
         var replies = _currentBatchReplies.AsSpan(offset, commands.Length);
-        if (AppliesInPlace)
-            ((IInPlaceMachine<TReply>)Machine).ApplyInPlace(entries, replies, context);
+        if (InPlaceApplier is { } applyInPlace)
+            applyInPlace(entries, replies, context);
         else
             ((IStateMachine<TCommand, TQuery, TResult, TReply>)Machine).ApplyBatch(commands, replies, context);
     }

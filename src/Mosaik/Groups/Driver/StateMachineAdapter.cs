@@ -6,9 +6,7 @@ using Mosaik.Diagnostics;
 using Mosaik.Groups.Driver.Calls;
 using Mosaik.Groups.Driver.Traces;
 using Mosaik.Groups.Protocol;
-using Mosaik.Groups.Protocol.Histories;
 using Mosaik.Groups.Protocol.Raft;
-using Mosaik.Groups.Protocol.Sync;
 using Mosaik.Networking;
 using Mosaik.Postcard;
 using Mosaik.Primitives;
@@ -20,7 +18,7 @@ namespace Mosaik.Groups.Driver;
 /// Adapts a typed state machine to the Raft core, which handles only bytes. A command in the log may start with two headers: a timestamp,
 /// which advances the group's replicated clock, and a deduplication id, which identifies a retried call. The adapter strips the headers,
 /// decodes the commands, and applies them in <i>runs</i>: consecutive commands with the same timestamp and no duplicate between them.
-/// An <i>in-place</i> state machine (<see cref="IInPlaceMachine{TReply}"/>) receives its commands without decoding.
+/// An <i>in-place</i> state machine (<see cref="IBuiltInMachine.InPlaceApplier"/>) receives its commands without decoding.
 /// </summary>
 /// <remarks>Used only on the group's event loop. The codecs are an exception and may be used from any thread.</remarks>
 internal class StateMachineAdapter<TCommand, TQuery, TResult> : IRaftMachine
@@ -30,6 +28,7 @@ internal class StateMachineAdapter<TCommand, TQuery, TResult> : IRaftMachine
 
     // The current batch's commands without their headers (timestamp, deduplication id). Only for in-place state machines with headers.
     private readonly List<ReadOnlyMemory<byte>> _commandsWithoutHeaders = [];
+    private IBuiltInMachine<TCommand>? _builtIn;
     private GroupContext? _context;
     private StateMachineUsage _usage; // detects an instance that is shared, or has state from an earlier group
     private TCommand[] _decodedCommands = []; // reused for each batch; stays unfilled for an in-place state machine
@@ -37,7 +36,7 @@ internal class StateMachineAdapter<TCommand, TQuery, TResult> : IRaftMachine
     public StateMachineAdapter(
         IStateMachine<TCommand, TQuery, TResult> machine, Func<IStateMachine<TCommand, TQuery, TResult>>? factory, DatumFormat format)
     {
-        Machine = machine;
+        SetMachine(machine);
         _usage = StateMachineUsage.GetOrCreate(machine);
         _factory = factory;
         Format = MachineFormat.GetEffectiveFormat(machine, format);
@@ -101,11 +100,7 @@ internal class StateMachineAdapter<TCommand, TQuery, TResult> : IRaftMachine
         return Time?.Wrap(machine) ?? machine;
     }
 
-    /// <summary>The state machine's optional hooks for reducing its memory use.</summary>
-    public ILargeState? LargeState => Machine as ILargeState;
-
-    /// <summary>The state machine's optional counters, which a restore advances so that no value is issued twice.</summary>
-    public ISkippableCounters? SkippableCounters => Machine as ISkippableCounters;
+    public IBuiltInMachine? BuiltIn => _builtIn;
 
     public bool CanReset => _factory is not null || Machine is IResettable;
 
@@ -237,12 +232,11 @@ internal class StateMachineAdapter<TCommand, TQuery, TResult> : IRaftMachine
 
     // Every command stores application data, unless the state machine classifies the command as its own housekeeping.
     public bool IsWrite(ReadOnlySpan<byte> command) =>
-        Machine is not IHousekeeping machine || !TryStripHeaders(ref command, out _) || !machine.IsHousekeeping(command);
+        _builtIn is not { } machine || !TryStripHeaders(ref command, out _) || !machine.IsHousekeeping(command);
 
     // A keep-alive, such as a lease renewal, is sent even while the application is idle. It causes no backup upload.
-    public bool IsKeepAlive(ReadOnlySpan<byte> command) => Machine is IKeepAliveClassifier<TCommand> machine
-        ? TryDecode(command, out _, out var decoded) && machine.IsKeepAlive(decoded)
-        : !IsWrite(command);
+    public bool IsKeepAlive(ReadOnlySpan<byte> command) =>
+        _builtIn is { } machine && TryStripHeaders(ref command, out _) && machine.IsKeepAlive(command, CommandCodec);
 
     public bool TryReset()
     {
@@ -254,7 +248,7 @@ internal class StateMachineAdapter<TCommand, TQuery, TResult> : IRaftMachine
             var newMachine = _factory();
             if (ReferenceEquals(newMachine, Machine) || newMachine is null)
                 return !_usage.HasState; // no new instance: succeed only if there is no state to discard
-            Machine = newMachine;
+            SetMachine(newMachine);
             _usage = StateMachineUsage.GetOrCreate(newMachine);
             _usage.Loop = Loop;
             return true;
@@ -348,4 +342,8 @@ internal class StateMachineAdapter<TCommand, TQuery, TResult> : IRaftMachine
         Apply(_decodedCommands.AsSpan(runStart, end - runStart), entries[runStart..end], runStart, applyContext.Advance(runStart));
         _context?.ApplyWatchdog.End();
     }
+
+    // This is the only place that detects the contract of a built-in data type.
+    [MemberNotNull(nameof(Machine))]
+    private void SetMachine(IStateMachine<TCommand, TQuery, TResult> machine) => (Machine, _builtIn) = (machine, machine as IBuiltInMachine<TCommand>);
 }

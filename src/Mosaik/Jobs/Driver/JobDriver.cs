@@ -1,9 +1,8 @@
 using Microsoft.Extensions.Logging;
 using Mosaik.Codecs.Json;
 using Mosaik.Groups;
-using Mosaik.Groups.Driver;
+using Mosaik.Groups.Protocol;
 using Mosaik.Groups.Protocol.Histories;
-using Mosaik.Groups.Protocol.Sync;
 using Mosaik.Jobs.Protocol;
 using Mosaik.Primitives;
 using Mosaik.Services.Driver.Sessions;
@@ -206,14 +205,13 @@ internal sealed partial class JobDriver : SessionDriver<JobCommand, Unit>, IAsyn
     /// <summary>The queue's state machine. Its class name appears in status reports.</summary>
     [WireName(QueueType.MachineName)]
     private sealed class WorkQueue(JobDriver driver)
-        : IStateMachine<JobCommand, Unit, Unit>, ISnapshotable, IResettable, IHousekeeping, IKeepAliveClassifier<JobCommand>, ILargeState,
-            ISkippableCounters, IFeatureLevels<JobCommand>
+        : IStateMachine<JobCommand, Unit, Unit>, ISnapshotable, IResettable, IBuiltInMachine<JobCommand>, IFeatureLevels<JobCommand>
     {
         public UniqueId Signature => driver.Identity.Signature;
 
         public int MaxFeatureLevel => JobLimits.MaxFeatureLevel;
 
-        public long StateBytes => driver.Read(static replica => replica.Bytes);
+        public long? StateBytes => driver.Read(static replica => replica.Bytes);
 
         public IStateSync StateSync => QueueType.Instance.Sync;
 
@@ -251,14 +249,14 @@ internal sealed partial class JobDriver : SessionDriver<JobCommand, Unit>, IAsyn
                 or { Schedule: { RunAt: 0, Value: { Job: null, IsPaused: false, PendingTriggerCount: 0 } } }); // only registers a schedule
 
         // After a restore from a backup, advances the queue's counters past the numbers that the discarded log entries may have used.
-        public void SkipNumbers(NumberSkip skip) => driver._session.Replica.SkipNumbers(skip);
+        public RestoreRule RestoreRule => new(skip => driver._session.Replica.SkipNumbers(skip));
 
         public Unit Query(Unit query) => query;
 
         // Whether a command is too unimportant to trigger a backup upload. Such commands also occur while the application is idle.
-        public bool IsKeepAlive(JobCommand command) =>
-            command is { Settlements: [], Jobs: [], Operations: [], Extension: null or { Subscriptions: null } }
-            && Array.TrueForAll(command.Extension?.Controls ?? [], static control => control.Verb == ControlVerb.Barrier);
+        public bool IsKeepAlive(ReadOnlySpan<byte> command, IDatumCodec<JobCommand> codec) => codec.TryDecode(command, out var decoded)
+            && decoded is { Settlements: [], Jobs: [], Operations: [], Extension: null or { Subscriptions: null } }
+            && Array.TrueForAll(decoded.Extension?.Controls ?? [], static control => control.Verb == ControlVerb.Barrier);
 
         // No lock is needed: this method runs on the group's loop, which is the only writer of the replica.
         public IEnumerable<ReadOnlyMemory<byte>> Save() => driver._session.Replica.Save();

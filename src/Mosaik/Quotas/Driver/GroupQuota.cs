@@ -4,7 +4,6 @@ using Mosaik.Groups.Driver.Bonds;
 using Mosaik.Groups.Driver.Ports;
 using Mosaik.Groups.Protocol.Definitions;
 using Mosaik.Groups.Protocol.Raft;
-using Mosaik.Groups.Protocol.Sync;
 using Mosaik.Primitives;
 using Mosaik.Quotas.Protocol;
 
@@ -21,9 +20,9 @@ namespace Mosaik.Quotas.Driver;
 /// <param name="context">The group's context.</param>
 /// <param name="budget">The budget that all groups of the node share.</param>
 /// <param name="machine">
-/// A built-in state machine, which reports its size. Null for an application-defined state machine, in which case only the log is counted.
+/// The state machine. If it reports no size, as an application's state machine does not, only the log is counted.
 /// </param>
-internal sealed partial class GroupQuota(GroupContext context, NodeBudget budget, ILargeState? machine) : IGroupQuota
+internal sealed partial class GroupQuota(GroupContext context, NodeBudget budget, IRaftMachine machine) : IGroupQuota
 {
     // This group's contributions to the counters of the node's budget. Each counter's Set method updates both the field and the total.
     private long _stateBytes;
@@ -59,7 +58,7 @@ internal sealed partial class GroupQuota(GroupContext context, NodeBudget budget
         _isLearner = context.RequiresQuorum && !core.CanVote;
         _leader = core.Leader;
         _hasFreedStateForSnapshot = core.IsUnloaded;
-        var stateBytes = (machine?.StateBytes ?? 0) + (isCompactionEnabled ? 0 : logBytes); // a log that is never compacted counts as state
+        var stateBytes = (machine.BuiltIn?.StateBytes ?? 0) + (isCompactionEnabled ? 0 : logBytes); // a log that is never compacted counts as state
         if (stateBytes != _stateBytes)
             context.Metrics.RecordStateSize(stateBytes);
 
@@ -71,7 +70,7 @@ internal sealed partial class GroupQuota(GroupContext context, NodeBudget budget
 
         // A group that uses no quorum cannot trim its retained log to free memory, because the log is needed to merge data after a
         // partition.
-        var historyBytes = (machine?.TombstoneBytes ?? 0) + (isCompactionEnabled && !context.RequiresQuorum ? logBytes : 0);
+        var historyBytes = (machine.BuiltIn?.TombstoneBytes ?? 0) + (isCompactionEnabled && !context.RequiresQuorum ? logBytes : 0);
 
         // Estimate the snapshot size as the smaller of two upper bounds. stateBytes is too high when items are small, because it includes
         // heap overhead. diskBytes is too high when items have been overwritten, because it includes the log.

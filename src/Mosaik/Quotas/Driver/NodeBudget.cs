@@ -1,7 +1,7 @@
 using Mosaik.Groups;
 using Mosaik.Groups.Driver;
 using Mosaik.Groups.Driver.Ports;
-using Mosaik.Groups.Protocol.Sync;
+using Mosaik.Groups.Protocol.Raft;
 using Mosaik.Quotas.Protocol;
 
 namespace Mosaik.Quotas.Driver;
@@ -102,7 +102,7 @@ internal sealed class NodeBudget : INodeQuotas
 
     private long EvictableBytes => DiscardableData.Bytes + Caches.Bytes;
 
-    public IGroupQuota CreateGroupQuota(GroupContext group, ILargeState? machine) => new GroupQuota(group, this, machine);
+    public IGroupQuota CreateGroupQuota(GroupContext group, IRaftMachine machine) => new GroupQuota(group, this, machine);
 
     public void OnGroupStarted() => RequestCheck?.Invoke();
 

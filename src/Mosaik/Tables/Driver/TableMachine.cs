@@ -1,9 +1,7 @@
 using Mosaik.Collections.Driver;
 using Mosaik.Groups;
-using Mosaik.Groups.Driver;
-using Mosaik.Groups.Driver.Clocks;
+using Mosaik.Groups.Protocol;
 using Mosaik.Groups.Protocol.Histories;
-using Mosaik.Groups.Protocol.Sync;
 using Mosaik.Primitives;
 using Mosaik.Tables.Protocol;
 
@@ -16,8 +14,7 @@ namespace Mosaik.Tables.Driver;
 /// </summary>
 [WireName("mosaik::collections::Table")]
 internal sealed class TableMachine(UniqueId signature, TableDriver driver)
-    : ICustomStateMachine, IInPlaceMachine<bool>, IWallClockStateMachine, ISnapshotable, IResettable, IHousekeeping, ILargeState,
-        ISkippableCounters, IFeatureLevels<byte[]>
+    : ICustomStateMachine, ISnapshotable, IResettable, IFeatureLevels<byte[]>
 {
     public UniqueId Signature => signature; // a fingerprint of the table's definition
 
@@ -25,7 +22,7 @@ internal sealed class TableMachine(UniqueId signature, TableDriver driver)
 
     public IStateSync StateSync { get; } = TableKind.Instance.Sync with { RetainedCommands = driver.Limits.MaxRetainedCommands };
 
-    public long StateBytes => driver.ReadLocked(static core => core.HeapBytes);
+    public long? StateBytes => driver.ReadLocked(static core => core.HeapBytes);
 
     public long TombstoneBytes => driver.ReadLocked(static core => core.TombstoneHeapBytes);
 
@@ -35,10 +32,16 @@ internal sealed class TableMachine(UniqueId signature, TableDriver driver)
 
     public List<ReadOnlyMemory<byte>> CopiedValues => driver.CopiedValues; // stored values that the log can share to save memory
 
-    public ulong? Revision => driver.ReadLocked(static core => core.Revision);
-
     // After a restore from backup, skips the revisions that the discarded writes may have used.
-    public void SkipNumbers(NumberSkip skip) => driver.SkipNumbers(skip);
+    public RestoreRule RestoreRule => new(driver.SkipNumbers, () => driver.ReadLocked(static core => core.Revision));
+
+    public InPlaceApplier<bool> InPlaceApplier => field ??=
+        (ReadOnlySpan<ReadOnlyMemory<byte>> commands, Span<bool> _, in ApplyContext context) => driver.Apply(commands, context);
+
+    // The group's replicated clock is in the future. Only the timestamp of a new command can set it back, so the writer must send one.
+    public Action ClockRewindHandler => () => driver.Writer.Wake();
+
+    public bool ResumesWatchWithoutState => true;
 
     public bool TryUnload() => driver.TryUnload(); // frees memory for an incoming snapshot
 
@@ -69,8 +72,6 @@ internal sealed class TableMachine(UniqueId signature, TableDriver driver)
         return false;
     }
 
-    public void ApplyInPlace(ReadOnlySpan<ReadOnlyMemory<byte>> commands, Span<bool> replies, in ApplyContext context) => driver.Apply(commands, context);
-
     public Unit Query(Unit query) => query; // readers use the published state
 
     public int GetFeatureLevel(ReadOnlySpan<byte> command, IDatumCodec<byte[]> codec) => command switch
@@ -80,8 +81,7 @@ internal sealed class TableMachine(UniqueId signature, TableDriver driver)
         _ => 1,
     };
 
-    // The group's replicated clock is in the future. Only the timestamp of a new command can set it back, so the writer must send one.
-    public void OnClockRewindRequired() => driver.Writer.Wake();
+    public bool IsKeepAlive(ReadOnlySpan<byte> command, IDatumCodec<byte[]> codec) => IsHousekeeping(command);
 
     public bool IsWellFormed(ReadOnlySpan<byte> command) => EncodedProposal.IsValidBatch(command) || TableCommand.Decode(command) is not null;
 

@@ -1,13 +1,14 @@
 using System.Globalization;
 using System.Text;
 using Mosaik.Groups;
+using Mosaik.Groups.Protocol;
+using Mosaik.Groups.Protocol.Histories;
 using Mosaik.Groups.Protocol.Raft;
-using Mosaik.Groups.Protocol.Sync;
 
 namespace Mosaik.Simulation.Raft.Cluster;
 
 /// <summary>A state machine whose state is the list of applied commands, as strings.</summary>
-internal sealed class JournalMachine : IRaftMachine, ILargeState
+internal sealed class JournalMachine : IRaftMachine, IBuiltInMachine
 {
     private readonly List<string> _state = [];
     private readonly List<(ulong Index, Term Term)> _positions = [];
@@ -25,11 +26,15 @@ internal sealed class JournalMachine : IRaftMachine, ILargeState
     /// <summary>The log position that the core passed with each applied command.</summary>
     public IReadOnlyList<(ulong Index, Term Term)> Positions => _positions;
 
-    public ILargeState LargeState => this;
+    public IBuiltInMachine BuiltIn => this;
 
-    public long StateBytes => 0; // these worlds have no quota
+    public long? StateBytes => 0; // these worlds have no quota
+
+    public RestoreRule? RestoreRule => null;
 
     public List<ReadOnlyMemory<byte>> CopiedValues { get; } = [];
+
+    public bool IsHousekeeping(ReadOnlySpan<byte> command) => false;
 
     public bool TryUnload()
     {

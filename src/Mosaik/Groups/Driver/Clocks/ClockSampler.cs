@@ -18,8 +18,8 @@ namespace Mosaik.Groups.Driver.Clocks;
 /// Clocks are compared as offsets: the wall time minus this node's monotonic time, in milliseconds.
 /// </summary>
 /// <param name="context">The group's context.</param>
-/// <param name="wallClockMachine">The group's state machine if it stores absolute times and therefore needs rewinds; otherwise null.</param>
-internal sealed partial class ClockSampler(GroupContext context, IWallClockStateMachine? wallClockMachine)
+/// <param name="onRewindRequired">Notifies a state machine that stores absolute times and therefore needs rewinds; otherwise null.</param>
+internal sealed partial class ClockSampler(GroupContext context, Action? onRewindRequired)
 {
     private const long SkewWarningThresholdMs = 5000;
 
@@ -35,7 +35,7 @@ internal sealed partial class ClockSampler(GroupContext context, IWallClockState
     private object? _lastVoters; // only compared by reference, to detect a new voter set
     private bool _isSkewReported, _isTimeAheadReported;
 
-    public GroupTime Time { get; } = new(context.NodeContext, wallClockMachine is not null);
+    public GroupTime Time { get; } = new(context.NodeContext, onRewindRequired is not null);
 
     /// <summary>The next multiple of the idle interval, so that all idle groups of a node share one timer wake-up.</summary>
     public TimeSpan NextDeadline => TimeMath.RoundDown(_checkedAt + MinCheckInterval + IdleInterval, IdleInterval);
@@ -100,7 +100,7 @@ internal sealed partial class ClockSampler(GroupContext context, IWallClockState
 
         // Older releases cannot rewind, so the group must first have activated the feature level (state machine version) that adds rewinds.
         if (status.ActiveLevel >= AgreedClock.RewindLevel)
-            wallClockMachine?.OnClockRewindRequired();
+            onRewindRequired?.Invoke();
         else
             RequestRewindSupport(core, effects);
     }

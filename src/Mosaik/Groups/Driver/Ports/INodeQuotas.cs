@@ -1,12 +1,12 @@
-using Mosaik.Groups.Protocol.Sync;
+using Mosaik.Groups.Protocol.Raft;
 
 namespace Mosaik.Groups.Driver.Ports;
 
 /// <summary>What consensus needs from a node's memory and disk quotas. The <c>Quotas</c> module implements it. Thread-safe.</summary>
 internal interface INodeQuotas
 {
-    /// <summary>Starts to account for a group. <paramref name="machine"/> is null if the state machine does not report its size.</summary>
-    IGroupQuota CreateGroupQuota(GroupContext group, ILargeState? machine);
+    /// <summary>Starts to account for a group. Only a built-in <paramref name="machine"/> may report its size.</summary>
+    IGroupQuota CreateGroupQuota(GroupContext group, IRaftMachine machine);
 
     /// <summary>Measures the usage again soon, because a group has started and may load a large state.</summary>
     void OnGroupStarted();

@@ -200,7 +200,7 @@ internal sealed class HistoryGate(RaftCore core, GroupMember self, ILogStore log
     /// </summary>
     public void SkipDiscardedNumbers(TimeSpan now, RaftEffects effects)
     {
-        if (_history is not { } history || !core.EndsWithRecovery(history.RecoveryTerm) || machine.SkippableCounters is not { } counters)
+        if (_history is not { } history || !core.EndsWithRecovery(history.RecoveryTerm) || machine.BuiltIn?.RestoreRule is not { } counters)
             return;
         var skip = new NumberSkip(log.Last, history.StartedAt);
         _hasApplicationWrites = _hasApplicationWrites || _writeDetector.ScanForWrite(core.Committed.Index, leaderReportsWrites: false);
@@ -208,9 +208,9 @@ internal sealed class HistoryGate(RaftCore core, GroupMember self, ILogStore log
         core.SkipLogTo(skip.Target, now, effects);
 
         // Record the skipped revisions in the history. If the state machine has no revision counter, log indexes serve as its revisions.
-        var revisionBeforeSkip = counters.Revision ?? skip.RecoveryEntry.Index.Previous.Value;
+        var revisionBeforeSkip = counters.GetRevision?.Invoke() ?? skip.RecoveryEntry.Index.Previous.Value;
         counters.SkipNumbers(skip);
-        _history = history.WithSkippedRange(revisionBeforeSkip, counters.Revision ?? skip.Target.Index.Value);
+        _history = history.WithSkippedRange(revisionBeforeSkip, counters.GetRevision?.Invoke() ?? skip.Target.Index.Value);
     }
 
     /// <summary>

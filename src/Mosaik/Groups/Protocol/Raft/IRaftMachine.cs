@@ -1,6 +1,3 @@
-using Mosaik.Groups.Protocol.Histories;
-using Mosaik.Groups.Protocol.Sync;
-
 namespace Mosaik.Groups.Protocol.Raft;
 
 /// <summary>
@@ -9,14 +6,8 @@ namespace Mosaik.Groups.Protocol.Raft;
 /// </summary>
 internal interface IRaftMachine
 {
-    /// <summary>The state machine's hooks for reducing the memory use of a large state, or null if it has none.</summary>
-    ILargeState? LargeState => null;
-
-    /// <summary>
-    /// The state machine's counters (such as revisions), or null if it exposes none. A restore loses the newest entries, so the counters
-    /// must then skip the values that those entries may have used.
-    /// </summary>
-    ISkippableCounters? SkippableCounters => null;
+    /// <summary>The contract of a built-in data type, or null for an application's state machine.</summary>
+    IBuiltInMachine? BuiltIn => null;
 
     bool CanReset => false;
 

@@ -31,7 +31,7 @@ internal sealed partial class RaftLog
             return;
         if (_settings.Heap.IsTooFullForSnapshot is not { } isTooFull || !isTooFull(bytes))
             return;
-        IsUnloaded = _machine.LargeState?.TryUnload() == true; // LargeState is an optional interface for saving memory
+        IsUnloaded = _machine.BuiltIn?.TryUnload() == true;
         if (IsUnloaded)
             _step.RaiseEvent(new RaftEvent.Unloaded());
     }
@@ -99,7 +99,7 @@ internal sealed partial class RaftLog
                 var context = new RaftApplyContext(Committed, logEnd ?? Last, term, awaitedRange, ActiveLevel);
                 _machine.ApplyBatch(CollectionsMarshal.AsSpan(_applyBatch), context);
                 _applyBatch.Clear();
-                if (_machine.LargeState?.CopiedValues is { Count: > 0 } values)
+                if (_machine.BuiltIn?.CopiedValues is { Count: > 0 } values)
                 {
                     // Save memory: make the log entries reference the values that the state machine has copied from them.
                     (_store as InMemoryLogStore)?.ShareValues(LogRange.FromBounds(first, next - 1), CollectionsMarshal.AsSpan(values));
