@@ -112,22 +112,28 @@ public sealed class WorkQueueBuilder<T>
     /// <summary>Enqueues a job on a cron schedule, once per occurrence across all replicas.</summary>
     /// <remarks>The runs of a recurring job never overlap. If occurrences are missed during an outage, one job is enqueued afterwards.</remarks>
     /// <param name="name">The name of the recurring job, with up to 64 characters. It is also the ordering key of its jobs.</param>
-    /// <param name="cron">A cron expression with five fields, such as <c>0 3 * * *</c>, or with six fields if it starts with seconds.</param>
+    /// <param name="cron">
+    /// A cron expression with five fields, such as <c>0 3 * * *</c>, or with six fields if it starts with seconds.
+    /// A schedule with <c>@manual</c> runs only when it is triggered.
+    /// </param>
     /// <param name="createValue">Creates the payload from the scheduled time. Several replicas may call it for the same occurrence.</param>
     /// <param name="timeZone">The time zone of the expression, or null for UTC.</param>
     /// <returns>This builder.</returns>
-    /// <exception cref="ArgumentException">The expression is invalid or never occurs, or the name is already used.</exception>
+    /// <exception cref="ArgumentException">The expression is invalid, is ambiguous or never occurs, or the name is already used.</exception>
     public WorkQueueBuilder<T> AddRecurringJob(string name, string cron, Func<DateTimeOffset, T> createValue, TimeZoneInfo? timeZone = null) =>
         AddRecurringJob(name, cron, createValue, timeZone, new ScheduleOptions());
 
     /// <summary>Enqueues a job on a cron schedule, with policies for missed and overlapping runs.</summary>
     /// <param name="name">The name of the recurring job, with up to 64 characters.</param>
-    /// <param name="cron">A cron expression with five fields, or with six fields if it starts with seconds.</param>
+    /// <param name="cron">
+    /// A cron expression with five fields, or with six fields if it starts with seconds.
+    /// A schedule with <c>@manual</c> runs only when it is triggered.
+    /// </param>
     /// <param name="createValue">Creates the payload from the scheduled time. Several replicas may call it for the same occurrence.</param>
     /// <param name="timeZone">The time zone of the expression, or null for UTC.</param>
     /// <param name="options">The policies and headers.</param>
     /// <returns>This builder.</returns>
-    /// <exception cref="ArgumentException">The expression is invalid or never occurs, or the name is already used.</exception>
+    /// <exception cref="ArgumentException">The expression is invalid, is ambiguous or never occurs, or the name is already used.</exception>
     public WorkQueueBuilder<T> AddRecurringJob(string name, string cron, Func<DateTimeOffset, T> createValue, TimeZoneInfo? timeZone, ScheduleOptions options)
     {
         ArgumentNullException.ThrowIfNull(createValue);

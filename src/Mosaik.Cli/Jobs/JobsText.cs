@@ -4,6 +4,7 @@ using System.Text.Json.Nodes;
 using Mosaik.Cli.Watching;
 using Mosaik.Codecs.Json;
 using Mosaik.Jobs;
+using Mosaik.Jobs.Protocol.Schedules;
 using Mosaik.Monitoring.Protocol.Presentation;
 using Mosaik.Monitoring.Protocol.Watching;
 using Mosaik.Quic;
@@ -85,7 +86,7 @@ internal static class JobsText
         var table = CreateTable("NAME", "CRON", "ZONE", "KIND", "LAST RUN", "NEXT RUN");
         foreach (var item in schedules)
         {
-            var nextRun = item.IsPaused ? "paused" : OverviewJson.FormatTime(item.NextRun) ?? "unknown";
+            var nextRun = item.IsPaused ? "paused" : OverviewJson.FormatTime(item.NextRun) ?? (CronSchedule.IsManual(item.Cron) ? "when triggered" : "unknown");
             var kind = item.IsDeclared ? "declared" : "stored"; // a declared schedule is defined in application code
             string[] cells = [item.Name, item.Cron, item.TimeZone, kind, OverviewJson.FormatTime(item.LastRun) ?? "-", nextRun];
             table.Add([.. cells.Select(static cell => UntrustedText.SanitizeLine(cell))]);

@@ -9,13 +9,16 @@ public sealed partial class WorkQueue<T>
     /// <summary>Creates or replaces a stored schedule, which enqueues one job per occurrence across all replicas until it is removed.</summary>
     /// <remarks>Setting the same expression again loses no occurrence. A paused schedule stays paused.</remarks>
     /// <param name="name">The name of the schedule, with up to 64 characters.</param>
-    /// <param name="cron">A cron expression with five fields, such as <c>0 3 * * *</c>, or with six fields if it starts with seconds.</param>
+    /// <param name="cron">
+    /// A cron expression with five fields, such as <c>0 3 * * *</c>, or with six fields if it starts with seconds.
+    /// A schedule with <c>@manual</c> runs only when it is triggered.
+    /// </param>
     /// <param name="value">The payload of every job.</param>
     /// <param name="timeZone">The system time zone of the expression, or null for UTC.</param>
     /// <param name="options">The policies and headers, or null for the defaults.</param>
     /// <param name="cancellationToken">Cancels the wait. The call may still take effect.</param>
     /// <returns>A task that completes when a quorum has stored the schedule.</returns>
-    /// <exception cref="ArgumentException">The expression is invalid or never occurs, or the time zone is a custom zone.</exception>
+    /// <exception cref="ArgumentException">The expression is invalid, is ambiguous or never occurs, or the time zone is a custom zone.</exception>
     /// <exception cref="InvalidOperationException">This application declares the name with <c>AddRecurringJob</c>.</exception>
     /// <exception cref="WorkQueueFullException">The queue has no space for the schedule.</exception>
     /// <exception cref="GroupOfflineException">The queue has no quorum, or a member runs an older version of Mosaik.</exception>

@@ -88,6 +88,27 @@ public sealed partial class WorkQueueTests
     });
 
     [Fact]
+    public void A_manual_schedule_runs_only_when_it_is_triggered() => _world.Run(async () =>
+    {
+        var queues = await OpenAsync(3);
+        var seen = Collect(queues[1]);
+        queues[0].DeclareSchedules("shop", (ScheduleDeclaration.Create("declared", "@manual"), static _ => "declared"));
+        await PassAsync(5);
+        await queues[0].SetScheduleAsync("stored", "@manual", "stored");
+        Assert.True(await queues[2].PauseScheduleAsync("stored"));
+        Assert.True(await queues[2].ResumeScheduleAsync("stored"));
+        await PassAsync(120);
+        Assert.Empty(seen);
+        Assert.Equal([null, null], queues[2].GetSchedules().Select(static schedule => schedule.NextRun));
+
+        Assert.True(await queues[2].TriggerScheduleAsync("declared"));
+        Assert.True(await queues[2].TriggerScheduleAsync("stored"));
+        await PassAsync(120);
+
+        Assert.Equal(["declared", "stored"], seen.Select(static job => job.Value).Order(StringComparer.Ordinal));
+    });
+
+    [Fact]
     public void Canceling_interrupts_the_handler_and_releases_the_key() => _world.Run(async () =>
     {
         var queues = await OpenAsync(3, new() { DeduplicationWindow = TimeSpan.Zero });

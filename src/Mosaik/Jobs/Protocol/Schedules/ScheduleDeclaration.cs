@@ -20,8 +20,7 @@ internal sealed record ScheduleDeclaration(string Name, ScheduleRule Rule, CronS
         return rule.IsValid()
             ? new(name, rule, parsedCron, new() { Key = orderingKey, Headers = options.Headers })
             : throw new ArgumentException(
-                $"The expression and the time zone id must have at most {JobLimits.MaxTextLength} characters, "
-                + "and the policies must be defined values.",
+                $"The time zone id must have at most {JobLimits.MaxTextLength} characters, and the policies must be defined values.",
                 nameof(cron));
     }
 
