@@ -92,7 +92,7 @@ internal sealed class GroupBackup : IGroupBackup
     {
         { RequiresQuorum: false } => "it has no quorum (Safety.Available)",
         { Options.ListsRunningProcesses: true } => "it only lists running processes, and needs no backup",
-        { Options.IsStored: false, NodeContext.DataDirectory: not null } => "its option IsStored is false",
+        { Options.IsStored: false, NodeContext.Storage: not null } => "its option IsStored is false",
         _ => null,
     };
 

@@ -90,7 +90,7 @@ internal readonly record struct RaftStatus
     /// </summary>
     public string? BootstrapBlocker { get; init; }
 
-    /// <inheritdoc cref="BootstrapDecision.AwaitsBackup"/>
+    /// <inheritdoc cref="Bootstrap.BootstrapDecision.AwaitsBackup"/>
     public bool AwaitsBackup { get; init; }
 
     /// <summary>On a leader, the number of members from which quorums are formed. Otherwise 0.</summary>
