@@ -58,7 +58,7 @@ internal static class ClusterPreset
             yield break;
         yield return new Finding(
             "cluster-id-missing", FindingLevel.Notice, "Mosaik:ClusterId is not set.", "The cluster has been bootstrapped, but the settings do not say so.",
-            context.DataDirectory is null
+            context.Storage is null
                 ? "If new replicas cannot reach the running ones, or all replicas restart at once, the replicas create a new, empty cluster."
                 : "If the volumes of all replicas are missing at a start, the replicas create a new, empty cluster.",
             "Set Mosaik:ClusterId on all replicas to the cluster id that 'mosaik status' shows.");
