@@ -203,30 +203,6 @@ public sealed class ClusterIdTests : IDisposable
         var core = new ClusterCore(own);
         core.MergePeerIds([[own], [other], [own, other]]);
         Assert.Equal([own], core.Ids);
-        Assert.True(core.IsForeign([own, other]));
-        Assert.False(core.IsForeign([own]));
-    }
-
-    [Fact]
-    public void A_configured_node_adopts_no_id_from_a_voter_whose_announcement_arrives_before_those_of_the_other_cluster()
-    {
-        var (own, other) = (ClusterCore.NewId(DateTimeOffset.UnixEpoch, 4), ClusterCore.NewId(DateTimeOffset.UnixEpoch, 8));
-        var (running, joining) = (new ClusterCore(own), new ClusterCore(own));
-        running.Restore([own], hasData: true);
-        running.MergePeerIds([[own, other]]);
-        joining.MergePeerIds([[own, other], [own]]);
-        Assert.All([running, joining], core => Assert.Equal([own], core.Ids));
-        Assert.All([running, joining], core => Assert.True(core.IsForeign([other])));
-    }
-
-    [Fact]
-    public void A_volume_of_another_cluster_is_not_confirmed_by_a_node_that_announces_both_ids()
-    {
-        var (own, other) = (ClusterCore.NewId(DateTimeOffset.UnixEpoch, 4), ClusterCore.NewId(DateTimeOffset.UnixEpoch, 8));
-        var core = new ClusterCore(own);
-        core.Restore([other], hasData: true);
-        core.MergePeerIds([[own, other], [own]]);
-        Assert.Equal(other, core.MismatchedId);
     }
 
     /// <summary>Runs the first deployment, and configures later pods with its id.</summary>

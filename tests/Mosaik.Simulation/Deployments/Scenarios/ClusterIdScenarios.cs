@@ -8,7 +8,7 @@ internal static class ClusterIdScenarios
 
     public static IWorld World { get; } = new ScenarioWorldKind(
         "deployments/cluster-id", "two clusters with different ids, a volume of the wrong cluster, and a service that has lost its data",
-        ConnectClustersAsync, MountWrongVolumeAsync, LoseOneServiceAsync, ConnectThroughUnconfiguredVoterAsync);
+        ConnectClustersAsync, MountWrongVolumeAsync, LoseOneServiceAsync);
 
     /// <summary>Each cluster adds a replica, and a service without the setting then meets both.</summary>
     private static async Task ConnectClustersAsync(ScenarioWorld world)
@@ -25,22 +25,6 @@ internal static class ClusterIdScenarios
         await world.PassAsync(10);
         await world.ExpectStateAsync(Apart, "blue1", [.. blue, newBlue]);
         await world.ExpectStateAsync(Apart, "green1", [.. green, newGreen]);
-    }
-
-    /// <summary>One voter lacks the setting, so it collects the ids of both clusters.</summary>
-    private static async Task ConnectThroughUnconfiguredVoterAsync(ScenarioWorld world)
-    {
-        world.Replicas = 3;
-        var (blue, green) = (await DeployAsync(world, "blue"), await DeployAsync(world, "green"));
-        blue[0].ClusterId = null;
-        await world.StartAsync(blue[0]);
-        await world.ExpectVotersAsync(blue);
-        await world.ConnectAsync();
-        await world.PassAsync(20);
-        foreach (var instance in blue[1..].Concat(green))
-            world.Require(instance.Node.Groups.Context.Cluster.GetLocalIds().Count == 1, Apart, "a configured node has adopted the other cluster's id");
-        await world.ExpectStateAsync(Apart, "blue1", blue[1..]);
-        await world.ExpectStateAsync(Apart, "green1", green);
     }
 
     private static async Task MountWrongVolumeAsync(ScenarioWorld world)

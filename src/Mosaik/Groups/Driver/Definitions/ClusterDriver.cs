@@ -54,24 +54,21 @@ internal sealed class ClusterDriver(GroupsContext context) : IReadinessComponent
     }
 
     /// <summary>
-    /// Returns whether groups may connect to a peer. Returns false if the peer may belong to a different cluster than the configured cluster.
+    /// Returns whether groups may connect to a peer. Returns false if the peer belongs to a different cluster than the configured cluster.
     /// </summary>
     public bool IsPeerAllowed(SignedPeerEntry? peer)
     {
         if (context.ClusterId is null || peer?.Entry.TicketsOf(Descriptions.GroupDefinitionsClass).FirstOrDefault() is not { } announcement)
             return true;
         var ids = DefinitionCodec.DecodeClusterIds(announcement.Data.Span, includesUnconfirmed: true);
-        Refresh(); // the answer depends on the ids of the other peers
-        Guid foreignId;
         lock (_lock)
         {
             if (!_core.IsForeign(ids))
                 return true;
-            foreignId = ids.Except(_core.Ids).FirstOrDefault(ids[0]);
         }
 
         if (context.LogLimiter.ShouldLog(nameof(DefinitionsLog.PeerInOtherCluster), out _))
-            DefinitionsLog.PeerInOtherCluster(context.Logger, peer.Id, foreignId);
+            DefinitionsLog.PeerInOtherCluster(context.Logger, peer.Id, ids[0]);
         return false;
     }
 

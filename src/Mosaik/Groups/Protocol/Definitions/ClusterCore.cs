@@ -10,8 +10,6 @@ namespace Mosaik.Groups.Protocol.Definitions;
 /// <remarks>
 /// A cluster can have several ids, because the leaders of different groups may create ids concurrently. Nodes keep all of these ids, so
 /// that any id that an operator has copied into the configuration stays valid. The oldest id is the one displayed.
-/// A node without the setting also collects the ids of any other cluster that it meets, and its announcement does not show that. A node with
-/// the setting therefore adopts ids only once, when it finds its cluster.
 /// </remarks>
 internal sealed class ClusterCore(Guid? configuredId)
 {
@@ -19,7 +17,6 @@ internal sealed class ClusterCore(Guid? configuredId)
     public const int MaxIds = 8;
 
     private Guid? _oldestAnnouncedId; // the oldest id that any peer announces, even a foreign peer
-    private HashSet<Guid> _foreignIds = []; // the ids of the peers that share no id with this node
 
     /// <summary>The ids of this node's cluster, the oldest first. The list is replaced when it changes.</summary>
     public IReadOnlyList<Guid> Ids { get; private set; } = [];
@@ -51,10 +48,11 @@ internal sealed class ClusterCore(Guid? configuredId)
     }
 
     /// <summary>
-    /// Whether a peer may hold the data of another cluster: it shares no id with this node, or it has an id of a peer that shares none. A node
-    /// without ids compares the configured id instead. Always false if <c>ClusterId</c> is not set, so such clusters merge when they connect.
+    /// Whether a peer announces ids, but shares none with this node. A node without ids compares the configured id instead. Always false if
+    /// <c>ClusterId</c> is not set, so such clusters merge when they connect.
     /// </summary>
-    public bool IsForeign(IReadOnlyList<Guid> ids) => SharesNoId(ids) || _foreignIds.Overlaps(ids);
+    public bool IsForeign(IReadOnlyList<Guid> ids) =>
+        configuredId is { } expectedId && ids.Count > 0 && !ids.Intersect(Ids.DefaultIfEmpty(expectedId)).Any();
 
     /// <summary>Adds the ids that were read from the data directory or from a restored backup.</summary>
     public void Restore(IEnumerable<Guid> ids, bool hasData)
@@ -68,16 +66,16 @@ internal sealed class ClusterCore(Guid? configuredId)
     {
         _oldestAnnouncedId = idsPerPeer.SelectMany(static ids => ids).Min(static id => (Guid?)id);
 
-        if (configuredId is not { } expectedId)
-        {
-            if (HasData || Ids.Count > 0)
-                Add(idsPerPeer.SelectMany(static ids => ids));
-            return;
-        }
+        // Adopt the configured id when a peer announces it. The exception is a node whose disk comes from another cluster: it shares no
+        // id with that peer (IsForeign), and must not bring its data into the configured cluster.
+        if (configuredId is { } expectedId && idsPerPeer.Any(ids => ids.Contains(expectedId) && !IsForeign(ids)))
+            Add([expectedId]);
 
-        if (!IsConfirmed)
-            JoinCluster([.. idsPerPeer.Where(ids => ids.Contains(expectedId))]);
-        _foreignIds = [.. idsPerPeer.Where(SharesNoId).SelectMany(static ids => ids)];
+        // A node that already belongs to the cluster also adopts its peers' other ids, except from a peer that announces any foreign id.
+        // Such a peer may have no ClusterId setting and announce the ids of two clusters, which would otherwise merge through it.
+        HashSet<Guid> foreignIds = [.. idsPerPeer.Where(IsForeign).SelectMany(static ids => ids)];
+        if (IsConfirmed && (HasData || Ids.Count > 0))
+            Add(idsPerPeer.Where(ids => !foreignIds.Overlaps(ids)).SelectMany(static ids => ids));
     }
 
     /// <summary>
@@ -95,19 +93,6 @@ internal sealed class ClusterCore(Guid? configuredId)
         var firstId = configuredId ?? createId?.Invoke();
         if (firstId is { } id)
             Add([id]);
-    }
-
-    private bool SharesNoId(IReadOnlyList<Guid> ids) =>
-        configuredId is { } expectedId && ids.Count > 0 && !ids.Intersect(Ids.DefaultIfEmpty(expectedId)).Any();
-
-    // Adopts the ids that all peers with the configured id announce. An id that only some of them have may be another cluster's.
-    private void JoinCluster(List<IReadOnlyList<Guid>> idsPerMember)
-    {
-        Guid[] commonIds = [.. idsPerMember.Take(1).SelectMany(static ids => ids).Where(id => idsPerMember.TrueForAll(ids => ids.Contains(id)))];
-
-        // A node whose disk comes from another cluster must not bring its data into the configured cluster.
-        if (!SharesNoId(commonIds))
-            Add(commonIds);
     }
 
     private void Add(IEnumerable<Guid> ids)
