@@ -29,7 +29,7 @@ internal static class Modules
         ["Groups"] = Node,
         ["Storage"] = $"{Node} FileSystem Groups",
         ["Backups"] = $"{Node} FileSystem Groups Storage",
-        ["Quotas"] = $"{Node} Groups Storage",
+        ["Quotas"] = $"{Node} FileSystem Groups Storage",
         ["Codecs"] = "Waiting Postcard Primitives Groups",
         ["Services"] = $"{Node} Groups Codecs",
         ["Collections"] = $"{Node} {Replication}",

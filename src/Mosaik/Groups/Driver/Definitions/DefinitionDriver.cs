@@ -1,6 +1,5 @@
 using Mosaik.Groups.Protocol.Definitions;
 using Mosaik.Groups.Protocol.Raft;
-using Mosaik.Primitives;
 
 namespace Mosaik.Groups.Driver.Definitions;
 

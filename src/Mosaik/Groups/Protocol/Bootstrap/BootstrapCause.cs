@@ -34,7 +34,7 @@ internal enum BootstrapCause
     /// <summary>A peer is reading its data directory, or is bootstrapping a variant with fewer voters.</summary>
     PeerIsBusy,
 
-    /// <summary>So many voters are known that all of them must agree, and some are not connected.</summary>
+    /// <summary>Enough voters for two bootstraps are known, so all of them must agree, but some are not connected.</summary>
     VotersUnreachable,
 
     AwaitsAnchorQuorum,
