@@ -40,20 +40,15 @@ public static class MosaikOutboxExtensions
     }
 
     /// <summary>
-    /// Adds a job to the context's transaction or, outside a transaction, to the next <c>SaveChanges</c> call. The job is enqueued exactly
-    /// once if that transaction commits, and never otherwise. While the queue is unavailable or full, the database keeps the job.
+    /// Adds a job to the changes that the next <c>SaveChanges</c> call saves. The job is enqueued exactly once if the transaction commits,
+    /// and never otherwise. While the queue is unavailable or full, the database keeps the job.
     /// </summary>
     /// <typeparam name="T">The type of the job's payload.</typeparam>
     /// <param name="context">The context.</param>
     /// <param name="queue">The work queue.</param>
-    /// <param name="value">
-    /// The payload, which is serialized immediately. To include a key that the database generates, begin a transaction, call
-    /// <c>SaveChanges</c>, enqueue the job, and commit.
-    /// </param>
+    /// <param name="value">The payload, which is serialized immediately.</param>
     /// <param name="options">The options of the job, or null for none. A delay starts at this call.</param>
-    /// <exception cref="InvalidOperationException">
-    /// The queue's node does not forward the jobs of this context's database, or the context still has the jobs of a failed attempt.
-    /// </exception>
+    /// <exception cref="InvalidOperationException">The queue's node does not forward the jobs of this context's database.</exception>
     public static void Enqueue<T>(this DbContext context, WorkQueue<T> queue, T value, JobOptions? options = null)
     {
         ArgumentNullException.ThrowIfNull(context);

@@ -27,11 +27,10 @@ internal sealed class OutboxService<TContext> : EagerBackgroundService, IHostedL
             var store = new SqlOutboxStore(provider, typeof(TContext), services.Groups.Context);
             return (store, new OutboxForwarder(store, services, provider.Logger));
         });
-        (_provider, _writer) = (provider, new OutboxWriter(_outbox, provider));
+        (_provider, _writer) = (provider, new OutboxWriter(_outbox));
     }
 
-    public void Configure(IServiceProvider serviceProvider, DbContextOptionsBuilder optionsBuilder) =>
-        ContextLifetime.Register(optionsBuilder.AddInterceptors(_writer));
+    public void Configure(IServiceProvider serviceProvider, DbContextOptionsBuilder optionsBuilder) => optionsBuilder.AddInterceptors(_writer);
 
     public Task StartingAsync(CancellationToken cancellationToken) => Task.CompletedTask;
 

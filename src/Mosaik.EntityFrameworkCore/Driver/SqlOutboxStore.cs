@@ -32,12 +32,6 @@ internal sealed class SqlOutboxStore(IServiceProvider provider, Type contextType
 
     private string? _location; // identifies the database and table that this store reads
 
-    /// <summary>Holds the committed jobs if the forwarder cannot use the database, which is then an in-memory database of a test.</summary>
-    public MemoryOutbox Memory { get; } = new(groupsContext);
-
-    /// <summary>Whether the forwarder reads <see cref="Memory"/>. Valid after <see cref="ValidateAsync"/> or <see cref="UsesSameDatabase"/>.</summary>
-    public bool IsInMemory { get; private set; }
-
     public GroupsContext GroupsContext => groupsContext;
 
     public string Name => contextType.Name;
@@ -75,47 +69,20 @@ internal sealed class SqlOutboxStore(IServiceProvider provider, Type contextType
         if (location == _location)
             return true;
         using var scope = provider.CreateScope();
-        return location == Inspect(ResolveContext(scope)); // the cached location may be missing or outdated
+        var currentLocation = GetLocation(ResolveContext(scope)); // the cached location may be missing or outdated
+        _location = currentLocation;
+        return location == currentLocation;
     }
 
     /// <summary>Throws if the context cannot be resolved, or if its model has no outbox.</summary>
-    public async Task ValidateAsync() => await RunInScopeAsync(db => Task.FromResult(Inspect(db))).ConfigureAwait(false);
+    public async Task ValidateAsync() => _location = await RunInScopeAsync(static db => Task.FromResult(GetLocation(db))).ConfigureAwait(false);
 
-    public ValueTask<Dictionary<string, long>> GetOldestRowTimesAsync(CancellationToken cancellationToken) => IsInMemory
-        ? new(Memory.GetOldestRowTimes())
-        : RunInScopeAsync(db => db.Database.CreateExecutionStrategy().ExecuteAsync(token => PollAsync(db, token), cancellationToken));
+    public ValueTask<Dictionary<string, long>> GetOldestRowTimesAsync(CancellationToken cancellationToken) => RunInScopeAsync(db => GetRows(db)
+        .GroupBy(row => (string)row[Queue]).Select(rows => new { rows.Key, Oldest = rows.Min(row => (long)row[CreatedAt]) })
+        .ToDictionaryAsync(static queue => queue.Key, static queue => queue.Oldest, StringComparer.Ordinal, cancellationToken));
 
     /// <summary>Reads the oldest jobs with the address <paramref name="queue"/>. Returns null if there are none or the cursor has moved.</summary>
-    public ValueTask<OutboxPage?> ReadAsync(string queue, int maxRows, CancellationToken cancellationToken) =>
-        IsInMemory ? new(Memory.Read(queue, maxRows)) : ReadTableAsync(queue, maxRows, cancellationToken);
-
-    /// <summary>Moves the cursor and deletes a forwarded batch, unless another forwarder has moved the cursor first.</summary>
-    /// <returns>Normally false. True warns that the outbox or the queue was restored, recreated or copied.</returns>
-    public ValueTask<bool> AcknowledgeAsync(OutboxAck ack, CancellationToken cancellationToken) => IsInMemory
-        ? new(Memory.Acknowledge(ack))
-        : RunInScopeAsync(db => db.Database.CreateExecutionStrategy().ExecuteAsync(token => AcknowledgeAsync(db, ack, token), cancellationToken));
-
-    // The command runs outside EF Core, which would log every poll of an idle replica at the level Information.
-    private static async Task<Dictionary<string, long>> PollAsync(DbContext db, CancellationToken cancellationToken)
-    {
-        await db.Database.OpenConnectionAsync(cancellationToken).ConfigureAwait(false);
-        try
-        {
-            using var command = GetRows(db).GroupBy(row => (string)row[Queue])
-                .Select(rows => new { rows.Key, Oldest = rows.Min(row => (long)row[CreatedAt]) }).CreateDbCommand();
-            using var reader = await command.ExecuteReaderAsync(cancellationToken).ConfigureAwait(false);
-            Dictionary<string, long> oldestRowTimes = new(StringComparer.Ordinal);
-            while (await reader.ReadAsync(cancellationToken).ConfigureAwait(false))
-                oldestRowTimes[reader.GetString(0)] = reader.GetInt64(1);
-            return oldestRowTimes;
-        }
-        finally
-        {
-            await db.Database.CloseConnectionAsync().ConfigureAwait(false);
-        }
-    }
-
-    private ValueTask<OutboxPage?> ReadTableAsync(string queue, int maxRows, CancellationToken cancellationToken) => RunInScopeAsync(async db =>
+    public ValueTask<OutboxPage?> ReadAsync(string queue, int maxRows, CancellationToken cancellationToken) => RunInScopeAsync(async db =>
     {
         // Read the sizes first, so that the database does not send hundreds of large jobs of which only one fits into the batch.
         var oldest = GetRows(db).Where(row => (string)row[Queue] == queue).OrderBy(row => (long)row[Position]);
@@ -134,6 +101,11 @@ internal sealed class SqlOutboxStore(IServiceProvider provider, Type contextType
             .ToArrayAsync(cancellationToken).ConfigureAwait(false);
         return rows.Length == 0 ? null : new OutboxPage(queue, cursor, rows);
     });
+
+    /// <summary>Moves the cursor and deletes a forwarded batch, unless another forwarder has moved the cursor first.</summary>
+    /// <returns>Normally false. True warns that the outbox or the queue was restored, recreated or copied.</returns>
+    public ValueTask<bool> AcknowledgeAsync(OutboxAck ack, CancellationToken cancellationToken) =>
+        RunInScopeAsync(db => db.Database.CreateExecutionStrategy().ExecuteAsync(token => AcknowledgeAsync(db, ack, token), cancellationToken));
 
     private static async Task<bool> AcknowledgeAsync(DbContext db, OutboxAck ack, CancellationToken cancellationToken)
     {
@@ -169,30 +141,9 @@ internal sealed class SqlOutboxStore(IServiceProvider provider, Type contextType
     // Only the values are compared, because a provider may replace a keyword with a synonym when it opens the connection.
     private static string GetLocation(DbContext context)
     {
-        if (!context.Database.IsRelational())
-            return GetRows(context).EntityType.Name;
         var settings = new DbConnectionStringBuilder { ConnectionString = context.Database.GetDbConnection().ConnectionString };
         var values = LocationKeywords.Where(settings.ContainsKey).Select(keyword => (string)settings[keyword]).Order(StringComparer.Ordinal);
         return string.Join(';', values.Append(GetRows(context).EntityType.GetSchemaQualifiedTableName()));
-    }
-
-    /// <summary>Records where the outbox is, and returns that location.</summary>
-    private string Inspect(DbContext db)
-    {
-        IsInMemory = !db.Database.IsRelational() || SharesInMemoryConnection(db);
-        if (!db.Database.IsRelational() && db.Database.ProviderName != "Microsoft.EntityFrameworkCore.InMemory")
-            throw new InvalidOperationException($"The outbox of {Name} must use a relational database, but its provider is {db.Database.ProviderName}.");
-        return _location = GetLocation(db);
-    }
-
-    // Tests keep an in-memory SQLite database alive by giving one connection to all contexts. A connection is not thread-safe.
-    private bool SharesInMemoryConnection(DbContext db)
-    {
-        var connection = db.Database.GetDbConnection();
-        if (db.Database.ProviderName != "Microsoft.EntityFrameworkCore.Sqlite" || connection.DataSource is not (null or "" or ":memory:"))
-            return false;
-        using var scope = provider.CreateScope();
-        return ResolveContext(scope).Database.GetDbConnection() == connection;
     }
 
     private string FormatAddress(JobDriver queue, Guid? cluster)
@@ -205,13 +156,13 @@ internal sealed class SqlOutboxStore(IServiceProvider provider, Type contextType
     private async Task<OutboxCursor> AddCursorAsync(DbContext db, string address, CancellationToken cancellationToken)
     {
         var cursor = new OutboxCursor(OutboxForwarder.CreateRandomId(groupsContext), 0);
-        Dictionary<string, object> row = new(StringComparer.Ordinal) { [Queue] = address, [Source] = ToGuid(cursor.OutboxId), [Token] = 0L };
+        GetCursors(db).Add(new(StringComparer.Ordinal) { [Queue] = address, [Source] = ToGuid(cursor.OutboxId), [Token] = 0L });
         try
         {
-            await RowInserter.InsertAsync(db, GetCursors(db), [row], cancellationToken).ConfigureAwait(false);
+            await db.SaveChangesAsync(cancellationToken).ConfigureAwait(false);
             return cursor;
         }
-        catch (DbException)
+        catch (DbUpdateException)
         {
             // Another forwarder may have added the cursor first.
             if (await FindCursorAsync(db, address, cancellationToken).ConfigureAwait(false) is { } existingCursor)
