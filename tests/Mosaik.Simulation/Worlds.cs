@@ -38,7 +38,7 @@ internal static class Worlds
         new DisastersWorldKind(), new DeploymentsWorldKind(stopsOnlyHolder: true), new HealthWorldKind(),
         FaultyStoreScenario.World, RestoreScenarios.World, RollbackScenarios.World, BackupIncidentScenarios.World,
         LevelScenarios.World, HistoryScenarios.World, ClusterIdScenarios.World, EvidenceScenarios.World, SelectionWorldKind.Choices, SelectionWorldKind.SilentVoter,
-        SelectionWorldKind.CutOffVoter];
+        SelectionWorldKind.CutOffVoter, SelectionWorldKind.PartlyConnectedVoter];
 
     private static readonly IWorld[] Variants =
     [

@@ -84,6 +84,34 @@ internal sealed class SelectionWorld(ulong seed)
         CheckQuorum();
     }
 
+    /// <summary>
+    /// Two of five voters without disks have crashed, and a follower begins to stop long after it has lost its bond to the other follower.
+    /// It sees no quorum and expects no voter to return, but the leader still has a quorum, which depends on its vote.
+    /// </summary>
+    public void StopWhilePartlyConnected()
+    {
+        _voters = 5;
+        var nodes = Elect(Start(5, disks: 0));
+        var (leaving, unreachable) = (nodes[1], nodes[2]);
+        Array.ForEach(nodes[3..], node => Cluster.Crash(node.Name));
+        Cluster.Unbond(leaving.Name, unreachable.Name);
+
+        // A lost voter is expected to reconnect for 30 s, during which the follower would stay for that reason alone.
+        var stopAt = leaving.Now + TimeSpan.FromSeconds(31 + _random.NextBelow(10));
+        while (leaving.Now < stopAt)
+        {
+            Array.ForEach(nodes[..3], node => Cluster.Heartbeat(node.Name));
+            Cluster.DeliverAll();
+        }
+
+        Announce(leaving);
+        if (leaving.Core.Departure == DeparturePhase.Final)
+            Cluster.Crash(leaving.Name, departs: true);
+        else
+            Stop([leaving]);
+        CheckQuorum();
+    }
+
     private static bool HasDisk(ClusterNode node) => node.Settings.IsDurable;
 
     private static bool IsStaying(ClusterNode node) => node.Core.Departure == DeparturePhase.None;

@@ -17,6 +17,9 @@ internal sealed class SelectionWorldKind(string name, string summary, Action<Sel
     public static IWorld CutOffVoter { get; } = new SelectionWorldKind(
         "raft/cut-off-voter", "a graceful stop of a voter that is cut off, beside a crashed voter", static world => world.StopWhileCutOff());
 
+    public static IWorld PartlyConnectedVoter { get; } = new SelectionWorldKind(
+        "raft/partly-connected-voter", "a graceful stop of a voter that reaches its leader but no quorum", static world => world.StopWhilePartlyConnected());
+
     public string Name => name;
 
     public int Plan => 1;
