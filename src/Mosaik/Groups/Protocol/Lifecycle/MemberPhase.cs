@@ -1,6 +1,6 @@
 namespace Mosaik.Groups.Protocol.Lifecycle;
 
-/// <summary>The phase in the life cycle of a group's local member. If several phases apply, the last one counts.</summary>
+/// <summary>The phase in the life cycle of a group's local member. If several phases apply, the one that is declared last takes precedence.</summary>
 internal enum MemberPhase
 {
     /// <summary>The member connects to other members, and has no leader or has not caught up with it.</summary>

@@ -19,7 +19,8 @@ internal enum BootstrapPermit
     Wait,
 
     /// <summary>
-    /// The group's data exists on another node. The voter does not campaign, and does not vote for a candidate with an empty log.
+    /// This voter must not help to start the group empty. It does not campaign while its log is empty, and does not vote for a candidate with
+    /// an empty log. In Available mode, only the first restriction applies.
     /// </summary>
     Refuse,
 }
