@@ -14,11 +14,15 @@ namespace Mosaik.Backups.Driver;
 /// <param name="hasSameLog">Whether the member still has the Raft log that the snapshot was taken from. Called on the loop.</param>
 internal sealed class SnapshotUpload(GroupBackup groupBackup, SnapshotName name, SnapshotManifest manifest, Func<bool> hasSameLog)
 {
+    // An object holds whole chunks of the state machine, so this leaves room for the smaller ones that precede a large one.
+    private const int MaxStateChunkBytes = BackupStore.MaxObjectBytes / 4 * 3;
+
     private readonly ObjectBodyBuffer _uploadChunk = new();
     private ISnapshotReader? _snapshotReader = groupBackup.Components.Sync?.SnapshotStore?.Save();
     private LogIndex _nextEntryIndex = LogIndex.One;
     private bool _isFullyRead;
     private volatile bool _isAbandoned;
+    private string _failureReason = "the state machine could not save a snapshot";
 
     public SnapshotName Name => name;
 
@@ -53,7 +57,7 @@ internal sealed class SnapshotUpload(GroupBackup groupBackup, SnapshotName name,
                     await client.DeleteAsync(name.GetChunkName(--chunkCount), stopToken).ConfigureAwait(false);
                 var reason = _isAbandoned
                     ? "the group changes faster than the store accepts its snapshot"
-                    : "the state machine could not save a snapshot";
+                    : _failureReason;
                 throw new BackupException(BackupProblem.Mismatch, reason);
             }
         }
@@ -80,6 +84,12 @@ internal sealed class SnapshotUpload(GroupBackup groupBackup, SnapshotName name,
     private SnapshotReadResult AddNextStateChunk(ISnapshotReader reader)
     {
         var result = reader.ReadNext(out var stateChunk);
+        if (stateChunk.Length > MaxStateChunkBytes)
+        {
+            _failureReason = $"a chunk of the state machine's snapshot exceeds {MaxStateChunkBytes >> 20} MiB, so Save must return smaller chunks";
+            return SnapshotReadResult.Failed;
+        }
+
         if (result == SnapshotReadResult.Chunk)
             _uploadChunk.AddItem(stateChunk.Span);
         return result;

@@ -36,7 +36,7 @@ internal sealed class StateCatchUp : CatchUp
     private readonly IStateStore _store;
     private readonly TermHistory _termHistory; // the last index of each term in the local log
     private readonly SortedSet<PeerId> _failedSources = [];
-    private readonly Queue<ReadOnlyMemory<byte>> _chunks = [];
+    private readonly ChunkAssembler _chunks = new();
     private Phase _phase = Phase.BackingOff;
     private TimeSpan _deadline;
     private ulong _nextIndex;
@@ -122,6 +122,8 @@ internal sealed class StateCatchUp : CatchUp
                 SendRequest(Phase.ConfirmingSnapshot, Leader.Peer, new StateMessage.CompareRequest(offer.Cursor, offer.Lineage));
                 break;
             case StateMessage.Chunk chunk when BelongsToTransfer(sender, chunk.TransferId) && _phase == Phase.ReceivingSnapshot:
+                if (!_chunks.TryAdd(chunk))
+                    return false;
                 OnChunk(chunk);
                 break;
             case StateMessage.Unavailable refusal when BelongsToTransfer(sender, refusal.TransferId):
@@ -194,7 +196,6 @@ internal sealed class StateCatchUp : CatchUp
     {
         if (!chunk.IsEnd)
         {
-            _chunks.Enqueue(chunk.Bytes);
             SnapshotBytes += (ulong)chunk.Bytes.Length;
             Host.FreeMemoryForSnapshot(_offer!.Cursor.Index, (long)SnapshotBytes.GetValueOrDefault()); // _offer is set in this phase
             _chunksInFlight--;
@@ -205,11 +206,11 @@ internal sealed class StateCatchUp : CatchUp
 
         if (_store is not IFetchingStore fetchingStore)
         {
-            LoadSnapshot(_chunks);
+            LoadSnapshot(_chunks.Chunks);
             return;
         }
 
-        _customFetch = fetchingStore.StartFetch(_source, [.. _chunks]);
+        _customFetch = fetchingStore.StartFetch(_source, [.. _chunks.Chunks]);
         EnterPhase(Phase.AwaitingCustomFetch, PollInterval);
     }
 

@@ -31,6 +31,7 @@ internal abstract record StateMessage
         ChunkRequest = 8,
         Chunk = 9,
         Unavailable = 10,
+        ChunkPart = 11,
     }
 
     /// <summary>
@@ -38,7 +39,7 @@ internal abstract record StateMessage
     /// <see cref="RaftMessageKind"/>, so that byte 1 is the <see cref="Kind"/>.
     /// </summary>
     public static bool IsSnapshotMessage(ReadOnlySpan<byte> message) =>
-        message.Length > 1 && message[1] is >= (byte)Kind.CompareRequest and <= (byte)Kind.Unavailable;
+        message.Length > 1 && message[1] is >= (byte)Kind.CompareRequest and <= (byte)Kind.ChunkPart;
 
     /// <summary>
     /// Decodes a message, or returns null if it is malformed. The bytes of a <see cref="Chunk"/> are a slice of the input.
@@ -58,6 +59,7 @@ internal abstract record StateMessage
             Kind.ChunkRequest => new ChunkRequest(reader.ReadUInt64()),
             Kind.Chunk => new Chunk(reader.ReadUInt64(), reader.ReadBool(), reader.ReadSlice(message)),
             Kind.Unavailable => new Unavailable(reader.ReadUInt64()),
+            Kind.ChunkPart => new Chunk(reader.ReadUInt64(), IsEnd: false, reader.ReadSlice(message)) { IsPartial = true },
             _ => null,
         };
 
@@ -117,6 +119,10 @@ internal abstract record StateMessage
                 break;
             case ChunkRequest next:
                 WriteKindAndTransferId(ref writer, Kind.ChunkRequest, next.TransferId);
+                break;
+            case Chunk { IsPartial: true } part:
+                WriteKindAndTransferId(ref writer, Kind.ChunkPart, part.TransferId);
+                writer.WriteBytes(part.Bytes.Span);
                 break;
             case Chunk chunk:
                 WriteKindAndTransferId(ref writer, Kind.Chunk, chunk.TransferId);
@@ -178,7 +184,14 @@ internal abstract record StateMessage
     internal sealed record ChunkRequest(ulong TransferId) : StateMessage;
 
     /// <summary>One chunk of the snapshot, or the marker for its end.</summary>
-    internal sealed record Chunk(ulong TransferId, bool IsEnd, ReadOnlyMemory<byte> Bytes) : StateMessage;
+    internal sealed record Chunk(ulong TransferId, bool IsEnd, ReadOnlyMemory<byte> Bytes) : StateMessage
+    {
+        /// <summary>
+        /// Whether the next message continues this chunk. Such a part has its own <see cref="Kind"/>, so that a release that cannot join
+        /// parts rejects the message instead of loading a part as if it were a chunk.
+        /// </summary>
+        public bool IsPartial { get; init; }
+    }
 
     /// <summary>Refuses or aborts a transfer.</summary>
     internal sealed record Unavailable(ulong TransferId) : StateMessage;

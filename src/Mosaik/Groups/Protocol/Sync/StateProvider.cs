@@ -137,12 +137,12 @@ internal sealed class StateProvider(ISyncHost host, IStateStore store, RetainedT
         }
 
         transfer.ExpiresAt = host.Now + IdleTimeout;
-        var result = transfer.Reader.ReadNext(out var chunk);
+        var result = transfer.ReadNext(out var chunk);
         if (result != SnapshotReadResult.Chunk)
             EndTransfer(sender.Peer);
         Send(sender, result == SnapshotReadResult.Failed
             ? new StateMessage.Unavailable(id)
-            : new StateMessage.Chunk(id, IsEnd: result == SnapshotReadResult.End, chunk));
+            : new StateMessage.Chunk(id, IsEnd: result == SnapshotReadResult.End, chunk) { IsPartial = transfer.IsInsideChunk });
     }
 
     private void EndTransfer(PeerId peer)
@@ -155,6 +155,21 @@ internal sealed class StateProvider(ISyncHost host, IStateStore store, RetainedT
 
     private sealed record Transfer(ulong Id, ISnapshotReader Reader)
     {
+        private ReadOnlyMemory<byte> _unsentBytes;
+
         public TimeSpan ExpiresAt { get; set; }
+
+        public bool IsInsideChunk => !_unsentBytes.IsEmpty;
+
+        /// <summary>Returns the next chunk, or the next part of a chunk that is too large for one message.</summary>
+        public SnapshotReadResult ReadNext(out ReadOnlyMemory<byte> part)
+        {
+            part = _unsentBytes;
+            var result = IsInsideChunk ? SnapshotReadResult.Chunk : Reader.ReadNext(out part);
+            var length = Math.Min(part.Length, ISnapshotable.MaxPieceBytes);
+            _unsentBytes = length < part.Length ? part[length..] : default;
+            part = part[..length];
+            return result;
+        }
     }
 }
