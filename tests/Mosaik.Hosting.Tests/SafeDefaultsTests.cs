@@ -3,7 +3,6 @@ using Microsoft.AspNetCore.Http;
 using Microsoft.Extensions.Configuration;
 using Microsoft.Extensions.DependencyInjection;
 using Mosaik.AspNetCore;
-using Mosaik.Codecs.Decoding;
 using Mosaik.Collections;
 using Mosaik.Discovery;
 using Mosaik.Groups;

@@ -1,4 +1,3 @@
-using Mosaik.Codecs.Decoding;
 using Mosaik.Codecs.Protocol;
 using Mosaik.Collections.Protocol;
 using Mosaik.Collections.Protocol.Migrating;

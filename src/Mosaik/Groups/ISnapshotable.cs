@@ -1,22 +1,28 @@
+using Mosaik.Groups.Driver.States;
+
 namespace Mosaik.Groups;
 
 /// <summary>
-/// A state machine that can save and load snapshots. With <see cref="SnapshotSync"/>, the group compacts its log, and
-/// new or lagging members receive a snapshot instead of replaying every command.
+/// A state machine that writes its own snapshots. With <see cref="SnapshotSync"/>, the group compacts its log, and new or lagging members
+/// receive a snapshot instead of replaying every command. <see cref="ISnapshotable{TState}"/> lets the library serialize the state instead.
 /// </summary>
 public interface ISnapshotable
 {
-    /// <summary>The maximum size of a snapshot chunk (piece) in bytes: 4 MiB.</summary>
+    /// <summary>The size of the largest snapshot chunk (piece) that is sent as one message: 4 MiB. The group splits larger chunks.</summary>
     const int MaxPieceBytes = 4 * 1024 * 1024;
 
     /// <summary>
-    /// Takes a snapshot of the current state. The group enumerates the chunks one at a time and applies commands in
-    /// between, so the chunks must not reflect later commands: return a copy, or parts of an immutable state.
+    /// Gets whether the result of <see cref="Save"/> is unaffected by later commands and later snapshots. The default is false, so the
+    /// group copies all chunks before it applies another command. If it is true, the group enumerates the chunks one at a time and applies
+    /// commands in between, which needs neither a pause nor memory for a copy. An iterator that reads the state's fields does not qualify.
     /// </summary>
-    /// <returns>
-    /// The snapshot, in chunks of at most <see cref="MaxPieceBytes"/> each. Each chunk is sent as one message, so a few
-    /// large chunks are faster than many small ones.
-    /// </returns>
+    bool HasImmutablePieces => false;
+
+    /// <summary>The serializer of a typed state, or null if the state machine writes its own snapshots.</summary>
+    internal ITypedState? TypedState => null;
+
+    /// <summary>Takes a snapshot of the current state. The method can be an iterator, and can reuse a buffer.</summary>
+    /// <returns>The snapshot, in any number of chunks. A few large chunks are faster than many small ones.</returns>
     IEnumerable<ReadOnlyMemory<byte>> Save();
 
     /// <summary>Replaces the entire state with a snapshot. An exception stops the group on this node.</summary>

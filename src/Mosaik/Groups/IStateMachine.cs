@@ -31,10 +31,10 @@ public interface IStateMachine<TCommand, TQuery, TResult>
     UniqueId Signature { get; }
 
     /// <summary>
-    /// Gets the method by which new and lagging members catch up. The default is log replay. It is read once, on
-    /// joining.
+    /// Gets the method by which new and lagging members catch up. The default is snapshots for a state machine that
+    /// implements <see cref="ISnapshotable{TState}"/>, and otherwise log replay. It is read once, on joining.
     /// </summary>
-    IStateSync StateSync => new LogReplaySync(GetType());
+    IStateSync StateSync => this is ISnapshotable { TypedState: not null } ? new SnapshotSync(GetType()) : new LogReplaySync(GetType());
 
     /// <summary>
     /// Gets how willing this node is to become leader. It is read repeatedly and may change at run time.
@@ -85,8 +85,7 @@ public interface IStateMachine<TCommand, TQuery, TResult>
     /// <summary>Answers a query from the current state. It must not change the state.</summary>
     /// <param name="query">The query.</param>
     /// <returns>
-    /// The result. With <see cref="Consistency.Weak"/>, the caller receives this same object while the group keeps
-    /// applying commands, so copy anything that <see cref="Apply"/> modifies.
+    /// The result, which may be a part of the state or a lazy query over it. The caller receives a copy of a mutable result.
     /// </returns>
     TResult Query(TQuery query);
 

@@ -24,7 +24,7 @@ public interface IStateTransfer : ISnapshotable
     /// commands and must be fast. The described data should stay available for a while; if a fetch cannot find it, the
     /// fetch fails and a new offer is requested.
     /// </summary>
-    /// <returns>The offer, of at most <see cref="ISnapshotable.MaxPieceBytes"/> bytes.</returns>
+    /// <returns>The offer.</returns>
     ReadOnlyMemory<byte> Offer();
 
     /// <summary>

@@ -270,8 +270,11 @@ public sealed class NetworkGroups
     {
         if (sync is LogReplaySync replay)
             replay.Validate();
-        else if (sync is SnapshotSync snapshots && machine is ISnapshotable)
+        else if (sync is SnapshotSync snapshots && machine is ISnapshotable snapshotable)
+        {
             snapshots.Validate();
+            snapshotable.TypedState?.Validate();
+        }
         else if (sync is SnapshotSync)
             throw new MosaikConfigurationException(
                 "StateSync", $"is {nameof(SnapshotSync)}, so {machine.GetType().Name} must implement {nameof(ISnapshotable)}");
@@ -416,7 +419,7 @@ public sealed class NetworkGroups
 
         // Choose how a lagging member catches up.
         var catchUpScheme = sync is SnapshotSync snapshots
-            ? new StateScheme(TransferStore.Create(machine, adapter, Context))
+            ? new StateScheme(TransferStore.Create(machine, adapter, context))
             {
                 MaxRetainedEntries = snapshots.RetainedCommands,
                 MaxRetainedBytes = snapshots.RetainedBytes,

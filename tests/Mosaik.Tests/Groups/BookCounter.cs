@@ -14,26 +14,18 @@ internal abstract partial record CounterCommand
     internal sealed record Decrement(uint By) : CounterCommand;
 }
 
-internal sealed class BookCounter : IStateMachine<CounterCommand, Unit, long>, ISnapshotable
+internal sealed class BookCounter : IStateMachine<CounterCommand, Unit, long>, ISnapshotable<long>
 {
-    private long _value;
+    public long State { get; set; } // the library takes snapshots of this property
 
-    // Part of the group's id: change it whenever the meaning of commands changes.
-    public UniqueId Signature => UniqueId.From("counter v1");
+    public UniqueId Signature => UniqueId.From("counter v1"); // a new signature creates a new, empty group
 
-    public void Apply(CounterCommand command, in ApplyContext context) => _value = command switch
+    public void Apply(CounterCommand command, in ApplyContext context) => State += command switch
     {
-        CounterCommand.Increment(var by) => _value + by,
-        CounterCommand.Decrement(var by) => _value - by,
-        _ => _value,
+        CounterCommand.Increment(var by) => by,
+        CounterCommand.Decrement(var by) => -by,
+        _ => 0,
     };
 
-    public long Query(Unit query) => _value;
-
-    // Snapshots bound the log. Without them, every member keeps every command in memory.
-    public IStateSync StateSync => new SnapshotSync(typeof(BookCounter));
-
-    public IEnumerable<ReadOnlyMemory<byte>> Save() => [BitConverter.GetBytes(_value)];
-
-    public void Load(IReadOnlyList<ReadOnlyMemory<byte>> pieces) => _value = BitConverter.ToInt64(pieces[0].Span);
+    public long Query(Unit query) => State;
 }

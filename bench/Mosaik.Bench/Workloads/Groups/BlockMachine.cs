@@ -36,6 +36,8 @@ internal sealed class BlockMachine : IStateMachine<ulong, Unit, long>, ISnapshot
 
     public long Query(Unit query) => _blocks.Length;
 
+    public bool HasImmutablePieces => true;
+
     public IEnumerable<ReadOnlyMemory<byte>> Save()
     {
         _isShared.AsSpan().Fill(true);

@@ -42,8 +42,8 @@ internal static class ClusterPreset
             group.Tickets.ThrowIfUnsafe();
             OptionCheck.Require(
                 sync is not LogReplaySync || allowances.HasFlag(Allowances.NoSnapshots), "StateSync",
-                $"of the group \"{group.Name}\" must be SnapshotSync. Otherwise the log grows without bound, and adding snapshots later creates "
-                + "another group. If the group already has data, add NoSnapshots to Mosaik:Allow");
+                $"of the group \"{group.Name}\" must be SnapshotSync, which implementing ISnapshotable<TState> selects. Otherwise the log grows "
+                + "without bound, and adding snapshots later creates another group. If the group already has data, add NoSnapshots to Mosaik:Allow");
             return group;
         }
     }

@@ -95,6 +95,9 @@ internal sealed partial class GroupContext(GroupsContext node, GroupKey key, Gro
 
     public ApplyWatchdog ApplyWatchdog { get; } = new(node.TimeProvider, node.Logger, definition.Id);
 
+    /// <summary>Whether the state machine's latest attempt to save a snapshot has failed.</summary>
+    public bool HasFailedSnapshot { get => Volatile.Read(ref field); set => Volatile.Write(ref field, value); }
+
     /// <summary>Whether peers without the .NET protocol extensions, such as Rust nodes, are rejected.</summary>
     public bool RequiresPeerExtensions { get; init; }
 

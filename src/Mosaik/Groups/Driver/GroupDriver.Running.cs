@@ -43,7 +43,7 @@ internal sealed partial class GroupDriver
     /// <summary>Compacts the journal to free disk space. Skips a state machine whose size is unknown.</summary>
     public void ReclaimDisk() => _ = _loop.PostAsync(() =>
     {
-        if (_components.Machine.BuiltIn?.StateBytes is not null)
+        if (_components.Machine.StateBytes is not null)
             Journal?.RequestCompaction();
     }).AsTask(); // a stopped loop returns false
 

@@ -188,14 +188,18 @@ internal static partial class GroupsLog
     public static partial void ApplyIsBlocked(ILogger logger, GroupId group, string command, int count, TimeSpan time);
 
     [LoggerMessage(4045, LogLevel.Warning,
-        "Group {Group:N}: the state machine failed to save a snapshot for a new or lagging member. That member "
-        + "will request one from another member.", EventName = "SaveFailed")]
+        "Group {Group:N}: the state machine failed to save a snapshot. Until a snapshot succeeds, new or lagging "
+        + "members must get one from another member.", EventName = "SaveFailed")]
     public static partial void SnapshotSaveFailed(ILogger logger, Exception error, GroupId group);
+
+    [LoggerMessage(4092, LogLevel.Warning,
+        "Group {Group:N}: a query result of type {Type} cannot be copied exactly, so the caller receives the state machine's own object, "
+        + "which later commands may change. Return an immutable type, or one that the group's format preserves.")]
+    public static partial void QueryResultIsShared(ILogger logger, Exception error, GroupId group, string type);
 
     [LoggerMessage(4046, LogLevel.Warning,
         "Group {Group:N}: the log has grown to {Megabytes} MiB ({Entries} commands). It is never compacted, "
-        + "because new members replay all of it. To enable log compaction, implement ISnapshotable and use "
-        + "SnapshotSync.")]
+        + "because new members replay all of it. To enable log compaction, implement ISnapshotable<TState>.")]
     public static partial void LogIsLarge(ILogger logger, GroupId group, long megabytes, ulong entries);
 
     [LoggerMessage(4048, LogLevel.Warning,

@@ -19,7 +19,10 @@ internal static class MachineFormat
     }
 
     public static IDatumCodec<T> CreateDefaultCodec<T>(DatumFormat format) =>
-        format.IsPostcard || typeof(T) == typeof(Unit) ? new PostcardDatumCodec<T>() : new RoundTripVerifyingCodec<T>(format.GetCodec<T>());
+        format.IsPostcard || typeof(T) == typeof(Unit) ? new PostcardDatumCodec<T>() : new RoundTripVerifyingCodec<T>(GetCodec<T>(format));
+
+    /// <summary>Returns the format's codec. JSON then also knows the subclasses that are declared for postcard.</summary>
+    public static IDatumCodec<T> GetCodec<T>(DatumFormat format) => (format is JsonFormat json ? json.WithShapedSubclasses() : format).GetCodec<T>();
 
     /// <summary>
     /// Returns the default codec for commands. With JSON, it rejects a command whose properties need <see cref="JsonSetters"/>. Only some

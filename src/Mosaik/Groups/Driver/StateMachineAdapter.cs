@@ -1,9 +1,9 @@
 using System.Buffers;
 using System.Diagnostics.CodeAnalysis;
 using System.Runtime.InteropServices;
-using Microsoft.Extensions.Logging;
 using Mosaik.Diagnostics;
 using Mosaik.Groups.Driver.Calls;
+using Mosaik.Groups.Driver.States;
 using Mosaik.Groups.Driver.Traces;
 using Mosaik.Groups.Protocol;
 using Mosaik.Groups.Protocol.Raft;
@@ -30,6 +30,8 @@ internal class StateMachineAdapter<TCommand, TQuery, TResult> : IRaftMachine
     private readonly List<ReadOnlyMemory<byte>> _commandsWithoutHeaders = [];
     private IBuiltInMachine<TCommand>? _builtIn;
     private GroupContext? _context;
+    private ApplicationSnapshots? _applicationSnapshots; // null for a built-in data type, and without snapshots
+    private QueryResultCopier<TResult>? _resultCopier; // null for a built-in data type
     private StateMachineUsage _usage; // detects an instance that is shared, or has state from an earlier group
     private TCommand[] _decodedCommands = []; // reused for each batch; stays unfilled for an in-place state machine
 
@@ -84,14 +86,24 @@ internal class StateMachineAdapter<TCommand, TQuery, TResult> : IRaftMachine
     public virtual bool HasReplies => false;
 
     /// <summary>Creates the store that saves and loads snapshots. The state machine must be <see cref="ISnapshotable"/>.</summary>
-    public StateMachineSnapshotStore CreateSnapshotStore(ILogger logger) => new(
-        () =>
+    public StateMachineSnapshotStore CreateSnapshotStore(GroupContext context)
+    {
+        _applicationSnapshots = _builtIn is null ? new(() => (ISnapshotable)Machine, PrepareToLoad, context) : null;
+        return new(() => WithGroupState(_applicationSnapshots ?? MarkAsUsed()), context);
+
+        ISnapshotable MarkAsUsed()
         {
             _usage.HasState = true;
-            return WithGroupState((ISnapshotable)Machine);
-        },
-        logger,
-        GroupId);
+            return (ISnapshotable)Machine;
+        }
+
+        void PrepareToLoad()
+        {
+            if (_usage.HasState && Machine is not IStateTransfer) // a custom transfer may build on the old state
+                _ = TryResetMachine(); // otherwise Load has to replace the state itself
+            _usage.HasState = true;
+        }
+    }
 
     /// <summary>Wraps a state machine so that its snapshots start with the replicated clock and the deduplication ids.</summary>
     public ISnapshotable WithGroupState(ISnapshotable machine)
@@ -101,6 +113,8 @@ internal class StateMachineAdapter<TCommand, TQuery, TResult> : IRaftMachine
     }
 
     public IBuiltInMachine? BuiltIn => _builtIn;
+
+    public long? StateBytes => _builtIn?.StateBytes ?? _applicationSnapshots?.StateBytes;
 
     public bool CanReset => _factory is not null || Machine is IResettable;
 
@@ -133,6 +147,7 @@ internal class StateMachineAdapter<TCommand, TQuery, TResult> : IRaftMachine
         if (_usage.IsInGroup)
             GroupsLog.MachineIsShared(context.Logger, context.GroupId, MachineType.Name);
         _context = context;
+        _resultCopier = _builtIn is null ? new(ResultCodec, context) : null;
         _usage.Loop = context.Loop;
         context.ApplyWatchdog.StateMachineType = MachineType;
         if (_usage.HasState)
@@ -143,7 +158,8 @@ internal class StateMachineAdapter<TCommand, TQuery, TResult> : IRaftMachine
     public TResult Query(TQuery query)
     {
         Invariant.Holds(Loop is { IsCurrent: true });
-        return Machine.Query(query);
+        var result = Machine.Query(query);
+        return _resultCopier is null ? result : _resultCopier.Copy(result);
     }
 
     public void ApplyBatch(ReadOnlySpan<ReadOnlyMemory<byte>> commands, in RaftApplyContext context)
@@ -172,6 +188,7 @@ internal class StateMachineAdapter<TCommand, TQuery, TResult> : IRaftMachine
             Traces?.OnApplied(LogRange.FromBounds(firstIndex, firstIndex + (ulong)commands.Length - 1), context.Term, applyStartedAt, Tracing.Now);
         OnBatchApplied(commands.Length, firstIndex, context.AwaitedRange);
         Array.Clear(_decodedCommands, 0, commands.Length);
+        _applicationSnapshots?.OnApplied(commands);
     }
 
     private void ParseAndApplyRuns(ReadOnlySpan<ReadOnlyMemory<byte>> commands, ulong firstIndex, in RaftApplyContext context)
@@ -243,6 +260,11 @@ internal class StateMachineAdapter<TCommand, TQuery, TResult> : IRaftMachine
         Invariant.Holds(Loop is { IsCurrent: true });
         Deduplication?.Reset();
         Time?.Reset();
+        return TryResetMachine();
+    }
+
+    private bool TryResetMachine()
+    {
         if (_factory is not null)
         {
             var newMachine = _factory();

@@ -1,13 +1,11 @@
-using Microsoft.Extensions.Logging;
 using Mosaik.Groups.Protocol.Sync;
-using Mosaik.Primitives;
 
 namespace Mosaik.Groups.Driver;
 
-/// <summary>Saves and loads snapshots of the user's state machine. An exception while saving is logged, and fails only that snapshot.</summary>
-internal sealed class StateMachineSnapshotStore(Func<ISnapshotable> machine, ILogger logger, GroupId group) : IStateStore
+/// <summary>Saves and loads snapshots of a state machine. An exception while saving is reported, and fails only that snapshot.</summary>
+internal sealed class StateMachineSnapshotStore(Func<ISnapshotable> machine, GroupContext context) : IStateStore
 {
-    public ISnapshotReader Save() => new SnapshotReader(machine(), logger, group);
+    public ISnapshotReader Save() => new SnapshotReader(machine(), context);
 
     public void Load(IReadOnlyList<ReadOnlyMemory<byte>> chunks) => machine().Load(chunks);
 
@@ -16,20 +14,19 @@ internal sealed class StateMachineSnapshotStore(Func<ISnapshotable> machine, ILo
 
     private sealed class SnapshotReader : ISnapshotReader
     {
-        private readonly ILogger _logger;
-        private readonly GroupId _group;
+        private readonly GroupContext _context;
         private readonly IEnumerator<ReadOnlyMemory<byte>>? _chunks;
 
-        public SnapshotReader(ISnapshotable machine, ILogger logger, GroupId group)
+        public SnapshotReader(ISnapshotable machine, GroupContext context)
         {
-            (_logger, _group) = (logger, group);
+            _context = context;
             try
             {
                 _chunks = machine.Save().GetEnumerator();
             }
             catch (Exception error) when (error is not OutOfMemoryException)
             {
-                GroupsLog.SnapshotSaveFailed(logger, error, group);
+                Report(error);
             }
         }
 
@@ -41,17 +38,17 @@ internal sealed class StateMachineSnapshotStore(Func<ISnapshotable> machine, ILo
                 if (_chunks is null)
                     return SnapshotReadResult.Failed;
                 if (!_chunks.MoveNext())
+                {
+                    _context.HasFailedSnapshot = false;
                     return SnapshotReadResult.End;
+                }
+
                 chunk = _chunks.Current;
-                return chunk.Length <= ISnapshotable.MaxPieceBytes
-                    ? SnapshotReadResult.Chunk
-                    : throw new InvalidOperationException(
-                        $"A snapshot chunk is {chunk.Length} bytes, but the limit is {ISnapshotable.MaxPieceBytes}. "
-                            + "Save the state in smaller chunks.");
+                return SnapshotReadResult.Chunk;
             }
             catch (Exception error) when (error is not OutOfMemoryException)
             {
-                GroupsLog.SnapshotSaveFailed(_logger, error, _group);
+                Report(error);
                 return SnapshotReadResult.Failed;
             }
         }
@@ -64,8 +61,14 @@ internal sealed class StateMachineSnapshotStore(Func<ISnapshotable> machine, ILo
             }
             catch (Exception error) when (error is not OutOfMemoryException)
             {
-                GroupsLog.SnapshotSaveFailed(_logger, error, _group);
+                Report(error);
             }
+        }
+
+        private void Report(Exception error)
+        {
+            _context.HasFailedSnapshot = true;
+            GroupsLog.SnapshotSaveFailed(_context.Logger, error, _context.GroupId);
         }
     }
 }

@@ -19,10 +19,9 @@ namespace Mosaik.Groups.Driver;
 /// <param name="withGroupState">Prepends the Raft group's own state (replicated clock and deduplication ids) to a snapshot.</param>
 /// <param name="fullStore">Saves and loads full snapshots.</param>
 /// <param name="linkContext">Supplies the node's scheduler, clock and shutdown token.</param>
-/// <param name="logger">The logger.</param>
-/// <param name="group">The group's id, for logging.</param>
+/// <param name="context">The group's context.</param>
 internal sealed partial class TransferStore(
-    IStateTransfer machine, Func<ISnapshotable, ISnapshotable> withGroupState, IStateStore fullStore, LinkContext linkContext, ILogger logger, GroupId group)
+    IStateTransfer machine, Func<ISnapshotable, ISnapshotable> withGroupState, IStateStore fullStore, LinkContext linkContext, GroupContext context)
     : IFetchingStore
 {
     /// <summary>
@@ -37,12 +36,12 @@ internal sealed partial class TransferStore(
     /// Creates the snapshot store for a state machine: a <see cref="TransferStore"/> if the state machine implements
     /// <see cref="IStateTransfer"/>, or otherwise the ordinary store for full snapshots.
     /// </summary>
-    public static IStateStore Create<TCommand, TQuery, TResult>(object machine, StateMachineAdapter<TCommand, TQuery, TResult> adapter, GroupsContext context)
+    public static IStateStore Create<TCommand, TQuery, TResult>(object machine, StateMachineAdapter<TCommand, TQuery, TResult> adapter, GroupContext context)
     {
-        var fullStore = adapter.CreateSnapshotStore(context.Logger);
+        var fullStore = adapter.CreateSnapshotStore(context);
         if (machine is not IStateTransfer fetcher)
             return fullStore;
-        return new TransferStore(fetcher, adapter.WithGroupState, fullStore, context.Discovery.Driver.Node.Links, context.Logger, adapter.GroupId);
+        return new TransferStore(fetcher, adapter.WithGroupState, fullStore, context.Discovery.Driver.Node.Links, context);
     }
 
     /// <summary>Returns the signature (configuration fingerprint) of the catch-up mechanism, which is part of the group id.</summary>
@@ -51,10 +50,12 @@ internal sealed partial class TransferStore(
     /// </exception>
     public static UniqueId GetSignature(object machine, IStateSync sync)
     {
+        // A handwritten Load cannot read a typed snapshot, nor the reverse.
+        var signature = sync is SnapshotSync && machine is ISnapshotable { TypedState: not null } ? sync.Signature.Derive("typed state") : sync.Signature;
         if (machine is not IStateTransfer)
-            return sync.Signature;
+            return signature;
         if (sync is SnapshotSync)
-            return sync.Signature.Derive("state transfer");
+            return signature.Derive("state transfer");
         throw new MosaikConfigurationException(
             "StateSync", $"must be {nameof(SnapshotSync)}, because {machine.GetType().Name} implements {nameof(IStateTransfer)}");
     }
@@ -62,7 +63,7 @@ internal sealed partial class TransferStore(
     public ISnapshotReader Save() => fullStore.Save();
 
     /// <summary>Saves a snapshot in which the offer takes the place of the state machine's data.</summary>
-    public ISnapshotReader CreateOffer() => new StateMachineSnapshotStore(() => withGroupState(new OfferSnapshot(machine)), logger, group).Save();
+    public ISnapshotReader CreateOffer() => new StateMachineSnapshotStore(() => withGroupState(new OfferSnapshot(machine)), context).Save();
 
     public void Load(IReadOnlyList<ReadOnlyMemory<byte>> chunks) => fullStore.Load(chunks);
 
@@ -105,7 +106,7 @@ internal sealed partial class TransferStore(
         catch (Exception error)
         {
             if (!cancellation.IsCancellationRequested)
-                FetchFailed(logger, error, group, source);
+                FetchFailed(context.Logger, error, context.GroupId, source);
         }
 
         fetch.Complete(state);
@@ -115,13 +116,13 @@ internal sealed partial class TransferStore(
         }
         catch (AggregateException error)
         {
-            FetchFailed(logger, error, group, source); // a cancellation callback has thrown
+            FetchFailed(context.Logger, error, context.GroupId, source); // a cancellation callback has thrown
         }
     }
 
     private sealed class OfferSnapshot(IStateTransfer machine) : ISnapshotable
     {
-        public IEnumerable<ReadOnlyMemory<byte>> Save() => [machine.Offer()];
+        public IEnumerable<ReadOnlyMemory<byte>> Save() => [machine.Offer().ToArray()];
 
         public void Load(IReadOnlyList<ReadOnlyMemory<byte>> pieces) => machine.Load(pieces);
     }

@@ -1,8 +1,10 @@
 using System.Diagnostics.CodeAnalysis;
+using System.Reflection;
 using System.Runtime.CompilerServices;
 using System.Text.Json;
 using System.Text.Json.Serialization.Metadata;
 using Mosaik.Postcard;
+using PolyType;
 
 namespace Mosaik.Primitives;
 
@@ -13,22 +15,18 @@ internal sealed class JsonFormat(JsonSerializerOptions options) : DatumFormat("j
     // their type metadata is expensive to build.
     private static readonly ConditionalWeakTable<JsonSerializerOptions, JsonSerializerOptions> ReadOptionsCache = [];
 
+    private static readonly ConditionalWeakTable<JsonSerializerOptions, JsonFormat> FormatsWithShapedSubclasses = [];
+
     /// <summary>The format for callers that pass no options.</summary>
     public static JsonFormat Default { get; } = new(CreateDefaultOptions());
 
     private JsonSerializerOptions Options => options;
 
-    [UnconditionalSuppressMessage("Trimming", "IL2026", Justification = "Guarded by IsReflectionEnabledByDefault, which trimming turns off.")]
-    [UnconditionalSuppressMessage("AOT", "IL3050", Justification = "Guarded by IsReflectionEnabledByDefault, which Native AOT turns off.")]
     public override IDatumCodec<T> GetCodec<T>()
     {
         try
         {
-            // Freeze the options, as JsonSerializer does when it first uses them.
-            if (JsonSerializer.IsReflectionEnabledByDefault)
-                options.MakeReadOnly(populateMissingResolver: true);
-            else if (options.TypeInfoResolver is not null)
-                options.MakeReadOnly();
+            Freeze(options);
             if (options.TypeInfoResolver is not null && options.TryGetTypeInfo(typeof(T), out var type))
                 return new JsonDatumCodec<T>((JsonTypeInfo<T>)type, ReadOptionsCache.GetValue(options, JsonSetters.CreateReadOptions));
         }
@@ -42,9 +40,44 @@ internal sealed class JsonFormat(JsonSerializerOptions options) : DatumFormat("j
             + "and pass that context to DatumFormat.Json.");
     }
 
+    /// <summary>
+    /// Returns a format that also serializes the subclasses of an abstract type that declares them only with
+    /// <see cref="DerivedTypeShapeAttribute"/>. The discriminator is the attribute's tag, so that a subclass can be renamed, as with postcard.
+    /// </summary>
+    public JsonFormat WithShapedSubclasses() => FormatsWithShapedSubclasses.GetValue(options, static original =>
+    {
+        Freeze(original);
+        var resolver = original.TypeInfoResolver?.WithAddedModifier(type => AddShapedSubclasses(type, original));
+        return new(new(original) { TypeInfoResolver = resolver });
+    });
+
     public override bool Equals(object? obj) => obj is JsonFormat other && ReferenceEquals(other.Options, options);
 
     public override int GetHashCode() => options.GetHashCode();
+
+    private static void AddShapedSubclasses(JsonTypeInfo type, JsonSerializerOptions original)
+    {
+        if (type is not { Kind: JsonTypeInfoKind.Object, Type.IsAbstract: true, PolymorphismOptions: null })
+            return;
+        foreach (var shape in type.Type.GetCustomAttributes<DerivedTypeShapeAttribute>(inherit: false))
+        {
+            if (shape.Type.IsAbstract || shape.Type.ContainsGenericParameters || original.FindContract(shape.Type) is null)
+                continue; // writing such a subclass is refused, as if it were not declared
+            type.PolymorphismOptions ??= new();
+            type.PolymorphismOptions.DerivedTypes.Add(shape.Tag >= 0 ? new(shape.Type, shape.Tag) : new(shape.Type, shape.Name ?? shape.Type.Name));
+        }
+    }
+
+    /// <summary>Makes the options read-only, as <see cref="JsonSerializer"/> does when it first uses them.</summary>
+    [UnconditionalSuppressMessage("Trimming", "IL2026", Justification = "Guarded by IsReflectionEnabledByDefault, which trimming turns off.")]
+    [UnconditionalSuppressMessage("AOT", "IL3050", Justification = "Guarded by IsReflectionEnabledByDefault, which Native AOT turns off.")]
+    private static void Freeze(JsonSerializerOptions options)
+    {
+        if (JsonSerializer.IsReflectionEnabledByDefault)
+            options.MakeReadOnly(populateMissingResolver: true);
+        else if (options.TypeInfoResolver is not null)
+            options.MakeReadOnly();
+    }
 
     private static JsonSerializerOptions CreateDefaultOptions()
     {

@@ -20,7 +20,7 @@ namespace Mosaik.Quotas.Driver;
 /// <param name="context">The group's context.</param>
 /// <param name="budget">The budget that all groups of the node share.</param>
 /// <param name="machine">
-/// The state machine. If it reports no size, as an application's state machine does not, only the log is counted.
+/// The state machine. If it reports no size, as one with handwritten snapshots does not, only the log is counted.
 /// </param>
 internal sealed partial class GroupQuota(GroupContext context, NodeBudget budget, IRaftMachine machine) : IGroupQuota
 {
@@ -58,7 +58,7 @@ internal sealed partial class GroupQuota(GroupContext context, NodeBudget budget
         _isLearner = context.RequiresQuorum && !core.CanVote;
         _leader = core.Leader;
         _hasFreedStateForSnapshot = core.IsUnloaded;
-        var stateBytes = (machine.BuiltIn?.StateBytes ?? 0) + (isCompactionEnabled ? 0 : logBytes); // a log that is never compacted counts as state
+        var stateBytes = (machine.StateBytes ?? 0) + (isCompactionEnabled ? 0 : logBytes); // a log that is never compacted counts as state
         if (stateBytes != _stateBytes)
             context.Metrics.RecordStateSize(stateBytes);
 

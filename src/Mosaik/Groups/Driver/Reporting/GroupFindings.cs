@@ -45,6 +45,14 @@ internal static class GroupFindings
                 "Check the disks, the CPU and the bandwidth of the voters, and restart a voter that hangs.");
         }
 
+        if (group.Context.HasFailedSnapshot)
+        {
+            return Create(
+                "snapshot-failed", $"{name} cannot save a snapshot.", "The state machine's latest snapshot has failed with an exception (event 4045).",
+                "Fix the exception in the log of the reporting nodes.") with
+            { Level = FindingLevel.Degraded, Impact = "New or lagging members cannot catch up from these nodes, and their log on disk keeps growing." };
+        }
+
         // A migration seals the group that it copies from, making it read-only. That is expected if this node runs the migration (HasHolders).
         if (status.Core is not { IsSealed: true, CanVote: true } || group.SealHolders.HasHolders || !group.Options.AffectsReadiness)
             return null;

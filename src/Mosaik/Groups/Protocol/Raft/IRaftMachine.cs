@@ -9,6 +9,9 @@ internal interface IRaftMachine
     /// <summary>The contract of a built-in data type, or null for an application's state machine.</summary>
     IBuiltInMachine? BuiltIn => null;
 
+    /// <summary>The estimated heap size of the state in bytes, or null if it is unknown and therefore exempt from the quota.</summary>
+    long? StateBytes => null;
+
     bool CanReset => false;
 
     /// <summary>This node's leadership preference. The core reads it whenever it arms the election timer or answers a vote request.</summary>

@@ -2,7 +2,7 @@ using System.Diagnostics.CodeAnalysis;
 using System.Reflection;
 using System.Runtime.CompilerServices;
 
-namespace Mosaik.Codecs.Decoding;
+namespace Mosaik.Primitives;
 
 /// <summary>Decides whether several readers can safely share one decoded value.</summary>
 internal static class Immutability

@@ -1,0 +1,92 @@
+namespace Mosaik.Groups.Driver.States;
+
+/// <summary>
+/// Takes and loads the snapshots of an application's state machine, so that a snapshot equals the state at its log index however
+/// <see cref="ISnapshotable.Save"/> is written. It also tracks the size of a typed state. Used only on the group's event loop.
+/// </summary>
+/// <param name="getMachine">Returns the current state machine.</param>
+/// <param name="discardState">Returns the state machine to its initial state, if that is possible.</param>
+/// <param name="context">The group's context.</param>
+internal sealed class ApplicationSnapshots(Func<ISnapshotable> getMachine, Action discardState, GroupContext context) : ISnapshotable
+{
+    // An estimate for dictionaries of small records. Text takes twice its size.
+    private const int HeapBytesPerJsonByte = 3;
+
+    // A larger state is verified only when a snapshot is needed, and a smaller one is not measured more often than one of this size.
+    private const int SmallStateBytes = 1 << 20;
+
+    private readonly bool _isTyped = getMachine().TypedState is not null;
+    private long _snapshotBytes, _commandBytesSinceMeasuring, _commandCount, _nextTrialAt = 1;
+
+    /// <summary>The estimated heap size of a typed state, or null for a state machine that writes its own snapshots.</summary>
+    public long? StateBytes => _isTyped ? HeapBytesPerJsonByte * _snapshotBytes : null;
+
+    /// <summary>Returns the chunks of a snapshot in a form that later commands cannot change.</summary>
+    public static IEnumerable<ReadOnlyMemory<byte>> Capture(ISnapshotable machine)
+    {
+        if (machine.HasImmutablePieces)
+            return machine.Save();
+
+        // Each chunk is copied before the next one is requested, because an iterator may refill its buffer.
+        return Release(new([.. machine.Save().Select(static chunk => chunk.ToArray())]));
+
+        static IEnumerable<ReadOnlyMemory<byte>> Release(Queue<byte[]> chunks)
+        {
+            while (chunks.TryDequeue(out var chunk))
+                yield return chunk;
+        }
+    }
+
+    public IEnumerable<ReadOnlyMemory<byte>> Save()
+    {
+        var chunks = Capture(getMachine());
+        if (!_isTyped)
+            return chunks;
+        List<ReadOnlyMemory<byte>> list = [.. chunks];
+        RecordSize(list);
+        return list;
+    }
+
+    public void Load(IReadOnlyList<ReadOnlyMemory<byte>> pieces) => Consume(new(pieces));
+
+    public void Consume(Queue<ReadOnlyMemory<byte>> pieces)
+    {
+        discardState(); // a Load that adds to the state is then correct too
+        RecordSize(pieces);
+        getMachine().Consume(pieces);
+    }
+
+    /// <summary>
+    /// Tries a snapshot of a typed state after 1, 2, 4, … commands, so that a state that cannot be saved is reported during development and
+    /// not at the first compaction. The state is also measured whenever the commands could have doubled its size.
+    /// </summary>
+    public void OnApplied(ReadOnlySpan<ReadOnlyMemory<byte>> commands)
+    {
+        if (!_isTyped)
+            return;
+        _commandCount += commands.Length;
+        foreach (var command in commands)
+            _commandBytesSinceMeasuring += command.Length;
+        var isTrialDue = _commandCount >= _nextTrialAt;
+        if (!isTrialDue && _commandBytesSinceMeasuring < Math.Max(_snapshotBytes, SmallStateBytes))
+            return;
+        _commandBytesSinceMeasuring = 0;
+        _nextTrialAt = isTrialDue ? 2 * _commandCount : _nextTrialAt;
+        try
+        {
+            _snapshotBytes = getMachine().TypedState?.Measure() ?? 0;
+            if (isTrialDue && _snapshotBytes <= SmallStateBytes)
+            {
+                _ = Save();
+                context.HasFailedSnapshot = false;
+            }
+        }
+        catch (Exception error) when (error is not OutOfMemoryException)
+        {
+            context.HasFailedSnapshot = true;
+            GroupsLog.SnapshotSaveFailed(context.Logger, error, context.GroupId);
+        }
+    }
+
+    private void RecordSize(IEnumerable<ReadOnlyMemory<byte>> chunks) => _snapshotBytes = chunks.Sum(static chunk => (long)chunk.Length);
+}

@@ -1,0 +1,14 @@
+namespace Mosaik.Groups.Driver.States;
+
+/// <summary>The state object of an <see cref="ISnapshotable{TState}"/>, for callers that do not know its type.</summary>
+internal interface ITypedState
+{
+    object? Value { get; }
+
+    /// <summary>Checks the state machine's fields, the type of its state, and its initial state.</summary>
+    /// <exception cref="Networking.MosaikConfigurationException">A snapshot would not preserve the state.</exception>
+    void Validate();
+
+    /// <summary>Returns the size of the state as JSON.</summary>
+    long Measure();
+}

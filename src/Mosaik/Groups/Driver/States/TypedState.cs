@@ -1,0 +1,97 @@
+using System.Collections;
+using System.Reflection;
+using System.Runtime.CompilerServices;
+using System.Text.Json;
+using Mosaik.Groups.Protocol.Sync;
+using Mosaik.Networking;
+using Mosaik.Postcard;
+using Mosaik.Primitives;
+
+namespace Mosaik.Groups.Driver.States;
+
+/// <summary>
+/// Saves and loads the state of an <see cref="ISnapshotable{TState}"/>. The first chunk of a snapshot is its <see cref="StateSchema"/>, and
+/// the other chunks together are the JSON (docs/protocol/serialization.md#typed-snapshots).
+/// </summary>
+internal sealed class TypedState<TState>(ISnapshotable<TState> machine) : ITypedState
+{
+    public object? Value => machine.State;
+
+    private JsonDatumCodec<TState> Codec => field ??= CreateCodec(machine.SerializerOptions);
+
+    private StateSchema Schema => StateSchema.Of(Codec.UnderlyingReadContract ?? Codec.ReadContract);
+
+    public void Validate()
+    {
+        var name = machine.GetType().GetDisplayName();
+        if (FindFieldOutsideState(machine.GetType()) is { } field)
+        {
+            throw new MosaikConfigurationException(
+                "machine", $"has the member {name}.{CopyComparer.GetMemberName(field)} outside its State, so a snapshot would lose it. "
+                    + "Move the member into the state, or mark it with [JsonIgnore] if no result depends on it");
+        }
+
+        try
+        {
+            _ = Save();
+        }
+        catch (Exception error) when (error is InvalidDataException or NotSupportedException or JsonException)
+        {
+            throw new MosaikConfigurationException("State", $"of {name} cannot be saved. {error.Message.TrimEnd('.')}");
+        }
+    }
+
+    public long Measure() => Codec.Encode(machine.State).Length;
+
+    /// <exception cref="InvalidDataException">A member that loaded the snapshot would have another state.</exception>
+    public List<ReadOnlyMemory<byte>> Save()
+    {
+        List<ReadOnlyMemory<byte>> chunks = [Schema.Header];
+        var state = machine.State;
+        var json = Codec.Encode(state);
+        Verify(state, Decode(json));
+        for (var rest = json.AsMemory(); !rest.IsEmpty; rest = rest[chunks[^1].Length..])
+            chunks.Add(rest[..Math.Min(rest.Length, ISnapshotable.MaxPieceBytes)]);
+        return chunks;
+    }
+
+    /// <exception cref="InvalidDataException">The snapshot does not fit the type.</exception>
+    public void Load(IReadOnlyList<ReadOnlyMemory<byte>> chunks)
+    {
+        Schema.CheckCanRead(chunks.Count > 0 ? chunks[0].Span : default);
+        machine.State = Decode(ChunkAssembler.Concatenate([.. chunks.Skip(1)]));
+    }
+
+    private static JsonDatumCodec<TState> CreateCodec(JsonSerializerOptions? options) =>
+        (JsonDatumCodec<TState>)MachineFormat.GetCodec<TState>(options is null ? DatumFormat.Json() : DatumFormat.Json(options));
+
+    // Accessors with a body may map the state to other fields, so only an auto-property proves that such a field is not saved.
+    private static FieldInfo? FindFieldOutsideState(Type machineType)
+    {
+        var property = MemberStorage.GetMembers(machineType).OfType<PropertyInfo>()
+            .FirstOrDefault(static property => property.Name.Split('.')[^1] == nameof(ISnapshotable<>.State));
+        if (property?.SetMethod?.IsDefined(typeof(CompilerGeneratedAttribute)) != true || !MemberStorage.IsAutoProperty(property))
+            return null;
+        var stateField = MemberStorage.FindBackingField(property);
+        return Array.Find(CopyComparer.GetStateFields(machineType), field => field != stateField && CanHoldState(field));
+
+        // The parameters of a primary constructor, whose fields are named <name>P, are injected dependencies.
+        static bool CanHoldState(FieldInfo field) => !field.Name.EndsWith(">P", StringComparison.Ordinal)
+            && field.FieldType != typeof(LeadershipPreference)
+            && (!field.IsInitOnly || (field.FieldType.IsAssignableTo(typeof(IEnumerable)) && !Immutability.IsImmutable(field.FieldType)));
+    }
+
+    private TState Decode(ReadOnlySpan<byte> json) => Codec.Decode(json, out var state) is { } error
+        ? throw new InvalidDataException($"The snapshot cannot be read as {typeof(TState).GetDisplayName()}: {error.Message}", error)
+        : state;
+
+    // The check for values knows the fix for more mistakes, and needs no fields, which Native AOT may not list. The other check is stricter.
+    private void Verify(TState state, TState copy)
+    {
+        var difference = CopyComparer.FindDifference(state, copy, checksSharing: true);
+        if (difference is not null || !RuntimeFeature.IsDynamicCodeSupported)
+            RoundTripVerifier.Verify(state, copy, Codec.UnderlyingReadContract);
+        if (difference is not null)
+            throw new InvalidDataException($"After a snapshot is loaded, State{difference.Path} {difference.Effect}. {difference.Fix}.");
+    }
+}
