@@ -139,6 +139,18 @@ public sealed record GroupOptions : ReplicationOptions
     public int CommandQueueCapacity { get; init; } = 65_536;
 
     /// <summary>
+    /// The number of recently applied commands that this node retains in memory, with their replies, for the change feed
+    /// (<c>WatchAsync</c>). A reader that is further behind gets a gap. The default is 0, which disables the feed.
+    /// </summary>
+    public int WatchCapacity { get; init; }
+
+    /// <summary>
+    /// The maximum total size of the serialized commands that this node retains for the change feed, in bytes. The default is 64 MiB. The
+    /// newest command is retained even if it is larger. Replies are not measured, so only <see cref="WatchCapacity"/> bounds them.
+    /// </summary>
+    public long MaxWatchBytes { get; init; } = 64L * 1024 * 1024;
+
+    /// <summary>
     /// Creates options for one of <paramref name="count"/> identical replicas: <see cref="Safety.Majority(int)"/> with
     /// <see cref="GroupRole.Voter"/>.
     /// </summary>
@@ -233,6 +245,8 @@ public sealed record GroupOptions : ReplicationOptions
         OptionCheck.RequireAtLeast(MaxBatchCommands, 1);
         OptionCheck.RequireAtLeast(MaxBufferedBytes, 1);
         OptionCheck.RequireAtLeast(CommandQueueCapacity, 1);
+        OptionCheck.RequireAtLeast(WatchCapacity, 0);
+        OptionCheck.RequireAtLeast(MaxWatchBytes, 1);
     }
 
     private void ValidateRole()

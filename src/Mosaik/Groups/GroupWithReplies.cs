@@ -89,6 +89,13 @@ public sealed class Group<TCommand, TQuery, TResult, TReply> : Group<TCommand, T
         return new ReplyAt<TReply>((TReply)appliedCommand.Reply!, index); // the state machine's replies are always TReply
     }
 
+    /// <returns>The applied commands with their replies. During an outage, the feed waits instead of failing.</returns>
+    /// <inheritdoc cref="Group{TCommand, TQuery, TResult}.WatchAsync" path="/summary|/remarks|/param|/exception"/>
+    public new IAsyncEnumerable<GroupChange<TCommand, TReply>> WatchAsync(GroupCheckpoint after = default, CancellationToken cancellationToken = default) =>
+        EnumerateChangesAsync(
+            GetChangeFeed(), after, static (item, command) => new GroupChange<TCommand, TReply>(item.Checkpoint, item.IsGap, command, item.Reply),
+            cancellationToken);
+
     /// <summary>Like <see cref="Group{TCommand, TQuery, TResult}.ExecuteEncodedAsync"/>, but returns the state machine's reply.</summary>
     internal ValueTask<ReplyAt<TReply>> ExecuteEncodedWithReplyAsync(
         TCommand command, ReadOnlyMemory<byte> encoded, RetrySettings retry, CancellationToken cancellationToken)

@@ -429,6 +429,7 @@ public sealed class NetworkGroups
         adapter.Deduplication = options.RepeatableCalls ? new DeduplicationTable(options.DeduplicationCapacity, context.Loop) : null;
         context.ClockSampler = options.AgreesOnTime ? new ClockSampler(context, adapter.BuiltIn?.ClockRewindHandler) : null;
         adapter.Time = context.ClockSampler?.Time;
+        context.ChangeFeed = options.WatchCapacity > 0 ? new ChangeFeed(context, appliesWholeLog: sync is LogReplaySync) : null;
 
         // The driver runs Raft on the group's event loop, and calls the application's state machine through the adapter.
         var log = options.LogStore ?? new InMemoryLogStore();

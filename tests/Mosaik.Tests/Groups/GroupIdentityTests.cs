@@ -119,6 +119,8 @@ public sealed class GroupIdentityTests
         { nameof(GroupOptions.MaxBatchCommands), new GroupOptions { MaxBatchCommands = 0 } },
         { nameof(GroupOptions.MaxBufferedBytes), new GroupOptions { MaxBufferedBytes = 0 } },
         { nameof(GroupOptions.CommandQueueCapacity), new GroupOptions { CommandQueueCapacity = 0 } },
+        { nameof(GroupOptions.WatchCapacity), new GroupOptions { WatchCapacity = -1 } },
+        { nameof(GroupOptions.MaxWatchBytes), new GroupOptions { MaxWatchBytes = 0 } },
     };
 
     [Theory, MemberData(nameof(Invalid))]

@@ -39,6 +39,7 @@ internal sealed class RestoredState(IRaftMachine machine, ISnapshotStore? snapsh
         if (snapshotStore is null)
             throw new BackupException(BackupProblem.Mismatch, "the backup contains a snapshot, but this state machine cannot load snapshots");
         snapshotStore.Restore(EnumerateAndRelease(), AppliedPosition);
+        machine.OnSnapshotLoaded(AppliedPosition);
 
         // The first chunk is kept, because a collection reads that chunk again after the others.
         IEnumerable<ReadOnlyMemory<byte>> EnumerateAndRelease()

@@ -61,6 +61,9 @@ internal sealed partial class GroupContext(GroupsContext node, GroupKey key, Gro
     /// <summary>Samples the voters' clocks. Null if the group does not timestamp commands. Set before the loop starts.</summary>
     public ClockSampler? ClockSampler { get; set; }
 
+    /// <summary>Retains applied commands for the application's readers. Null unless the options enable it. Set before the loop starts.</summary>
+    public ChangeFeed? ChangeFeed { get; set; }
+
     public GroupOptions Options { get; } = options;
 
     public GroupMetrics Metrics { get; } = metrics;

@@ -195,6 +195,7 @@ internal sealed partial class GroupDriver
         QuotaPort.Close();
         Traces.Flush();
         _publisher.Terminate(error);
+        _context.ChangeFeed?.Fail(error);
         _bonds.Terminate(error);
         _context.Metrics.RecordLeft();
         GroupsLog.GroupLeft(_context.Logger, GroupId);

@@ -289,6 +289,7 @@ internal sealed partial class GroupDriver : IBondObserver
         // that sees a bond disappear also sees a status that reflects the loss of that bond.
         _publisher.Publish(effects.Divergences);
         _publisher.Publish(effects.Status, _bonds.All.Length);
+        _context.ChangeFeed?.Publish(effects.Status, _core.BootstrapLineage);
         _bonds.PublishClosed();
 
         // 3. Complete the calls, whose callers now see the new status.

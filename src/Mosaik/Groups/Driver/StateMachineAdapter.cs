@@ -255,9 +255,12 @@ internal class StateMachineAdapter<TCommand, TQuery, TResult> : IRaftMachine
     public bool IsKeepAlive(ReadOnlySpan<byte> command) =>
         _builtIn is { } machine && TryStripHeaders(ref command, out _) && machine.IsKeepAlive(command, CommandCodec);
 
+    public void OnSnapshotLoaded(LogCursor position) => _context?.ChangeFeed?.Restart(position);
+
     public bool TryReset()
     {
         Invariant.Holds(Loop is { IsCurrent: true });
+        _context?.ChangeFeed?.Restart(LogCursor.Zero);
         Deduplication?.Reset();
         Time?.Reset();
         return TryResetMachine();
@@ -363,6 +366,10 @@ internal class StateMachineAdapter<TCommand, TQuery, TResult> : IRaftMachine
             entries = CollectionsMarshal.AsSpan(_commandsWithoutHeaders);
         Apply(_decodedCommands.AsSpan(runStart, end - runStart), entries[runStart..end], runStart, applyContext.Advance(runStart));
         _context?.ApplyWatchdog.End();
+        if (_context?.ChangeFeed is not { } feed)
+            return;
+        for (var i = runStart; i < end; i++)
+            feed.Append(applyContext.Advance(i + 1).Committed, entries[i].Span, GetReply(i));
     }
 
     // This is the only place that detects the contract of a built-in data type.

@@ -50,6 +50,12 @@ internal interface IRaftMachine
     /// <summary>Whether a command can occur while the application is idle. Such a command does not by itself trigger a backup upload.</summary>
     bool IsKeepAlive(ReadOnlySpan<byte> command) => false;
 
+    /// <summary>Reports the position of a snapshot that has replaced the state, before any later command is applied.</summary>
+    void OnSnapshotLoaded(LogCursor position)
+    {
+        // Only a group with a change feed needs the position.
+    }
+
     /// <summary>Resets the state machine to its initial state. Returns false if that is not supported.</summary>
     bool TryReset();
 

@@ -30,6 +30,8 @@ internal sealed partial class RaftLog
         var start = source.Available.Start; // the last compacted index, or 0
         var end = source.Last;
         Committed = new LogCursor(source.TermAt(start).GetValueOrDefault(), start);
+        if (!start.IsZero)
+            _machine.OnSnapshotLoaded(Committed);
         _durableIndex = end.Index;
         _store.ResetTo(Committed);
         Configs.Reset(snapshotConfig?.Index.Value ?? 0, snapshotConfig?.Entry);

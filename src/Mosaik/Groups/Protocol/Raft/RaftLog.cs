@@ -188,6 +188,8 @@ internal sealed partial class RaftLog
                 oldCommit, lastKeptEntry, leader, [.. lost.TakeLast(MaxReportedLostEntries)], IsRebuilt: true, _bootstrapHistory.Lineage));
         }
 
+        if (leader != _settings.LocalId) // a restore from a backup has already reported its snapshot, and applied later entries
+            _machine.OnSnapshotLoaded(snapshotCursor);
         _pendingCalls.OnSnapshotInstalled(snapshotCursor.Index, _step.Effects);
         var previousIndex = Committed.Index;
         Committed = snapshotCursor;
