@@ -266,7 +266,7 @@ public sealed class ChangeFeedCoreTests
             var isInLog = index == 0 || log.Entries.ElementAtOrDefault(index - 1) == reader.Last;
             var next = log.Entries.Take(applied).Skip(index).FirstOrDefault(static entry => entry.Command is not null);
             var mustReportGap = index < member.Floor || (!isInLog && index <= applied);
-            var mayReportGap = mustReportGap || !isInLog || IsUnprovable(reader, log, isAhead: index > applied);
+            var mayReportGap = mustReportGap || !isInLog || IsUnprovable(reader, log, view.Term.Value, isAhead: index > applied);
             if (result is not { } item)
             {
                 var isBlocked = mustReportGap ? !view.IsOnline : next is null || (mayReportGap && !view.IsOnline);
@@ -293,14 +293,14 @@ public sealed class ChangeFeedCoreTests
         }
 
         /// <summary>The documented cases in which a member cannot prove that a valid checkpoint belongs to its log.</summary>
-        private bool IsUnprovable(Reader reader, Log log, bool isAhead)
+        private bool IsUnprovable(Reader reader, Log log, ulong memberTerm, bool isAhead)
         {
             if (reader.Last is not { Position.Term.Value: var term } last)
                 return false;
             if (_requiresQuorum && term >= RecoveryTerms && reader.Source != log && (isAhead || !_appliesWholeLog))
                 return true;
             if (isAhead)
-                return !_requiresQuorum && term != log.Term;
+                return !_requiresQuorum && term != memberTerm;
             return last.Command is null && (!_requiresQuorum || (term < RecoveryTerms && log.HistoryId != log.BootstrapId));
         }
     }

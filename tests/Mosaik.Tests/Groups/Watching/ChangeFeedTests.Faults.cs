@@ -1,6 +1,7 @@
 using Mosaik.Groups;
 using Mosaik.Simulation.Disks;
 using Mosaik.Testing;
+using Mosaik.Tests.Groups.Restarts;
 using Change = Mosaik.Groups.GroupChange<string, int>;
 using LedgerGroup = Mosaik.Groups.Group<string, Mosaik.Groups.Unit, int, int>;
 
@@ -111,7 +112,7 @@ public sealed partial class ChangeFeedTests
         var winner = groups.Single(static group => group.IsLeader);
         var (onLoser, onWinner) = (Follow(groups[loser]), Follow(winner));
         await ExecuteAsync(winner, 1, 2);
-        await World.DelayAsync(1);
+        await World.DelayAsync(10); // until the bonds count toward the size of a partition side
         World.Partition([hosts[loser].Node], hosts.Where(host => host != hosts[loser]).Select(static host => host.Node));
         await World.UntilAsync(() => groups[loser].IsLeader, 90, "both sides have a leader");
         await groups[loser].ExecuteManyAsync(Enumerable.Repeat("lost", lostCount));
@@ -129,6 +130,47 @@ public sealed partial class ChangeFeedTests
         Assert.Equal(Describe(1, 6), Describe(onWinner));
         Assert.Equal($"gap {Describe(1, 6)}", Describe(await ReadAsync(winner, lost)));
         Assert.Equal(usesSnapshots ? "gap 6=6" : Describe(3, 6), Describe(await ReadAsync(groups[loser], common)));
+    });
+
+    [Theory]
+    [InlineData(true, true), InlineData(true, false), InlineData(false, true), InlineData(false, false)]
+    public void A_reader_that_moves_between_failing_members_ends_with_the_surviving_commands(bool hasQuorum, bool usesSnapshots) => _stored.Run(async () =>
+    {
+        (_options, _usesSnapshots) = (_options with { Safety = hasQuorum ? Safety.Majority(3) : Safety.Available }, usesSnapshots);
+        var random = new SimulationRandom(80);
+        var hosts = await _stored.StartAsync(3);
+        var groups = await JoinAsync(hosts);
+        List<Change> received = [];
+        for (var round = 0; round < 40; round++)
+        {
+            var victim = random.NextBelow(3);
+            World.Partition([hosts[victim].Node], hosts.Where(host => host != hosts[victim]).Select(static host => host.Node));
+            for (var i = 0; i < 4; i++)
+            {
+                _ = groups[random.NextBelow(3)].ExecuteManyAsync(Enumerable.Repeat($"{round}.{i}", 1 + random.NextBelow(6))).AsTask(); // may fail
+                await World.DelayAsync(random.NextBelow(3));
+                await ReceiveAsync(groups[random.NextBelow(3)]);
+            }
+
+            World.Transports.Links.Heal();
+            if (random.NextBelow(3) > 0)
+                continue;
+            await _stored.CutPowerAsync(hosts[victim]);
+            await _stored.StartAsync(hosts[victim]);
+            groups[victim] = (await JoinAsync(hosts[victim]))[0];
+        }
+
+        await World.DelayAsync(120);
+        var last = await groups[0].ExecuteAsync("last");
+        await ReceiveAsync(groups[0]);
+        Assert.Equal(last.Reply, received[^1].Reply);
+        Assert.All(received.Zip(received.Skip(1)), static pair => Assert.True(pair.First.IsGap || pair.Second.IsGap || pair.Second.Reply == pair.First.Reply + 1));
+        if (usesSnapshots)
+            return;
+        Assert.Equal(!hasQuorum, received.Exists(static change => change.IsGap));
+        Assert.Equal(Describe(await ReadAsync(groups[1])), Describe(received.Skip(received.FindLastIndex(static change => change.IsGap) + 1)));
+
+        async Task ReceiveAsync(LedgerGroup group) => received.AddRange(await ReadAsync(group, received.LastOrDefault()?.Checkpoint ?? default));
     });
 
     [Fact]

@@ -90,6 +90,20 @@ public sealed partial class ChangeFeedTests : IDisposable
     });
 
     [Fact]
+    public void A_checkpoint_can_be_stored_in_a_table() => _stored.Run(async () =>
+    {
+        _options = _options with { Safety = Safety.Majority(1) };
+        var host = (await _stored.StartAsync(1))[0];
+        var group = (await JoinAsync(host))[0];
+        await ExecuteAsync(group, 1, 2);
+        var table = host.Node.Collections.Table<string, GroupCheckpoint>("checkpoints", new() { Safety = Safety.Majority(1) });
+        await table.SetAsync("reader", (await group.WatchAsync().FirstAsync()).Checkpoint);
+
+        Assert.True(table.TryGetValue("reader", out var checkpoint));
+        Assert.Equal("2=2", Describe(await ReadAsync(group, checkpoint)));
+    });
+
+    [Fact]
     public void The_feed_throws_when_it_is_canceled_or_the_group_stops() => _stored.Run(async () =>
     {
         var group = (await JoinAsync(await _stored.StartAsync(1)))[0];
