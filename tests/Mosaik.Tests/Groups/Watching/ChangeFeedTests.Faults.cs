@@ -155,6 +155,7 @@ public sealed partial class ChangeFeedTests
             World.Transports.Links.Heal();
             if (random.NextBelow(3) > 0)
                 continue;
+            await World.DelayAsync(30); // until the nodes have reconnected
             await _stored.CutPowerAsync(hosts[victim]);
             await _stored.StartAsync(hosts[victim]);
             groups[victim] = (await JoinAsync(hosts[victim]))[0];
