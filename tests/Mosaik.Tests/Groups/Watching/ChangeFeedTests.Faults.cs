@@ -56,6 +56,62 @@ public sealed partial class ChangeFeedTests
         }
     });
 
+    [Theory, InlineData(1), InlineData(2), InlineData(3), InlineData(4), InlineData(5), InlineData(6)]
+    public void The_guides_publisher_delivers_every_reply_to_a_stream_across_a_crash(ulong seed)
+    {
+        using var world = new SimulatedWorld(seed);
+        world.Run(async () =>
+        {
+            List<(Network Node, LedgerGroup Group, Task Publisher)> members = [];
+            for (var i = 0; i < 3; i++)
+            {
+                var node = await world.StartAsync("shop", new() { Replicas = 3 });
+                var group = node.Groups.Join(StoredWorld.Key, () => new Ledger(usesSnapshots: true), _options);
+                members.Add((node, group, PublishAsync(node, group)));
+            }
+
+            var consumer = (await world.StartAsync("shop")).Streams.Consume<int>("totals");
+            await world.DelayAsync(TimeSpan.FromSeconds(20));
+            var leader = members.Single(static member => member.Group.IsLeader);
+            members.Remove(leader);
+            await members[0].Group.ExecuteManyAsync(Enumerable.Repeat("order", 100));
+            for (var last = 0; last < 100;)
+            {
+                var total = await consumer.ReadAsync();
+                Assert.InRange(total, Math.Max(last, 1), last + 1); // only the reply in flight can repeat
+                if (total == 50 && last == 49)
+                    world.Crash(leader.Node);
+                last = total;
+            }
+
+            Assert.All(members, static member => Assert.False(member.Publisher.IsCompleted));
+        }, TimeSpan.FromMinutes(5));
+
+        static async Task PublishAsync(Network node, LedgerGroup group)
+        {
+            var (published, totals) = (node.Collections.Register<string>("published"), node.Streams.Produce<int>("totals"));
+            while (true)
+            {
+                await group.When.IsLeader();
+                var leadership = group.LeadershipToken;
+                try
+                {
+                    _ = GroupCheckpoint.TryParse((await published.GetAsync(leadership)).Value, out var checkpoint);
+                    await foreach (var change in group.WatchAsync(checkpoint, leadership))
+                    {
+                        await totals.WriteAsync(change.Reply, leadership);
+                        await totals.FlushAsync(leadership);
+                        await published.WriteAsync(change.Checkpoint.Token, leadership);
+                    }
+                }
+                catch (OperationCanceledException) when (leadership.IsCancellationRequested)
+                {
+                    // The next leader continues.
+                }
+            }
+        }
+    }
+
     [Theory]
     [InlineData(true, true), InlineData(true, false), InlineData(false, true), InlineData(false, false)]
     public void A_restart_replays_the_commands_after_the_last_snapshot(bool hasQuorum, bool isGraceful) => _stored.Run(async () =>

@@ -41,7 +41,7 @@ internal readonly record struct FeedView
 
     /// <summary>Returns the id that makes a term unique among all logs that the group has had.</summary>
     /// <remarks>
-    /// In Available mode, only term 1 is ambiguous. With a quorum, a restore or recovery skips so many terms that all lower terms belong to
+    /// In Available mode, only term 1 is ambiguous. With a quorum, a restore or recovery skips 2^20 terms, so all lower terms belong to
     /// the bootstrap. Higher terms are ambiguous, because two restores of one backup use the same terms.
     /// </remarks>
     public ulong GetLogId(Term term)
