@@ -47,7 +47,8 @@ public sealed partial class MosaikBuilder
 
     /// <summary>
     /// Adds a singleton service that runs only on the leader of a group. A new instance is created in its own scope each time this node
-    /// becomes the leader, and is stopped when the node loses leadership. The service starts only when the node's data is ready.
+    /// becomes the leader, and is stopped when the node loses leadership. The service starts only when the node's data is ready, and its
+    /// open collections have every write that was acknowledged before the election.
     /// </summary>
     /// <remarks>
     /// <para>Set <c>Mosaik:Replicas</c> so that the leader needs a quorum. Without it the group uses <c>Safety.Available</c>, where every side

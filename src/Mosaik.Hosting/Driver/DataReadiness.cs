@@ -25,6 +25,14 @@ internal sealed class DataReadiness(IServiceProvider provider, NodeRegistration 
         }
     }
 
+    /// <summary>
+    /// Like <see cref="WaitAsync"/>, but also waits until the node's collections have every write that was acknowledged before the call.
+    /// Each of the two waits has the timeout.
+    /// </summary>
+    public async Task<string?> WaitUntilCurrentAsync(TimeSpan timeout, CancellationToken cancellationToken) =>
+        await WaitAsync(timeout, cancellationToken).ConfigureAwait(false)
+        ?? await node.ResolveNetwork(provider).Collections.CatchUpAllAsync(timeout, cancellationToken).ConfigureAwait(false);
+
     // Live settings are configuration that is read from a replicated map. Only the default node, which has no service key, loads them.
     private bool HasPendingLiveSettings() => node.Key is null && LiveSettings.FindAll(provider).Any(static settings => settings.IsPending());
 }

@@ -25,7 +25,7 @@ internal sealed class LeaderServiceRunner(IServiceProvider provider, string name
 
     /// <summary>Runs until <paramref name="stopToken"/> is canceled or the group stops. Never throws.</summary>
     /// <param name="leadership">Provides awaitable conditions on the group (<c>When</c>), and lets this node step down.</param>
-    /// <param name="readiness">Reports whether the node's data is usable, so that the service does not see collections that are still empty.</param>
+    /// <param name="readiness">Reports whether the node's data is usable, so that the service does not see empty or stale collections.</param>
     /// <param name="stopToken">Requests a graceful stop of the service.</param>
     /// <param name="abortToken">Signals that the time for a graceful stop has elapsed.</param>
     public async Task RunAsync(GroupLeadership leadership, DataReadiness readiness, CancellationToken stopToken, CancellationToken abortToken)
@@ -57,17 +57,19 @@ internal sealed class LeaderServiceRunner(IServiceProvider provider, string name
     }
 
     /// <summary>
-    /// Waits until this node is the leader and its data is usable. A leader whose data stays unusable steps down, so that a healthy replica
-    /// can run the service. The timeout doubles, because all replicas may be waiting for the same data.
+    /// Waits until this node is the leader and its collections have the previous leader's writes. A leader whose data stays unusable steps
+    /// down, so that a healthy replica can run the service. The timeout doubles, because all replicas may be waiting for the same data.
     /// </summary>
     private async Task WaitUntilReadyLeaderAsync(GroupLeadership leadership, DataReadiness readiness, CancellationToken stopToken)
     {
         for (var timeoutSeconds = 10; ; timeoutSeconds = Math.Min(2 * timeoutSeconds, 60))
         {
             await leadership.When.IsLeader().WaitAsync(stopToken).ConfigureAwait(false);
-            var notReadyReason = await readiness.WaitAsync(TimeSpan.FromSeconds(timeoutSeconds), stopToken).ConfigureAwait(false);
-            if (!leadership.When.IsLeader().IsMet)
-                continue;
+            var elected = leadership.When.Status.Current;
+            var notReadyReason = await readiness.WaitUntilCurrentAsync(TimeSpan.FromSeconds(timeoutSeconds), stopToken).ConfigureAwait(false);
+            var current = leadership.When.Status.Current;
+            if (!elected.IsLeader || !current.IsLeader || current.Core.Term != elected.Core.Term)
+                continue; // another node may have led and written in the meantime
             if (notReadyReason is null)
                 return;
             HostingLog.WorkDelayed(_logger, $"The leader-only service {name}", notReadyReason);

@@ -70,6 +70,30 @@ public sealed partial class NetworkCollections
     }
 
     /// <summary>
+    /// Waits until every open collection that affects readiness has all writes that were acknowledged before the call. Returns null if they
+    /// do, and otherwise describes a collection that has not caught up within the timeout.
+    /// </summary>
+    internal async Task<string?> CatchUpAllAsync(TimeSpan timeout, CancellationToken cancellationToken)
+    {
+        var instances = Services.GetInstances<CollectionInstance>().FindAll(static instance => instance.Options.AffectsReadiness);
+        var failures = await Task.WhenAll(instances.Select(CatchUpAsync)).ConfigureAwait(false);
+        return Array.Find(failures, static failure => failure is not null);
+
+        async Task<string?> CatchUpAsync(CollectionInstance instance)
+        {
+            try
+            {
+                await instance.ReadBarrier.WaitAsync(timeout, cancellationToken).ConfigureAwait(false);
+                return null;
+            }
+            catch (MosaikException error)
+            {
+                return instance.HandleCount == 0 ? null : error.Message; // the application no longer reads a collection that it has closed
+            }
+        }
+    }
+
+    /// <summary>
     /// Returns a function that applies a command to a throwaway collection, and returns its item count. A migration uses it for a dry run.
     /// </summary>
     private static Func<byte[], int> CreateScratchReplica(CollectionCore core) => command =>

@@ -11,7 +11,7 @@ public enum Consistency
     /// <summary>
     /// A leader read. With <see cref="Safety.Majority(int)"/> the read is confirmed by a quorum and is linearizable.
     /// With <see cref="Safety.Available"/> it may be stale: a deposed leader answers from its own state, and a new
-    /// leader may not have applied its predecessor's last writes yet.
+    /// leader that runs Rust mosaik may not have applied its predecessor's last writes yet.
     /// </summary>
     Strong,
 }

@@ -46,7 +46,10 @@ public sealed class GroupWhen
     /// <returns>The condition.</returns>
     public GroupCondition LeaderIs(PeerId peer) => CreateCondition(s => s.Leader == peer);
 
-    /// <summary>Returns a condition that is met while this node is the leader.</summary>
+    /// <summary>
+    /// Returns a condition that is met while this node is the leader. A new leader meets it only when it has applied every command that
+    /// was committed before its election, so its local state is current.
+    /// </summary>
     /// <returns>The condition.</returns>
     public GroupCondition IsLeader() => CreateConditionFailingOnDivergence(static s => s.IsLeader);
 

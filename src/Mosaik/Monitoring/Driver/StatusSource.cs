@@ -221,8 +221,8 @@ internal sealed class StatusSource(
                 ? $"{definition.Type.DisplayName}<{string.Join(", ", definition.TypeArguments.Select(FormatTypeName))}>"
                 : FormatTypeName(group.MachineType),
             Role = status.IsVoter ? GroupRole.Voter : GroupRole.Learner,
-            IsOnline = status.IsOnline,
-            Leader = status.Leader,
+            IsOnline = status.Core.IsOnline,
+            Leader = status.Core.Leader,
             Committed = status.Committed.Index,
             LogEnd = status.LogPosition.Index,
             Bonds = group.Bonds.Count,

@@ -38,7 +38,7 @@ internal static class GroupFindings
                 "Restart the reporting nodes. To prevent this, set Mosaik:Replicas.");
         }
 
-        if (status.IsLeader && group.Statistics.CommitStallDuration >= CommitStallThreshold)
+        if (status.Core.IsLeader && group.Statistics.CommitStallDuration >= CommitStallThreshold)
         {
             return Create(
                 "commit-stalled", $"{name} cannot commit writes.", "The leader has pending entries, and has committed none for more than 10 s.",

@@ -82,7 +82,7 @@ internal sealed class GroupStatistics(GroupsContext context, GroupId group, stri
 
     public void OnStatusChanged(GroupStatus before, GroupStatus after)
     {
-        if (!after.IsLeader || after.LogPosition.Index <= after.Committed.Index)
+        if (!after.Core.IsLeader || after.LogPosition.Index <= after.Committed.Index)
             Volatile.Write(ref _commitStalledSinceTicks, NotStalled);
         else if (_commitStalledSinceTicks == NotStalled || after.Committed != before.Committed)
             Volatile.Write(ref _commitStalledSinceTicks, context.Now.Ticks);

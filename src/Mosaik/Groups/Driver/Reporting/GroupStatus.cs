@@ -5,19 +5,23 @@ using Mosaik.Primitives;
 namespace Mosaik.Groups.Driver.Reporting;
 
 /// <summary>An immutable view of a group's leader, commit index, voters and event counters, which any thread can read.</summary>
-/// <remarks>The counters let a waiter notice an event even if the status has already changed back when the waiter runs.</remarks>
+/// <remarks>
+/// <para>The counters let a waiter notice an event even if the status has already changed back when the waiter runs.</para>
+/// <para>An elected leader appears as a candidate here until it has applied the entries of earlier terms, so that nothing acts on its old
+/// state. <see cref="Core"/> shows the Raft role.</para>
+/// </remarks>
 /// <param name="Core">The status of the Raft core. It is compared by value to detect changes.</param>
 internal sealed record GroupStatus(RaftStatus Core)
 {
-    public PeerId? Leader => Core.Leader;
+    public PeerId? Leader => GetLeader(Core);
 
-    public bool IsLeader => Core.IsLeader;
+    public bool IsLeader => Core is { IsLeader: true, IsTakingOver: false };
 
-    public bool IsOnline => Core.IsOnline;
+    public bool IsOnline => IsServing(Core);
 
     public bool IsAuthorized => Core.IsAuthorized;
 
-    public bool IsVoterSetComplete => Core.IsVoterSetComplete;
+    public bool IsVoterSetComplete => Core is { IsVoterSetComplete: true, IsTakingOver: false };
 
     public LogCursor Committed => Core.Committed;
 
@@ -70,18 +74,23 @@ internal sealed record GroupStatus(RaftStatus Core)
     {
         if (current == Core)
             return this;
-        var isElected = current.Leader is not null && current.Leader != Leader;
+        var leader = GetLeader(current);
+        var isElected = leader is not null && leader != Leader;
         return new GroupStatus(current)
         {
-            LastLeader = current.Leader ?? LastLeader,
+            LastLeader = leader ?? LastLeader,
             HasSettled = (HasSettled && current.Suspension is not { LacksState: true }) || current.IsSettled,
             ElectionCount = ElectionCount + (isElected ? 1 : 0),
-            LeaderChangeCount = LeaderChangeCount + (isElected && current.Leader != LastLeader ? 1 : 0),
-            OnlineTransitionCount = OnlineTransitionCount + (current.IsOnline && !IsOnline ? 1 : 0),
+            LeaderChangeCount = LeaderChangeCount + (isElected && leader != LastLeader ? 1 : 0),
+            OnlineTransitionCount = OnlineTransitionCount + (IsServing(current) && !IsOnline ? 1 : 0),
             CommitChangeCount = CommitChangeCount + (current.Committed.Index != Committed.Index ? 1 : 0),
             CommitRollbackCount = CommitRollbackCount + (current.Committed.Index < Committed.Index ? 1 : 0),
             LogChangeCount = LogChangeCount + (current.LastLogEntry != LogPosition ? 1 : 0),
             LogRollbackCount = LogRollbackCount + (current.LastLogEntry.Index < LogPosition.Index ? 1 : 0),
         };
     }
+
+    private static PeerId? GetLeader(in RaftStatus status) => status.IsTakingOver ? null : status.Leader;
+
+    private static bool IsServing(in RaftStatus status) => status is { IsOnline: true, IsTakingOver: false };
 }

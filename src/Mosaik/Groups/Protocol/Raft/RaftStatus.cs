@@ -24,7 +24,11 @@ internal readonly record struct RaftStatus
 
     public PeerId? Leader { get; init; }
 
+    /// <summary>Whether this node has won the election. The application sees it as the leader only when <see cref="IsTakingOver"/> is false.</summary>
     public bool IsLeader { get; init; }
+
+    /// <inheritdoc cref="Leading.Leadership.IsTakingOver"/>
+    public bool IsTakingOver { get; init; }
 
     /// <summary>Whether this node is the leader, or is a follower whose log is known to match the leader's log.</summary>
     /// <remarks>
@@ -41,7 +45,7 @@ internal readonly record struct RaftStatus
     /// <summary>Whether this node is online and its membership is stable (<see cref="QuorumPolicy.IsSettled"/>).</summary>
     /// <remarks>
     /// In Majority mode, the node must also have applied an entry of the current term. Until then, it may lack acknowledged writes from
-    /// earlier terms.
+    /// earlier terms. In Available mode, a leader must have applied the entries of earlier terms.
     /// </remarks>
     public bool IsSettled { get; init; }
 

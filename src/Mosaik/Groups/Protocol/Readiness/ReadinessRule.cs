@@ -52,6 +52,8 @@ internal static class ReadinessRule
             return EvaluateRollingUpdate(group, node) ?? offlineResult with { AffectsAllReplicas = IsLeaderlessEverywhere(group) };
         }
 
+        if (!group.HasSettled && status.IsTakingOver)
+            return ComponentReadiness.NotReady("is waiting for its other members to confirm the log of its new leader");
         if (!group.HasSettled)
             return ComponentReadiness.NotReady(
                 $"has not yet made this node a voter in place of one that is gone{VoterRecord.DescribeMissing(status.VoterRecords)}");

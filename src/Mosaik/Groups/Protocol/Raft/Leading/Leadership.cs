@@ -32,6 +32,9 @@ internal sealed class Leadership
     private GroupMember? _successor;
     private TimeSpan? _removedFromVoterSetAt;
 
+    // The last entry of the log when the term started. In Majority mode, that is the term's first entry, which commits the earlier ones.
+    private LogIndex _takeoverIndex;
+
     // Whether new calls are delayed until the whole log is committed. This is required before the voter set shrinks below a majority of its
     // configured (target) size, for example from two of three voters to one. The smaller quorum must not commit any application write.
     private bool _isDraining;
@@ -59,6 +62,12 @@ internal sealed class Leadership
     public Quiescence Quiescence { get; }
 
     public ProgressTracker ProgressTracker => _progress;
+
+    /// <summary>
+    /// Whether the state machine may still lack commands that an earlier leader has committed. This leader has them in its log, but learns
+    /// only from its followers' responses that they are committed.
+    /// </summary>
+    public bool IsTakingOver => _log.Committed.Index < _takeoverIndex;
 
     public int QueuedCount => _calls.Count + _reads.Count;
 
@@ -94,8 +103,11 @@ internal sealed class Leadership
         if (_progress.FirstEntry is { } firstEntry) // only in Majority mode
         {
             AppendConfigOrNoOpEntry(firstEntry);
+            _takeoverIndex = _log.Last.Index;
             return;
         }
+
+        _takeoverIndex = _log.Last.Index;
 
         // Nodes of the Rust implementation acknowledge entries but not heartbeats, so only an entry reveals how far their logs match.
         _replicator.ResendLastEntryToRustPeers();
@@ -108,10 +120,10 @@ internal sealed class Leadership
         object? token, BondView? from, ulong? requestId, ReadOnlySpan<ReadOnlyMemory<byte>> commands, SubmitMode mode) =>
         _calls.Add(token, from, requestId, _log.AddTimestamps(commands), mode);
 
-    /// <summary>Answers a strong query (leader read) immediately in Available mode, and after a ReadIndex round in Majority mode.</summary>
+    /// <summary>Answers a strong query (leader read) once the state is current. In Majority mode, that takes a ReadIndex round.</summary>
     public void Submit(QueuedRead read)
     {
-        if (_progress.UsesReadIndex)
+        if (_progress.UsesReadIndex || IsTakingOver)
             _reads.Add(read);
         else
             _reads.Respond(read);
@@ -280,6 +292,8 @@ internal sealed class Leadership
         }
 
         _log.CommitUpTo(quorumIndex, _progress);
+        if (_reads.Count > 0 && !_progress.UsesReadIndex && !IsTakingOver)
+            _reads.RespondToAll();
     }
 
     /// <summary>

@@ -10,6 +10,7 @@ namespace Mosaik.Groups.Protocol.Raft.Leading;
 /// <remarks>
 /// A round is one numbered heartbeat. The leader first sends it only to the fastest quorum: the voters that responded first to earlier
 /// rounds. If they are slow, it broadcasts a round to all members. A read is either local or was forwarded by another member, its sender.
+/// Available mode has no rounds, and queues reads only while a new leader applies the entries of earlier terms.
 /// </remarks>
 /// <param name="step">Provides the current time, and collects the results of local reads.</param>
 /// <param name="log">Executes the queries on the state machine.</param>
@@ -84,6 +85,14 @@ internal sealed class QueuedReads(StepContext step, RaftLog log)
         while (completedCount < _reads.Count && _reads[completedCount].Round != 0 && _reads[completedCount].Round <= confirmedRound)
             Respond(_reads[completedCount++]);
         _reads.RemoveRange(0, completedCount);
+    }
+
+    /// <summary>Answers all reads without a round, in Available mode.</summary>
+    public void RespondToAll()
+    {
+        foreach (var read in _reads)
+            Respond(read);
+        _reads.Clear();
     }
 
     public void Respond(QueuedRead read)
