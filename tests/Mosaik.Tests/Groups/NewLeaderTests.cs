@@ -50,7 +50,7 @@ public sealed class NewLeaderTests
         Failover(mode, seed, static async (_, group) =>
         {
             await group.When.Status.WaitAsync(static status => status.Core.IsLeader, CancellationToken.None);
-            return (await group.QueryAsync(default, Consistency.Strong)).Result;
+            return (await group.QueryAsync(default, Consistency.Strong, new CallOptions { Timeout = TimeSpan.FromSeconds(30) })).Result;
         });
 
     [Theory]
@@ -99,12 +99,14 @@ public sealed class NewLeaderTests
         using var world = new SimulatedWorld(seed);
         world.Run(async () =>
         {
-            var nodes = await StartAsync(world, mode == Mode.Majority ? 3 : null);
+            // With five members and varying latency, a vote can arrive after the election, so that Available cannot commit at once either.
+            world.Links.Default = new LinkConditions { MaxLatency = TimeSpan.FromMilliseconds(20) };
+            var nodes = await StartAsync(world, mode == Mode.Majority ? 3 : null, count: mode == Mode.Available ? 5 : 3);
             var options = new GroupOptions { DisablesExtensions = mode == Mode.RustMembers };
             var groups = Array.ConvertAll(nodes, node => node.Groups.Join(GroupWorld.Key, static () => new Counter(), options));
             await world.DelayAsync(TimeSpan.FromSeconds(30));
             var first = Array.FindIndex(groups, static group => group.IsLeader);
-            var successor = Task.WhenAny(Enumerable.Range(0, 3).Where(i => i != first).Select(i => readAsLeader(nodes[i], groups[i])).ToList());
+            var successor = Task.WhenAny(Enumerable.Range(0, nodes.Length).Where(i => i != first).Select(i => readAsLeader(nodes[i], groups[i])).ToList());
 
             for (var i = 0; i < Commands; i++)
                 await groups[first].ExecuteAsync(GroupWorld.Increment(1));
@@ -113,6 +115,6 @@ public sealed class NewLeaderTests
         });
     }
 
-    private static async Task<Network[]> StartAsync(SimulatedWorld world, int? replicas) =>
-        await Task.WhenAll(Enumerable.Range(0, 3).Select(_ => world.StartAsync("shop", new NetworkOptions { Replicas = replicas })));
+    private static async Task<Network[]> StartAsync(SimulatedWorld world, int? replicas, int count = 3) =>
+        await Task.WhenAll(Enumerable.Range(0, count).Select(_ => world.StartAsync("shop", new NetworkOptions { Replicas = replicas })));
 }

@@ -1,3 +1,4 @@
+using Mosaik.Groups.Driver.Reporting;
 using Mosaik.Groups.Protocol.Raft.Leaving;
 using Mosaik.Networking.Driver;
 using Mosaik.Primitives;
@@ -44,7 +45,7 @@ internal sealed partial class GroupDriver
     /// <summary>Transfers leadership and stays in the group. Returns whether this node is not the leader afterwards.</summary>
     public async Task<bool> StepDownAsync()
     {
-        await TransferLeadershipAsync(StepDownTimeout).ConfigureAwait(false);
+        await TransferLeadershipAsync(StepDownTimeout, awaitsTakeover: _context.RequiresQuorum).ConfigureAwait(false);
         return !await _loop.InvokeAsync(() =>
         {
             _core.CancelTransfer();
@@ -150,15 +151,16 @@ internal sealed partial class GroupDriver
     /// </summary>
     private Task TransferLeadershipAsync() => TransferLeadershipAsync(_context.RequiresQuorum ? StepDownTimeout : AvailableModeTransferTimeout);
 
-    private async Task TransferLeadershipAsync(TimeSpan timeout)
+    // With awaitsTakeover, this also waits for the successor's first commit, with which its application learns that it leads.
+    private async Task TransferLeadershipAsync(TimeSpan timeout, bool awaitsTakeover = false)
     {
         if (!await _loop.InvokeAsync(() => _core.TransferLeadership(_context.Now, _effects.Current)).ConfigureAwait(false))
             return;
         using var deadline = new Deadline(_context.TimeProvider, timeout, "Transferring leadership");
         try
         {
-            await Status.WaitAsync(static s => s is { IsLeader: false, Leader: not null } || s.Core.QuorumStatus.LacksQuorum, deadline.Token)
-                .ConfigureAwait(false);
+            bool HasSuccessor(GroupStatus s) => s is { IsLeader: false, Leader: not null } && (!awaitsTakeover || s.Committed.Term == s.Core.Term);
+            await Status.WaitAsync(s => HasSuccessor(s) || s.Core.QuorumStatus.LacksQuorum, deadline.Token).ConfigureAwait(false);
         }
         catch (Exception error) when (error is OperationCanceledException or MosaikException)
         {

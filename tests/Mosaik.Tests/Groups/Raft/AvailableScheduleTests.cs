@@ -282,14 +282,15 @@ public sealed class AvailableScheduleTests
     }
 
     [Theory]
-    [InlineData(false, "w1,w2"), InlineData(true, "w1")]
-    public void A_strong_read_after_a_failover_is_stale_while_the_old_leader_counts(bool isSilent, string state)
+    [InlineData(false, "w1,w2"), InlineData(true, null)]
+    public void A_strong_read_after_a_failover_waits_while_the_old_leader_counts(bool isSilent, string? state)
     {
         CleanFailover(_cluster, isSilent: isSilent);
         var read = _cluster.Query("B", isStrong: true);
         Assert.Equal(state, _cluster.AnswerTo("B", read));
         _cluster.Execute("B", "w3");
         _cluster.DeliverAll();
+        Assert.Equal(state ?? "w1,w2,w3", _cluster.AnswerTo("B", read));
         Assert.Equal("w1,w2,w3", _cluster.AnswerTo("B", _cluster.Query("B", isStrong: true)));
     }
 
