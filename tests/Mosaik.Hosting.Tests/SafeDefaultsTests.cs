@@ -112,6 +112,29 @@ public sealed class SafeDefaultsTests : ClusterHosts
     }
 
     [Fact]
+    public async Task A_new_signature_suspends_a_stored_group_unless_it_may_start_empty()
+    {
+        string[] settings = [.. OneVoter, "Allow=TemporaryDirectory,NoSnapshots"];
+        await AddAsync("v1", settings);
+        using (var host = await StartAsync("Production", static builder => AddShop(builder).AddGroup("sum", static _ => new Versioned("v2")), settings))
+        {
+            await Log.UntilAsync("with another Signature");
+            Assert.False(Get<Network>(host).CheckReadiness().IsReady);
+            await host.StopAsync();
+        }
+
+        await AddAsync("v2", [.. settings, "Groups:sum:AllowEmptyStart=true"]);
+
+        async Task AddAsync(string signature, string[] values)
+        {
+            using var host = await StartAsync("Production", builder => AddShop(builder).AddGroup("sum", _ => new Versioned(signature)), values);
+            await Get<Group<int, Unit, int>>(host).When.Online().WaitAsync(BusyMachine.Timeout);
+            await Get<Group<int, Unit, int>>(host).ExecuteAsync(1);
+            await host.StopAsync();
+        }
+    }
+
+    [Fact]
     public async Task Readers_share_only_immutable_values()
     {
         using var host = await StartAsync("Development", static builder => AddShop(builder).AddMap<int, List<int>>("lists").AddMap<int, Sale>("sales"));
@@ -182,6 +205,17 @@ public sealed class SafeDefaultsTests : ClusterHosts
     }
 
     private sealed class CustomClock : TimeProvider;
+
+    private sealed class Versioned(string signature) : IStateMachine<int, Unit, int>
+    {
+        private int _sum;
+
+        public UniqueId Signature => UniqueId.From(signature);
+
+        public void Apply(int command, in ApplyContext context) => _sum += command;
+
+        public int Query(Unit query) => _sum;
+    }
 
     private sealed class UnsafeValidator : ITicketValidator, ITicketWarningSource
     {

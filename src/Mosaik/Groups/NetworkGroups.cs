@@ -322,8 +322,8 @@ public sealed class NetworkGroups
         if (options.Collection is not null) // one family per collection name and secret
             return GroupDefinition.GetCollectionFamily(GroupKey.FromName(key.Secret, options.Secret));
         if (options.IsHosted) // registered with the .NET host: one family per key and signature
-            return key.Secret.Hashed().Derive("hosted").Derive(signature);
-        return familyBaseId.Derive("group"); // ignores the safety mode, the secret, the format and the state machine's class name
+            return GroupDefinition.GetHostedFamily(key, signature);
+        return GroupDefinition.GetGroupFamily(familyBaseId); // ignores the safety mode, the secret, the format and the state machine's class name
     }
 
     /// <summary>Fills in the node's defaults, validates the options, and lets the node's policy adjust or reject them.</summary>
@@ -409,7 +409,7 @@ public sealed class NetworkGroups
         {
             RequiresPeerExtensions = machine.RequiresExtendedPeers,
             Label = GetLabel(adapter, options),
-
+            Variants = OptionVariants.Create(key, machine, sync, adapter.Format, options),
             // Detects that a changed key would abandon a hosted group's data. A stateless group has no data to lose.
             HostedId = options is { IsHosted: true, Name: { } hostedName } && machine is not NoOp ? machine.Signature.Derive(hostedName) : null,
         };

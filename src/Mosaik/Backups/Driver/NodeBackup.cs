@@ -51,8 +51,8 @@ internal sealed class NodeBackup : INodeBackup
     /// <summary>Adjusts the total size of the log entries that await their upload, and returns the new total.</summary>
     public long AddBufferedBytes(long bytes) => Interlocked.Add(ref _bufferedBytes, bytes);
 
-    /// <summary>Each group has a directory in the store. Returns whether that directory's group is open on this node.</summary>
-    public bool IsGroupOpen(string directory) => Array.Exists(_groups.Drivers, driver => driver.Backup?.GroupDirectory == directory);
+    /// <summary>Returns the backups of the groups that are open on this node.</summary>
+    public List<GroupBackup> GetOpenGroups() => [.. _groups.Drivers.Select(static driver => driver.Backup).OfType<GroupBackup>()];
 
     /// <summary>Describes the groups in which this node can vote. Backing up any other group is the job of that group's voters.</summary>
     public BackupStatus GetStatus(IEnumerable<GroupDriver> drivers) => new(

@@ -11,6 +11,9 @@ namespace Mosaik.Backups.Driver;
 /// </remarks>
 internal sealed class RestorePlanner(GroupBackup groupBackup)
 {
+    /// <summary>The maximum number of groups in the backup, beyond those that this node has open, whose names a new group reads.</summary>
+    private const int MaxComparedGroups = 64;
+
     /// <summary>Returns the point to restore, or a plan without a point if the group may start empty.</summary>
     /// <exception cref="BackupException">The group must not start, or the store has failed.</exception>
     public async Task<RestorePlan> PlanAsync(CancellationToken stopToken)
@@ -100,28 +103,67 @@ internal sealed class RestorePlanner(GroupBackup groupBackup)
     }
 
     /// <summary>
-    /// Throws if the backup has a group with this name but another id. Otherwise a changed type or key would silently start the group
-    /// empty.
+    /// Throws if the backup has a group with this name but another id. Otherwise a changed type, key, option or secret would silently start
+    /// the group empty.
     /// </summary>
     private async Task ThrowIfDefinitionChangedAsync(BackupReader? reader, CancellationToken stopToken)
     {
         if (reader is null || groupBackup.Context.Options.AllowEmptyStart || groupBackup.IsStateless)
             return;
-        foreach (var name in await reader.Client.ListAsync(groupBackup.NamePrefix, stopToken).ConfigureAwait(false))
-        {
-            var directory = name[groupBackup.NamePrefix.Length..];
-            if (groupBackup.NodeBackup.IsGroupOpen(directory))
-                continue; // this node runs that group too, so its data is not left behind
 
-            // An epoch is a section of a group's backup. The label of the latest epoch names the group's kind and types.
-            if (await reader.ReadIndexAsync(directory, stopToken).ConfigureAwait(false) is { Snapshots.Count: > 0, Epochs: [.., var otherEpoch] })
-            {
-                throw CreateMismatchException(
-                    $"the backup contains it as \"{WireNames.FormatForDisplay(otherEpoch.Record.Label)}\", with other types, another key or "
-                    + "other options; use that definition with Mosaik:RestoreFrom, or set AllowEmptyStart to start it empty");
-            }
+        // The data of a group that this node runs too is not left behind. The names have the form names/FAMILY/GROUP-DIRECTORY.
+        var context = groupBackup.Context;
+        var openGroups = groupBackup.NodeBackup.GetOpenGroups();
+        var openDirectories = openGroups.Select(static group => group.GroupDirectory).ToHashSet(StringComparer.Ordinal);
+        var comparesNames = ComparesNames(openGroups);
+        var listedPrefix = comparesNames || context.Variants is not null ? BackupNames.NamesPrefix : groupBackup.NamePrefix;
+        var names = (await reader.Client.ListAsync(listedPrefix, stopToken).ConfigureAwait(false))
+            .Select(static name => (Prefix: name[..(name.LastIndexOf('/') + 1)], Directory: name[(name.LastIndexOf('/') + 1)..]))
+            .Where(name => !openDirectories.Contains(name.Directory)).ToList();
+        var prefixes = (context.Variants?.Enumerate() ?? []).Select(static variant => BackupNames.GetNamePrefix(variant.Family))
+            .Append(groupBackup.NamePrefix).ToHashSet(StringComparer.Ordinal);
+        foreach (var (_, directory) in names.Where(name => prefixes.Contains(name.Prefix)))
+        {
+            if (await ReadLatestEpochAsync(reader, directory, stopToken).ConfigureAwait(false) is { } other)
+                throw CreateChangedException(other, "other types, another key or other options");
         }
+
+        if (!comparesNames)
+            return;
+        List<EpochRecord> namesakes = [];
+        foreach (var directory in names.Select(static name => name.Directory).Distinct(StringComparer.Ordinal).Take(MaxComparedGroups))
+        {
+            if (await ReadLatestEpochAsync(reader, directory, stopToken).ConfigureAwait(false) is { } other
+                && other.Name == context.Name && other.Label == context.Definition.Description)
+                namesakes.Add(other);
+        }
+
+        // A collection name that already has several secrets is assumed to have one per tenant.
+        if (context.Options.Collection is null ? namesakes.Count > 0 : namesakes.Count == 1)
+            throw CreateChangedException(namesakes[0], context.Options.Collection is null ? "another Signature" : "another Secret");
     }
+
+    /// <summary>
+    /// Whether a backup with the same name and types blocks an empty start, although a new secret or signature has changed the family.
+    /// </summary>
+    private bool ComparesNames(List<GroupBackup> openGroups)
+    {
+        var context = groupBackup.Context;
+        if (context.Options.Collection is null)
+            return context.NodeContext.Policy.IsStrict && context is { HostedId: not null, Variants: not null };
+
+        // An application that opens one name several times uses one secret per tenant.
+        return context.Name is not null && (context.NodeContext.Policy.IsStrict || context.NodeContext.ClusterId is not null)
+            && !openGroups.Exists(other => other != groupBackup && other.Name == context.Name);
+    }
+
+    // An epoch is a section of a group's backup. The latest epoch has the group's name, and a label with its kind and types.
+    private static async Task<EpochRecord?> ReadLatestEpochAsync(BackupReader reader, string directory, CancellationToken stopToken) =>
+        await reader.ReadIndexAsync(directory, stopToken).ConfigureAwait(false) is { Snapshots.Count: > 0, Epochs: [.., var epoch] } ? epoch.Record : null;
+
+    private static BackupException CreateChangedException(EpochRecord other, string difference) => CreateMismatchException(
+        $"the backup contains it as \"{WireNames.FormatForDisplay(other.Label)}\", with {difference}; "
+        + "use that definition with Mosaik:RestoreFrom, or set AllowEmptyStart to start it empty");
 }
 
 /// <summary>How a group without data starts.</summary>

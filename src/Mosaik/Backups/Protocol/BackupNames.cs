@@ -18,7 +18,7 @@ namespace Mosaik.Backups.Protocol;
 internal static class BackupNames
 {
     // The top-level names. The owner object identifies the cluster that writes to the store, and clusters/ lists that cluster's later ids.
-    public const string OwnerObject = "owner", ClustersPrefix = "clusters/", IndexRootPrefix = "index/";
+    public const string OwnerObject = "owner", ClustersPrefix = "clusters/", IndexRootPrefix = "index/", NamesPrefix = "names/";
 
     /// <summary>The end of the year 9999, which is the latest time that .NET can represent.</summary>
     public const ulong MaxTime = 253_402_300_799_999;
@@ -30,7 +30,7 @@ internal static class BackupNames
     public static string GetGroupDirectory(GroupId baseId) => Convert.ToHexStringLower(((UniqueId)baseId).AsSpan()[..16]);
 
     /// <summary>Returns the prefix that lists the directories of all groups with the same name (a family), whatever their settings.</summary>
-    public static string GetNamePrefix(UniqueId family) => $"names/{Abbreviate(family)}/";
+    public static string GetNamePrefix(UniqueId family) => $"{NamesPrefix}{Abbreviate(family)}/";
 
     public static string GetIndexPrefix(string directory) => $"{IndexRootPrefix}{directory}/";
 

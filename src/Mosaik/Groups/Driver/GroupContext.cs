@@ -2,6 +2,7 @@ using Microsoft.Extensions.Logging;
 using Mosaik.Discovery;
 using Mosaik.Groups.Driver.Calls;
 using Mosaik.Groups.Driver.Clocks;
+using Mosaik.Groups.Driver.Definitions;
 using Mosaik.Groups.Driver.Layouts;
 using Mosaik.Groups.Driver.Reporting;
 using Mosaik.Groups.Protocol.Definitions;
@@ -48,6 +49,12 @@ internal sealed partial class GroupContext(GroupsContext node, GroupKey key, Gro
     /// group id, it does not depend on the group key. The node can therefore recognize data on disk that a changed key would leave behind.
     /// </summary>
     public UniqueId? HostedId { get; init; }
+
+    /// <summary>Recognizes this group's data under other options. Null for a built-in data type and for a group without state.</summary>
+    public OptionVariants? Variants { get; init; }
+
+    /// <summary>The stored data that this group may have left behind, or null if there is none. Thread-safe.</summary>
+    public UnopenedData? UnopenedData { get => Volatile.Read(ref field); set => Volatile.Write(ref field, value); }
 
     /// <summary>The name that the application gave to the collection or group; null if it has none.</summary>
     public string? Name => Options.Collection is { } collection ? collection.Name : Options.Name;

@@ -193,6 +193,8 @@ internal sealed class LocalMemberManager(
             var relatedGroups = _definitions.Scan?.RelatedGroups.Where(id => id != context.GroupId).ToList();
             if (journal.IsNew && conversionSourceId is null && relatedGroups is [var relatedGroup, ..])
                 disk.LogEmptyStart(relatedGroup);
+            if (_definitions.Scan is { UnopenedGroups: [_, ..] unopenedGroups })
+                context.UnopenedData ??= new UnopenedData(unopenedGroups, registration, HasStartedEmpty: journal.IsNew && conversionSourceId is null);
             return journal;
         }
         catch (StorageException error) when (error.Problem == StorageProblem.Full)

@@ -17,6 +17,12 @@ namespace Mosaik.Storage.Driver;
 /// </summary>
 internal static class DirectoryScanner
 {
+    /// <summary>The maximum number of directories that one scan examines for data that nobody opens.</summary>
+    private const int MaxUnopenedGroups = 8;
+
+    /// <summary>A collection name that is stored under this many other secrets is assumed to have one secret per tenant.</summary>
+    private const int MinTenantCount = 3;
+
     /// <summary>Scans the data directory, skipping the groups that are currently open on this node. The call blocks.</summary>
     /// <remarks>
     /// Scans share directory listings. <paramref name="earlierListings"/> is the number of listings made before this scan was requested
@@ -28,29 +34,93 @@ internal static class DirectoryScanner
         var definition = context.Definition;
         var metadata = context.Metadata; // the metadata file that the group being opened would write
         var related = dataDirectory.GroupFiles.Find(
-            file => HasDifferentSecret(context, file) || file.KeyFingerprint == metadata.KeyFingerprint || HasSameName(file, metadata),
+            file => HasDifferentSecret(context, file) || file.KeyFingerprint == metadata.KeyFingerprint || HasSameName(file, metadata)
+                || MayHaveOtherSignature(context, file, metadata),
             earlierListings);
         related.RemoveAll(r => localGroups.IsOpen(r.Id));
-        var relatedIds = related.Where(r => r.Id != definition.Id).Select(static r => r.Id).ToList();
-        var conflicting = related.FindAll(r => IsSameOrConflictingGroup(context, r.Id, r.File) || HasDifferentSecret(context, r.File));
+        var unopenedIds = FindUnopenedGroups(dataDirectory, context, localGroups, related, earlierListings);
+        var relatedIds = related.Where(r => r.Id != definition.Id).Select(static r => r.Id).Union(unopenedIds).ToList();
+        var scan = new DirectoryScan(ConflictingGroups: [], ConversionSourceMembers: [], relatedIds) { UnopenedGroups = unopenedIds };
+        var variants = relatedIds.Count > 0 ? context.Variants?.Enumerate() : null;
+        var conflicting = related.Select(r => (r.Id, r.File, Flags: Classify(context, r.Id, r.File, variants ?? []))).Where(static r => r.Flags is not null).ToList();
         if (conflicting.TrueForAll(r => r.Id == definition.Id))
-            return new DirectoryScan([], [], relatedIds);
-        var groups = conflicting.ConvertAll(r => Inspect(dataDirectory, r.Id, r.File));
+            return scan;
+        var groups = conflicting.ConvertAll(r => Inspect(dataDirectory, r.Id, r.File, r.Flags.GetValueOrDefault()));
 
         // IdWithoutSafety is the group's id in Available mode. That group is the conversion source only if no other mode has stored data.
         var sourceId = definition.IdWithoutSafety;
         var sourceIndex = groups.FindIndex(g => g.Id == sourceId && g.HasFlags(GroupStateFlags.Stored));
         bool IsStoredInOtherMode(DiscoveredGroup g) => g.Id != sourceId && g.HasFlags(GroupStateFlags.Stored) && definition.MatchesIgnoringSafety(g);
         if (definition.Safety is not Safety.MajorityProfile || sourceIndex < 0 || groups.Exists(IsStoredInOtherMode))
-            return new DirectoryScan(groups, ConversionSourceMembers: [], relatedIds);
+            return scan with { ConflictingGroups = groups };
 
         // Read where the conversion source's log ends, and who its members were.
         var (log, restored) = JournalConversion.Read(dataDirectory.GroupsDirectory.OpenDirectory($"{sourceId}"), sourceId, context.Random);
         groups[sourceIndex] = groups[sourceIndex] with { ConversionSourceEnd = log.Last };
-        return new DirectoryScan(groups, restored.HardState.KnownPeers, relatedIds);
+        return scan with { ConflictingGroups = groups, ConversionSourceMembers = restored.HardState.KnownPeers };
     }
 
-    /// <summary>Compares the names. A group registered with the .NET host has a second fingerprint, which survives a change of its key.</summary>
+    /// <summary>Returns the flags that say how a stored group differs from the group being opened, or null if the two do not compete.</summary>
+    private static GroupStateFlags? Classify(GroupContext context, GroupId id, GroupFile file, List<(UniqueId Family, GroupId IdWithoutSafety)> variants)
+    {
+        var metadata = context.Metadata;
+        if (IsSameGroup(context.Definition.IdWithoutSafety, id, file) || file.DefinitionFingerprint == metadata.DefinitionFingerprint)
+            return GroupStateFlags.None;
+        if (context.Variants is { } own && file.KeyFingerprint == metadata.KeyFingerprint)
+        {
+            var family = file.DefinitionFingerprint is { } text ? UniqueId.From(text) : default;
+            if (file.RegistrationFingerprint == $"{own.Identity}" || own.IsHostedFamily(family)
+                || variants.Exists(variant => variant.Family == family || IsSameGroup(variant.IdWithoutSafety, id, file)))
+                return GroupStateFlags.OtherOptions;
+        }
+
+        // Files from earlier releases have no definition fingerprint and were matched by group key alone. For a collection that proves a
+        // conflict, because the key is derived from the name. Other groups can share a key without being related.
+        var hasSameName = file.DefinitionFingerprint is null ? context.Options.Collection is not null : HasSameName(file, metadata);
+        if (hasSameName || HasDifferentSecret(context, file))
+            return GroupStateFlags.None;
+        return context.NodeContext.Policy.IsStrict && MayHaveOtherSignature(context, file, metadata) ? GroupStateFlags.OtherSignature : null;
+    }
+
+    /// <summary>Finds the stored groups with entries that may be this group under an earlier signature, or this collection under an earlier secret.</summary>
+    private static List<GroupId> FindUnopenedGroups(
+        NodeDataDirectory dataDirectory, GroupContext context, ILocalGroups localGroups, List<(GroupId Id, GroupFile File)> related, long earlierListings)
+    {
+        if (context.Options.AllowEmptyStart)
+            return [];
+        List<(GroupId Id, GroupFile File)> candidates = [];
+        if (context.Variants is not null)
+        {
+            candidates = related.FindAll(r => r.File.Label != nameof(NoOp) && !IsSameGroup(context.Definition.IdWithoutSafety, r.Id, r.File));
+        }
+        else if (context.Options.Collection is not null)
+        {
+            var metadata = context.Metadata;
+            candidates = dataDirectory.GroupFiles.Find(
+                file => file.Name == metadata.Name && file.Label == metadata.Label && file.KeyFingerprint != metadata.KeyFingerprint,
+                earlierListings, MinTenantCount);
+            if (candidates.Count == MinTenantCount || candidates.Exists(r => localGroups.WasOpen(r.Id)))
+                return [];
+        }
+
+        return [.. candidates.Take(MaxUnopenedGroups)
+            .Where(r => DirectoryProbe.Run(dataDirectory.GroupsDirectory.OpenDirectory($"{r.Id}"), r.File).HasEntries).Select(static r => r.Id)];
+    }
+
+    /// <summary>
+    /// Whether a directory may hold this group under another signature. The signature is not stored, so this compares the name, and then
+    /// the key and the label. Unrelated groups may share a key, and only the names of hosted groups are unique.
+    /// </summary>
+    private static bool MayHaveOtherSignature(GroupContext context, GroupFile file, GroupFile metadata)
+    {
+        if (context.Variants is null || file.Name != metadata.Name || file.Label == nameof(NoOp))
+            return false;
+        return file.KeyFingerprint == metadata.KeyFingerprint
+            ? file.Name is not null || file.Label == metadata.Label
+            : context.HostedId is not null && file.Label == metadata.Label;
+    }
+
+    /// <summary>Compares the names. An application's group has a second fingerprint, which survives a change of its key or its options.</summary>
     private static bool HasSameName(GroupFile file, GroupFile metadata) =>
         file.DefinitionFingerprint == metadata.DefinitionFingerprint
         || (metadata.RegistrationFingerprint is not null && file.RegistrationFingerprint == metadata.RegistrationFingerprint);
@@ -68,22 +138,16 @@ internal static class DirectoryScanner
         return file.Name == collection.Name && file.Label == context.Label;
     }
 
-    private static bool IsSameOrConflictingGroup(GroupContext context, GroupId id, GroupFile file)
-    {
-        var metadata = context.Metadata;
-        if (Safety.TryParse(file.Safety) is { } safety && GroupIdentity.WithSafety(context.Definition.IdWithoutSafety, safety) == id)
-            return true; // the group being opened, in the same or another safety mode
+    /// <summary>Whether a directory holds the group with the given id, in any safety mode.</summary>
+    private static bool IsSameGroup(GroupId idWithoutSafety, GroupId storedId, GroupFile file) =>
+        Safety.TryParse(file.Safety) is { } safety && GroupIdentity.WithSafety(idWithoutSafety, safety) == storedId;
 
-        // Files from earlier releases have no definition fingerprint and were matched by group key alone. For a collection that proves a
-        // conflict, because the key is derived from the name. Other groups can share a key without being related.
-        return file.DefinitionFingerprint is null ? context.Options.Collection is not null : HasSameName(file, metadata);
-    }
-
-    private static DiscoveredGroup Inspect(NodeDataDirectory dataDirectory, GroupId id, GroupFile file)
+    private static DiscoveredGroup Inspect(NodeDataDirectory dataDirectory, GroupId id, GroupFile file, GroupStateFlags flags)
     {
         var probe = DirectoryProbe.Run(dataDirectory.GroupsDirectory.OpenDirectory($"{id}"), file);
         var safety = Safety.TryParse(file.Safety);
-        var flags = probe.HasEntries ? GroupStateFlags.Bootstrapped | GroupStateFlags.Stored : GroupStateFlags.None;
+        if (probe.HasEntries)
+            flags |= GroupStateFlags.Bootstrapped | GroupStateFlags.Stored;
         if (probe.HasTerm && safety == Safety.Available) // in this mode, a stored Raft term suffices even if the log is empty
             flags |= GroupStateFlags.Bootstrapped;
         if (file.ConvertedFrom is not null)

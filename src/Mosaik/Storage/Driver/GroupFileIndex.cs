@@ -24,14 +24,15 @@ internal sealed class GroupFileIndex(IDisk groupsDirectory)
     /// Lets queued searches share one directory listing. Pass the <see cref="ListingCount"/> from when the search was queued; any listing
     /// that started after that is reused. By default, the directory is listed again.
     /// </param>
-    public List<(GroupId Id, GroupFile File)> Find(Func<GroupFile, bool> isMatch, long earlierListings = long.MaxValue)
+    /// <param name="maxCount">The number of matches after which the search stops.</param>
+    public List<(GroupId Id, GroupFile File)> Find(Func<GroupFile, bool> isMatch, long earlierListings = long.MaxValue, int maxCount = int.MaxValue)
     {
         List<(GroupId, GroupFile)> matches = [];
         lock (_lock)
         {
             if (_listing.Number <= earlierListings)
                 _listing = (Interlocked.Increment(ref _startedListings), [.. groupsDirectory.ListDirectories().Where(IsGroupId)]);
-            foreach (var name in _listing.Names)
+            foreach (var name in _listing.Names.TakeWhile(_ => matches.Count < maxCount))
             {
                 if (_cache.TryGetValue(name, out var cachedFile) && !isMatch(cachedFile))
                     continue;

@@ -19,7 +19,7 @@ internal static class StorageExtensions
         {
             Name = group.Name,
             DefinitionFingerprint = $"{group.Definition.Family}", // the same for all definitions with this name
-            RegistrationFingerprint = group.HostedId?.ToString(null, null),
+            RegistrationFingerprint = (group.HostedId ?? group.Variants?.Identity)?.ToString(null, null),
         };
     }
 }

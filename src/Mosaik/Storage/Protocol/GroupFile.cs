@@ -36,7 +36,8 @@ internal sealed record GroupFile(string Label, string Safety, string KeyFingerpr
 
     /// <summary>
     /// For a group registered with the .NET host, a fingerprint of its name and its state machine's signature (compatibility id). It
-    /// locates the directory after the group key has changed.
+    /// locates the directory after the group key has changed. For the application's other groups, a fingerprint of the key and the
+    /// signature, which locates the directory after an option has changed. Earlier releases did not write the latter.
     /// </summary>
     public string? RegistrationFingerprint { get; init; }
 

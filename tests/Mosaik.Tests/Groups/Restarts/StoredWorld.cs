@@ -66,7 +66,15 @@ internal sealed class StoredWorld : IDisposable
 
         var disk = new DiskOverrides { Disk = host.Disk?.Root, Limits = Limits, Latency = () => World.DelayAsync(AreDisksSerial ? EnqueueOperation() : Latency) };
         host.Running = await World.Discovery.StartAsync(
-            clock: host.Clock, configure: o => o with { SecretKey = host.Key, Disk = disk, Replicas = host.Replicas, Peers = host.Peers, LoggerFactory = host.Log });
+            clock: host.Clock, configure: o => o with
+            {
+                SecretKey = host.Key,
+                Disk = disk,
+                Replicas = host.Replicas,
+                Peers = host.Peers,
+                LoggerFactory = host.Log,
+                Policy = o.Policy with { IsStrict = host.IsStrict },
+            });
         await DiscoverAllAsync();
     }
 
@@ -175,6 +183,9 @@ internal sealed class StoredWorld : IDisposable
 
         /// <inheritdoc cref="NetworkOptions.Peers"/>
         public IReadOnlyList<string> Peers { get; set; } = [];
+
+        /// <summary>Whether the node has the policy of <c>AddMosaikCluster</c>.</summary>
+        public bool IsStrict { get; set; }
 
         public ListLogger Log { get; } = new();
 

@@ -125,6 +125,12 @@ internal sealed class DefinitionDriver(GroupContext context, OpenGroupRegistrati
         return (flags & OnDisk) == OnDisk ? ApplyOptions(context.Options, localGroup, flags | GroupStateFlags.Suspended) : null;
     }
 
+    /// <summary>Whether a stored group of another family is unrelated to this group, because a peer runs both.</summary>
+    private bool RunsSideBySideOnPeer(DiscoveredGroup stored) =>
+        (stored.HasFlags(GroupStateFlags.OtherOptions) || stored.HasFlags(GroupStateFlags.OtherSignature))
+        && PeerGroups.Exists(group => group is { Peer: { } peer } && group.HasFlags(GroupStateFlags.Bootstrapped)
+            && registration.Definition.MatchesIgnoringSafety(group) && context.NodeContext.Definitions.PeerDefinitionCache.IsMember(peer, stored.Id));
+
     private void Resolve(LocalProgress progress)
     {
         var peers = context.NodeContext.Definitions.PeerDefinitionCache;
@@ -150,9 +156,11 @@ internal sealed class DefinitionDriver(GroupContext context, OpenGroupRegistrati
         }
 
         var previous = Resolution;
-        var current = _resolver.Resolve(Scan?.ConflictingGroups ?? [], PeerGroups, progress);
+        var current = _resolver.Resolve([.. (Scan?.ConflictingGroups ?? []).Where(stored => !RunsSideBySideOnPeer(stored))], PeerGroups, progress);
         if (current.Conflict == previous.Conflict)
             return;
+        if (current.Conflict is not null)
+            context.NodeContext.Definitions.OnConflict(registration);
         Conflict = current.Conflict is { } sibling
             ? ConflictText.CreateSuspension(registration.Definition, sibling, context.Options.ConflictFix)
             : null;

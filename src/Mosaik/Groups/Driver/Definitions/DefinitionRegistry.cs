@@ -39,6 +39,9 @@ internal sealed class DefinitionRegistry(NetworkDiscovery discovery, TimeProvide
     private readonly SortedDictionary<GroupId, (UniqueId Family, DiscoveredGroup Group)> _closedGroups = [];
     private readonly SortedDictionary<GroupId, OpenGroupRegistration> _anchorCandidates = [];
 
+    // The groups that have had a conflict. Opening the other group resolves it, and that group may belong to another family.
+    private readonly List<OpenGroupRegistration> _conflicted = [];
+
     // A group that this node had open itself is not reported as a configuration conflict.
     private readonly HashSet<GroupId> _previouslyOpenIds = [];
     private readonly Queue<GroupId> _previouslyOpenIdQueue = []; // the same ids, oldest first, for eviction
@@ -135,7 +138,20 @@ internal sealed class DefinitionRegistry(NetworkDiscovery discovery, TimeProvide
                 _byFamily[definition.Family] = family = [];
             family.ForEach(static sibling => sibling.OnSiblingOpened()); // the new group may resolve their configuration conflicts
             family.Add(registration);
+            _conflicted.ForEach(static other => other.OnSiblingOpened());
             return registration;
+        }
+    }
+
+    /// <summary>Makes a group with a conflict resolve it again now, and whenever this node opens another group.</summary>
+    public void OnConflict(OpenGroupRegistration registration)
+    {
+        lock (_lock)
+        {
+            if (!IsRegistered(registration) || _conflicted.Contains(registration))
+                return;
+            _conflicted.Add(registration);
+            registration.OnSiblingOpened(); // the other group may have been opened since the conflict was found
         }
     }
 
@@ -157,6 +173,7 @@ internal sealed class DefinitionRegistry(NetworkDiscovery discovery, TimeProvide
             _byCurrentId.Remove(registration.Id);
             _byConfiguredId.Remove(registration.Definition.Id);
             _anchorCandidates.Remove(registration.Id);
+            _conflicted.Remove(registration);
             var family = _byFamily[registration.Definition.Family];
             family.Remove(registration);
             if (family.Count == 0)
@@ -192,6 +209,7 @@ internal sealed class DefinitionRegistry(NetworkDiscovery discovery, TimeProvide
             _anchorCandidates.Remove(registration.Id);
             registration.Id = id;
             _byCurrentId[id] = registration;
+            _conflicted.ForEach(static other => other.OnSiblingOpened());
             return true;
         }
     }

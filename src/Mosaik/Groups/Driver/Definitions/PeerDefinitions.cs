@@ -86,6 +86,13 @@ internal sealed class PeerDefinitions
         return matches;
     }
 
+    /// <summary>Whether a peer lists itself as a member of a group.</summary>
+    public bool IsMember(PeerId peer, GroupId group)
+    {
+        lock (_lock)
+            return _peers.TryGetValue(peer, out var announcement) && announcement.Lists(group);
+    }
+
     /// <summary>Returns the peers' groups that match a description (collection kind and types), regardless of their names.</summary>
     public List<DiscoveredGroup> FindByDescription(string description)
     {
@@ -138,6 +145,8 @@ internal sealed class PeerDefinitions
         public HashSet<GroupId> IdsWithoutDefinition { get; }
 
         public List<Guid> ClusterIds { get; }
+
+        public bool Lists(GroupId group) => _entry.Groups.Contains(group);
 
         /// <summary>Stores a newer peer entry with the same content. Returns false if the content has changed.</summary>
         public bool TryReuseFor(PeerEntry entry)

@@ -55,7 +55,7 @@ internal static class GroupFindings
 
         // A migration seals the group that it copies from, making it read-only. That is expected if this node runs the migration (HasHolders).
         if (status.Core is not { IsSealed: true, CanVote: true } || group.SealHolders.HasHolders || !group.Options.AffectsReadiness)
-            return null;
+            return DiagnoseUnopenedData(group);
         return Create(
             "migration-sealed", $"{name} is sealed by a migration.", "Another replica has declared a migration from this collection, which makes it read-only.",
             "Finish the rollout or the rollback on all replicas, and start all voters.") with
@@ -63,5 +63,19 @@ internal static class GroupFindings
 
         Finding Create(string code, string summary, string cause, string fix) =>
             new(code, FindingLevel.Unhealthy, summary, cause, $"Writes to {name} wait or fail on the reporting nodes.", fix) { Group = group.GroupId };
+    }
+
+    // After a restart, the group has its own directory, and the application may simply open the other group later. That is only a notice.
+    private static Finding? DiagnoseUnopenedData(GroupDriver group)
+    {
+        if (group.Context.UnopenedData is not { Remaining: [var storedGroup, ..] } data)
+            return null;
+        var (name, setting) = (group.Statistics.SharedName, group.Options.Collection is null ? "Signature" : "Secret");
+        return new Finding(
+            "unopened-data", data.HasStartedEmpty ? FindingLevel.Degraded : FindingLevel.Notice, $"{name} may have left its earlier data behind.",
+            $"The data directory also has the group {storedGroup:S} with the same key or name, which nothing has opened. Its {setting} has probably changed.",
+            $"{name} does not contain that data.",
+            $"Restore the earlier {setting}. If the data is obsolete, set AllowEmptyStart, or stop the node and delete that group's directory.")
+        { Group = group.GroupId };
     }
 }

@@ -9,6 +9,7 @@ namespace Mosaik.Groups.Protocol.Definitions;
 internal static class ConflictText
 {
     private const string ReplicasSetting = "Mosaik:Replicas (NetworkOptions.Replicas)";
+    private const string CopyOrStartEmpty = "join both groups and copy the state, or set AllowEmptyStart to start it empty";
 
     /// <summary>
     /// Creates the status that explains why this node keeps the group suspended instead of joining it. If <paramref name="fix"/> is set,
@@ -31,6 +32,16 @@ internal static class ConflictText
                 $"without a quorum (Available), but this node opens it with {local.Safety.SettingValue}",
                 $"remove {ReplicasSetting}, or stop all replicas and then start all of them with that setting and their data directories");
         }
+
+        if (existing.HasFlags(GroupStateFlags.OtherOptions))
+        {
+            return CreateConflict(
+                "with other options that are part of its id (RepeatableCalls, AgreesOnTime, StateSync, tickets, heartbeats)",
+                $"restore the earlier options, {CopyOrStartEmpty}");
+        }
+
+        if (existing.HasFlags(GroupStateFlags.OtherSignature))
+            return CreateConflict("with another Signature, or other options that are part of its id", $"restore the earlier definition, {CopyOrStartEmpty}");
 
         var hint = HasOtherTypes(local, existing) ? " (if a type was renamed, give it a [WireName] with its earlier name)" : "";
         if (HasOtherTypes(local, existing) && UsesJson(local.Description) && !UsesJson(existing.Description))
@@ -57,7 +68,7 @@ internal static class ConflictText
         if (local.MatchesIgnoringSafety(existing) || existing.Safety is null || local.Safety is Safety.StrictProfile)
             return $"with another safety mode or other voters ({existing.Safety?.SettingValue ?? "Strict"})";
         return existing.Description.Length > 0
-            ? "with another key or other options that are part of its id (Secret, tickets, heartbeats, snapshots)"
+            ? "with another key or other options that are part of its id (Secret, tickets, heartbeats, snapshots, RepeatableCalls, AgreesOnTime)"
             : $"with another kind, other types or other options than \"{WireNames.FormatForDisplay(local.Description)}\"";
     }
 }

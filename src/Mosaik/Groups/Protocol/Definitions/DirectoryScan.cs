@@ -7,4 +7,8 @@ namespace Mosaik.Groups.Protocol.Definitions;
 /// <param name="ConversionSourceMembers">The last known members of the conversion source, or empty if there is no source.</param>
 /// <param name="RelatedGroups">The ids of all other stored groups that have the same key or name, whether or not they conflict.</param>
 internal sealed record DirectoryScan(
-    IReadOnlyList<DiscoveredGroup> ConflictingGroups, IReadOnlyList<PeerId> ConversionSourceMembers, IReadOnlyList<GroupId> RelatedGroups);
+    IReadOnlyList<DiscoveredGroup> ConflictingGroups, IReadOnlyList<PeerId> ConversionSourceMembers, IReadOnlyList<GroupId> RelatedGroups)
+{
+    /// <summary>The related groups that have entries, and that this group may have replaced by a change of its definition.</summary>
+    public IReadOnlyList<GroupId> UnopenedGroups { get; init; } = [];
+}

@@ -28,6 +28,12 @@ internal sealed record GroupDefinition(GroupId IdWithoutSafety, UniqueId Family,
     /// </summary>
     public static UniqueId GetCollectionFamily(GroupKey key) => key.Secret.Hashed().Derive("collection");
 
+    /// <summary>Computes the <see cref="Family"/> of a group that is registered with the .NET host.</summary>
+    public static UniqueId GetHostedFamily(GroupKey key, UniqueId signature) => key.Secret.Hashed().Derive("hosted").Derive(signature);
+
+    /// <summary>Computes the <see cref="Family"/> of any other group from its id without the safety mode and the state machine's name.</summary>
+    public static UniqueId GetGroupFamily(GroupId familyBaseId) => familyBaseId.Derive("group");
+
     /// <summary>Whether another group matches this definition in everything except, possibly, its safety mode.</summary>
     public bool MatchesIgnoringSafety(DiscoveredGroup other) => other.Safety is { } safety && GroupIdentity.WithSafety(IdWithoutSafety, safety) == other.Id;
 
