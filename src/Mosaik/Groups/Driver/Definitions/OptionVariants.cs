@@ -53,6 +53,7 @@ internal sealed class OptionVariants(GroupKey key, UniqueId signature, IStateSyn
     {
         var replay = new LogReplaySync(typeof(NoOp)) { MachineName = machineName };
         var snapshots = new SnapshotSync(typeof(NoOp)) { MachineName = machineName }.Signature;
-        return [MachineFormat.WithMachineName(sync, machineName).Signature, replay.Signature, snapshots, snapshots.Derive("state transfer")];
+        var current = MachineFormat.WithMachineName(sync, machineName).Signature;
+        return [current, replay.Signature, snapshots, snapshots.Derive("state transfer"), snapshots.Derive("typed state")];
     }
 }
