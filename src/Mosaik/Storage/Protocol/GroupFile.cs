@@ -1,8 +1,6 @@
 using System.Buffers.Text;
 using Mosaik.FileSystem;
-using Mosaik.Groups;
 using Mosaik.Groups.Protocol.Histories;
-using Mosaik.Primitives;
 
 namespace Mosaik.Storage.Protocol;
 

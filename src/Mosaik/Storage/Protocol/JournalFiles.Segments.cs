@@ -1,5 +1,4 @@
 using Mosaik.FileSystem;
-using Mosaik.Groups;
 
 namespace Mosaik.Storage.Protocol;
 

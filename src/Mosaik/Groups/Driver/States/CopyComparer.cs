@@ -60,11 +60,11 @@ internal sealed class CopyComparer(bool checksSharing)
         return Equals(first, second) || (first?.GetType() == second?.GetType() && first is not StringComparer);
 
         // For equality, the ordinal comparer is the default one.
-        static object? GetComparer(object collection) => GetFacts(collection).Comparer is not { } property ? null : property.GetValue(collection) switch
+        static object? GetComparer(object collection)
         {
-            var comparer when comparer == StringComparer.Ordinal && property.PropertyType == typeof(IEqualityComparer<string>) => EqualityComparer<string>.Default,
-            var comparer => comparer,
-        };
+            var comparer = GetFacts(collection).Comparer?.GetValue(collection);
+            return comparer is EqualityComparer<string> && MemberStorage.IsFrameworkType(comparer.GetType()) ? StringComparer.Ordinal : comparer;
+        }
     }
 
     private Difference? Compare(object? original, object? copy, int depth)
@@ -89,7 +89,7 @@ internal sealed class CopyComparer(bool checksSharing)
 
         // An array or a lazy sequence that is declared as an interface is read as a list, which behaves the same. A set would not.
         var isSameType = original.GetType() == copy.GetType();
-        if (!isSameType && (original is not IEnumerable or IDictionary || facts.IsSet || copy is not IList))
+        if (!isSameType && (original is (not IEnumerable) or IDictionary || facts.IsSet || copy is not IList))
             return new("", $"is a {copy.GetType().GetDisplayName()} instead of a {original.GetType().GetDisplayName()}", "Declare it with its concrete type");
         if (isSameType && CompareFields(original, copy, facts.Fields, depth) is { } difference)
             return difference;
@@ -165,7 +165,7 @@ internal sealed class CopyComparer(bool checksSharing)
             var isSequence = type.IsAssignableTo(typeof(IEnumerable)) && type != typeof(string) && !type.IsAssignableTo(typeof(JsonNode));
             var isTuple = isFramework && (type.IsAssignableTo(typeof(ITuple)) || type.Name.StartsWith("KeyValuePair", StringComparison.Ordinal));
             var isGenerated = type.Name.StartsWith('<'); // an iterator, an anonymous type, or the list behind a collection expression
-            var interfaceNames = type.GetInterfaces().Select(static contract => contract.Name).ToHashSet();
+            var interfaceNames = type.GetInterfaces().Select(static contract => contract.Name).ToHashSet(StringComparer.Ordinal);
             IsScalar = type.IsEnum || (isFramework && !isSequence && !isTuple);
             IsSet = interfaceNames.Contains(typeof(ISet<>).Name) || interfaceNames.Contains(typeof(IReadOnlySet<>).Name);
             IsOrdered = type.Name.Contains("Sorted", StringComparison.Ordinal) || type.Name.StartsWith("Ordered", StringComparison.Ordinal);

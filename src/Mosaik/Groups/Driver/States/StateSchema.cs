@@ -50,7 +50,7 @@ internal sealed class StateSchema
     {
         if (ReadStrings(header) is not [FormatName, .. var savedPaths])
             throw new InvalidDataException("The snapshot is not a typed snapshot that this version of Mosaik can read. Run the release that saved it.");
-        var addedPaths = _storedPaths.Except(savedPaths).ToLookup(GetParent);
+        var addedPaths = _storedPaths.Except(savedPaths, StringComparer.Ordinal).ToLookup(GetParent, StringComparer.Ordinal);
         foreach (var removed in savedPaths.Where(path => !_storedPaths.Contains(path) && !_ignoredPaths.Contains(path)))
         {
             if (addedPaths[GetParent(removed)].FirstOrDefault() is not { } added)
