@@ -82,6 +82,9 @@ internal sealed partial class RaftOracle
                 $"ends {input.Description} at once with {done.Failure}");
     }
 
+    private static bool HasUnappliedEarlierTerm(NodeView view) =>
+        view.Node.Log.TryGet(view.Node.Core.Committed.Index.Next, out var next) && next.Term < view.Node.Core.Term;
+
     private void CheckQuery(NodeView view, in ClusterInput input)
     {
         var isLocal = !input.IsStrong || (view.Role == RaftRole.Leader && !isMajority);
@@ -91,6 +94,10 @@ internal sealed partial class RaftOracle
         if (view.Node.Core.State == RaftState.Diverged)
         {
             Require(isDone && done.Outcome == QueryOutcome.Diverged, "DIVERGED", view, "answers from a state that the group does not have");
+        }
+        else if (isLocal && input.IsStrong && HasUnappliedEarlierTerm(view))
+        {
+            Require(!isDone, "CALL", view, "ends a strong query before it has applied the entries of earlier terms");
         }
         else if (isLocal)
         {

@@ -57,8 +57,11 @@ internal sealed partial class RaftOracle
         }
         else if (leads && !isMajority && ForwardedIn(input) is ForwardMessage.Query asked)
         {
-            Require(HasForwarded(view, m => m is ForwardMessage.QueryResponse answer && answer.RequestId == asked.RequestId) == asked.Bytes.IsEmpty,
-                "CALL", view, "does not answer a query that was forwarded to it, or one that its machine does not know");
+            var isAnswered = HasForwarded(view, m => m is ForwardMessage.QueryResponse answer && answer.RequestId == asked.RequestId);
+            if (HasUnappliedEarlierTerm(view))
+                Require(!isAnswered, "CALL", view, "answers a forwarded query before it has applied the entries of earlier terms");
+            else
+                Require(isAnswered == asked.Bytes.IsEmpty, "CALL", view, "does not answer a query that was forwarded to it, or one that its machine does not know");
         }
     }
 
