@@ -51,8 +51,11 @@ internal sealed class ReplicaCheck<TCommand, TQuery, TResult, TReply>
             return;
         var step = (_commands.Length + MaxSnapshots - 1) / MaxSnapshots;
         int[] savedCounts = [.. Enumerable.Range(0, MaxSnapshots + 1).Select(i => Math.Min(i * step, _commands.Length)).Distinct()];
+        var rule = _factory() is ISnapshotable { TypedState: not null }
+            ? "State must hold everything that results depend on"
+            : "Save and Load must preserve all of the state, and chunks that are declared immutable must not change";
         foreach (var count in savedCounts)
-            CheckSnapshot(count, _factory(), "Save and Load must preserve all of the state, and chunks that are declared immutable must not change");
+            CheckSnapshot(count, _factory(), rule);
         foreach (var count in savedCounts)
             CheckSnapshot(count, CreateAndApply(_commands.Length), "Load must replace the state that the instance already has");
     }

@@ -193,9 +193,9 @@ internal static partial class GroupsLog
     public static partial void SnapshotSaveFailed(ILogger logger, Exception error, GroupId group);
 
     [LoggerMessage(4092, LogLevel.Warning,
-        "Group {Group:N}: a query result of type {Type} cannot be copied exactly, so the caller receives the state machine's own object, "
-        + "which later commands may change. Return an immutable type, or one that the group's format preserves.")]
-    public static partial void QueryResultIsShared(ILogger logger, Exception error, GroupId group, string type);
+        "Group {Group:N}: a query result of type {Type} has a lazy sequence that cannot be copied, so later commands may change it. "
+        + "Declare the sequence as IEnumerable<T>, or return a list.")]
+    public static partial void QueryResultIsLazy(ILogger logger, GroupId group, string type);
 
     [LoggerMessage(4046, LogLevel.Warning,
         "Group {Group:N}: the log has grown to {Megabytes} MiB ({Entries} commands). It is never compacted, "

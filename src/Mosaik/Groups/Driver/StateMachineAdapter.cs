@@ -31,7 +31,7 @@ internal class StateMachineAdapter<TCommand, TQuery, TResult> : IRaftMachine
     private IBuiltInMachine<TCommand>? _builtIn;
     private GroupContext? _context;
     private ApplicationSnapshots? _applicationSnapshots; // null for a built-in data type, and without snapshots
-    private QueryResultCopier<TResult>? _resultCopier; // null for a built-in data type
+    private bool _hasReportedLazyResult;
     private StateMachineUsage _usage; // detects an instance that is shared, or has state from an earlier group
     private TCommand[] _decodedCommands = []; // reused for each batch; stays unfilled for an in-place state machine
 
@@ -147,7 +147,6 @@ internal class StateMachineAdapter<TCommand, TQuery, TResult> : IRaftMachine
         if (_usage.IsInGroup)
             GroupsLog.MachineIsShared(context.Logger, context.GroupId, MachineType.Name);
         _context = context;
-        _resultCopier = _builtIn is null ? new(ResultCodec, context) : null;
         _usage.Loop = context.Loop;
         context.ApplyWatchdog.StateMachineType = MachineType;
         if (_usage.HasState)
@@ -158,8 +157,13 @@ internal class StateMachineAdapter<TCommand, TQuery, TResult> : IRaftMachine
     public TResult Query(TQuery query)
     {
         Invariant.Holds(Loop is { IsCurrent: true });
-        var result = Machine.Query(query);
-        return _resultCopier is null ? result : _resultCopier.Copy(result);
+        if (_builtIn is not null)
+            return Machine.Query(query);
+        var result = QueryResultCopier.Copy(Machine.Query(query), out var isComplete);
+        if (!isComplete && !_hasReportedLazyResult && _context is { } context)
+            GroupsLog.QueryResultIsLazy(context.Logger, GroupId, typeof(TResult).GetDisplayName());
+        _hasReportedLazyResult |= !isComplete;
+        return result;
     }
 
     public void ApplyBatch(ReadOnlySpan<ReadOnlyMemory<byte>> commands, in RaftApplyContext context)

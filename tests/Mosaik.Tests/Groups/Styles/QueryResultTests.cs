@@ -1,4 +1,7 @@
+using System.Collections.Immutable;
+using System.Text.Json.Serialization;
 using Mosaik.Groups;
+using Mosaik.Groups.Driver.States;
 using Mosaik.Primitives;
 using Mosaik.Testing;
 using Mosaik.Tests.Networking;
@@ -26,12 +29,42 @@ public sealed class QueryResultTests : IDisposable
     });
 
     [Fact]
-    public void A_result_that_a_copy_would_change_is_returned_itself_with_a_warning() => _world.Run(async () =>
+    public void A_lazy_sequence_that_cannot_be_copied_is_reported() => _world.Run(async () =>
     {
-        var result = await QueryThenWriteAsync(static counts => new Dictionary<string, int>(counts, StringComparer.OrdinalIgnoreCase), DatumFormat.Json());
-        Assert.Equal(1, result["a"]);
+        Assert.Equal(3, (await QueryThenWriteAsync(static counts => counts.Keys.Order(StringComparer.Ordinal), DatumFormat.Json())).Count());
         Assert.Single(_log.Lines, static line => line.Id == 4092);
     });
+
+    [Fact]
+    public void A_copy_keeps_the_order_the_comparers_and_the_members_that_a_serializer_omits()
+    {
+        var scores = new Dictionary<string, Cell>(StringComparer.OrdinalIgnoreCase) { ["zoe"] = new() { Value = 1, Note = "kept" }, ["ann"] = Cell.None };
+        var bids = new SortedDictionary<int, List<Cell>>(Comparer<int>.Create(static (first, second) => second.CompareTo(first))) { [1] = [], [2] = [scores["zoe"]] };
+        var keyed = new HashSet<Cell> { new() };
+        var (scoresCopy, bidsCopy, keyedCopy, grid, list, lazy) = QueryResultCopier.Copy(
+            (scores, bids, keyed, new[,] { { Cell.None, scores["zoe"] } }, ImmutableList.Create(scores["zoe"]), scores.Values.Take(1)), out var isComplete);
+        scores["zoe"].Value = 9;
+        bids[2].Clear();
+        bids.Add(3, []);
+
+        Assert.True(isComplete);
+        Assert.Equal(["zoe", "ann"], scoresCopy.Keys);
+        Assert.Equal((1, "kept"), (scoresCopy["ZOE"].Value, scoresCopy["ZOE"].Note));
+        Assert.Same(Cell.None, scoresCopy["ann"]);
+        Assert.Equal([2, 1], bidsCopy.Keys);
+        Assert.All([bidsCopy[2][0], grid[0, 1], list.Add(Cell.None)[0], lazy.Single()], cell => Assert.Same(scoresCopy["zoe"], cell));
+        Assert.NotSame(keyed, keyedCopy);
+        Assert.Contains(keyed.Single(), keyedCopy);
+    }
+
+    [Fact]
+    public void A_long_chain_is_copied_without_recursion()
+    {
+        var chain = new LinkedList<int>(Enumerable.Range(0, 200_000));
+        var copy = QueryResultCopier.Copy(chain, out _);
+        chain.Clear();
+        Assert.Equal(Enumerable.Range(0, 200_000), copy);
+    }
 
     private async Task<T> QueryThenWriteAsync<T>(Func<Dictionary<string, int>, T> query, DatumFormat format)
     {
@@ -45,6 +78,16 @@ public sealed class QueryResultTests : IDisposable
     }
 
     internal sealed record Report(Dictionary<string, int> Counts);
+
+    private sealed class Cell
+    {
+        public static readonly Cell None = new();
+
+        public int Value { get; set; }
+
+        [JsonIgnore]
+        public string? Note { get; set; }
+    }
 
     private sealed class Counts<T>(Func<Dictionary<string, int>, T> answer) : IStateMachine<string, Unit, T>
     {

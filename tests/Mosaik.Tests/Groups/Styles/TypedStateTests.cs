@@ -2,6 +2,7 @@ using System.Collections.Immutable;
 using System.Text;
 using System.Text.Json.Serialization;
 using Mosaik.Groups;
+using Mosaik.Groups.Driver.States;
 using Mosaik.Networking;
 using Mosaik.Primitives;
 using Mosaik.Testing;
@@ -47,6 +48,10 @@ public sealed class TypedStateTests : IDisposable
     {
         var shared = new Account();
         AssertRefused(new List<Account> { shared, shared }, "State[] is a separate copy", "refer to it by its id");
+        var ticket = new Ticket(1);
+        AssertRefused(new List<Ticket> { ticket, ticket }, "State[] is a separate copy", "immutable record");
+        AssertRefused(new Observed(isSubscribed: true), "State._changed has lost its delegate", "the setter of State");
+        AssertRefused(new Ordered(isDescending: true), "State.Prices has another comparer", "keys that need none");
         AssertRefused(new Hidden().Advance(), "State._next has another value", "[JsonInclude]");
         AssertRefused(new Box<Dictionary<string, int>>(new(StringComparer.OrdinalIgnoreCase)), "State.Value has another comparer", "get-only property");
         AssertRefused(new Box<SortedSet<string>>(new(StringComparer.Ordinal)), "State.Value has another comparer", "get-only property");
@@ -90,6 +95,28 @@ public sealed class TypedStateTests : IDisposable
         Assert.Throws<InvalidDataException>(() => Load<long>([BitConverter.GetBytes(5L)]));
         Assert.Throws<InvalidDataException>(() => Load<long>([]));
     }
+
+    [Fact]
+    public void A_moved_property_a_renumbered_enum_and_a_parameter_without_a_default_are_refused()
+    {
+        AssertRefused<Moved>(new Unmoved(5, new(1)), "has State.Balance, but this release has State.Part.Balance");
+        AssertRefused<Box<Inserted>>(new Box<Status>(Status.Paid), "renumbered the enum State.Value Paid to 2");
+        AssertRefused<WithList>(new Account(), "lacks State.Fills, which would be null");
+        Assert.Equal(Status.Paid, Load<Box<Status>>(Save(new Box<Status>(Status.Paid))).Value);
+        Assert.Equal(new(new(2), new(7)), Load<LogCursor>(Save(new LogCursor(new(2), new(7)))));
+
+        static void AssertRefused<T>(object state, string problem)
+        {
+            var snapshot = state switch { Unmoved unmoved => Save(unmoved), Box<Status> box => Save(box), _ => Save((Account)state) };
+            Assert.Contains(problem, Assert.Throws<InvalidDataException>(() => Load<T>(snapshot)).Message, StringComparison.Ordinal);
+        }
+    }
+
+    [Theory]
+    [InlineData(typeof(WithHelper), "_ids"), InlineData(typeof(WithCountingParameter), "next"), InlineData(typeof(WithAccessors), "_unsaved")]
+    [InlineData(typeof(WithSettingsAndIndex), null)]
+    public void A_field_that_the_setter_does_not_restore_is_found(Type machine, string? name) =>
+        Assert.Equal(name, UnsavedFields.FindFirst(machine) is { } field ? CopyComparer.GetMemberName(field) : null);
 
     [Fact]
     public void Joining_refuses_an_unsupported_state_and_a_field_outside_the_state() => _world.Run(async () =>
@@ -226,6 +253,104 @@ public sealed class TypedStateTests : IDisposable
     {
         [JsonIgnore]
         public long Balance { get; init; }
+    }
+
+    private enum Status
+    {
+        Open,
+        Paid,
+    }
+
+    private enum Inserted
+    {
+        Open,
+        Partial,
+        Paid,
+    }
+
+    private sealed record Unmoved(long Balance, Box<long> Part);
+
+    private sealed record Moved(MovedPart Part);
+
+    private sealed record MovedPart(long Value, long Balance);
+
+    private sealed record WithList(long Balance, List<int> Fills);
+
+    private sealed class Ticket(int id)
+    {
+        public int Id { get; } = id;
+    }
+
+    private sealed class Observed()
+    {
+        private readonly Action? _changed;
+
+        public Observed(bool isSubscribed) : this() => _changed = isSubscribed ? () => Count++ : null;
+
+        public int Count { get; set; }
+
+        public void Notify() => _changed?.Invoke();
+    }
+
+    private sealed class Ordered()
+    {
+        public Ordered(bool isDescending) : this() => Prices = new(new Direction(isDescending));
+
+        public SortedSet<int> Prices { get; } = new(new Direction(isDescending: false));
+    }
+
+    private sealed class Direction(bool isDescending) : IComparer<int>
+    {
+        public int Compare(int x, int y) => isDescending ? y.CompareTo(x) : x.CompareTo(y);
+    }
+
+    private sealed class WithHelper : ISnapshotable<long>
+    {
+        private readonly Hidden _ids = new();
+
+        public long State { get; set; }
+
+        public void Issue() => _ids.Advance();
+    }
+
+    private sealed class WithCountingParameter(long next) : ISnapshotable<long>
+    {
+        public long State { get; set; }
+
+        public long Issue() => next++;
+    }
+
+    private sealed class WithAccessors : ISnapshotable<long>
+    {
+        private long _saved, _unsaved;
+
+        public long State { get => -_saved; set => _saved = -value; }
+
+        public long Issue() => _unsaved++;
+    }
+
+    private sealed class WithSettingsAndIndex(int limit, TimeProvider service) : ISnapshotable<List<int>>
+    {
+        private readonly IReadOnlyList<int> _ticks = [1, 2];
+        private readonly HashSet<int> _index = [];
+
+        public List<int> State
+        {
+            get;
+            set
+            {
+                field = value;
+                RebuildIndex();
+            }
+        } = [];
+
+        public override string ToString() => $"{limit} {service} {_ticks.Count} {_index.Count}";
+
+        private void RebuildIndex()
+        {
+            _index.Clear();
+            _index.UnionWith(State);
+        }
     }
 
     private sealed class Hidden

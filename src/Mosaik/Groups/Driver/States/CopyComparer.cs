@@ -4,6 +4,7 @@ using System.Reflection;
 using System.Runtime.CompilerServices;
 using System.Text.Json;
 using System.Text.Json.Nodes;
+using System.Text.Json.Serialization;
 using Mosaik.Postcard;
 using Mosaik.Primitives;
 
@@ -22,21 +23,30 @@ internal sealed class CopyComparer(bool checksSharing)
     private static readonly ConditionalWeakTable<Type, TypeFacts> FactsByType = [];
     private static readonly Difference OtherValue = new("", "has another value", "Expose it as a property, or mark it with [JsonInclude] or [JsonIgnore]");
 
-    private readonly Dictionary<object, object> _copiesOfMutableObjects = new(ReferenceEqualityComparer.Instance);
+    private static readonly Difference OtherDelegate =
+        new("", "has lost its delegate", "Assign the delegate in the setter of State, and mark its field with [JsonIgnore]");
+
+    private readonly Dictionary<object, object> _copiesByIdentity = new(ReferenceEqualityComparer.Instance);
 
     /// <param name="original">The original.</param>
     /// <param name="copy">The copy.</param>
-    /// <param name="checksSharing">Whether a mutable object that the original references twice must be one object in the copy too.</param>
+    /// <param name="checksSharing">Whether an object with an identity that the original references twice must be one object in the copy too.</param>
     public static Difference? FindDifference(object? original, object? copy, bool checksSharing) =>
         new CopyComparer(checksSharing).Compare(original, copy, depth: 0);
 
-    /// <summary>Returns the fields that the application's classes declare, except for delegates and ignored members.</summary>
-    public static FieldInfo[] GetStateFields(Type type)
+    /// <summary>Returns the instance fields of a type, except for those of members that the application has marked as ignored.</summary>
+    public static IEnumerable<FieldInfo> GetUnignoredFields(Type type)
     {
-        var members = MemberStorage.GetMembers(type).Where(static member => !MemberStorage.IsFrameworkType(member.DeclaringType)).ToArray();
-        var ignoredFields = members.Where(MemberStorage.IsIgnored).Select(MemberStorage.FindBackingField).ToHashSet();
-        return [.. members.OfType<FieldInfo>().Where(field => !ignoredFields.Contains(field) && !field.FieldType.IsAssignableTo(typeof(Delegate)))];
+        var members = MemberStorage.GetMembers(type).ToArray();
+        var ignoredFields = members
+            .Where(static member => !MemberStorage.IsFrameworkType(member.DeclaringType) && MemberStorage.IsIgnored(member))
+            .Where(static member => !MemberStorage.IsPendingEventList(member) || member.IsDefined(typeof(JsonIgnoreAttribute)))
+            .Select(MemberStorage.FindBackingField).ToHashSet();
+        return members.OfType<FieldInfo>().Where(field => !ignoredFields.Contains(field));
     }
+
+    /// <summary>Like <see cref="GetUnignoredFields"/>, but only for the fields that the application's classes declare.</summary>
+    public static FieldInfo[] GetStateFields(Type type) => [.. GetUnignoredFields(type).Where(static field => !MemberStorage.IsFrameworkType(field.DeclaringType))];
 
     /// <summary>Returns the name that the source code uses, which the compiler wraps in angle brackets for the fields that it generates.</summary>
     public static string GetMemberName(FieldInfo field) => field.Name.TrimStart('<').Split('>')[0];
@@ -54,10 +64,15 @@ internal sealed class CopyComparer(bool checksSharing)
         _ => original.Equals(copy) || original is Lock || original.GetType() == typeof(object),
     };
 
+    private static IEnumerable<MethodInfo> GetMethods(object? handlers) => (handlers as Delegate)?.GetInvocationList().Select(static one => one.Method) ?? [];
+
     private static bool HaveSameComparer(object original, object copy)
     {
         var (first, second) = (GetComparer(original), GetComparer(copy));
-        return Equals(first, second) || (first?.GetType() == second?.GetType() && first is not StringComparer);
+        return Equals(first, second) || (first?.GetType() == second?.GetType() && first is not StringComparer && HaveSameSettings(first, second));
+
+        static bool HaveSameSettings(object? first, object? second) =>
+            MemberStorage.IsFrameworkType(first?.GetType()) || FindDifference(first, second, checksSharing: false) is null;
 
         // For equality, the ordinal comparer is the default one.
         static object? GetComparer(object collection)
@@ -71,19 +86,21 @@ internal sealed class CopyComparer(bool checksSharing)
     {
         if (ReferenceEquals(original, copy))
             return null;
+        if (original is Delegate || copy is Delegate)
+            return GetMethods(original).SequenceEqual(GetMethods(copy)) ? null : OtherDelegate;
         if (original is null || copy is null || depth > MaxDepth)
             return OtherValue;
         var facts = GetFacts(original);
         if (facts.IsScalar)
             return AreEqualScalars(original, copy) ? null : OtherValue;
-        if (facts.IsMutable && original is not (Array { Length: 0 }) && !_copiesOfMutableObjects.TryAdd(original, copy))
+        if (facts.HasIdentity && original is not (Array { Length: 0 }) && !_copiesByIdentity.TryAdd(original, copy))
         {
-            if (ReferenceEquals(_copiesOfMutableObjects[original], copy))
+            if (ReferenceEquals(_copiesByIdentity[original], copy))
                 return null; // a cycle, or a reference that the serializer has preserved
             if (checksSharing)
             {
                 return new("", "is a separate copy of an object that the state references twice",
-                    "Keep each mutable object in one place and refer to it by its id, or make the object immutable");
+                    "Keep the object in one place and refer to it by its id, or make it an immutable record");
             }
         }
 
@@ -110,7 +127,7 @@ internal sealed class CopyComparer(bool checksSharing)
     private Difference? CompareCollections(IEnumerable original, IEnumerable copy, int depth)
     {
         if (original.GetType() == copy.GetType() && !HaveSameComparer(original, copy))
-            return new("", "has another comparer", "Make it a get-only property whose initializer passes the comparer");
+            return new("", "has another comparer", "Make it a mutable, get-only property whose initializer passes the comparer, or use keys that need none");
         var difference = (original, copy) switch
         {
             (byte[] first, byte[] second) => first.AsSpan().SequenceEqual(second) ? null : OtherValue,
@@ -179,7 +196,9 @@ internal sealed class CopyComparer(bool checksSharing)
             Fields = isTuple ? [.. MemberStorage.GetMembers(type).OfType<FieldInfo>()] : IsScalar || (isGenerated && isSequence) ? [] : GetStateFields(type);
             var isReadOnlyCollection = isGenerated || type.Namespace is "System.Collections.Immutable" or "System.Collections.Frozen"
                 || type.Name.StartsWith("Empty", StringComparison.Ordinal);
-            IsMutable = !type.IsValueType && ((HasItems && !isReadOnlyCollection) || Array.Exists(Fields, static field => !field.IsInitOnly));
+            var hasReferenceEquality = !isFramework && !isSequence && type.GetMethod(nameof(Equals), [typeof(object)])?.DeclaringType == typeof(object);
+            var isMutable = (HasItems && !isReadOnlyCollection) || Array.Exists(Fields, static field => !field.IsInitOnly);
+            HasIdentity = !type.IsValueType && (isMutable || hasReferenceEquality);
         }
 
         public bool IsScalar { get; }
@@ -190,7 +209,8 @@ internal sealed class CopyComparer(bool checksSharing)
 
         public bool HasItems { get; }
 
-        public bool IsMutable { get; }
+        /// <summary>Whether two equal objects can be told apart, by changing one of them or by <c>Equals</c>.</summary>
+        public bool HasIdentity { get; }
 
         public PropertyInfo? Comparer { get; }
 

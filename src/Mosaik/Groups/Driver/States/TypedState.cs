@@ -1,5 +1,3 @@
-using System.Collections;
-using System.Reflection;
 using System.Runtime.CompilerServices;
 using System.Text.Json;
 using Mosaik.Groups.Protocol.Sync;
@@ -24,11 +22,11 @@ internal sealed class TypedState<TState>(ISnapshotable<TState> machine) : ITyped
     public void Validate()
     {
         var name = machine.GetType().GetDisplayName();
-        if (FindFieldOutsideState(machine.GetType()) is { } field)
+        if (UnsavedFields.FindFirst(machine.GetType()) is { } field)
         {
             throw new MosaikConfigurationException(
                 "machine", $"has the member {name}.{CopyComparer.GetMemberName(field)} outside its State, so a snapshot would lose it. "
-                    + "Move the member into the state, or mark it with [JsonIgnore] if no result depends on it");
+                    + "Move the member into the state, or mark it with [JsonIgnore] if it is a constant, a service or a cache");
         }
 
         try
@@ -65,24 +63,8 @@ internal sealed class TypedState<TState>(ISnapshotable<TState> machine) : ITyped
     private static JsonDatumCodec<TState> CreateCodec(JsonSerializerOptions? options) =>
         (JsonDatumCodec<TState>)MachineFormat.GetCodec<TState>(options is null ? DatumFormat.Json() : DatumFormat.Json(options));
 
-    // Accessors with a body may map the state to other fields, so only an auto-property proves that such a field is not saved.
-    private static FieldInfo? FindFieldOutsideState(Type machineType)
-    {
-        var property = MemberStorage.GetMembers(machineType).OfType<PropertyInfo>()
-            .FirstOrDefault(static property => property.Name.Split('.')[^1] == nameof(ISnapshotable<>.State));
-        if (property?.SetMethod?.IsDefined(typeof(CompilerGeneratedAttribute)) != true || !MemberStorage.IsAutoProperty(property))
-            return null;
-        var stateField = MemberStorage.FindBackingField(property);
-        return Array.Find(CopyComparer.GetStateFields(machineType), field => field != stateField && CanHoldState(field));
-
-        // The parameters of a primary constructor, whose fields are named <name>P, are injected dependencies.
-        static bool CanHoldState(FieldInfo field) => !field.Name.EndsWith(">P", StringComparison.Ordinal)
-            && field.FieldType != typeof(LeadershipPreference)
-            && (!field.IsInitOnly || (field.FieldType.IsAssignableTo(typeof(IEnumerable)) && !Immutability.IsImmutable(field.FieldType)));
-    }
-
     private TState Decode(ReadOnlySpan<byte> json) => Codec.Decode(json, out var state) is { } error
-        ? throw new InvalidDataException($"The snapshot cannot be read as {typeof(TState).GetDisplayName()}: {error.Message}", error)
+        ? throw new InvalidDataException($"The snapshot cannot be read as {typeof(TState).GetDisplayName()}: {error.GetBaseException().Message}", error)
         : state;
 
     // The check for values knows the fix for more mistakes, and needs no fields, which Native AOT may not list. The other check is stricter.
