@@ -152,6 +152,19 @@ internal sealed partial class RaftOracle
         }
     }
 
+    // Available: an election timeout after its election, a leader stops waiting for a minority that has not confirmed the earlier terms.
+    private void NoteOverdueTakeover(NodeView view)
+    {
+        var node = view.Node;
+        if (isMajority || node.Core.Role != RaftRole.Leader || node.Core.Term != view.Term || view.Candidacy is not { ElectedAtIndex: { } elected } leadership)
+            return;
+        if (node.Core.Committed.Index.Value >= elected || node.Now < leadership.ElectedAt + node.Settings.ElectionTimeout)
+            return;
+        var silent = leadership.Committee.Where(member => member.Value < elected).Select(static member => member.Key).ToList();
+        if (leadership.Committee.Count - silent.Count >= (leadership.Committee.Count / 2) + 1)
+            silent.ForEach(member => leadership.Committee.Remove(member));
+    }
+
     private void CheckLeaderCommit(NodeView view, ulong committed)
     {
         if (view.Candidacy is not { } leadership)

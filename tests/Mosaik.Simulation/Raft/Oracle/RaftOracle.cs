@@ -71,6 +71,7 @@ internal sealed partial class RaftOracle(RaftCluster cluster, bool isMajority) :
                 break;
             case InputKind.Timer:
                 NoteHeartbeat(view);
+                NoteOverdueTakeover(view);
                 break;
             case InputKind.BondUp:
                 view.Bond(input.From!);

@@ -29,6 +29,36 @@ public sealed class AvailableScheduleTests
         AssertAll("w0", "z");
     }
 
+    [Fact]
+    public void A_stuck_member_delays_a_takeover_by_one_election_timeout()
+    {
+        foreach (var name in (string[])["A", "B", "C", "Stuck"])
+            _cluster.Start(name);
+        _cluster.Mesh();
+        Elect("A");
+        _cluster.Execute("A", "x");
+        _cluster.Deliver("A", "B");
+        _cluster.Deliver("A", "C");
+        _cluster.Crash("A");
+
+        // The stuck member keeps its bonds, and receives nothing.
+        var leader = _cluster["B"];
+        _cluster.TimeOut("B");
+        for (var i = 0; i < 3; i++)
+        {
+            _cluster.Deliver("B", "C");
+            _cluster.Deliver("C", "B");
+        }
+
+        Assert.True(leader.IsLeader);
+        _cluster.Advance("B", leader.Settings.ElectionTimeout / 2);
+        Assert.True(leader.Core.Committed.Index.IsZero);
+        _cluster.Advance("B", (leader.Settings.ElectionTimeout / 2) + leader.Settings.HeartbeatInterval);
+        Assert.Equal(1UL, leader.Core.Committed.Index.Value);
+        _cluster.Converge();
+        AssertAll("x");
+    }
+
     [Theory]
     [InlineData(0), InlineData(2)]
     public void An_observer_rolls_back_entries_that_its_leader_has_lost(int newWrites)
@@ -521,7 +551,15 @@ public sealed class AvailableScheduleTests
         }
 
         Assert.True(cluster["A"].IsLeader, cluster.ToString());
-        cluster.Settle();
+
+        // E counts until A has led for an election timeout.
+        var (interval, timeout) = (cluster["A"].Settings.HeartbeatInterval, cluster["A"].Settings.ElectionTimeout);
+        for (var elapsed = interval; elapsed < timeout; elapsed += interval)
+        {
+            cluster.Heartbeat("A");
+            cluster.DeliverAll();
+        }
+
         Assert.True(cluster["C"].Core.LogPosition.Index.Value == 1, cluster.ToString());
         Assert.Equal(0UL, cluster["A"].Core.Committed.Index.Value);
         cluster.Feed("A", "y");

@@ -55,6 +55,12 @@ internal sealed class AvailableProgressTracker(PeerId leaderId, LogCursor lastEn
 
     public override void OnBondDown(BondView bond) => Remove(bond.Peer);
 
+    public override void ExcludeMinorityBehind(ulong index)
+    {
+        if (2 * _members.Count(member => member.Index < index) < _members.Count)
+            _needsRecalculation |= _members.RemoveAll(member => member.Index < index) > 0;
+    }
+
     /// <summary>Adds a member, or raises its match index.</summary>
     public void Acknowledge(PeerId peer, ulong index)
     {

@@ -34,6 +34,7 @@ internal sealed class Leadership
 
     // The last entry of the log when the term started. In Majority mode, that is the term's first entry, which commits the earlier ones.
     private LogIndex _takeoverIndex;
+    private readonly TimeSpan _electedAt;
 
     // Whether new calls are delayed until the whole log is committed. This is required before the voter set shrinks below a majority of its
     // configured (target) size, for example from two of three voters to one. The smaller quorum must not commit any application write.
@@ -49,6 +50,7 @@ internal sealed class Leadership
         _bonds = bonds;
         _log = log;
         _term = term;
+        _electedAt = step.Now;
         _progress = progress;
         _departure = departure;
         _replicator = new Replicator(settings, step, bonds, log, tieBreak, term);
@@ -200,6 +202,10 @@ internal sealed class Leadership
         if (_step.Now >= _progress.StepDownDeadline)
             return false;
         _reads.FailExpired();
+
+        // A member that is connected but stuck would delay the takeover indefinitely, so it is treated like one whose bond has closed.
+        if (IsTakingOver && _step.Now >= _electedAt + _settings.ElectionTimeout)
+            _progress.ExcludeMinorityBehind(_takeoverIndex.Value);
         if (_step.Now < _replicator.NextHeartbeatAt)
             return true;
         var isBusy = QueuedCount > 0 || IsTransferOrReleasePending;

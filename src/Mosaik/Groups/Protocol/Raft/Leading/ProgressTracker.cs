@@ -92,6 +92,12 @@ internal abstract class ProgressTracker
         // Only voter replacement needs this.
     }
 
+    /// <summary>Stops counting the members that have not acknowledged an index until they respond again, provided that they are a minority.</summary>
+    public virtual void ExcludeMinorityBehind(ulong index)
+    {
+        // A voter set changes only through the log.
+    }
+
     /// <summary>Whether a member could be the next leader, once it has the whole log. A member that is about to stop cannot.</summary>
     public virtual bool CanBeSuccessor(BondView bond) => bond.Departure != DeparturePhase.Final;
 
