@@ -23,6 +23,9 @@ internal sealed class PeerEndpoint : IAsyncDisposable
             AcceptedAlpn = options.IsServer ? options.Alpn : [],
             BindEndPoints = [options.IsServer ? options.Address : new IPEndPoint(AnyAddressFor(options.Address), 0)],
             IdleTimeout = options.Idle,
+
+            // A case that raises the idle timeout for a busy machine needs that time for a lossy handshake too.
+            HandshakeTimeout = options.Idle > TimeSpan.FromSeconds(30) ? options.Idle : TimeSpan.FromSeconds(10),
             KeepAliveInterval = options.Work == Work.Ping ? TimeSpan.FromMilliseconds(20)
                 : options.Idle < TimeSpan.FromSeconds(30) ? TimeSpan.Zero
                 : TimeSpan.FromSeconds(5),
