@@ -1,5 +1,8 @@
+using Mosaik.Backups.Protocol;
 using Mosaik.Collections;
+using Mosaik.Diagnostics;
 using Mosaik.Groups;
+using Mosaik.Groups.Protocol.Definitions;
 using Mosaik.Primitives;
 using Mosaik.Testing;
 using Mosaik.Tests.Groups.Restarts;
@@ -9,15 +12,18 @@ namespace Mosaik.Tests.Backups;
 /// <summary>A replica with an empty disk learns from the backup that a group's definition has changed.</summary>
 public sealed class ChangedDefinitionBackupTests : IDisposable
 {
-    private readonly DirectoryInfo _store = Directory.CreateTempSubdirectory();
+    private readonly DirectoryInfo _store = Directory.CreateTempSubdirectory(), _data = Directory.CreateTempSubdirectory();
     private readonly SimulatedWorld _world = new();
 
     private NetworkOptions Options => new() { Replicas = 1, Backup = new Uri(_store.FullName).AbsoluteUri };
+
+    private NetworkOptions StoredOptions => Options with { DataDirectory = _data.FullName, SecretKey = SecretKey.FromText("the stored node") };
 
     public void Dispose()
     {
         _world.Dispose();
         _store.Delete(recursive: true);
+        _data.Delete(recursive: true);
     }
 
     [Theory]
@@ -60,13 +66,95 @@ public sealed class ChangedDefinitionBackupTests : IDisposable
         await WaitAsync();
         Assert.Equal(!hasClusterId, orders.When.Online().IsMet);
         if (hasClusterId)
-            Assert.Contains("another Secret", orders.MissingVoters, StringComparison.Ordinal);
+            Assert.Matches("another Secret.*AllowEmptyStart.*tenant", orders.MissingVoters);
 
         // An application with a secret per tenant opens both.
         Open(green, "orders", before);
         await WaitAsync();
         Assert.True(orders.When.Online().IsMet);
     });
+
+    [Theory]
+    [InlineData(false), InlineData(true)]
+    public void A_process_opens_one_tenant_after_another(bool isStrict) => _world.Run(async () =>
+    {
+        var (_, options) = await StartClusterAsync(Options);
+        var node = await _world.StartAsync("shop", options with { Policy = new() { IsStrict = isStrict } });
+        Open(node, "other", secret: null);
+        foreach (var tenant in (string[])["a", "b", "c"])
+            await WriteAndCloseAsync(Open(node, "orders", tenant));
+    });
+
+    [Fact]
+    public void A_tenant_in_the_data_directory_is_reported_and_does_not_block_the_next_one() => _world.Run(async () =>
+    {
+        var (node, options) = await StartClusterAsync(StoredOptions);
+        await WriteAndCloseAsync(Open(node, "orders", "a"));
+        await node.DisposeAsync();
+
+        node = await _world.StartAsync("shop", options);
+        Open(node, "other", secret: null);
+        await WriteAsync(Open(node, "orders", "b"));
+        Assert.Contains(node.Local.Findings.GetFindings(), static finding => finding is { Code: "unopened-data", Level: FindingLevel.Degraded });
+    });
+
+    [Fact]
+    public void A_new_replica_starts_a_tenant_that_a_peer_has_beside_the_earlier_one() => _world.Run(async () =>
+    {
+        var (blue, options) = await StartClusterAsync(Options);
+        await WriteAsync(Open(blue, "orders", "a"));
+        var green = await _world.StartAsync("shop", options);
+        Open(green, "other", secret: null);
+        var orders = Open(green, "orders", "b");
+        await WaitAsync();
+        Assert.False(orders.When.Online().IsMet);
+
+        // This peer has both collections open, but only the new replica can bootstrap the second one.
+        blue.Collections.Map<int, int>("orders", new() { Secret = UniqueId.From("b"), Role = GroupRole.Learner });
+        await WriteAsync(orders);
+    });
+
+    [Fact]
+    public void Tenants_are_recognized_among_more_groups_than_a_new_group_compares() => _world.Run(async () =>
+    {
+        var (blue, options) = await StartClusterAsync(Options);
+        await WriteAsync(Open(blue, "orders", "a"));
+        await WriteAsync(Open(blue, "orders", "b"));
+
+        // List 64 more directories between those of the two tenants.
+        var family = GroupDefinition.GetCollectionFamily(GroupKey.FromName(StoreId.From("orders"), UniqueId.From("a")));
+        var otherFamily = GroupDefinition.GetCollectionFamily(GroupKey.FromName(StoreId.From("orders"), UniqueId.From("b")));
+        var first = new[] { family, otherFamily }.Select(BackupNames.GetNamePrefix).Order(StringComparer.Ordinal).First();
+        Assert.True(Directory.Exists(Path.Combine(_store.FullName, first)));
+        for (var i = 0; i < 64; i++)
+            File.Create(Path.Combine(_store.FullName, first, $"ffffffffffffffffffffffffffffff{i:x2}")).Dispose();
+
+        var green = await _world.StartAsync("shop", options);
+        Open(green, "other", secret: null);
+        await WriteAsync(Open(green, "orders", "c"));
+    });
+
+    // Returns the first node of a cluster, and the options with which later nodes require that cluster.
+    private async Task<(Network Node, NetworkOptions Options)> StartClusterAsync(NetworkOptions options)
+    {
+        var node = await _world.StartAsync("shop", options);
+        await WriteAsync(Open(node, "other", secret: null));
+        return (node, options with { ClusterId = $"{node.Groups.Context.Cluster.GetKnownIds()[0]}" });
+    }
+
+    private async Task WriteAsync(Map<int, int> map)
+    {
+        await WaitAsync();
+        Assert.True(map.When.Online().IsMet, map.MissingVoters);
+        await map.SetAsync(1, 1);
+        await WaitAsync();
+    }
+
+    private async Task WriteAndCloseAsync(Map<int, int> map)
+    {
+        await WriteAsync(map);
+        await map.DisposeAsync();
+    }
 
     private static Map<int, int> Open(Network node, string name, string? secret) =>
         node.Collections.Map<int, int>(name, new() { Secret = secret is null ? default(UniqueId?) : UniqueId.From(secret) });

@@ -1,4 +1,6 @@
+using System.Collections.Concurrent;
 using Mosaik.Backups.Protocol;
+using Mosaik.Groups.Protocol.Definitions;
 using Mosaik.Primitives;
 
 namespace Mosaik.Backups.Driver;
@@ -11,8 +13,11 @@ namespace Mosaik.Backups.Driver;
 /// </remarks>
 internal sealed class RestorePlanner(GroupBackup groupBackup)
 {
-    /// <summary>The maximum number of groups in the backup, beyond those that this node has open, whose names a new group reads.</summary>
+    /// <summary>The maximum number of groups in the backup, beyond those that this node has opened, in which a new group looks for its name.</summary>
     private const int MaxComparedGroups = 64;
+
+    // The directories that hold groups with other names, so that a blocked group reads each once. The store's listing bounds the size.
+    private readonly ConcurrentDictionary<string, bool> _unrelatedDirectories = new(StringComparer.Ordinal);
 
     /// <summary>Returns the point to restore, or a plan without a point if the group may start empty.</summary>
     /// <exception cref="BackupException">The group must not start, or the store has failed.</exception>
@@ -111,59 +116,79 @@ internal sealed class RestorePlanner(GroupBackup groupBackup)
         if (reader is null || groupBackup.Context.Options.AllowEmptyStart || groupBackup.IsStateless)
             return;
 
-        // The data of a group that this node runs too is not left behind. The names have the form names/FAMILY/GROUP-DIRECTORY.
+        // The data of a group that this process has opened too is not left behind. The names have the form names/FAMILY/GROUP-DIRECTORY.
         var context = groupBackup.Context;
-        var openGroups = groupBackup.NodeBackup.GetOpenGroups();
-        var openDirectories = openGroups.Select(static group => group.GroupDirectory).ToHashSet(StringComparer.Ordinal);
-        var comparesNames = ComparesNames(openGroups);
+        var definitions = context.NodeContext.Definitions;
+        var openedDirectories = definitions.GetOpenedIdsWithoutSafety().Select(BackupNames.GetGroupDirectory).ToHashSet(StringComparer.Ordinal);
+        var comparesNames = ComparesNames();
         var listedPrefix = comparesNames || context.Variants is not null ? BackupNames.NamesPrefix : groupBackup.NamePrefix;
         var names = (await reader.Client.ListAsync(listedPrefix, stopToken).ConfigureAwait(false))
             .Select(static name => (Prefix: name[..(name.LastIndexOf('/') + 1)], Directory: name[(name.LastIndexOf('/') + 1)..]))
-            .Where(name => !openDirectories.Contains(name.Directory)).ToList();
+            .Where(name => name.Directory != groupBackup.GroupDirectory).ToLookup(name => openedDirectories.Contains(name.Directory));
+        var (opened, unopened) = (names[true], names[false]);
         var prefixes = (context.Variants?.Enumerate() ?? []).Select(static variant => BackupNames.GetNamePrefix(variant.Family))
             .Append(groupBackup.NamePrefix).ToHashSet(StringComparer.Ordinal);
-        foreach (var (_, directory) in names.Where(name => prefixes.Contains(name.Prefix)))
+        foreach (var (_, directory) in unopened.Where(name => prefixes.Contains(name.Prefix)))
         {
             if (await ReadLatestEpochAsync(reader, directory, stopToken).ConfigureAwait(false) is { } other)
-                throw CreateChangedException(other, "other types, another key or other options");
+                throw CreateChangedException(other, "other types, another key or other options", hint: "");
         }
 
         if (!comparesNames)
             return;
-        List<EpochRecord> namesakes = [];
-        foreach (var directory in names.Select(static name => name.Directory).Distinct(StringComparer.Ordinal).Take(MaxComparedGroups))
-        {
-            if (await ReadLatestEpochAsync(reader, directory, stopToken).ConfigureAwait(false) is { } other
-                && other.Name == context.Name && other.Label == context.Definition.Description)
-                namesakes.Add(other);
-        }
+        var compared = unopened.DistinctBy(static name => name.Directory, StringComparer.Ordinal).Take(MaxComparedGroups);
+        if (await FindNamesakeAsync(reader, compared, stopToken).ConfigureAwait(false) is not { } namesake)
+            return;
+        if (context.Options.Collection is null)
+            throw CreateChangedException(namesake.Epoch, "another Signature", ConflictText.ShardHint);
 
-        // A collection name that already has several secrets is assumed to have one per tenant.
-        if (context.Options.Collection is null ? namesakes.Count > 0 : namesakes.Count == 1)
-            throw CreateChangedException(namesakes[0], context.Options.Collection is null ? "another Signature" : "another Secret");
+        // A peer that has both groups runs them side by side, or reports the earlier one from its own directory.
+        if (BackupNames.ParseNamePrefix(namesake.Prefix) is { } family && definitions.PeerDefinitionCache.HasPeerWithBoth(context.Definition, family))
+            return;
+
+        // A name that already has several secrets is assumed to have one per tenant. A refusal must not depend on a partial search.
+        var others = opened.Concat(unopened.Where(name => name.Directory != namesake.Directory));
+        if (await FindNamesakeAsync(reader, others, stopToken).ConfigureAwait(false) is null)
+            throw CreateChangedException(namesake.Epoch, "another Secret", ConflictText.TenantHint);
     }
 
     /// <summary>
     /// Whether a backup with the same name and types blocks an empty start, although a new secret or signature has changed the family.
     /// </summary>
-    private bool ComparesNames(List<GroupBackup> openGroups)
+    private bool ComparesNames()
     {
         var context = groupBackup.Context;
         if (context.Options.Collection is null)
             return context.NodeContext.Policy.IsStrict && context is { HostedId: not null, Variants: not null };
 
-        // An application that opens one name several times uses one secret per tenant.
+        // An application that opens one name several times uses one secret per tenant. If the data directory has the name, its scan decides.
         return context.Name is not null && (context.NodeContext.Policy.IsStrict || context.NodeContext.ClusterId is not null)
-            && !openGroups.Exists(other => other != groupBackup && other.Name == context.Name);
+            && !context.HasStoredNamesake && !groupBackup.NodeBackup.GetOpenGroups().Exists(other => other != groupBackup && other.Name == context.Name);
+    }
+
+    /// <summary>Returns the first of the listed backups that has this group's name and label, or null.</summary>
+    private async Task<(string Prefix, string Directory, EpochRecord Epoch)?> FindNamesakeAsync(
+        BackupReader reader, IEnumerable<(string Prefix, string Directory)> names, CancellationToken stopToken)
+    {
+        foreach (var (prefix, directory) in names.Where(name => !_unrelatedDirectories.ContainsKey(name.Directory)))
+        {
+            if (await ReadLatestEpochAsync(reader, directory, stopToken).ConfigureAwait(false) is not { } epoch)
+                continue;
+            if (epoch.Name == groupBackup.Context.Name && epoch.Label == groupBackup.Context.Definition.Description)
+                return (prefix, directory, epoch);
+            _unrelatedDirectories[directory] = true;
+        }
+
+        return null;
     }
 
     // An epoch is a section of a group's backup. The latest epoch has the group's name, and a label with its kind and types.
     private static async Task<EpochRecord?> ReadLatestEpochAsync(BackupReader reader, string directory, CancellationToken stopToken) =>
         await reader.ReadIndexAsync(directory, stopToken).ConfigureAwait(false) is { Snapshots.Count: > 0, Epochs: [.., var epoch] } ? epoch.Record : null;
 
-    private static BackupException CreateChangedException(EpochRecord other, string difference) => CreateMismatchException(
+    private static BackupException CreateChangedException(EpochRecord other, string difference, string hint) => CreateMismatchException(
         $"the backup contains it as \"{WireNames.FormatForDisplay(other.Label)}\", with {difference}; "
-        + "use that definition with Mosaik:RestoreFrom, or set AllowEmptyStart to start it empty");
+        + $"use that definition with Mosaik:RestoreFrom, or set AllowEmptyStart to start it empty{hint}");
 }
 
 /// <summary>How a group without data starts.</summary>

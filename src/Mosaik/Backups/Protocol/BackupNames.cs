@@ -32,6 +32,12 @@ internal static class BackupNames
     /// <summary>Returns the prefix that lists the directories of all groups with the same name (a family), whatever their settings.</summary>
     public static string GetNamePrefix(UniqueId family) => $"{NamesPrefix}{Abbreviate(family)}/";
 
+    /// <summary>Returns the family that a result of <see cref="GetNamePrefix"/> abbreviates, padded with zeros, or null for any other text.</summary>
+    public static UniqueId? ParseNamePrefix(string prefix) =>
+        prefix.Split('/') is [_, { Length: 16 } digits, ""] && digits.All(char.IsAsciiHexDigitLower)
+            ? UniqueId.From(digits.PadRight(2 * UniqueId.Length, '0'))
+            : default(UniqueId?);
+
     public static string GetIndexPrefix(string directory) => $"{IndexRootPrefix}{directory}/";
 
     public static string GetEpochPrefix(string directory, ulong epoch) =>

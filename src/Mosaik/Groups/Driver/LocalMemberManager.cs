@@ -72,6 +72,7 @@ internal sealed class LocalMemberManager(
         _disk = storage?.CreateMemberStorage(context, isLeaving);
         if (_disk is not null)
             _definitions.Scan ??= await _disk.ScanAsync(registration).ConfigureAwait(false);
+        context.HasStoredNamesake = _definitions.Scan is { HasNamesake: true };
         _definitions.Prepare();
         context.Layouts?.ResetIfGroupChanged();
         var settings = components.Settings with

@@ -38,9 +38,16 @@ internal static class DirectoryScanner
                 || MayHaveOtherSignature(context, file, metadata),
             earlierListings);
         related.RemoveAll(r => localGroups.IsOpen(r.Id));
-        var unopenedIds = FindUnopenedGroups(dataDirectory, context, localGroups, related, earlierListings);
+        var namesakes = context.Options.Collection is null || context.Options.AllowEmptyStart ? [] : dataDirectory.GroupFiles.Find(
+            file => file.Name == metadata.Name && file.Label == metadata.Label && file.KeyFingerprint != metadata.KeyFingerprint,
+            earlierListings, MinTenantCount);
+        var unopenedIds = FindUnopenedGroups(dataDirectory, context, localGroups, related, namesakes);
         var relatedIds = related.Where(r => r.Id != definition.Id).Select(static r => r.Id).Union(unopenedIds).ToList();
-        var scan = new DirectoryScan(ConflictingGroups: [], ConversionSourceMembers: [], relatedIds) { UnopenedGroups = unopenedIds };
+        var scan = new DirectoryScan(ConflictingGroups: [], ConversionSourceMembers: [], relatedIds)
+        {
+            UnopenedGroups = unopenedIds,
+            HasNamesake = namesakes.Exists(r => localGroups.WasOpen(r.Id) || HasEntries(dataDirectory, r.Id, r.File)),
+        };
         var variants = relatedIds.Count > 0 ? context.Variants?.Enumerate() : null;
         var conflicting = related.Select(r => (r.Id, r.File, Flags: Classify(context, r.Id, r.File, variants ?? []))).Where(static r => r.Flags is not null).ToList();
         if (conflicting.TrueForAll(r => r.Id == definition.Id))
@@ -77,35 +84,30 @@ internal static class DirectoryScanner
         // Files from earlier releases have no definition fingerprint and were matched by group key alone. For a collection that proves a
         // conflict, because the key is derived from the name. Other groups can share a key without being related.
         var hasSameName = file.DefinitionFingerprint is null ? context.Options.Collection is not null : HasSameName(file, metadata);
-        if (hasSameName || HasDifferentSecret(context, file))
+        if (hasSameName)
             return GroupStateFlags.None;
+        if (HasDifferentSecret(context, file))
+            return GroupStateFlags.OtherSecret;
         return context.NodeContext.Policy.IsStrict && MayHaveOtherSignature(context, file, metadata) ? GroupStateFlags.OtherSignature : null;
     }
 
     /// <summary>Finds the stored groups with entries that may be this group under an earlier signature, or this collection under an earlier secret.</summary>
     private static List<GroupId> FindUnopenedGroups(
-        NodeDataDirectory dataDirectory, GroupContext context, ILocalGroups localGroups, List<(GroupId Id, GroupFile File)> related, long earlierListings)
+        NodeDataDirectory dataDirectory, GroupContext context, ILocalGroups localGroups, List<(GroupId Id, GroupFile File)> related,
+        List<(GroupId Id, GroupFile File)> namesakes)
     {
         if (context.Options.AllowEmptyStart)
             return [];
-        List<(GroupId Id, GroupFile File)> candidates = [];
+        var candidates = namesakes;
         if (context.Variants is not null)
-        {
             candidates = related.FindAll(r => r.File.Label != nameof(NoOp) && !IsSameGroup(context.Definition.IdWithoutSafety, r.Id, r.File));
-        }
-        else if (context.Options.Collection is not null)
-        {
-            var metadata = context.Metadata;
-            candidates = dataDirectory.GroupFiles.Find(
-                file => file.Name == metadata.Name && file.Label == metadata.Label && file.KeyFingerprint != metadata.KeyFingerprint,
-                earlierListings, MinTenantCount);
-            if (candidates.Count == MinTenantCount || candidates.Exists(r => localGroups.WasOpen(r.Id)))
-                return [];
-        }
-
-        return [.. candidates.Take(MaxUnopenedGroups)
-            .Where(r => DirectoryProbe.Run(dataDirectory.GroupsDirectory.OpenDirectory($"{r.Id}"), r.File).HasEntries).Select(static r => r.Id)];
+        else if (namesakes.Count == MinTenantCount || namesakes.Exists(r => localGroups.WasOpen(r.Id)))
+            return [];
+        return [.. candidates.Take(MaxUnopenedGroups).Where(r => HasEntries(dataDirectory, r.Id, r.File)).Select(static r => r.Id)];
     }
+
+    private static bool HasEntries(NodeDataDirectory dataDirectory, GroupId id, GroupFile file) =>
+        DirectoryProbe.Run(dataDirectory.GroupsDirectory.OpenDirectory($"{id}"), file).HasEntries;
 
     /// <summary>
     /// Whether a directory may hold this group under another signature. The signature is not stored, so this compares the name, and then

@@ -42,8 +42,8 @@ internal sealed class DefinitionRegistry(NetworkDiscovery discovery, TimeProvide
     // The groups that have had a conflict. Opening the other group resolves it, and that group may belong to another family.
     private readonly List<OpenGroupRegistration> _conflicted = [];
 
-    // A group that this node had open itself is not reported as a configuration conflict.
-    private readonly HashSet<GroupId> _previouslyOpenIds = [];
+    // A group that this node had open itself is not reported as a configuration conflict. The values are the ids without safety.
+    private readonly Dictionary<GroupId, GroupId> _previouslyOpenIds = [];
     private readonly Queue<GroupId> _previouslyOpenIdQueue = []; // the same ids, oldest first, for eviction
 
     private (IReadOnlyList<Guid> Ids, bool IsConfirmed) _cluster = ([], false);
@@ -89,6 +89,13 @@ internal sealed class DefinitionRegistry(NetworkDiscovery discovery, TimeProvide
     {
         lock (_lock)
             return _byFamily.ContainsKey(family);
+    }
+
+    /// <summary>Returns the <see cref="GroupDefinition.IdWithoutSafety"/> of each group that is open or was recently closed.</summary>
+    public List<GroupId> GetOpenedIdsWithoutSafety()
+    {
+        lock (_lock)
+            return [.. _byConfiguredId.Values.Select(static group => group.Definition.IdWithoutSafety), .. _previouslyOpenIds.Values];
     }
 
     /// <summary>Announces a closed group, unless a group of the same family is open or <see cref="MaxClosedGroups"/> has been reached.</summary>
@@ -178,7 +185,7 @@ internal sealed class DefinitionRegistry(NetworkDiscovery discovery, TimeProvide
             family.Remove(registration);
             if (family.Count == 0)
                 _byFamily.Remove(registration.Definition.Family);
-            if (_previouslyOpenIds.Add(registration.Id))
+            if (_previouslyOpenIds.TryAdd(registration.Id, registration.Definition.IdWithoutSafety))
                 _previouslyOpenIdQueue.Enqueue(registration.Id);
             if (_previouslyOpenIdQueue.Count > MaxPreviouslyOpenIds)
                 _previouslyOpenIds.Remove(_previouslyOpenIdQueue.Dequeue());
@@ -241,7 +248,7 @@ internal sealed class DefinitionRegistry(NetworkDiscovery discovery, TimeProvide
     internal bool WasOpenByOther(OpenGroupRegistration registration, GroupId id)
     {
         lock (_lock)
-            return _previouslyOpenIds.Contains(id) || IsOpenByOther(registration, id);
+            return _previouslyOpenIds.ContainsKey(id) || IsOpenByOther(registration, id);
     }
 
     private bool IsRegistered(OpenGroupRegistration registration) => _byConfiguredId.GetValueOrDefault(registration.Definition.Id) == registration;

@@ -93,6 +93,17 @@ internal sealed class PeerDefinitions
             return _peers.TryGetValue(peer, out var announcement) && announcement.Lists(group);
     }
 
+    /// <summary>Whether a peer has read its directory, takes part in a definition's group, and also announces a group of another family.</summary>
+    public bool HasPeerWithBoth(GroupDefinition definition, UniqueId otherFamily)
+    {
+        var (key, otherKey) = (DefinitionCodec.GetFamilyKey(definition.Family), DefinitionCodec.GetFamilyKey(otherFamily));
+        lock (_lock)
+        {
+            return _peers.Values.Any(peer => peer.GroupsByFamily.Contains(otherKey) && peer.GroupsByFamily[key].Any(
+                group => group.Id == definition.Id && !group.HasFlags(GroupStateFlags.Opening) && !group.HasFlags(GroupStateFlags.Suspended)));
+        }
+    }
+
     /// <summary>Returns the peers' groups that match a description (collection kind and types), regardless of their names.</summary>
     public List<DiscoveredGroup> FindByDescription(string description)
     {

@@ -8,6 +8,12 @@ namespace Mosaik.Groups.Protocol.Definitions;
 /// </summary>
 internal static class ConflictText
 {
+    /// <summary>Follows the advice to set <c>AllowEmptyStart</c> where a new tenant looks like a changed secret.</summary>
+    public const string TenantHint = " (set it if each tenant has its own Secret)";
+
+    /// <summary>Follows the advice to set <c>AllowEmptyStart</c> where a new shard looks like a changed signature.</summary>
+    public const string ShardHint = " (set it if each tenant or shard has its own group)";
+
     private const string ReplicasSetting = "Mosaik:Replicas (NetworkOptions.Replicas)";
     private const string CopyOrStartEmpty = "join both groups and copy the state, or set AllowEmptyStart to start it empty";
 
@@ -41,12 +47,16 @@ internal static class ConflictText
         }
 
         if (existing.HasFlags(GroupStateFlags.OtherSignature))
-            return CreateConflict("with another Signature, or other options that are part of its id", $"restore the earlier definition, {CopyOrStartEmpty}");
+        {
+            return CreateConflict(
+                "with another Signature, or other options that are part of its id", $"restore the earlier definition, {CopyOrStartEmpty}{ShardHint}");
+        }
 
         var hint = HasOtherTypes(local, existing) ? " (if a type was renamed, give it a [WireName] with its earlier name)" : "";
         if (HasOtherTypes(local, existing) && UsesJson(local.Description) && !UsesJson(existing.Description))
             hint = " (if the data was written with the default format of AddMosaik, set Mosaik:Format to Postcard)";
-        fix ??= $"restore the earlier definition{hint}, use another name, or set AllowEmptyStart to start it empty";
+        var tenantHint = existing.HasFlags(GroupStateFlags.OtherSecret) ? TenantHint : "";
+        fix ??= $"restore the earlier definition{hint}, use another name, or set AllowEmptyStart to start it empty{tenantHint}";
         return CreateConflict(DescribeDifference(local, existing), fix);
 
         GroupSuspension CreateConflict(string difference, string remedy) =>

@@ -11,4 +11,7 @@ internal sealed record DirectoryScan(
 {
     /// <summary>The related groups that have entries, and that this group may have replaced by a change of its definition.</summary>
     public IReadOnlyList<GroupId> UnopenedGroups { get; init; } = [];
+
+    /// <summary>Whether a group with the same name and label, but another key, has entries or was opened by this process.</summary>
+    public bool HasNamesake { get; init; }
 }

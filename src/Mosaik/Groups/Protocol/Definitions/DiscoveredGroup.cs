@@ -71,4 +71,7 @@ internal enum GroupStateFlags
 
     /// <summary>The local data belongs to another family, and probably to the group being opened under an earlier signature.</summary>
     OtherSignature = 4096,
+
+    /// <summary>The local data belongs to a collection with the name of the collection being opened, but with another secret.</summary>
+    OtherSecret = 8192,
 }
