@@ -54,6 +54,11 @@ internal static class DirectoryScanner
             return scan;
         var groups = conflicting.ConvertAll(r => Inspect(dataDirectory, r.Id, r.File, r.Flags.GetValueOrDefault()));
 
+        // Peers can lift a conflict with an earlier definition, so each such group must be reported, even beyond MaxUnopenedGroups.
+        var earlierIds = groups.Where(static g => g.IsEarlierDefinition && g.HasFlags(GroupStateFlags.Stored)).Select(static g => g.Id);
+        if (!context.Options.AllowEmptyStart)
+            scan = scan with { UnopenedGroups = [.. earlierIds.Union(unopenedIds)] };
+
         // IdWithoutSafety is the group's id in Available mode. That group is the conversion source only if no other mode has stored data.
         var sourceId = definition.IdWithoutSafety;
         var sourceIndex = groups.FindIndex(g => g.Id == sourceId && g.HasFlags(GroupStateFlags.Stored));

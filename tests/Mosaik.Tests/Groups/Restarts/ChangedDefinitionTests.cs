@@ -107,6 +107,31 @@ public sealed class ChangedDefinitionTests : IDisposable
         await AssertSumAsync(1, await DeployAsync(hosts[1..], "repeatable", replicas: null));
     });
 
+    [Theory]
+    [InlineData("repeatable"), InlineData("v2")]
+    public void A_replica_with_earlier_data_joins_the_group_of_a_quorum_and_is_degraded(string change) => _stored.Run(async () =>
+    {
+        var hosts = await _stored.StartAsync(4);
+        Array.ForEach(hosts, static host => host.IsStrict = true);
+        await AddAsync((await DeployAsync(hosts[..1], "base"))[0], 10);
+        await StopAsync(hosts);
+
+        // The node cannot know whether its volume is old, or replicas with empty disks have started a changed release.
+        await AddAsync((await DeployAsync(hosts[1..], change, replicas: 3))[0], 1);
+        await AssertSumAsync(1, await DeployAsync(hosts[..1], change, replicas: 3));
+        Assert.Equal(FindingLevel.Degraded, GetFindingLevel(hosts[0]));
+    });
+
+    [Fact]
+    public void A_group_without_a_quorum_does_not_release_a_replica_with_earlier_data() => _stored.Run(async () =>
+    {
+        var hosts = await _stored.StartAsync(2);
+        await AddAsync((await DeployAsync(hosts[..1], "base", replicas: null))[0], 10);
+        await StopAsync(hosts);
+        await AddAsync((await DeployAsync(hosts[1..], "repeatable", replicas: null))[0], 1);
+        await AssertSuspendedAsync(hosts[..1], await DeployAsync(hosts[..1], "repeatable", replicas: null), "with other options");
+    });
+
     [Fact]
     public void A_group_without_state_changes_its_options_freely() => _stored.Run(async () =>
     {

@@ -127,7 +127,7 @@ internal sealed class DefinitionDriver(GroupContext context, OpenGroupRegistrati
 
     /// <summary>Whether a stored group of another family is unrelated to this group, because a peer runs both.</summary>
     private bool RunsSideBySideOnPeer(DiscoveredGroup stored) =>
-        (stored.HasFlags(GroupStateFlags.OtherOptions) || stored.HasFlags(GroupStateFlags.OtherSignature))
+        stored.IsEarlierDefinition
         && PeerGroups.Exists(group => group is { Peer: { } peer } && group.HasFlags(GroupStateFlags.Bootstrapped)
             && registration.Definition.MatchesIgnoringSafety(group) && context.NodeContext.Definitions.PeerDefinitionCache.IsMember(peer, stored.Id));
 

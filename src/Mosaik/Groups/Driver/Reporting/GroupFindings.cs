@@ -70,10 +70,11 @@ internal static class GroupFindings
     {
         if (group.Context.UnopenedData is not { Remaining: [var storedGroup, ..] } data)
             return null;
-        var (name, setting) = (group.Statistics.SharedName, group.Options.Collection is null ? "Signature" : "Secret");
+        var (name, setting) = (group.Statistics.SharedName, group.Options.Collection is null ? "Signature or options" : "Secret");
         return new Finding(
             "unopened-data", data.HasStartedEmpty ? FindingLevel.Degraded : FindingLevel.Notice, $"{name} may have left its earlier data behind.",
-            $"The data directory also has the group {storedGroup:S} with the same key or name, which nothing has opened. Its {setting} has probably changed.",
+            $"The data directory also has the group {storedGroup:S} with the same key or name, which nothing has opened. "
+            + $"A release has probably changed its {setting}.",
             $"{name} does not contain that data.",
             $"Restore the earlier {setting}. If the data is obsolete, set AllowEmptyStart, or stop the node and delete that group's directory.")
         { Group = group.GroupId };

@@ -39,6 +39,11 @@ internal sealed class DefinitionResolver(GroupDefinition definition, ILocalGroup
         var storedGroups = diskGroups
             .Where(group => group.Id != id && group.HasFlags(GroupStateFlags.Stored) && !localGroups.IsOpen(group.Id)).ToList();
         var conversionSource = safety is Safety.MajorityProfile ? storedGroups.Find(group => group.Id == definition.IdWithoutSafety) : null;
+
+        // A node that returns with an old volume joins the group that a quorum has bootstrapped. It still reports that data as unopened.
+        if (safety != Safety.Available
+            && peerGroups.Any(group => group.Id == id && group.HasFlags(GroupStateFlags.Bootstrapped) && !group.HasFlags(GroupStateFlags.Inferred)))
+            storedGroups.RemoveAll(static group => group.IsEarlierDefinition);
         var conflict = definition.AllowsEmptyStart
             ? null
             : FindConflictOnDisk(id, storedGroups, conversionSource, existsLocally)

@@ -21,6 +21,9 @@ internal sealed record DiscoveredGroup(GroupId Id, Safety? Safety, GroupStateFla
     /// </remarks>
     public LogCursor? ConversionSourceEnd { get; init; }
 
+    /// <summary>Whether this is local data of another family, which the group being opened may have had under other options or another signature.</summary>
+    public bool IsEarlierDefinition => HasFlags(GroupStateFlags.OtherOptions) || HasFlags(GroupStateFlags.OtherSignature);
+
     public bool HasFlags(GroupStateFlags flags) => (Flags & flags) == flags;
 }
 
