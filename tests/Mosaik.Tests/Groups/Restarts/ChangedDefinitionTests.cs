@@ -154,6 +154,8 @@ public sealed class ChangedDefinitionTests : IDisposable
         await RestartAsync(hosts, replicas: 1);
         await Open(secret).SetAsync("pears", 1);
         Assert.Equal(FindingLevel.Degraded, GetFindingLevel(hosts[0]));
+        var fix = hosts[0].Node.Local.Findings.GetFindings().Single(static finding => finding.Code == "unopened-data").Fix;
+        Assert.Matches(@"^If the application opens that group later[^.]*set AllowEmptyStart and delete nothing\.", fix);
 
         // An application with a secret per tenant has opened another collection of that name.
         Assert.Equal(12, (await Open("old").GetAsync("apples")).Value);

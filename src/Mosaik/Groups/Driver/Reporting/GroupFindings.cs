@@ -76,7 +76,8 @@ internal static class GroupFindings
             $"The data directory also has the group {storedGroup:S} with the same key or name, which nothing has opened. "
             + $"A release has probably changed its {setting}.",
             $"{name} does not contain that data.",
-            $"Restore the earlier {setting}. If the data is obsolete, set AllowEmptyStart, or stop the node and delete that group's directory.")
+            "If the application opens that group later, for example for another tenant or shard, set AllowEmptyStart and delete nothing. "
+            + $"Otherwise restore the earlier {setting}. Only if the data is obsolete, stop the node and delete that group's directory.")
         { Group = group.GroupId };
     }
 }
