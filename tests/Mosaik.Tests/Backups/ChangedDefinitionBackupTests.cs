@@ -27,10 +27,10 @@ public sealed class ChangedDefinitionBackupTests : IDisposable
     }
 
     [Theory]
-    [InlineData(false, "other options"), InlineData(true, "another Signature")]
-    public void A_restore_does_not_start_a_changed_group_empty(bool changesSignature, string reason) => _world.Run(async () =>
+    [InlineData(false, false, "other options"), InlineData(true, true, "another Signature"), InlineData(true, false, "another Signature")]
+    public void A_restore_does_not_start_a_changed_group_empty(bool changesSignature, bool isHosted, string reason) => _world.Run(async () =>
     {
-        var options = changesSignature ? new GroupOptions { IsHosted = true, Name = "tally" } : new GroupOptions();
+        var options = changesSignature ? new GroupOptions { IsHosted = isHosted, Name = "tally" } : new GroupOptions();
         var node = await _world.StartAsync("shop", Options);
         var group = node.Groups.Join(StoredWorld.Key, new Tally(), options);
         await group.When.Online();
@@ -132,6 +132,21 @@ public sealed class ChangedDefinitionBackupTests : IDisposable
         var green = await _world.StartAsync("shop", options);
         Open(green, "other", secret: null);
         await WriteAsync(Open(green, "orders", "c"));
+    });
+
+    [Fact]
+    public void Stored_groups_with_different_keys_may_share_a_name() => _world.Run(async () =>
+    {
+        foreach (var room in (string[])["a", "b"])
+        {
+            await using var node = await _world.StartAsync("shop", StoredOptions with { Policy = new() { IsStrict = true } });
+            Open(node, "other", secret: null);
+            var group = node.Groups.Join(GroupKey.FromName(StoreId.From("room"), UniqueId.From(room)), new Tally(), new GroupOptions { Name = "room" });
+            await WaitAsync();
+            Assert.True(group.IsOnline, group.MissingVoters);
+            await group.ExecuteAsync(1);
+            await WaitAsync();
+        }
     });
 
     // Returns the first node of a cluster, and the options with which later nodes require that cluster.

@@ -139,17 +139,22 @@ internal sealed class RestorePlanner(GroupBackup groupBackup)
         var compared = unopened.DistinctBy(static name => name.Directory, StringComparer.Ordinal).Take(MaxComparedGroups);
         if (await FindNamesakeAsync(reader, compared, stopToken).ConfigureAwait(false) is not { } namesake)
             return;
-        if (context.Options.Collection is null)
-            throw CreateChangedException(namesake.Epoch, "another Signature", ConflictText.ShardHint);
+        var isCollection = context.Options.Collection is not null;
+        var refusal = isCollection
+            ? CreateChangedException(namesake.Epoch, "another Secret", ConflictText.TenantHint)
+            : CreateChangedException(namesake.Epoch, "another Signature or key", ConflictText.ShardHint);
+        if (context.HostedId is not null)
+            throw refusal; // only the names of hosted groups are unique
 
         // A peer that has both groups runs them side by side, or reports the earlier one from its own directory.
         if (BackupNames.ParseNamePrefix(namesake.Prefix) is { } family && definitions.PeerDefinitionCache.HasPeerWithBoth(context.Definition, family))
             return;
 
-        // A name that already has several secrets is assumed to have one per tenant. A refusal must not depend on a partial search.
-        var others = opened.Concat(unopened.Where(name => name.Directory != namesake.Directory));
+        // The name is shared on purpose if this process has opened it before, or if a collection already has several secrets. A refusal
+        // must not depend on a partial search.
+        var others = opened.Concat(unopened.Where(name => isCollection && name.Directory != namesake.Directory));
         if (await FindNamesakeAsync(reader, others, stopToken).ConfigureAwait(false) is null)
-            throw CreateChangedException(namesake.Epoch, "another Secret", ConflictText.TenantHint);
+            throw refusal;
     }
 
     /// <summary>
@@ -158,12 +163,15 @@ internal sealed class RestorePlanner(GroupBackup groupBackup)
     private bool ComparesNames()
     {
         var context = groupBackup.Context;
-        if (context.Options.Collection is null)
-            return context.NodeContext.Policy.IsStrict && context is { HostedId: not null, Variants: not null };
+        var isEnabled = context.Options.Collection is null
+            ? context.NodeContext.Policy.IsStrict && context.Variants is not null
+            : context.NodeContext.Policy.IsStrict || context.NodeContext.ClusterId is not null;
+        if (!isEnabled || context.Name is null)
+            return false;
 
-        // An application that opens one name several times uses one secret per tenant. If the data directory has the name, its scan decides.
-        return context.Name is not null && (context.NodeContext.Policy.IsStrict || context.NodeContext.ClusterId is not null)
-            && !context.HasStoredNamesake && !groupBackup.NodeBackup.GetOpenGroups().Exists(other => other != groupBackup && other.Name == context.Name);
+        // An application that opens one name several times uses it for several tenants. If the data directory has the name, its scan decides.
+        return context.HostedId is not null
+            || (!context.HasStoredNamesake && !groupBackup.NodeBackup.GetOpenGroups().Exists(other => other != groupBackup && other.Name == context.Name));
     }
 
     /// <summary>Returns the first of the listed backups that has this group's name and label, or null.</summary>

@@ -38,7 +38,8 @@ internal static class DirectoryScanner
                 || MayHaveOtherSignature(context, file, metadata),
             earlierListings);
         related.RemoveAll(r => localGroups.IsOpen(r.Id));
-        var namesakes = context.Options.Collection is null || context.Options.AllowEmptyStart ? [] : dataDirectory.GroupFiles.Find(
+        var mayShareName = context.Options.Collection is not null || context is { Name: not null, HostedId: null, Variants: not null };
+        var namesakes = !mayShareName || context.Options.AllowEmptyStart ? [] : dataDirectory.GroupFiles.Find(
             file => file.Name == metadata.Name && file.Label == metadata.Label && file.KeyFingerprint != metadata.KeyFingerprint,
             earlierListings, MinTenantCount);
         var unopenedIds = FindUnopenedGroups(dataDirectory, context, localGroups, related, namesakes);
