@@ -132,6 +132,21 @@ public sealed class ChangedDefinitionTests : IDisposable
         await AssertSuspendedAsync(hosts[..1], await DeployAsync(hosts[..1], "repeatable", replicas: null), "with other options");
     });
 
+    [Theory]
+    [InlineData(null), InlineData(1)]
+    public void Replicas_with_empty_disks_do_not_start_a_changed_group_beside_running_ones(int? replicas) => _stored.Run(async () =>
+    {
+        var hosts = await _stored.StartAsync(2);
+        var groups = await DeployAsync(hosts[..1], "base", replicas);
+        await AddAsync(groups[0], 10);
+        await AssertSuspendedAsync(hosts[1..], await DeployAsync(hosts[1..], "repeatable", replicas), "with other options");
+        await AssertSumAsync(10, groups);
+
+        // Once both groups exist, a restart does not depend on the option.
+        await AddAsync((await DeployAsync(hosts[1..], "repeatable empty", replicas))[0], 1);
+        await AssertSumAsync(1, await DeployAsync(hosts[1..], "repeatable", replicas));
+    });
+
     [Fact]
     public void A_group_without_state_changes_its_options_freely() => _stored.Run(async () =>
     {

@@ -19,9 +19,10 @@ internal sealed class DefinitionDriver(GroupContext context, OpenGroupRegistrati
 {
     private readonly DefinitionResolver _resolver = new(registration.Definition, registration);
     private readonly StoredGroupTracker _storedGroups = new(registration.Definition);
-    private (long PeersVersion, int SiblingOpenCount, LocalProgress Progress)? _lastInputs; // Resolve skips unchanged inputs
+    private (long PeersVersion, int SiblingOpenCount, LocalProgress Progress, bool IsStarted)? _lastInputs; // Resolve skips unchanged inputs
     private (bool IsListed, GroupStateFlags Flags, ResolvedGroup Group)? _lastAnnouncement;
     private GroupSuspension? _clusterMismatch;
+    private List<GroupDefinition>? _otherOptions; // the definition with each family of OptionVariants, while the member is empty
 
     /// <summary>The groups with the same name in the data directory, or null until the directory has been scanned.</summary>
     public DirectoryScan? Scan { get; set; }
@@ -55,7 +56,7 @@ internal sealed class DefinitionDriver(GroupContext context, OpenGroupRegistrati
     public void Prepare()
     {
         _lastInputs = null;
-        Resolve(LocalProgress.None);
+        Resolve(LocalProgress.None, isStarted: false);
         if (Resolution.Id == context.GroupId || !context.NodeContext.Definitions.TryChangeId(registration, Resolution.Id))
             return;
         context.ChangeGroupId(Resolution.Id, Resolution.Safety);
@@ -64,7 +65,7 @@ internal sealed class DefinitionDriver(GroupContext context, OpenGroupRegistrati
     }
 
     /// <summary>Updates the resolution from the peers' latest announcements.</summary>
-    public void Advance(RaftCore core) => Resolve(GetProgress(core, context));
+    public void Advance(RaftCore core) => Resolve(GetProgress(core, context), isStarted: true);
 
     /// <summary>
     /// Updates the local peer entry after a loop iteration, if the member's state has changed.
@@ -131,13 +132,26 @@ internal sealed class DefinitionDriver(GroupContext context, OpenGroupRegistrati
         && PeerGroups.Exists(group => group is { Peer: { } peer } && group.HasFlags(GroupStateFlags.Bootstrapped)
             && registration.Definition.MatchesIgnoringSafety(group) && context.NodeContext.Definitions.PeerDefinitionCache.IsMember(peer, stored.Id));
 
-    private void Resolve(LocalProgress progress)
+    /// <summary>Returns the peers' groups that have this group's key and signature, but other options. A host's family already includes them.</summary>
+    private List<DiscoveredGroup> FindOtherOptionsOnPeers()
+    {
+        if (context is not { Variants: { } variants, Options: { IsHosted: false, AllowEmptyStart: false } })
+            return [];
+        var (definition, peers) = (registration.Definition, context.NodeContext.Definitions.PeerDefinitionCache);
+        _otherOptions ??= [.. variants.Enumerate().Select(static variant => variant.Family).Distinct()
+            .Where(family => family != definition.Family).Select(family => definition with { Family = family })];
+        return [.. _otherOptions.SelectMany(other => peers.Find(other, includeInferred: false))
+            .Select(static group => group with { Flags = group.Flags | GroupStateFlags.OtherOptions })];
+    }
+
+    // Until the member is started, the progress does not reflect its directory.
+    private void Resolve(LocalProgress progress, bool isStarted)
     {
         var peers = context.NodeContext.Definitions.PeerDefinitionCache;
         if (progress == LocalProgress.None)
             context.NodeContext.Cluster.Refresh(); // refresh now, because catalog notifications reach the groups with a delay
         _clusterMismatch = context.NodeContext.Cluster.MismatchSuspension;
-        var inputs = (peers.Version, registration.SiblingOpenCount, progress);
+        var inputs = (peers.Version, registration.SiblingOpenCount, progress, isStarted);
         if (inputs == _lastInputs || context.Options.DisablesExtensions)
             return;
         _lastInputs = inputs;
@@ -155,8 +169,15 @@ internal sealed class DefinitionDriver(GroupContext context, OpenGroupRegistrati
                 PeerGroups = [.. PeerGroups, .. peers.Find(registration.Definition with { Family = family }, includeInferred: false)];
         }
 
+        // Other options on peers only keep a new group from starting empty. Groups that both exist may share their key on purpose.
+        var isNew = isStarted && progress == LocalProgress.None
+            && !PeerGroups.Exists(group => group.Id == context.GroupId && group.HasFlags(GroupStateFlags.Bootstrapped));
+        if (!isNew)
+            _otherOptions = null;
+        List<DiscoveredGroup> peerGroups = isNew ? [.. PeerGroups, .. FindOtherOptionsOnPeers()] : PeerGroups;
+
         var previous = Resolution;
-        var current = _resolver.Resolve([.. (Scan?.ConflictingGroups ?? []).Where(stored => !RunsSideBySideOnPeer(stored))], PeerGroups, progress);
+        var current = _resolver.Resolve([.. (Scan?.ConflictingGroups ?? []).Where(stored => !RunsSideBySideOnPeer(stored))], peerGroups, progress);
         if (current.Conflict == previous.Conflict)
             return;
         if (current.Conflict is not null)

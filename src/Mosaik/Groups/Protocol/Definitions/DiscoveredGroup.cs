@@ -69,7 +69,7 @@ internal enum GroupStateFlags
     /// <summary>The local data was copied from the log that the group had before it was configured to require a quorum.</summary>
     Converted = 1024,
 
-    /// <summary>The local data belongs to another family, but has the key and the signature of the group being opened.</summary>
+    /// <summary>The group belongs to another family, but has the key and the signature of the group being opened.</summary>
     OtherOptions = 2048,
 
     /// <summary>The local data belongs to another family, and probably to the group being opened under an earlier signature.</summary>
