@@ -88,21 +88,14 @@ internal class StateMachineAdapter<TCommand, TQuery, TResult> : IRaftMachine
     /// <summary>Creates the store that saves and loads snapshots. The state machine must be <see cref="ISnapshotable"/>.</summary>
     public StateMachineSnapshotStore CreateSnapshotStore(GroupContext context)
     {
-        _applicationSnapshots = _builtIn is null ? new(() => (ISnapshotable)Machine, PrepareToLoad, context) : null;
-        return new(() => WithGroupState(_applicationSnapshots ?? MarkAsUsed()), context);
-
-        ISnapshotable MarkAsUsed()
-        {
-            _usage.HasState = true;
-            return (ISnapshotable)Machine;
-        }
-
-        void PrepareToLoad()
-        {
-            if (_usage.HasState && Machine is not IStateTransfer) // a custom transfer may build on the old state
-                _ = TryResetMachine(); // otherwise Load has to replace the state itself
-            _usage.HasState = true;
-        }
+        _applicationSnapshots = _builtIn is null ? new(() => (ISnapshotable)Machine, context) : null;
+        return new(
+            () =>
+            {
+                _usage.HasState = true;
+                return WithGroupState(_applicationSnapshots ?? (ISnapshotable)Machine);
+            },
+            context);
     }
 
     /// <summary>Wraps a state machine so that its snapshots start with the replicated clock and the deduplication ids.</summary>
@@ -267,11 +260,6 @@ internal class StateMachineAdapter<TCommand, TQuery, TResult> : IRaftMachine
         _context?.ChangeFeed?.Restart(LogCursor.Zero);
         Deduplication?.Reset();
         Time?.Reset();
-        return TryResetMachine();
-    }
-
-    private bool TryResetMachine()
-    {
         if (_factory is not null)
         {
             var newMachine = _factory();

@@ -5,9 +5,8 @@ namespace Mosaik.Groups.Driver.States;
 /// <see cref="ISnapshotable.Save"/> is written. It also tracks the size of a typed state. Used only on the group's event loop.
 /// </summary>
 /// <param name="getMachine">Returns the current state machine.</param>
-/// <param name="discardState">Returns the state machine to its initial state, if that is possible.</param>
 /// <param name="context">The group's context.</param>
-internal sealed class ApplicationSnapshots(Func<ISnapshotable> getMachine, Action discardState, GroupContext context) : ISnapshotable
+internal sealed class ApplicationSnapshots(Func<ISnapshotable> getMachine, GroupContext context) : ISnapshotable
 {
     // An estimate for dictionaries of small records. Text takes twice its size.
     private const int HeapBytesPerJsonByte = 3;
@@ -51,7 +50,6 @@ internal sealed class ApplicationSnapshots(Func<ISnapshotable> getMachine, Actio
 
     public void Consume(Queue<ReadOnlyMemory<byte>> pieces)
     {
-        discardState(); // a Load that adds to the state is then correct too
         RecordSize(pieces);
         getMachine().Consume(pieces);
     }
