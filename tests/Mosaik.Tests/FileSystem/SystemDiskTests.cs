@@ -100,8 +100,9 @@ public sealed class SystemDiskTests : IDisposable
     [Fact]
     public void The_calls_of_macOS_fall_back_to_fsync()
     {
+        Assert.SkipUnless(OperatingSystem.IsLinux(), "The test needs Linux, which rejects F_FULLFSYNC as some file systems of macOS do.");
         if (!OperatingSystem.IsLinux())
-            Assert.Skip("The test needs Linux, which rejects F_FULLFSYNC as some file systems of macOS do.");
+            return; // for the analyzer
         using var file = File.OpenHandle(Path.Combine(_folder, "one"), FileMode.Create, FileAccess.Write);
         using var full = File.OpenHandle("/dev/full", FileMode.Open, FileAccess.Write);
         FileOperations calls = new AppleFiles();

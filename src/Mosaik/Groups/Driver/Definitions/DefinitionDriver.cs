@@ -174,7 +174,7 @@ internal sealed class DefinitionDriver(GroupContext context, OpenGroupRegistrati
             && !PeerGroups.Exists(group => group.Id == context.GroupId && group.HasFlags(GroupStateFlags.Bootstrapped));
         if (!isNew)
             _otherOptions = null;
-        List<DiscoveredGroup> peerGroups = isNew ? [.. PeerGroups, .. FindOtherOptionsOnPeers()] : PeerGroups;
+        var peerGroups = isNew ? [.. PeerGroups, .. FindOtherOptionsOnPeers()] : PeerGroups;
 
         var previous = Resolution;
         var current = _resolver.Resolve([.. (Scan?.ConflictingGroups ?? []).Where(stored => !RunsSideBySideOnPeer(stored))], peerGroups, progress);
