@@ -21,7 +21,7 @@ internal sealed record GroupStatus(RaftStatus Core)
 
     public bool IsAuthorized => Core.IsAuthorized;
 
-    public bool IsVoterSetComplete => Core is { IsVoterSetComplete: true, IsTakingOver: false };
+    public bool IsVoterSetComplete => Core.IsVoterSetComplete && !Core.IsTakingOver;
 
     public LogCursor Committed => Core.Committed;
 
