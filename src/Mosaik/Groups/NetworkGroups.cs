@@ -409,7 +409,10 @@ public sealed class NetworkGroups
         {
             RequiresPeerExtensions = machine.RequiresExtendedPeers,
             Label = GetLabel(adapter, options),
-            Variants = OptionVariants.Create(key, machine, sync, adapter.Format, options),
+
+            // The family of a built-in data type already ignores the options, and a group without state has no data to lose.
+            Variants = machine is NoOp || adapter.BuiltIn is not null ? null : new(key, machine.Signature, sync, adapter.Format, options),
+
             // Detects that a changed key would abandon a hosted group's data. A stateless group has no data to lose.
             HostedId = options is { IsHosted: true, Name: { } hostedName } && machine is not NoOp ? machine.Signature.Derive(hostedName) : null,
         };

@@ -150,6 +150,13 @@ internal sealed partial class GroupContext(GroupsContext node, GroupKey key, Gro
     /// <inheritdoc cref="NodePacing.GetTimeoutExtension"/>
     public TimeSpan TimeoutExtension => NodeContext.Definitions.Pacing.GetTimeoutExtension(JoinedBurst, RequiresQuorum);
 
+    /// <summary>Logs that the state machine could not save a snapshot, and records it for the health report.</summary>
+    public void ReportFailedSnapshot(Exception error)
+    {
+        HasFailedSnapshot = true;
+        GroupsLog.SnapshotSaveFailed(Logger, error, GroupId);
+    }
+
     /// <summary>Switches to another group id. The node must have no bonds in the group.</summary>
     public void ChangeGroupId(GroupId id, Safety safety)
     {

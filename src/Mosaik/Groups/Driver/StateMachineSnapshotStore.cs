@@ -26,7 +26,7 @@ internal sealed class StateMachineSnapshotStore(Func<ISnapshotable> machine, Gro
             }
             catch (Exception error) when (error is not OutOfMemoryException)
             {
-                Report(error);
+                _context.ReportFailedSnapshot(error);
             }
         }
 
@@ -48,7 +48,7 @@ internal sealed class StateMachineSnapshotStore(Func<ISnapshotable> machine, Gro
             }
             catch (Exception error) when (error is not OutOfMemoryException)
             {
-                Report(error);
+                _context.ReportFailedSnapshot(error);
                 return SnapshotReadResult.Failed;
             }
         }
@@ -61,14 +61,8 @@ internal sealed class StateMachineSnapshotStore(Func<ISnapshotable> machine, Gro
             }
             catch (Exception error) when (error is not OutOfMemoryException)
             {
-                Report(error);
+                _context.ReportFailedSnapshot(error);
             }
-        }
-
-        private void Report(Exception error)
-        {
-            _context.HasFailedSnapshot = true;
-            GroupsLog.SnapshotSaveFailed(_context.Logger, error, _context.GroupId);
         }
     }
 }

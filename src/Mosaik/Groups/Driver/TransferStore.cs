@@ -24,6 +24,9 @@ internal sealed partial class TransferStore(
     IStateTransfer machine, Func<ISnapshotable, ISnapshotable> withGroupState, IStateStore fullStore, LinkContext linkContext, GroupContext context)
     : IFetchingStore
 {
+    // These labels derive the signature of the catch-up mechanism. They are part of group ids, so they must never change.
+    public const string TypedStateLabel = "typed state", CustomTransferLabel = "state transfer";
+
     /// <summary>
     /// A fetch that is not polled for this long is canceled. The timeout is needed because the catch-up protocol silently stops polling
     /// when the leader changes or the node leaves the group.
@@ -51,11 +54,11 @@ internal sealed partial class TransferStore(
     public static UniqueId GetSignature(object machine, IStateSync sync)
     {
         // A handwritten Load cannot read a typed snapshot, nor the reverse.
-        var signature = sync is SnapshotSync && machine is ISnapshotable { TypedState: not null } ? sync.Signature.Derive("typed state") : sync.Signature;
+        var signature = sync is SnapshotSync && machine is ISnapshotable { TypedState: not null } ? sync.Signature.Derive(TypedStateLabel) : sync.Signature;
         if (machine is not IStateTransfer)
             return signature;
         if (sync is SnapshotSync)
-            return signature.Derive("state transfer");
+            return signature.Derive(CustomTransferLabel);
         throw new MosaikConfigurationException(
             "StateSync", $"must be {nameof(SnapshotSync)}, because {machine.GetType().Name} implements {nameof(IStateTransfer)}");
     }

@@ -17,11 +17,6 @@ internal sealed class OptionVariants(GroupKey key, UniqueId signature, IStateSyn
     /// <summary>A fingerprint of only the key and the signature.</summary>
     public UniqueId Identity => key.Secret.Hashed().Derive("identity").Derive(signature);
 
-    /// <summary>Returns null for a built-in data type, whose family already ignores the options, and for a group without state.</summary>
-    public static OptionVariants? Create<TCommand, TQuery, TResult>(
-        GroupKey key, IStateMachine<TCommand, TQuery, TResult> machine, IStateSync sync, DatumFormat format, GroupOptions options) =>
-        machine is NoOp or IBuiltInMachine ? null : new(key, machine.Signature, sync, format, options);
-
     /// <summary>
     /// Lists the group's family and its id without safety for each combination of <c>RepeatableCalls</c>, <c>AgreesOnTime</c> and the
     /// catch-up method, with the current and with the default heartbeat options and ticket validators.
@@ -54,6 +49,6 @@ internal sealed class OptionVariants(GroupKey key, UniqueId signature, IStateSyn
         var replay = new LogReplaySync(typeof(NoOp)) { MachineName = machineName };
         var snapshots = new SnapshotSync(typeof(NoOp)) { MachineName = machineName }.Signature;
         var current = MachineFormat.WithMachineName(sync, machineName).Signature;
-        return [current, replay.Signature, snapshots, snapshots.Derive("state transfer"), snapshots.Derive("typed state")];
+        return [current, replay.Signature, snapshots, snapshots.Derive(TransferStore.CustomTransferLabel), snapshots.Derive(TransferStore.TypedStateLabel)];
     }
 }

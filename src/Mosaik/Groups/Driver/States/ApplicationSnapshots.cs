@@ -81,8 +81,7 @@ internal sealed class ApplicationSnapshots(Func<ISnapshotable> getMachine, Group
         }
         catch (Exception error) when (error is not OutOfMemoryException)
         {
-            context.HasFailedSnapshot = true;
-            GroupsLog.SnapshotSaveFailed(context.Logger, error, context.GroupId);
+            context.ReportFailedSnapshot(error);
         }
     }
 

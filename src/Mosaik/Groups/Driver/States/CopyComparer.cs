@@ -51,6 +51,8 @@ internal sealed class CopyComparer(bool checksSharing)
     /// <summary>Returns the name that the source code uses, which the compiler wraps in angle brackets for the fields that it generates.</summary>
     public static string GetMemberName(FieldInfo field) => field.Name.TrimStart('<').Split('>')[0];
 
+    public static bool IsPairOrTuple(Type type) => type.IsAssignableTo(typeof(ITuple)) || type.Name.StartsWith("KeyValuePair", StringComparison.Ordinal);
+
     private static TypeFacts GetFacts(object value) => FactsByType.GetValue(value.GetType(), static type => new(type));
 
     private static bool AreEqualScalars(object original, object copy) => (original, copy) switch
@@ -180,7 +182,7 @@ internal sealed class CopyComparer(bool checksSharing)
         {
             var isFramework = MemberStorage.IsFrameworkType(type);
             var isSequence = type.IsAssignableTo(typeof(IEnumerable)) && type != typeof(string) && !type.IsAssignableTo(typeof(JsonNode));
-            var isTuple = isFramework && (type.IsAssignableTo(typeof(ITuple)) || type.Name.StartsWith("KeyValuePair", StringComparison.Ordinal));
+            var isTuple = isFramework && IsPairOrTuple(type);
             var isGenerated = type.Name.StartsWith('<'); // an iterator, an anonymous type, or the list behind a collection expression
             var interfaceNames = type.GetInterfaces().Select(static contract => contract.Name).ToHashSet(StringComparer.Ordinal);
             IsScalar = type.IsEnum || (isFramework && !isSequence && !isTuple);

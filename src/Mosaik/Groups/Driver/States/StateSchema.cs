@@ -108,7 +108,7 @@ internal sealed class StateSchema
             return null;
         if (contract.Type.Name.Contains("Stack", StringComparison.Ordinal))
             return "Use a list, because a stack is read in reverse order";
-        var isPairOrTuple = contract.Type.IsAssignableTo(typeof(ITuple)) || contract.Type.Name.StartsWith("KeyValuePair", StringComparison.Ordinal);
+        var isPairOrTuple = CopyComparer.IsPairOrTuple(contract.Type);
         return contract.HasProperties() && !isPairOrTuple ? "Use another type, such as a sorted collection or a number, or add a JsonConverter" : null;
     }
 
