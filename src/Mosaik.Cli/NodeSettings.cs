@@ -32,8 +32,10 @@ internal sealed record NodeSettings(NetworkId Network, NetworkOptions Options)
         };
 
     /// <summary>Reads the node's options. A command-line option that the command does not have keeps its default.</summary>
-    public static NetworkOptions ReadOptions(ParseResult parseResult) => new()
+    public static NetworkOptions ReadOptions(ParseResult parseResult) => ReadRelays(parseResult) with
     {
+        Reach = parseResult.GetValue(NodeOptions.ReachOption),
+        Allow = Allowances.NoPeers, // a command prints its address for other nodes, and explains a timeout itself
         Name = parseResult.GetValue(NodeOptions.Name),
         SecretKey = NodeOptions.Secret.ReadValue(parseResult) is { } secret ? SecretKey.FromText(secret) : null,
         Key = NodeOptions.NetworkKeyOption.ReadValue(parseResult),
@@ -45,7 +47,6 @@ internal sealed record NodeSettings(NetworkId Network, NetworkOptions Options)
         Mdns = parseResult.GetValue(NodeOptions.Mdns),
         DhtNodes = parseResult.GetValue(NodeOptions.Dht) ?? [],
         DhtScheme = parseResult.GetValue(NodeOptions.DhtSchemeOption),
-        Relay = parseResult.GetValue(BootstrapCommand.NoRelay) ? RelayMode.Disabled : RelayMode.FromSetting(parseResult.GetValue(NodeOptions.Relays) ?? []),
         RelayToken = NodeOptions.GetRelayToken(parseResult),
         RelayOnly = parseResult.GetValue(NodeOptions.RelayOnly) && !parseResult.GetValue(BootstrapCommand.NoRelay),
         PortMapping = !parseResult.GetValue(NodeOptions.NoPortMapping),
@@ -60,8 +61,7 @@ internal sealed record NodeSettings(NetworkId Network, NetworkOptions Options)
     {
         var settings = FromCommandLine(parseResult);
         var options = settings.Options;
-        var canDiscover = options.Peers.Count > 0 || options.Mdns || options.DhtNodes.Count > 0;
-        return settings with { Options = options with { Discovery = options.Discovery with { IsObserver = canDiscover } } };
+        return settings with { Options = options with { Discovery = options.Discovery with { IsObserver = options.CanFindPeers } } };
     }
 
     public NodeSettings WithRttProbes() => this with { Options = Options with { Discovery = Options.Discovery with { RttProbe = RttProbe.Always } } };
@@ -76,4 +76,12 @@ internal sealed record NodeSettings(NetworkId Network, NetworkOptions Options)
             AnnounceInterval = parseResult.GetValue(NodeOptions.AnnounceInterval) ?? options.AnnounceInterval,
         };
     }
+
+    /// <summary>Sets the relays only if the command line chooses them, because <c>--reach</c> supplies their default.</summary>
+    private static NetworkOptions ReadRelays(ParseResult parseResult) => parseResult.GetValue(NodeOptions.Relays) switch
+    {
+        _ when parseResult.GetValue(BootstrapCommand.NoRelay) => new() { Relay = RelayMode.Disabled },
+        [_, ..] urls => new() { Relay = RelayMode.FromSetting(urls) },
+        _ => new(),
+    };
 }

@@ -24,7 +24,7 @@ internal static class SeedDiagnostics
         var reasons = await Task.WhenAll(options.Peers.Select(peer => PeerSetting.ParseDnsHost(peer) is { } host
             ? ProbeDnsNameAsync(context.Network, peer, host, cancellation)
             : ProbePeerAsync(context.Network, peer, cancellation)));
-        var advice = options.Mdns || options.DhtNodes.Count > 0
+        var advice = options.SearchesByName
             ? "; increase --wait, or give a seed node with --peer"
             : "; give a seed node with --peer, or search the local network with --mdns";
         var details = reasons.Length > 0 ? $": {string.Join("; ", reasons)}" : advice;

@@ -91,8 +91,10 @@ public sealed class SimulatedWorld : IDisposable
                 Scheduler = _scheduler,
                 Random = random,
                 TransportFactory = CreateTransport,
+                Allow = options.Allow | Allowances.NoPeers | (options.Reach == Reach.ThisMachine ? Allowances.OpenNetwork : Allowances.None),
 
                 // The application's options may enable features that reach the real network. Disable them.
+                Reach = Reach.Configured,
                 Peers = [],
                 Mdns = false,
                 DhtNodes = [],

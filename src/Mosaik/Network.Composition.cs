@@ -80,6 +80,19 @@ public sealed partial class Network
         }
     }
 
+    private static RendezvousDirectory OpenRendezvous(NetworkOptions options)
+    {
+        var location = options.RendezvousLocation ?? RendezvousDirectory.DefaultLocation;
+        try
+        {
+            return new RendezvousDirectory(location);
+        }
+        catch (Exception error) when (error is IOException or UnauthorizedAccessException)
+        {
+            throw MachineSearch.CreateException(location, error);
+        }
+    }
+
     /// <summary>Creates a node's subsystems in startup order.</summary>
     private static IEnumerable<ISubsystem> CreateSubsystems(Network network) => CreateSubsystems(network, static n => n.CreateGossip());
 
@@ -119,7 +132,7 @@ public sealed partial class Network
         var driver = new DiscoveryDriver(Local, options, _options.Random, meter, logger, gossip);
         _discovery = new NetworkDiscovery(driver);
         ConfigureInitialSync(driver.InitialSync);
-        driver.Seeds.UsesMdnsOrDht = _options.Mdns || _options.DhtNodes.Count > 0;
+        driver.Seeds.SearchesByName = _options.SearchesByName;
 
         // This callback checks whether a seed's host reports the seed's UDP port as closed.
         driver.Seeds.IsPortClosed = _options.PortProbe;
@@ -136,7 +149,7 @@ public sealed partial class Network
     /// </summary>
     private void ConfigureInitialSync(InitialSyncTracker initialSync)
     {
-        initialSync.IsPeerSearchEnabled = _options.Mdns || _options.DhtNodes.Count > 0 || DnsSeeds.Any();
+        initialSync.IsPeerSearchEnabled = _options.SearchesByName || DnsSeeds.Any();
 
         if (_options.DhtNodes.Count > 0)
             initialSync.ExpectSearch(InitialSyncTracker.ResponseTimeout);
@@ -144,14 +157,15 @@ public sealed partial class Network
             initialSync.ExpectSearch(TimeSpan.FromSeconds(2.5)); // the first mDNS query is sent after 0.7 s and may be lost
 
         // Peers can connect first if they remember this node's id and address from an earlier run, or find it under the shared DNS name.
+        // The rendezvous directory lists all running peers, so it leaves none to wait for.
         var hasStableId = _options.SecretKey is not null || _dataDirectory is not null;
         var hasStableAddress = _options.BindAddresses.Any(static endPoint => endPoint.Port != 0) || _options.Relay.Urls.Count > 0
             || _options.TransportFactory is not null;
-        if ((hasStableId && hasStableAddress) || DnsSeeds.Any())
+        if ((hasStableId && hasStableAddress && _rendezvous is null) || DnsSeeds.Any())
             initialSync.ExpectInboundPeers();
     }
 
-    /// <summary>Creates the subsystems that search for peers through DNS, mDNS and the DHT, as configured.</summary>
+    /// <summary>Creates the subsystems that search for peers through DNS, the rendezvous directory, mDNS and the DHT, as configured.</summary>
     private IEnumerable<ISubsystem> CreatePeerSearches()
     {
         // HostNameSearch finds the addresses of known node ids. DnsPeerSearch finds the unknown nodes behind a shared name.
@@ -160,6 +174,12 @@ public sealed partial class Network
             yield return new HostNameSearch(Local, Discovery, hosts, _options.HostLookup, CreateLogger("Discovery"));
         if (DnsSeeds.Any())
             yield return new DnsPeerSearch(Discovery.Driver, [.. DnsSeeds], _options.HostLookup);
+
+        if (_rendezvous is { } directory)
+        {
+            var keys = new[] { _options.Key, _options.PreviousKey }.OfType<string>();
+            yield return new MachineSearch(Discovery.Driver, directory, [.. keys.Select(key => directory.GetTopic(NetworkId, key))]);
+        }
 
         var interfaces = _options.MdnsInterfaces.Count == 0 ? null : _options.MdnsInterfaces;
         if (_options.Mdns)
@@ -258,17 +278,34 @@ public sealed partial class Network
         return subsystem;
     }
 
+    private void AddIsolationReporter(bool reportsHealth)
+    {
+        if (_options.Replicas == 1 || _options.Allow.HasFlag(Allowances.NoPeers) || Discovery.Driver.IsolationCause is null)
+            return;
+
+        // The health reporter logs findings itself. A program without a logger would hang silently, so it gets this one warning anyway.
+        var logger = reportsHealth ? NullLogger.Instance : CreateLogger("Discovery");
+        if (_loggers is null && UsesSystemSockets)
+            logger = StandardErrorLogger.Instance;
+        var mayBeSeed = _options.BindAddresses.Any(static endPoint => endPoint.Port != 0);
+        var reporter = new IsolationReporter(Discovery.Driver, Streams, Groups, logger, mayBeSeed);
+        _ = Local.Findings.Register(reporter.GetFindings);
+        Local.StartBackgroundTask(reporter.RunAsync);
+    }
+
     private void AddMonitor()
     {
         var peerNames = new PeerNameCache(Local);
         // Status reports include the number of configured ways to find peers. Each host name of a seed counts separately.
         var peerSourceCount = DnsSeeds.Count() + SeedsWithId.Sum(static peer => Math.Max(1, peer.Hosts.Count))
-            + _options.Discovery.BootstrapPeers.Length + (_options.Mdns ? 1 : 0) + (_options.DhtNodes.Count > 0 ? 1 : 0);
+            + _options.Discovery.BootstrapPeers.Length + (_options.Mdns ? 1 : 0) + (_options.DhtNodes.Count > 0 ? 1 : 0) + (_rendezvous is null ? 0 : 1);
         var source = new StatusSource(Discovery, Streams, Groups, Jobs, peerNames, peerSourceCount);
         _monitor = new NetworkMonitor(
             Local, source, settings => new Watcher(Discovery, source, settings, UsesSystemSockets ? ClosedPortProbe.IsClosedAsync : null));
         _ = Local.Findings.Register(() => source.ReadFindings(_options.HungJobThreshold)); // findings are self-diagnosed health problems
-        if (_options.ReportsHealth || _options.PrometheusEndpoint is not null)
+        var reportsHealth = _options.ReportsHealth || _options.PrometheusEndpoint is not null;
+        AddIsolationReporter(reportsHealth);
+        if (reportsHealth)
         {
             var meter = MosaikDiagnostics.GetMeter(_options.MeterFactory);
             Local.StartBackgroundTask(new HealthReporter(Local, _monitor.CreateWatcher, meter, CreateLogger("Health")).RunAsync);

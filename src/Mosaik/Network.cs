@@ -4,6 +4,7 @@ using Mosaik.Collections;
 using Mosaik.Diagnostics;
 using Mosaik.Diagnostics.Prometheus;
 using Mosaik.Discovery;
+using Mosaik.Discovery.Driver;
 using Mosaik.Groups;
 using Mosaik.Jobs;
 using Mosaik.Monitoring;
@@ -44,6 +45,7 @@ public sealed partial class Network : IAsyncDisposable, IDisposable
     private readonly List<string> _runningShutdownSteps = [];
     private readonly ITransport _transport;
     private readonly NodeDataDirectory? _dataDirectory;
+    private readonly RendezvousDirectory? _rendezvous;
     private readonly long _boundAt;
     private readonly MetricsEndpoint.Registration? _metricsEndpoint;
 
@@ -57,9 +59,11 @@ public sealed partial class Network : IAsyncDisposable, IDisposable
     private NetworkMonitor? _monitor;
     private Task? _stopTask;
 
-    private Network(NetworkId networkId, NetworkOptions options, MetricsEndpoint.Registration? metricsEndpoint, NodeDataDirectory? dataDirectory)
+    private Network(
+        NetworkId networkId, NetworkOptions options, MetricsEndpoint.Registration? metricsEndpoint, NodeDataDirectory? dataDirectory,
+        RendezvousDirectory? rendezvous)
     {
-        (_options, _dataDirectory) = (options, dataDirectory);
+        (_options, _dataDirectory, _rendezvous) = (options, dataDirectory, rendezvous);
         _metricsEndpoint = metricsEndpoint;
         _loggers = options.LoggerFactory is { } loggers ? new GuardedLoggerFactory(loggers) : null;
         _logger = CreateLogger("Networking");
@@ -151,7 +155,7 @@ public sealed partial class Network : IAsyncDisposable, IDisposable
 
     /// <summary>Starts a node, and waits up to <see cref="NetworkOptions.OnlineTimeout"/> for it to come online.</summary>
     /// <param name="networkId">The network's id, or its name, which is hashed into an id.</param>
-    /// <param name="options">The node's options, or null for the defaults.</param>
+    /// <param name="options">The node's options, or only its <see cref="Reach"/>. With null, the node does not look for other nodes.</param>
     /// <param name="cancellationToken">A token that cancels the start and stops the partly started node.</param>
     /// <returns>The running node.</returns>
     /// <exception cref="MosaikConfigurationException">An option is invalid. Nothing was started.</exception>
@@ -159,13 +163,9 @@ public sealed partial class Network : IAsyncDisposable, IDisposable
     /// <exception cref="StorageException">The data directory cannot be read or written.</exception>
     /// <exception cref="MetricsEndpointException">The Prometheus endpoint cannot be opened.</exception>
     /// <example>
-    /// The first node prints its address, and the second uses it as a seed:
+    /// All processes that run this line on one machine find each other:
     /// <code>
-    /// await using var first = await Network.StartAsync("shop");
-    /// Console.WriteLine(first.Local.Address);
-    ///
-    /// await using var second = await Network.StartAsync(
-    ///     "shop", new NetworkOptions { Discovery = new() { BootstrapPeers = [first.Local.Address] } });
+    /// await using var network = await Network.StartAsync("shop", Reach.ThisMachine);
     /// </code>
     /// </example>
     public static ValueTask<Network> StartAsync(
@@ -205,6 +205,13 @@ public sealed partial class Network : IAsyncDisposable, IDisposable
     /// </summary>
     private static async ValueTask<Network> CreateAsync(NetworkId networkId, NetworkOptions options)
     {
+        // Every user of a machine can send to a loopback port, so only a key keeps other users out.
+        var rendezvous = options.Reach == Reach.ThisMachine ? OpenRendezvous(options) : null;
+        options = options with
+        {
+            Key = options.Key ?? rendezvous?.UserKey,
+            LoggerFactory = options.LoggerFactory ?? (options.Reach == Reach.Configured ? null : StandardErrorLogger.Instance),
+        };
         var metrics = options.PrometheusEndpoint is { } endPoint
             ? MetricsEndpoint.Open(endPoint, networkId, options.WaitForPrometheusEndpoint)
             : null;
@@ -214,7 +221,7 @@ public sealed partial class Network : IAsyncDisposable, IDisposable
             dataDirectory = NodeDataDirectory.Open(
                 options.DataDirectory, options.Disk, networkId, options.SecretKey, options.Random, options.Scheduler, options.TimeProvider,
                 options.LoggerFactory);
-            return new Network(networkId, options, metrics, dataDirectory);
+            return new Network(networkId, options, metrics, dataDirectory, rendezvous);
         }
         catch
         {

@@ -6,7 +6,6 @@ using Microsoft.Extensions.Logging;
 using Mosaik.Discovery;
 using Mosaik.Groups;
 using Mosaik.Groups.Driver;
-using Mosaik.Mainline;
 using Mosaik.Networking;
 using Mosaik.Networking.Protocol;
 using Mosaik.Networking.Transport;
@@ -104,15 +103,15 @@ public sealed partial record NetworkOptions
     /// <summary>
     /// The relay servers through which nodes connect when there is no direct path, for example when both are behind
     /// NAT. A relay can see which nodes communicate and when, but cannot read their traffic. The default is
-    /// <see cref="RelayMode.Disabled"/>, which contacts no relay.
+    /// <see cref="RelayMode.Disabled"/>, which contacts no relay, but <see cref="RelayMode.Default"/> with <see cref="Reach.Internet"/>.
     /// </summary>
-    public RelayMode Relay { get; init; } = RelayMode.Disabled;
+    public RelayMode Relay { get => UsesRelaysOfPreset ? RelayMode.Default : field; init => (field, _isRelaySet) = (value, true); } = RelayMode.Disabled;
 
     /// <summary>
     /// The access token for the private relays in <see cref="Relay"/>. The token is never sent to other relays, such as those that peers
     /// advertise. Null (the default) sends no token.
     /// </summary>
-    public string? RelayToken { get; init; }
+    public string? RelayToken { get => UsesRelaysOfPreset ? null : field; init; }
 
     /// <summary>
     /// Whether all traffic goes through relays. If true, the node opens no UDP port for peers, publishes no IP address,
@@ -136,9 +135,9 @@ public sealed partial record NetworkOptions
 
     /// <summary>
     /// The local UDP addresses to listen on. All of them are bound. Empty (the default) means all interfaces, on a port
-    /// that the operating system chooses.
+    /// that the operating system chooses. With <see cref="Reach.ThisMachine"/>, the default is 127.0.0.1.
     /// </summary>
-    public IReadOnlyList<IPEndPoint> BindAddresses { get; init; } = [];
+    public IReadOnlyList<IPEndPoint> BindAddresses { get => Reach == Reach.ThisMachine && field is [] ? [new(IPAddress.Loopback, 0)] : field; init; } = [];
 
     /// <summary>
     /// The seed nodes through which this node joins the network, in addition to
@@ -156,8 +155,9 @@ public sealed partial record NetworkOptions
     /// <summary>
     /// Whether nodes on the local network discover each other through multicast DNS (mDNS), using only the network's
     /// name. The default is false, because mDNS reveals this node's id and addresses to everyone on the local network.
+    /// <see cref="Reach.LocalNetwork"/> enables it.
     /// </summary>
-    public bool Mdns { get; init; }
+    public bool Mdns { get => field || Reach == Reach.LocalNetwork; init; }
 
     /// <summary>
     /// The names of the network interfaces that <see cref="Mdns"/> uses. Empty (the default) means all interfaces
@@ -168,9 +168,10 @@ public sealed partial record NetworkOptions
     /// <summary>
     /// The bootstrap nodes of the Mainline DHT, each as <c>host:port</c>. Through the DHT, nodes discover each other on
     /// the internet using only the network's name, and anyone who knows the name can see the addresses of up to 12
-    /// nodes. <see cref="PublicDhtNodes"/> lists public bootstrap nodes. Empty (the default) disables DHT discovery.
+    /// nodes. <see cref="PublicDhtNodes"/> lists public bootstrap nodes. Empty (the default) disables DHT discovery, but selects the
+    /// public nodes with <see cref="Reach.Internet"/>.
     /// </summary>
-    public IReadOnlyList<string> DhtNodes { get; init; } = [];
+    public IReadOnlyList<string> DhtNodes { get => Reach == Reach.Internet && field is [] ? PublicDhtNodes : field; init; } = [];
 
     /// <summary>
     /// The layout of the network's records in the DHT. It must be the same on all nodes. The default is
@@ -179,7 +180,8 @@ public sealed partial record NetworkOptions
     public DhtScheme DhtScheme { get; init; }
 
     /// <summary>
-    /// Well-known bootstrap nodes of the public DHT. They are used only if you assign them to <see cref="DhtNodes"/>.
+    /// Well-known bootstrap nodes of the public DHT. They are used only with <see cref="Reach.Internet"/>, or if you assign them to
+    /// <see cref="DhtNodes"/>.
     /// </summary>
     public static IReadOnlyList<string> PublicDhtNodes { get; } =
         ["router.bittorrent.com:6881", "dht.transmissionbt.com:6881", "dht.libtorrent.org:25401", "relay.pkarr.org:6881"];
@@ -211,7 +213,10 @@ public sealed partial record NetworkOptions
     /// </summary>
     public RandomSource Random { get; init; } = RandomSource.Cryptographic;
 
-    /// <summary>The factory for the node's loggers. Null (the default) disables logging.</summary>
+    /// <summary>
+    /// The factory for the node's loggers. With null (the default), a node with a <see cref="Reach"/> writes its warnings and errors to
+    /// standard error. Other nodes write only one warning there: that they wait for a peer and have no way to find one.
+    /// </summary>
     public ILoggerFactory? LoggerFactory { get; init; }
 
     /// <summary>The factory for the node's meter. Null (the default) uses the process-wide meter <c>Mosaik</c>.</summary>
@@ -373,37 +378,8 @@ public sealed partial record NetworkOptions
         ValidateRelays();
         ValidateBindAddresses();
         Discovery.Validate();
+        ValidateReach();
         ValidateTimeoutsAndTransport();
-    }
-
-    private void ValidatePeers()
-    {
-        ThrowIfNull(Peers, nameof(Peers));
-        foreach (var peer in Peers)
-        {
-            ThrowIfNull(peer, nameof(Peers));
-            if (PeerSetting.Validate(peer) is { } problem)
-                throw CreateOptionException(nameof(Peers), $"must contain only ID@HOST:PORT or dns:HOST:PORT: {problem}");
-            if (RelayOnly && PeerSetting.ParseDnsHost(peer) is not null)
-                throw CreateOptionException(nameof(RelayOnly),
-                    $"is set, but {nameof(Peers)} contains a dns: entry; a relay can find a peer only by its id");
-        }
-    }
-
-    private void ValidateMdnsAndDht()
-    {
-        ThrowIfNull(MdnsInterfaces, nameof(MdnsInterfaces));
-        foreach (var name in MdnsInterfaces)
-            ThrowIfNull(name, nameof(MdnsInterfaces));
-        ThrowIfNull(DhtNodes, nameof(DhtNodes));
-        foreach (var node in DhtNodes)
-        {
-            if (!DhtOptions.IsHostAndPort(node))
-                throw CreateOptionException(nameof(DhtNodes), $"contains \"{node}\", which is not host:port with a name or an IPv4 address");
-        }
-
-        if (!Enum.IsDefined(DhtScheme))
-            throw CreateOptionException(nameof(DhtScheme), $"must be a defined enum value, but is {DhtScheme:D}");
     }
 
     private void ValidateRelays()

@@ -23,7 +23,7 @@ internal static class Modules
         ["Primitives"] = "Waiting Postcard Quic",
         ["Diagnostics"] = "Waiting Primitives",
         ["Networking"] = "Waiting Postcard Quic Relay Primitives Diagnostics",
-        ["Discovery"] = $"{Node} Mdns Mainline",
+        ["Discovery"] = $"{Node} FileSystem Mdns Mainline",
         ["Streams"] = Node,
         ["Protocols"] = "Waiting Postcard Primitives Networking Discovery",
         ["Groups"] = Node,

@@ -18,8 +18,11 @@ internal static class DevelopmentNodes
     {
         if (!parseResult.CommandResult.Command.Options.Contains(NodeOptions.Peers) || !Directory.Exists(directory))
             return [];
-        if (IsAnySpecified(NodeOptions.Peers, NodeOptions.Mdns, NodeOptions.Dht, NodeOptions.Relays, NodeOptions.Listen, NodeOptions.DataDirectory))
+        if (IsAnySpecified(
+            NodeOptions.Peers, NodeOptions.ReachOption, NodeOptions.Mdns, NodeOptions.Dht, NodeOptions.Relays, NodeOptions.Listen, NodeOptions.DataDirectory))
+        {
             return []; // the user has chosen how to connect
+        }
 
         var name = parseResult.GetResult(NodeOptions.Network)?.Tokens is [var token] ? token.Value : null;
         var nodes = Find(new DirectoryInfo(directory))

@@ -31,6 +31,7 @@ internal static partial class EnvironmentOptions
         BindBootstrapValue("DATA", NodeOptions.DataDirectory),
         BindBootstrapValue("PURGE_AFTER", NodeOptions.PurgeAfter),
         BindBootstrapValue("ANNOUNCE_INTERVAL", NodeOptions.AnnounceInterval),
+        BindBootstrapValue("REACH", NodeOptions.ReachOption),
         BindBootstrapSwitch("MDNS", NodeOptions.Mdns),
         BindBootstrapValue("DHT", NodeOptions.Dht),
         BindBootstrapValue("DHT_SCHEME", NodeOptions.DhtSchemeOption),

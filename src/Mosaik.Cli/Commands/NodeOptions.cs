@@ -73,6 +73,16 @@ internal static class NodeOptions
         CustomParser = static result => ParseValue(result, result.Tokens[0].Value, PathText.Read), // the option requires one value
     };
 
+    public static readonly Option<Reach> ReachOption = new("--reach")
+    {
+        HelpName = "this-machine|local-network|internet",
+        Description = "Finds nodes by the network name alone: your own nodes on this machine, the nodes on the local network (mDNS), or the "
+            + "nodes on the internet (the public DHT and relays). Default: none of these.",
+        CustomParser = static result => ParseChoice(
+            result, SettingText.Trim(result.Tokens[0].Value),
+            ("this-machine", Reach.ThisMachine), ("local-network", Reach.LocalNetwork), ("internet", Reach.Internet)),
+    };
+
     public static readonly Option<bool> Mdns = new("--mdns")
     {
         Description = "Discovers nodes on the local network with multicast DNS (mDNS), and advertises this node there.",
@@ -170,6 +180,7 @@ internal static class NodeOptions
     public static void AddConnectivityOptionsTo(Command command)
     {
         NetworkKeyOption.AddTo(command);
+        command.Options.Add(ReachOption);
         command.Options.Add(Mdns);
         command.Options.Add(Dht);
         command.Options.Add(DhtSchemeOption);

@@ -158,9 +158,10 @@ internal sealed class NodeStarter(IServiceProvider provider, NodeRegistration re
             BindAddresses = settings.Listen,
             Peers = settings.Peers,
             OnlineTimeout = TimeSpan.Zero, // startup does not wait for a relay; the health checks report a missing one
+            Reach = settings.Reach,
+            Allow = settings.Allow,
             Mdns = settings.Mdns,
             DhtNodes = settings.DhtNodes,
-            Relay = RelayMode.FromSetting(settings.Relays),
             RelayToken = settings.RelayToken,
             RelayOnly = settings.RelayOnly,
             PortMapping = settings.PortMapping,
@@ -169,6 +170,8 @@ internal sealed class NodeStarter(IServiceProvider provider, NodeRegistration re
             LoggerFactory = provider.GetService<ILoggerFactory>(),
             MeterFactory = provider.GetService<IMeterFactory>(),
         };
+        if (settings.Relays.Count > 0) // otherwise Reach chooses the relays
+            options = options with { Relay = RelayMode.FromSetting(settings.Relays) };
         return options with
         {
             Discovery = options.Discovery with { Tags = [.. settings.Tags] },

@@ -13,7 +13,7 @@ internal sealed class NodeSettings(SettingsSection section)
 {
     public static readonly string[] Names =
     [
-        "Network", "Secret", "Listen", "Peers", "Key", "PreviousKey", "Replicas", "Zone", "Format", "Mdns", "DhtNodes",
+        "Network", "Secret", "Listen", "Peers", "Key", "PreviousKey", "Replicas", "Zone", "Format", "Reach", "Mdns", "DhtNodes",
         "Relays", "RelayToken", "RelayOnly", "ClusterId", "MemoryQuota", "DiskQuota",
         "Backup", "RestoreFrom", "BackupRetention", "BackupKey", "PreviousBackupKey",
         "PortMapping", "PortGuessing", "Tags", "ShutdownTimeout", "ElectionTimeout", "MaxDatagramSize", "CongestionControl", "DataDirectory", "Name",
@@ -95,6 +95,12 @@ internal sealed class NodeSettings(SettingsSection section)
     /// </summary>
     public IReadOnlyList<string> Peers { get; } = section.GetList(nameof(Peers), ReadPeer, ListText.SplitPeers);
 
+    /// <summary>
+    /// Where the node looks for nodes with the same network name: <c>ThisMachine</c>, <c>LocalNetwork</c> or <c>Internet</c>. Default:
+    /// <c>Configured</c>, which uses only <c>Peers</c>, <c>Mdns</c> and <c>DhtNodes</c>.
+    /// </summary>
+    public Reach Reach { get; } = section.GetValue(nameof(Reach), ReadReach, Reach.Configured);
+
     /// <summary><c>true</c> enables discovery on the local network. Default: <c>false</c>.</summary>
     public bool Mdns { get; } = section.GetValue(nameof(Mdns), SwitchText.Parse, false);
 
@@ -158,6 +164,10 @@ internal sealed class NodeSettings(SettingsSection section)
         "BBR" => Quic.CongestionControl.Bbr,
         _ => throw new FormatException("the value must be Cubic or Bbr"),
     };
+
+    private static Reach ReadReach(string text) => text.All(char.IsAsciiLetter) && Enum.TryParse<Reach>(text, ignoreCase: true, out var reach)
+        ? reach
+        : throw new FormatException("the value must be ThisMachine, LocalNetwork, Internet or Configured");
 
     private static Allowances ReadAllowance(string text) =>
         text.All(char.IsAsciiLetter) && Enum.TryParse<Allowances>(text, ignoreCase: true, out var allowance)

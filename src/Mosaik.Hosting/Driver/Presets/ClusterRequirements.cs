@@ -1,4 +1,3 @@
-using Mosaik.Hosting.Settings;
 using Mosaik.Networking;
 
 namespace Mosaik.Hosting.Driver.Presets;
@@ -8,9 +7,6 @@ namespace Mosaik.Hosting.Driver.Presets;
 internal sealed class ClusterRequirements(NetworkOptions options, Allowances allowances, bool isDevelopment)
 {
     private readonly string? _fileSystem = isDevelopment || options.DataDirectory is null ? null : FindFileSystem(options.DataDirectory);
-
-    public static bool CanFindPeers(NetworkOptions options) =>
-        options.Peers.Count > 0 || options.Mdns || options.DhtNodes.Count > 0 || options.Discovery.BootstrapPeers.Length > 0;
 
     /// <summary>Returns the <c>Mosaik:Allow</c> flag that is required to put the data directory on this file system.</summary>
     public static Allowances GetRequiredAllowance(string? fileSystem) => fileSystem switch
@@ -55,7 +51,7 @@ internal sealed class ClusterRequirements(NetworkOptions options, Allowances all
 
     private IEnumerable<(Allowances Allowance, string Text)> FindProblems(bool hasDurableGroups)
     {
-        if (options.Key is null && !isDevelopment)
+        if (options is { Key: null, Reach: not Reach.ThisMachine } && !isDevelopment)
         {
             yield return (Allowances.OpenNetwork,
                 "Key is missing, so anyone who can reach the node could read and change its data. Give all replicas the same result of 'openssl rand -hex 32'");
@@ -74,7 +70,7 @@ internal sealed class ClusterRequirements(NetworkOptions options, Allowances all
 
         // In Development, a replica with a Listen address may be the seed node of the other replicas.
         var mayBeSeedNode = isDevelopment && options.BindAddresses.Count > 0;
-        if (options.Replicas != 1 && !CanFindPeers(options) && !mayBeSeedNode)
+        if (options.Replicas != 1 && !options.CanFindPeers && !mayBeSeedNode)
             yield return (Allowances.NoPeers, "Peers is missing, so the replicas cannot find each other. Set it to dns:NAME:7001, and set Mosaik:Listen to 0.0.0.0:7001");
         if (options.DataDirectory is null)
             yield return (Allowances.NoPersistence, "DataDirectory is missing, so restarts could lose all data. Give each replica a directory on its own volume");

@@ -38,7 +38,7 @@ internal sealed partial class DevelopmentNode(IServiceProvider provider, string 
 
     public NetworkOptions AddDefaults(NetworkOptions options)
     {
-        var canFindPeers = ClusterRequirements.CanFindPeers(options);
+        var canFindPeers = options.CanFindPeers;
         if (options.Replicas is null && !canFindPeers)
         {
             ThrowIfDeployed();

@@ -29,6 +29,10 @@ namespace Mosaik.Discovery.Driver;
 /// </remarks>
 internal sealed partial class DiscoveryDriver : ISubsystem
 {
+    /// <summary>What to do about <see cref="IsolationCause"/>.</summary>
+    public const string IsolationFix =
+        "Set Reach to ThisMachine, LocalNetwork or Internet, or list a seed node in Peers. If other nodes connect to this node, add NoPeers to Allow.";
+
     private const int MailboxCapacity = 4096;
     private const int MaxInputsPerIteration = 64;
 
@@ -125,6 +129,9 @@ internal sealed partial class DiscoveryDriver : ISubsystem
 
     /// <summary>Whether the node has no gossip neighbors. An observer counts as isolated if its catalog is empty.</summary>
     public bool IsIsolated => Poller is null ? Neighbors.Count == 0 : State.SignedEntries.Count == 0;
+
+    /// <summary>Sentences that say that the node has no way to find a peer, and what to do. Null if it has a way, or has ever had a peer.</summary>
+    public string? IsolationCause => InitialSync.LacksPeerSource ? $"This node has no way to find a peer. {IsolationFix}" : null;
 
     public TimeProvider TimeProvider => Node.Links.TimeProvider;
 

@@ -52,6 +52,16 @@ internal sealed class InitialSyncTracker(TimeProvider time)
         }
     }
 
+    /// <summary>Whether the node neither searches for peers, nor was given one, nor has ever known one. Once false, it stays false.</summary>
+    public bool LacksPeerSource
+    {
+        get
+        {
+            lock (_lock)
+                return !IsPeerSearchEnabled && !_hasCatalogEverHadPeer && _firstSyncDeadline != NoDeadline;
+        }
+    }
+
     private TimeSpan Now => time.GetElapsedTime(_startTimestamp);
 
     /// <summary>
@@ -105,6 +115,16 @@ internal sealed class InitialSyncTracker(TimeProvider time)
                 _peerDeadlines[peer] = now + ResponseTimeout;
                 _firstSyncDeadline = NoDeadline;
             }
+        }
+    }
+
+    /// <summary>Starts waiting for peers that a search has found. The wait is bounded, because such a peer may exit before it responds.</summary>
+    public void ExpectFoundPeers(IEnumerable<PeerId> peers)
+    {
+        lock (_lock)
+        {
+            foreach (var peer in peers)
+                _peerDeadlines[peer] = Now + ResponseTimeout;
         }
     }
 

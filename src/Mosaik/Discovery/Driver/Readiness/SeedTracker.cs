@@ -36,8 +36,8 @@ internal sealed class SeedTracker(DiscoveryDriver discovery)
     /// <summary>Probes whether a host reports a port as closed. Null if the node has no sockets to probe with.</summary>
     public Func<IPEndPoint, CancellationToken, Task<bool>>? IsPortClosed { get; set; }
 
-    /// <summary>Whether the node looks for peers by mDNS or in the DHT.</summary>
-    public bool UsesMdnsOrDht { get; set; }
+    /// <summary>Whether the node looks for peers by the network name: on this machine, by mDNS or in the DHT.</summary>
+    public bool SearchesByName { get; set; }
 
     private TimeSpan Now => discovery.TimeProvider.GetElapsedTime(_startTimestamp);
 
@@ -174,7 +174,7 @@ internal sealed class SeedTracker(DiscoveryDriver discovery)
                     + "Check the name and the port in Mosaik:Peers.");
             if (hasSynced || includesLocalNode)
                 return (PeerCoverage.Complete, null);
-            if (UsesMdnsOrDht)
+            if (SearchesByName)
                 return (PeerCoverage.Searching, "Peer discovery has not found any peers yet.");
             return (PeerCoverage.Unverified, "This node has no peers. Set Mosaik:Peers, unless the other replicas connect to this one.");
         }
