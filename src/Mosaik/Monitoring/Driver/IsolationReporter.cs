@@ -3,7 +3,6 @@ using Mosaik.Diagnostics;
 using Mosaik.Discovery.Driver;
 using Mosaik.Groups;
 using Mosaik.Streams;
-using Mosaik.Streams.Driver.Broadcasting;
 using Mosaik.Waiting;
 
 namespace Mosaik.Monitoring.Driver;
@@ -53,13 +52,11 @@ internal sealed partial class IsolationReporter(DiscoveryDriver discovery, Netwo
         }
     }
 
-    private static bool IsBroadcast(Type type) => type.IsGenericType && type.GetGenericTypeDefinition() == typeof(BroadcastEnvelope<>);
-
     private string? FindWaiter()
     {
         foreach (var stream in streams.GetCounters())
         {
-            if (stream.ConnectedCount == 0 && !IsBroadcast(stream.MessageType))
+            if (stream is { ConnectedCount: 0, IsBroadcast: false })
                 return $"A {(stream.IsProducer ? "producer" : "consumer")} of {stream.MessageType.Name}";
         }
 

@@ -109,7 +109,7 @@ internal sealed partial class ConsumerDriver<T> : IConsumerWorker, IAsyncDisposa
     public long Bytes => Volatile.Read(ref _bytes);
 
     public StreamTrafficCounters Counters =>
-        new(StreamId, DisplayedType, IsProducer: false, Channels.ConnectedCount, MessageCount, Bytes, MissedCount: 0);
+        new(StreamId, DisplayedType, IsProducer: false, Channels.ConnectedCount, MessageCount, Bytes, MissedCount: 0) { IsBroadcast = Options.ReceiveHooks is not null };
 
     /// <summary>How long at least one producer has been continuously connected, or null if none is.</summary>
     public TimeSpan? Uptime

@@ -83,7 +83,10 @@ internal sealed partial class ProducerDriver<T> : ProducerDriver
                 var (messageCount, bytes, missedCount) = _closedSubscriptionTotals;
                 foreach (var subscription in _subscriptions)
                     (messageCount, bytes, missedCount) = subscription.AddToTotals(messageCount, bytes, missedCount);
-                return new StreamTrafficCounters(StreamId, DisplayedType, IsProducer: true, Channels.ConnectedCount, messageCount, bytes, missedCount);
+                return new(StreamId, DisplayedType, IsProducer: true, Channels.ConnectedCount, messageCount, bytes, missedCount)
+                {
+                    IsBroadcast = _options.Framing is not null,
+                };
             }
         }
     }

@@ -15,6 +15,9 @@ namespace Mosaik.Streams.Driver;
 internal readonly record struct StreamTrafficCounters(
     StreamId Stream, Type MessageType, bool IsProducer, int ConnectedCount, long MessageCount, long Bytes, long MissedCount)
 {
+    /// <summary>Whether the producer or consumer is part of a broadcast.</summary>
+    public bool IsBroadcast { get; init; }
+
     /// <summary>Sums the counters of two producers or two consumers.</summary>
     public static StreamTrafficCounters Add(StreamTrafficCounters left, StreamTrafficCounters right) => left with
     {
