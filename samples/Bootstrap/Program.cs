@@ -1,6 +1,5 @@
 // A seed node: an ordinary node with a fixed address, through which other nodes join. It opens no stream, group or collection.
 using System.CommandLine;
-using System.Runtime.InteropServices;
 using Bootstrap;
 using Microsoft.Extensions.Logging;
 using Mosaik;
@@ -42,35 +41,23 @@ command.SetAction(async (given, end) =>
         Relay = RelayMode.FromSetting(relays),
         LoggerFactory = logging,
     }, end);
-    Log.Started(log, network.Local.Address, network.NetworkId, string.Join(", ", tags), string.Join(", ", peers), string.Join(", ", relays));
-    await network.Completion.WaitAsync(end);
+
+    // Ctrl+C and SIGTERM (systemd, containers) shut the node down gracefully.
+    await network.RunAsync(stop =>
+    {
+        Log.Started(log, network.Local.Address, network.NetworkId, string.Join(", ", tags), string.Join(", ", peers), string.Join(", ", relays));
+        return Task.Delay(Timeout.Infinite, stop);
+    }, end);
 });
 
-// Ctrl+C and SIGTERM (systemd, containers) shut the node down gracefully.
-using var stop = new CancellationTokenSource();
-using var interrupt = PosixSignalRegistration.Create(PosixSignal.SIGINT, Leave);
-using var terminate = PosixSignalRegistration.Create(PosixSignal.SIGTERM, Leave);
-using var hangup = PosixSignalRegistration.Create(PosixSignal.SIGHUP, Leave);
 try
 {
     var settings = new InvocationConfiguration { EnableDefaultExceptionHandler = false, ProcessTerminationTimeout = null };
     var words = new ParserConfiguration { ResponseFileTokenReplacer = null }; // an argument that starts with @ is not a response file
-    return await command.Parse(args, words).InvokeAsync(settings, stop.Token);
-}
-catch (OperationCanceledException) when (stop.IsCancellationRequested)
-{
-    return 0;
+    return await command.Parse(args, words).InvokeAsync(settings);
 }
 catch (Exception error) when (error is MosaikException or FormatException or IOException or UnauthorizedAccessException)
 {
     Console.Error.WriteLine(error.Message);
     return 1;
-}
-
-void Leave(PosixSignalContext signal)
-{
-    signal.Cancel = true;
-    stop.Cancel();
-    if (OperatingSystem.IsWindows() && signal.Signal != PosixSignal.SIGINT)
-        Thread.Sleep(TimeSpan.FromSeconds(4)); // Windows terminates the process when this returns
 }

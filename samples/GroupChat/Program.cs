@@ -3,7 +3,6 @@
 //   dotnet run --project samples/GroupChat -- --nickname ann
 //   dotnet run --project samples/GroupChat -- --nickname bob --peer ADDRESS
 using System.CommandLine;
-using System.Runtime.InteropServices;
 using GroupChat;
 using Microsoft.Extensions.Logging;
 using Mosaik;
@@ -46,35 +45,23 @@ command.SetAction(async (given, end) =>
         },
         end);
     Console.WriteLine($"others join with: --peer {network.Local.Address}");
-    await using var room = new Room(network, new UserInfo(given.GetRequiredValue(nickname), given.GetRequiredValue(color)));
-    await room.RunAsync(end);
+
+    // On Ctrl+C, the user leaves the room before the node leaves the network.
+    await network.RunAsync(async stop =>
+    {
+        await using var room = new Room(network, new UserInfo(given.GetRequiredValue(nickname), given.GetRequiredValue(color)));
+        await room.RunAsync(stop);
+    }, end);
 });
 
-// On Ctrl+C, the user leaves the room before the program exits.
-using var stop = new CancellationTokenSource();
-using var interrupt = PosixSignalRegistration.Create(PosixSignal.SIGINT, Leave);
-using var terminate = PosixSignalRegistration.Create(PosixSignal.SIGTERM, Leave);
-using var hangup = PosixSignalRegistration.Create(PosixSignal.SIGHUP, Leave);
 try
 {
     var settings = new InvocationConfiguration { EnableDefaultExceptionHandler = false, ProcessTerminationTimeout = null };
     var words = new ParserConfiguration { ResponseFileTokenReplacer = null }; // an argument that starts with @ is not a response file
-    return await command.Parse(args, words).InvokeAsync(settings, stop.Token);
-}
-catch (OperationCanceledException) when (stop.IsCancellationRequested)
-{
-    return 0;
+    return await command.Parse(args, words).InvokeAsync(settings);
 }
 catch (Exception error) when (error is MosaikException or FormatException)
 {
     Console.Error.WriteLine(error.Message);
     return 1;
-}
-
-void Leave(PosixSignalContext signal)
-{
-    signal.Cancel = true;
-    stop.Cancel();
-    if (OperatingSystem.IsWindows() && signal.Signal != PosixSignal.SIGINT)
-        Thread.Sleep(TimeSpan.FromSeconds(4)); // Windows terminates the process when this returns
 }

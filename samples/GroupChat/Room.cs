@@ -13,7 +13,7 @@ namespace GroupChat;
 /// </remarks>
 internal sealed class Room(Network network, UserInfo me) : IAsyncDisposable
 {
-    private static readonly TimeSpan LongestGoodbye = TimeSpan.FromSeconds(5);
+    private static readonly TimeSpan LongestGoodbye = TimeSpan.FromSeconds(4); // less than the ShutdownTimeout of the node
 
     private readonly string _key = network.Local.Id.ToString();
     private readonly Map<string, UserInfo> _users = network.Collections.Map<string, UserInfo>("mosaik.example.group-chat.users");

@@ -303,6 +303,8 @@ public sealed partial class Network
         _monitor = new NetworkMonitor(
             Local, source, settings => new Watcher(Discovery, source, settings, UsesSystemSockets ? ClosedPortProbe.IsClosedAsync : null));
         _ = Local.Findings.Register(() => source.ReadFindings(_options.HungJobThreshold)); // findings are self-diagnosed health problems
+        if (_options.ExpectsClusterId)
+            _ = Local.Findings.Register(() => ClusterRequirements.FindMissingClusterId(this));
         var reportsHealth = _options.ReportsHealth || _options.PrometheusEndpoint is not null;
         AddIsolationReporter(reportsHealth);
         if (reportsHealth)

@@ -184,6 +184,8 @@ public sealed partial class Network : IAsyncDisposable, IDisposable
         if (networkId == NetworkId.From(""))
             throw new MosaikConfigurationException(nameof(networkId), "must not be an empty string; pass the name of the network");
         options.Validate();
+        if (options is { HasSafeDefaults: true, Policy.IsStrict: false }) // otherwise the host has applied them
+            options = new ClusterRequirements(options, isHosted: false, isDevelopment: false).Apply(hasDurableGroups: false);
         cancellationToken.ThrowIfCancellationRequested();
         var network = await CreateAsync(networkId, options).ConfigureAwait(false);
         try
@@ -210,7 +212,7 @@ public sealed partial class Network : IAsyncDisposable, IDisposable
         options = options with
         {
             Key = options.Key ?? rendezvous?.UserKey,
-            LoggerFactory = options.LoggerFactory ?? (options.Reach == Reach.Configured ? null : StandardErrorLogger.Instance),
+            LoggerFactory = options.LoggerFactory ?? (options is { Reach: Reach.Configured, HasSafeDefaults: false } ? null : StandardErrorLogger.Instance),
         };
         var metrics = options.PrometheusEndpoint is { } endPoint
             ? MetricsEndpoint.Open(endPoint, networkId, options.WaitForPrometheusEndpoint)
@@ -294,6 +296,8 @@ public sealed partial class Network : IAsyncDisposable, IDisposable
 
         if (_metricsEndpoint is { IsListening: false })
             NetworkLog.MetricsPortTaken(_logger, _metricsEndpoint.LocalEndPoint);
+        if (_options is { Reach: Reach.Internet, Key: null, ReportsHealth: false } && !_options.Allow.HasFlag(Allowances.OpenNetwork))
+            DiscoveryLog.OpenToInternet(_logger); // a node that reports its health is hosted, and the host has its own warning
         NetworkLog.Started(_logger, NetworkId, Local.Id, string.Join(", ", Local.Address.Addresses));
         if (_options.Scheduler == TaskScheduler.Default)
             RegisterThreadPoolStarvationLogging(_logger, _termination.Token);

@@ -1,8 +1,24 @@
+using Mosaik.Primitives;
+
 namespace Mosaik;
 
 /// <content>The safe defaults, and their exceptions.</content>
 public sealed partial record NetworkOptions
 {
+    /// <summary>
+    /// The options of a node that has the safe defaults of <c>AddMosaikCluster</c> without a host. Add your settings with a <c>with</c>
+    /// expression. The node refuses to start without a <see cref="Key"/>. It refuses to open a group or collection without
+    /// <see cref="Replicas"/>, a durable <see cref="DataDirectory"/> and a way to find peers. It serializes values as JSON, and logs its
+    /// health findings. <see cref="Allow"/> names deliberate exceptions.
+    /// </summary>
+    public static NetworkOptions SafeDefaults => new() { HasSafeDefaults = true, Format = DatumFormat.Json(), ReportsHealth = true };
+
     /// <summary>The risks that the node accepts deliberately. The default is <see cref="Allowances.None"/>.</summary>
     public Allowances Allow { get; init; }
+
+    /// <summary>Whether the options derive from <see cref="SafeDefaults"/>, so that the node applies <see cref="ClusterRequirements"/>.</summary>
+    internal bool HasSafeDefaults { get; init; }
+
+    /// <summary>Whether a missing <see cref="ClusterId"/> is a finding.</summary>
+    internal bool ExpectsClusterId { get; init; }
 }

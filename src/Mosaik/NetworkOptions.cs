@@ -214,8 +214,8 @@ public sealed partial record NetworkOptions
     public RandomSource Random { get; init; } = RandomSource.Cryptographic;
 
     /// <summary>
-    /// The factory for the node's loggers. With null (the default), a node with a <see cref="Reach"/> writes its warnings and errors to
-    /// standard error. Other nodes write only one warning there: that they wait for a peer and have no way to find one.
+    /// The factory for the node's loggers. With null (the default), a node with a <see cref="Reach"/> or <see cref="SafeDefaults"/> writes its
+    /// warnings and errors to standard error. Other nodes write only one warning there: that they wait for a peer and have no way to find one.
     /// </summary>
     public ILoggerFactory? LoggerFactory { get; init; }
 
@@ -301,7 +301,7 @@ public sealed partial record NetworkOptions
     /// <summary>Replaces the probe for closed ports, for tests whose nodes have no sockets.</summary>
     internal Func<IPEndPoint, CancellationToken, Task<bool>>? PortProbe { get; init; }
 
-    /// <summary>Whether the node evaluates the network's health in the background, for its log and its metrics. The .NET host sets it.</summary>
+    /// <summary>Whether the node evaluates the network's health in the background, for its log and its metrics. The host and the safe defaults set it.</summary>
     internal bool ReportsHealth { get; init; }
 
     /// <summary>How long a job may run before the status reports it. Tests shorten this time.</summary>

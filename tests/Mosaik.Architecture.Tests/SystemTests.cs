@@ -25,7 +25,7 @@ public sealed partial class SystemTests
         ["src/Mosaik.Relay/Driver/RelayServerValidator.cs"] = "explains why binding a port is denied",
         ["src/Mosaik.Quic/Driver/Timers/TimerResolutionRequest.cs"] = "requests high-resolution timers",
         ["src/Mosaik.Cli/Consoles/SystemConsole.cs"] = "chooses how the standard streams and signals are used",
-        ["src/Mosaik.Templates/templates/mosaik-node/Program.cs"] = "delays process termination on Windows, to allow a graceful shutdown",
+        ["src/Mosaik/Network.Running.cs"] = "delays process termination on Windows, to allow a graceful shutdown",
     };
 
     [Fact]

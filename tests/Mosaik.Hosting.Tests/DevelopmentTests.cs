@@ -6,8 +6,6 @@ using Microsoft.Extensions.Time.Testing;
 using Mosaik.Collections;
 using Mosaik.Groups;
 using Mosaik.Hosting.Driver;
-using Mosaik.Hosting.Driver.Presets;
-using Mosaik.Hosting.Settings;
 using Mosaik.Jobs;
 using Mosaik.Networking;
 
@@ -121,10 +119,10 @@ public sealed class DevelopmentTests : ClusterHosts
     public void A_remote_backup_needs_an_allowance()
     {
         var options = new NetworkOptions { Replicas = 1, DataDirectory = Root.FullName, Backup = "s3://bucket/shop" };
-        var error = Assert.Throws<MosaikConfigurationException>(() => new ClusterRequirements(options, Allowances.None, isDevelopment: true).Check(hasDurableGroups: true));
+        var error = Assert.Throws<MosaikConfigurationException>(() => new ClusterRequirements(options, isHosted: true, isDevelopment: true).Apply(hasDurableGroups: true));
         Assert.Contains("[DevelopmentBackup]", error.Message, StringComparison.Ordinal);
-        new ClusterRequirements(options, Allowances.DevelopmentBackup, isDevelopment: true).Check(hasDurableGroups: true);
-        new ClusterRequirements(options with { Backup = "file:///backups" }, Allowances.None, isDevelopment: true).Check(hasDurableGroups: true);
+        new ClusterRequirements(options with { Allow = Allowances.DevelopmentBackup }, isHosted: true, isDevelopment: true).Apply(hasDurableGroups: true);
+        new ClusterRequirements(options with { Backup = "file:///backups" }, isHosted: true, isDevelopment: true).Apply(hasDurableGroups: true);
     }
 
     [Fact]

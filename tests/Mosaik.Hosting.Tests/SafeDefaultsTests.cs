@@ -6,7 +6,6 @@ using Mosaik.AspNetCore;
 using Mosaik.Collections;
 using Mosaik.Discovery;
 using Mosaik.Groups;
-using Mosaik.Hosting.Driver.Presets;
 using Mosaik.Jobs;
 using Mosaik.Networking;
 using Mosaik.Primitives;

@@ -1,5 +1,4 @@
 using Microsoft.Extensions.DependencyInjection;
-using Mosaik.Hosting.Driver.Presets;
 
 namespace Mosaik.Hosting.Driver;
 
@@ -26,11 +25,6 @@ internal sealed class NodeService(IServiceProvider provider, NodeRegistration re
     protected override async Task ExecuteAsync(CancellationToken stoppingToken)
     {
         var network = await Starter.StartAsync().ConfigureAwait(false);
-
-        // Outside development, a node from AddMosaikCluster reports a missing cluster id as a health problem (a finding).
-        using var clusterIdCheck = registration.IsCluster && !provider.IsDevelopment
-            ? network.Local.Findings.Register(() => ClusterPreset.FindMissingClusterId(network))
-            : null;
         try
         {
             await network.Completion.WaitAsync(stoppingToken).ConfigureAwait(false);

@@ -128,7 +128,7 @@ internal sealed class NodeStarter(IServiceProvider provider, NodeRegistration re
         var usesDefaultFormat = (registration.Format ?? settings.Format) is null && options.Format == baseOptions.Format;
         var policy = options.Policy with { IsFormatImplicit = registration.IsCluster && usesDefaultFormat };
         Options = ApplyPresets(name, options with { Policy = policy });
-        if (AcceptsUnknownPeers(Options) && !settings.Allow.HasFlag(Allowances.OpenNetwork))
+        if (AcceptsUnknownPeers(Options) && !Options.Allow.HasFlag(Allowances.OpenNetwork))
             HostingLog.NoNetworkKey(provider.Logger, registration.Section);
         return await Network.StartAsync(name, Options, _startCancellation.Token).ConfigureAwait(false);
     }
@@ -191,7 +191,7 @@ internal sealed class NodeStarter(IServiceProvider provider, NodeRegistration re
             return options;
         options.Validate();
         Development = provider.IsDevelopment ? new DevelopmentNode(provider, network) : null;
-        return ClusterPreset.Apply(Development?.AddDefaults(options) ?? options, Settings.Allow, provider, registration);
+        return ClusterPreset.Apply(Development?.AddDefaults(options) ?? options, provider, registration);
     }
 
     /// <summary>Whether other hosts can reach a node and join without a network key. Custom transports are not checked.</summary>

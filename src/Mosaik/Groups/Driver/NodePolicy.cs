@@ -9,7 +9,7 @@ internal sealed record NodePolicy
 
     private readonly long _startTimestamp; // the timestamp of ApplicationTime when that property was set
 
-    /// <summary>Whether the node refuses risky configurations that other nodes only warn about. <c>AddMosaikCluster</c> sets this property.</summary>
+    /// <summary>Whether the node refuses risky configurations that other nodes only warn about. The safe defaults set this property.</summary>
     public bool IsStrict { get; init; }
 
     /// <summary>Whether the node's format is JSON only because that is the default of <c>AddMosaikCluster</c>.</summary>
