@@ -25,6 +25,7 @@ public sealed class SafeDefaultsTests : ClusterHosts
     [InlineData("", "Key Replicas Peers DataDirectory")]
     [InlineData("Replicas=1", "Key DataDirectory")]
     [InlineData("Replicas=3;" + Key, "Peers DataDirectory")]
+    [InlineData("Reach=ThisMachine", "Replicas DataDirectory")]
     [InlineData("Allow=opennetwork, NoPersistence,NoPeers", "Replicas")]
     public async Task One_message_lists_all_missing_settings(string settings, string missing)
     {

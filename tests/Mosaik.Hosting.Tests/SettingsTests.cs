@@ -19,6 +19,7 @@ public sealed class SettingsTests
     [InlineData("Replicas=0", "Mosaik:Replicas cannot be read: the value must be the number of voting replicas")]
     [InlineData("ClusterId=production", "Mosaik:ClusterId cannot be read: the value must be the UUID")]
     [InlineData("Mdns=perhaps", "Mosaik:Mdns cannot be read: \"perhaps\" is neither true nor false")]
+    [InlineData("Reach=2", "Mosaik:Reach cannot be read: the value must be ThisMachine, LocalNetwork, Internet or Configured")]
     [InlineData("Network=\"shop\"", "Mosaik:Network cannot be read: The value is enclosed in quotation marks")]
     [InlineData("RelayToken='abc'", "Mosaik:RelayToken cannot be read: The value is enclosed in quotation marks")]
     [InlineData("RelayToken=schlüssel", "Mosaik:RelayToken cannot be read: The value contains characters that are not valid in an HTTP header")]
@@ -97,6 +98,20 @@ public sealed class SettingsTests
         Assert.Equal<Tag>(["a", "b", "c,d"], options.Discovery.Tags);
         Assert.Equal([$"{one}@a:1,b:2", "dns:d:4", "dns:e:5", $"{two}@c:3"], options.Peers);
         Assert.Equal(UniqueId.From("sesame"), collection?.Secret);
+    }
+
+    [Theory]
+    [InlineData("Reach=internet", 4), InlineData("Reach=Internet;Relays=http://127.0.0.1:9", 1), InlineData("Reach=LocalNetwork", 0)]
+    public void Reach_supplies_the_defaults_of_other_settings(string settings, int relayCount)
+    {
+        NetworkOptions? options = null;
+
+        // The node itself gets other options, because it must not contact the public servers.
+        using var host = Hosts.Build(s => s.AddMosaik("shop", o => new() { BindAddresses = (options = o).BindAddresses }), settings.Split(';'));
+        host.Services.GetRequiredService<Network>().Abort();
+
+        Assert.NotNull(options);
+        Assert.Equal((relayCount, relayCount > 0, relayCount == 0), (options.Relay.Urls.Count, options.DhtNodes.Count > 0, options.Mdns));
     }
 
     [Fact]
