@@ -27,6 +27,9 @@ internal sealed record MdnsOptions
     /// <summary>Called with the error when multicast becomes unavailable, and with null when it becomes available.</summary>
     public required Action<Exception?> OnAvailabilityChanged { get; init; }
 
+    /// <summary>Called once, when the nodes on all interfaces have had the opportunity to answer, or when multicast is unavailable.</summary>
+    public Action? OnFirstRoundFinished { get; init; }
+
     /// <summary>Returns a random number in [0, 1).</summary>
     public required Func<double> Random { get; init; }
 

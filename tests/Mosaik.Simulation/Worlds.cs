@@ -37,8 +37,8 @@ internal static class Worlds
         new OutboxWorldKind(hasNodes: false), new OutboxWorldKind(hasNodes: true),
         new DisastersWorldKind(), new DeploymentsWorldKind(stopsOnlyHolder: true), new HealthWorldKind(),
         FaultyStoreScenario.World, RestoreScenarios.World, RollbackScenarios.World, BackupIncidentScenarios.World,
-        LevelScenarios.World, HistoryScenarios.World, ClusterIdScenarios.World, EvidenceScenarios.World, SelectionWorldKind.Choices, SelectionWorldKind.SilentVoter,
-        SelectionWorldKind.CutOffVoter, SelectionWorldKind.PartlyConnectedVoter];
+        LevelScenarios.World, HistoryScenarios.World, ClusterIdScenarios.World, EvidenceScenarios.World, StartOrderScenarios.World,
+        SelectionWorldKind.Choices, SelectionWorldKind.SilentVoter, SelectionWorldKind.CutOffVoter, SelectionWorldKind.PartlyConnectedVoter];
 
     private static readonly IWorld[] Variants =
     [

@@ -25,6 +25,7 @@ internal sealed class MdnsDriver(MdnsOptions options, IMulticastTransport multic
     private Task _loop = Task.CompletedTask;
     private TimeSpan _joinAt = TimeSpan.Zero; // when to join the multicast groups; MaxValue if no join is scheduled
     private bool? _lastReportedAvailability;
+    private bool _hasReportedFirstRound;
     private int _interfacesChanged;
     private int _boostRequested;
     private volatile bool _isStopping;
@@ -74,7 +75,15 @@ internal sealed class MdnsDriver(MdnsOptions options, IMulticastTransport multic
         catch (Exception e)
         {
             options.OnAvailabilityChanged(e); // the node continues without mDNS
+            if (!_hasReportedFirstRound)
+                ReportFirstRound();
         }
+    }
+
+    private void ReportFirstRound()
+    {
+        _hasReportedFirstRound = true;
+        options.OnFirstRoundFinished?.Invoke();
     }
 
     private async Task ProcessEventsAsync()
@@ -95,6 +104,8 @@ internal sealed class MdnsDriver(MdnsOptions options, IMulticastTransport multic
             for (var i = 0; i < ReceiveQueueCapacity && _receiveQueue.TryRead(out var datagram); i++)
                 HandleDatagram(datagram);
             SendDueMessages();
+            if (!_hasReportedFirstRound && _coresByInterface.Values.All(static core => core.HasFinishedFirstRound))
+                ReportFirstRound();
             var delay = _coresByInterface.Values.Select(static c => c.NextTimeout).Append(_joinAt).Min() - Now;
             await _wakeSignal.WaitAsync(delay < MaxSleep ? RoundUp(delay) : MaxSleep).ConfigureAwait(false);
         }

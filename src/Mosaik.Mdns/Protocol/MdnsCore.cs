@@ -13,6 +13,7 @@ internal sealed class MdnsCore
 {
     private const int ResponsesPerQuery = 2; // the target rate (2.5 responses/s) times the 0.7 s query interval, rounded up
     private const int MaxBackoffSlots = 10;
+    private const int QueriesPerRound = 3; // queries and responses can be lost
 
     private static readonly TimeSpan ActiveInterval = TimeSpan.FromSeconds(0.7);
     private static readonly TimeSpan ActiveJitter = ActiveInterval / 10;
@@ -37,6 +38,7 @@ internal sealed class MdnsCore
     private bool _isIsolated = true;
     private int _backoffSlots; // extra response slots to wait, because this node has responded recently
     private TimeSpan _activatedAt;
+    private (int Count, TimeSpan LastAt, int KnownNodes) _roundQueries;
 
     /// <summary>Schedules the first query.</summary>
     /// <param name="localInstance">This node's mDNS instance name.</param>
@@ -52,6 +54,12 @@ internal sealed class MdnsCore
 
     /// <summary>Whether the interface has IPv4. Queries use IPv4 if it does, and IPv6 otherwise.</summary>
     public bool HasIpv4 { get; set; }
+
+    /// <summary>
+    /// Whether at least three queries have had a full interval for their responses, and the last of them has revealed no further node. The
+    /// round counts queries instead of time, so it lasts longer on a host that is too busy to send them.
+    /// </summary>
+    public bool HasFinishedFirstRound { get; private set; }
 
     /// <summary>The time at which <see cref="TakeDueMessage"/> must be called next.</summary>
     public TimeSpan NextTimeout { get; private set; }
@@ -129,8 +137,18 @@ internal sealed class MdnsCore
         NextTimeout = now + (IsActive(now) ? ActiveInterval + (ActiveJitter * NodeCount * _random()) : IdleInterval + (IdleJitter * _random()));
     }
 
+    // A query ends the interval of the previous query. A burst of queries, such as the backlog after a stall, counts once.
+    private void CountQuery(TimeSpan now)
+    {
+        if (_roundQueries.Count > 0 && now - _roundQueries.LastAt < ActiveInterval)
+            return;
+        HasFinishedFirstRound |= _roundQueries.Count >= QueriesPerRound && _knownNodes.Count <= _roundQueries.KnownNodes;
+        _roundQueries = (_roundQueries.Count + 1, now, _knownNodes.Count);
+    }
+
     private void ScheduleResponse(bool overIpv6, TimeSpan now)
     {
+        CountQuery(now);
         _isResponsePending = true;
         _overIpv6 = overIpv6;
         _responders.Clear();

@@ -124,7 +124,7 @@ internal sealed class Process : IStateStore
         while (_journal.Jobs.TryDequeue(out var job))
         {
             _isLogReplaced &= job is not JournalJob.Checkpoint;
-            Run(job, job is JournalJob.Batch && !_isLogReplaced ? Log.Last.Index : null);
+            Run(job, job is JournalJob.Append or JournalJob.Checkpoint && !_isLogReplaced ? Log.Last.Index : null);
         }
 
         _isHeld = _journal.MustSync;

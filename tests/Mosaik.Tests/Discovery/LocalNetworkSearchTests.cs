@@ -2,9 +2,12 @@ using System.Net.NetworkInformation;
 using Microsoft.Extensions.Logging.Abstractions;
 using Mosaik.Discovery;
 using Mosaik.Discovery.Driver;
+using Mosaik.Groups;
 using Mosaik.Mdns.Driver;
 using Mosaik.Primitives;
 using Mosaik.Testing;
+using Mosaik.Tests.Groups;
+using Mosaik.Tests.Groups.Restarts;
 
 namespace Mosaik.Tests.Discovery;
 
@@ -69,6 +72,48 @@ public sealed class LocalNetworkSearchTests
         {
             var node = await StartAsync(world, new MemoryLan(1));
             await Assert.ThrowsAsync<DiscoveryException>(async () => await node.SyncWithAsync(SecretKey.FromText("x").PeerId));
+        });
+    }
+
+    [Theory]
+    [InlineData(1, 0), InlineData(2, 0), InlineData(3, 7), InlineData(4, 8)]
+    public void Nodes_that_start_together_bootstrap_one_group_even_if_they_answer_late(ulong seed, int stallSeconds)
+    {
+        using var world = new DiscoveryWorld(seed);
+        var lan = new MemoryLan(seed);
+        world.Run(async () =>
+        {
+            Network[] nodes = [await StartAsync(world, lan), await StartAsync(world, lan), await StartAsync(world, lan)];
+            var hosts = Array.ConvertAll(nodes, GroupWorld.HostOf);
+            foreach (var host in hosts)
+                world.Transports.Links.Partition([host], hosts.Except([host])); // only multicast arrives
+            var groups = Array.ConvertAll(nodes, static node => node.Groups.Join(StoredWorld.Key, static () => new Tally()));
+            var writes = Task.WhenAll(groups.Select(static async group =>
+            {
+                await group.When.Online();
+                await group.ExecuteAsync(1, new CallOptions());
+            }));
+            await world.DelayAsync(stallSeconds * Second);
+            world.Transports.Links.Heal();
+            await writes;
+            await world.DelayAsync(20 * Second);
+            foreach (var group in groups)
+                Assert.Equal(3, (await group.QueryAsync(default)).Result);
+        });
+    }
+
+    [Theory]
+    [InlineData(false), InlineData(true)]
+    public void The_first_round_takes_three_queries_unless_multicast_is_unavailable(bool isDown)
+    {
+        using var world = new DiscoveryWorld();
+        world.Run(async () =>
+        {
+            var node = await StartAsync(world, new MemoryLan(1) { IsDown = isDown });
+            var round = node.Discovery.Driver.FirstRound;
+            await world.DelayAsync(2.5 * Second);
+            Assert.Equal(isDown, round.RunningSearch is null);
+            await world.UntilAsync(() => round.RunningSearch is null, Second, "the end of the round");
         });
     }
 

@@ -41,6 +41,12 @@ internal abstract class DhtSearch(LocalNode node, DiscoveryDriver discovery, Dht
     /// <summary>Whether the node has no gossip neighbor.</summary>
     protected bool IsIsolated => Discovery.IsIsolated;
 
+    public ValueTask StartAsync(CancellationToken cancellationToken)
+    {
+        Discovery.FirstRound.AddSearch(Name);
+        return default;
+    }
+
     public void OnOnline() => _loop = Options.Scheduler.Start(RunAsync);
 
     public ValueTask LeaveAsync(CancellationToken cancellationToken) => DisposeAsync(); // published records expire on their own
@@ -54,6 +60,12 @@ internal abstract class DhtSearch(LocalNode node, DiscoveryDriver discovery, Dht
 
     /// <summary>Polls and publishes until the node shuts down.</summary>
     protected abstract Task SearchAsync(DhtNode dht);
+
+    /// <summary>
+    /// Reports that the DHT has been read after this node published itself, or that this node has nothing to publish. Of two nodes that
+    /// start together, at least one has then seen the other.
+    /// </summary>
+    protected void OnRoundFinished() => Discovery.FirstRound.OnSearchFinished(Name);
 
     /// <summary>Waits for the given time. Throws if the node shuts down.</summary>
     protected async ValueTask PauseAsync(TimeSpan time)
@@ -123,6 +135,7 @@ internal abstract class DhtSearch(LocalNode node, DiscoveryDriver discovery, Dht
             {
                 // The socket could not be opened or has failed. The node runs without the DHT until the next retry.
                 DiscoveryLog.DhtUnavailable(Logger, e.Message);
+                OnRoundFinished();
             }
 
             if (!_shutdown.IsCancellationRequested)

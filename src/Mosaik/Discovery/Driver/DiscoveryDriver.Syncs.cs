@@ -102,6 +102,7 @@ internal sealed partial class DiscoveryDriver
             fault is { Peer: not null, Kind: not ContactFaultKind.NameNotResolved } && (fault.Peer == peer || fault.Target == address));
         Seeds.OnCatalogReceived(peer);
         InitialSync.OnCatalogReceived(peer);
+        FirstRound.OnSyncFinished(peer);
     }
 
     /// <summary>
@@ -222,6 +223,8 @@ internal sealed partial class DiscoveryDriver
             OnPeerReached(peer);
         else if (peerError is not null)
             ReportUnresponsivePeer(peer);
+        if (peerError is not null || outcome == SyncOutcome.DifferentNetwork)
+            FirstRound.OnSyncFinished(peer);
         if (error is not (OperationCanceledException or NetworkClosedException))
             _metrics.OnSync(outcome is SyncOutcome.Succeeded or SyncOutcome.Deferred);
 

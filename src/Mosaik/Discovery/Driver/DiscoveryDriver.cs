@@ -116,6 +116,8 @@ internal sealed partial class DiscoveryDriver : ISubsystem
     /// <summary>Tracks whether the initial catalog syncs with the expected peers have completed.</summary>
     public InitialSyncTracker InitialSync { get; }
 
+    public FirstRoundTracker FirstRound { get; } = new();
+
     /// <summary>Tracks the reachability of the seeds: the configured addresses through which this node joins the network.</summary>
     public SeedTracker Seeds { get; }
 
@@ -246,7 +248,11 @@ internal sealed partial class DiscoveryDriver : ISubsystem
     /// Reports a candidate peer whose address was just added to the address book. The report is dropped if the mailbox is full, which is
     /// safe because the sources repeat their reports.
     /// </summary>
-    public void OnPeerHint(PeerId peer) => _mailbox.TryPost(new DiscoveryInput.Command(now => _core.OnPeerHint(peer, now)));
+    public void OnPeerHint(PeerId peer)
+    {
+        FirstRound.OnPeerFound(peer);
+        _mailbox.TryPost(new DiscoveryInput.Command(now => _core.OnPeerHint(peer, now)));
+    }
 
     /// <summary>
     /// Updates the metrics for entries that a catalog sync rejected before they reached the core, and logs the invalid entries.

@@ -177,6 +177,8 @@ internal sealed partial class DnsPeerSearch(
             dialedPeers[endPoint] = peer;
         }
 
+        discovery.FirstRound.OnPeerFound(peer);
+
         // Unlike the first dial, a redial logs no warning if it fails.
         if (IsIsolated || discovery.Catalog.GetSigned(peer) is null)
             await (isNew ? discovery.DialAsync([new EndpointAddress(peer)], cancellationToken) : discovery.RedialAsync(peer)).ConfigureAwait(false);

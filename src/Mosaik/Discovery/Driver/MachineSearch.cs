@@ -34,6 +34,7 @@ internal sealed partial class MachineSearch(DiscoveryDriver discovery, Rendezvou
         // The first round runs before the application can open a group, so that the group waits for the catalogs of the listed nodes.
         var peers = Search(isFirstRound: true);
         discovery.InitialSync.ExpectFoundPeers(peers);
+        peers.ForEach(discovery.FirstRound.OnPeerFound);
         await DialAsync(peers).ConfigureAwait(false);
     }
 

@@ -51,11 +51,13 @@ internal sealed class MdnsSearch : ISubsystem, IAddressLookup
             IsIsolated = () => discovery.IsIsolated,
             OnAnnouncement = OnAnnouncement,
             OnAvailabilityChanged = OnAvailabilityChanged,
+            OnFirstRoundFinished = () => discovery.FirstRound.OnSearchFinished(Name),
             Random = random.NextDouble,
             TimeProvider = node.Links.TimeProvider,
             Scheduler = node.Links.Scheduler,
         };
         _driver = new MdnsDriver(options, multicast);
+        discovery.FirstRound.AddSearch(Name);
     }
 
     public string Name => "mDNS discovery";

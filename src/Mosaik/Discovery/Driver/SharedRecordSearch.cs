@@ -54,10 +54,14 @@ internal sealed class SharedRecordSearch(LocalNode node, DiscoveryDriver discove
                 if (wasRemovedByAnotherWriter && (IsIsolated || !_record.IsFull(entries)))
                     nextPublishAt = Min(nextPublishAt, earliestRepublishAt);
                 WarnIfUnreachable(dht);
+                if (addresses.IsEmpty || !publishedAddresses.IsEmpty || dht.KnownNodeCount == 0)
+                    OnRoundFinished();
             }
 
             if (Node.Now >= nextPublishAt && addresses.Length > 0)
             {
+                if (publishedAddresses.IsEmpty)
+                    nextPollAt = Node.Now; // reads the record back, which shows a node that has published at the same time
                 earliestRepublishAt = Node.Now + MinPublishInterval;
                 publishedAddresses = addresses;
                 var hasSucceeded = await PublishAsync(dht, addresses).ConfigureAwait(false);

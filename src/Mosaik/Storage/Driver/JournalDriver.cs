@@ -331,6 +331,12 @@ internal sealed class JournalDriver(GroupContext context, NodeDataDirectory data
                 continue;
             _runningJobs.RemoveAt(i);
             durableIndex = Core.Complete(job, diskJob.Error, CoreAndWriter.Writer.Usage) ?? durableIndex;
+            if (job is not JournalJob.SetAside { Lost.Count: var lostCount })
+                continue;
+            if (CoreAndWriter.Writer.LastSetAsideSuffix is { } suffix)
+                StorageLog.LostStateSetAside(context.Logger, _groupId, lostCount, Path, suffix);
+            else
+                StorageLog.LostStateNotSetAside(context.Logger, _groupId, lostCount, Path, LostStates.MaxCopies);
         }
 
         CheckForHungFlush();

@@ -46,6 +46,17 @@ internal static partial class StorageLog
         + "Check the disk.")]
     public static partial void RedoLogFailed(ILogger logger, Exception error, string folder);
 
+    [LoggerMessage(9471, LogLevel.Warning,
+        "Group {Group:N}: {Count} committed entries were rolled back, and cannot all be merged. The state from before the rollback is in '{Folder}', "
+        + "in the files that end in '{Suffix}'. To get it back, stop the node, copy the data directory, delete the group's other files in the "
+        + "copy, and remove that suffix. Then run 'mosaik group export' on the copy, or start the application on it where it reaches no peer.")]
+    public static partial void LostStateSetAside(ILogger logger, GroupId group, ulong count, string folder, string suffix);
+
+    [LoggerMessage(9472, LogLevel.Warning,
+        "Group {Group:N}: {Count} committed entries were rolled back, and cannot all be merged. No copy was kept, because '{Folder}' already has "
+        + "{MaxCopies} copies from rollbacks that were at least as large. Recover their data, and delete the files named *.lost-*.")]
+    public static partial void LostStateNotSetAside(ILogger logger, GroupId group, ulong count, string folder, int maxCopies);
+
     [LoggerMessage(4106, LogLevel.Warning,
         "Group {Group:N}: the directory '{Folder}' is a stale copy and could not be marked as such. Delete it "
         + "before you restart the node.", EventName = "NotMarked")]

@@ -34,6 +34,7 @@ internal sealed partial class JournalCore
     // Raft's hard state (term, vote and metadata) as of the last write request, the last started batch and the last fsynced batch.
     private HardState _latestHardState, _startedHardState, _durableHardState;
     private JournalUsage _usage;
+    private JournalJob.SetAside? _setAside; // must complete before any other batch starts, because that batch would discard the writes
     private TimeSpan _lastBatchAt;
     private ulong _segmentAtLastPreallocation;
     private bool _isWriting, _isPreallocating, _isDeleting, _isClosing;
@@ -83,14 +84,20 @@ internal sealed partial class JournalCore
     public bool IsIdle => !HasWorkInProgress && !IsRequiredSnapshotDue && NextDeadline == TimeSpan.MaxValue;
 
     /// <summary>When <see cref="Plan"/> will start a batch, unless a job completes first; <see cref="TimeSpan.MaxValue"/> if none is due.</summary>
-    public TimeSpan NextDeadline => _isWriting || (_isPreallocating && NeedsNewSegment) ? TimeSpan.MaxValue : BatchDueAt;
+    public TimeSpan NextDeadline => _isWriting || _setAside is not null || (_isPreallocating && NeedsNewSegment) ? TimeSpan.MaxValue : BatchDueAt;
 
-    private bool HasWorkInProgress => _isWriting || _isDeleting || _isPreallocating || IsSavingSnapshot;
+    private bool HasWorkInProgress => _isWriting || _isDeleting || _isPreallocating || IsSavingSnapshot || _setAside is not null;
 
     /// <summary>Whether the next batch might not fit into the current segment, and so must wait for a running preallocation.</summary>
     private bool NeedsNewSegment => !_usage.HasSpaceFor(_pendingLog.Batch.MaxBodyBytes + JournalBatch.GetMaxMetadataBytes(_latestHardState));
 
     private bool HasHardStateToWrite => !_pendingLog.DependsOnUnsavedSnapshot && _latestHardState != _startedHardState;
+
+    // While a required snapshot is unsaved, the disk still holds the old log. Update only the term and vote then, because the other
+    // hard state fields describe the new log.
+    private HardState HardStateOfStoredLog => _pendingLog.DependsOnUnsavedSnapshot
+        ? _startedHardState with { Term = _latestHardState.Term, Vote = _latestHardState.Vote }
+        : _latestHardState;
 
     private TimeSpan BatchDueAt
     {
@@ -115,6 +122,13 @@ internal sealed partial class JournalCore
         // In Majority mode, a vote never changes within a term.
         Invariant.Holds(!_isSynchronous || _latestHardState.Vote is null
             || request.HardState.Term > _latestHardState.Term || request.HardState.HasSameTermAndVote(_latestHardState));
+        if (request.Lost is { } lost && _setAside is null)
+        {
+            var (changes, state) = (_pendingLog.DetachBatch(), HardStateOfStoredLog);
+            changes.AddMetadata(state, previous: _startedHardState);
+            _setAside = new JournalJob.SetAside(changes, state, lost);
+        }
+
         _pendingLog.Add(request);
         _snapshotSaver?.Add(request);
         _latestHardState = request.HardState;
@@ -127,6 +141,13 @@ internal sealed partial class JournalCore
     /// <exception cref="IOException">A snapshot that the log depends on could not be saved.</exception>
     public void Plan(TimeSpan now)
     {
+        if (_setAside is { } setAside)
+        {
+            if (!_isWriting && !_isDeleting && !_isPreallocating)
+                StartBatch(setAside, now);
+            return;
+        }
+
         PlanSnapshot(now);
         if (_isWriting)
             return;
@@ -167,6 +188,8 @@ internal sealed partial class JournalCore
         _durableHardState = batch.HardState;
         _usage = usage;
         _pendingLog.EndBatch();
+        if (job is JournalJob.SetAside)
+            (_setAside, _isLastBatchEmpty) = (null, false);
         if (job is JournalJob.Checkpoint)
         {
             _isDeleting = true;
@@ -192,6 +215,8 @@ internal sealed partial class JournalCore
         _snapshotRetryAt = TimeSpan.Zero;
         _pendingLog.Resume(journal.Log.Available, _log);
         Load(journal);
+        if (_setAside is not null) // its changes may not continue the reopened journal
+            _setAside = _setAside with { Changes = new JournalBatch(), HardState = journal.HardState };
     }
 
     [MemberNotNull(nameof(_usage))]
@@ -205,11 +230,7 @@ internal sealed partial class JournalCore
 
     private JournalJob.Append CreateAppendJob()
     {
-        // While a required snapshot is unsaved, the disk still holds the old log. Update only the term and vote then, because the other
-        // hard state fields describe the new log.
-        var state = _pendingLog.DependsOnUnsavedSnapshot
-            ? _startedHardState with { Term = _latestHardState.Term, Vote = _latestHardState.Vote }
-            : _latestHardState;
+        var state = HardStateOfStoredLog;
         var batch = _pendingLog.BeginBatch(isCheckpoint: false);
         batch.AddMetadata(state, previous: _startedHardState);
         _isLastBatchEmpty = batch.IsEmpty && state.HasSameTermAndVote(_startedHardState);

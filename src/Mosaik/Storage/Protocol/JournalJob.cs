@@ -29,6 +29,9 @@ internal abstract record JournalJob
     public sealed record Checkpoint(JournalBatch Changes, HardState HardState, SnapshotPoint Point, JournalBatch Suffix, bool ContainsLogEntries)
         : Batch(Changes, HardState);
 
+    /// <summary>Writes the last changes before a rollback, and then copies the journal (<see cref="LostStates"/>).</summary>
+    public sealed record SetAside(JournalBatch Changes, HardState HardState, LostEntries Lost) : Batch(Changes, HardState);
+
     /// <summary>Fills the next segment with zeros, so that later fsyncs write no file system metadata.</summary>
     public sealed record Preallocate(long Bytes) : JournalJob;
 

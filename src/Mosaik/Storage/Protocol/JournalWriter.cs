@@ -21,6 +21,9 @@ internal sealed class JournalWriter(OpenedJournal journal) : IDisposable
     /// <summary>The journal's disk usage after the last successful batch.</summary>
     public JournalUsage Usage { get; private set; } = journal.Usage;
 
+    /// <summary>The result of <see cref="LostStates.SetAside"/> in the last job of that kind.</summary>
+    public string? LastSetAsideSuffix { get; private set; }
+
     /// <inheritdoc cref="JournalFiles.AppendableBytes"/>
     public long AppendableBytes => _files.AppendableBytes;
 
@@ -32,6 +35,11 @@ internal sealed class JournalWriter(OpenedJournal journal) : IDisposable
             case JournalJob.Append append:
                 Write(append);
                 EndBatch(Usage.SnapshotBytes);
+                break;
+            case JournalJob.SetAside setAside:
+                Write(setAside);
+                EndBatch(Usage.SnapshotBytes);
+                LastSetAsideSuffix = LostStates.SetAside(_files.Disk, setAside.Lost);
                 break;
             case JournalJob.Checkpoint checkpoint:
                 WriteCheckpoint(checkpoint);

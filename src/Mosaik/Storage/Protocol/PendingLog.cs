@@ -57,6 +57,14 @@ internal sealed class PendingLog(LogIndex lastIndex, bool hasEntryKinds)
         return _inFlightBatch;
     }
 
+    /// <summary>Removes the buffered changes, so that they can be written separately from the later ones.</summary>
+    public JournalBatch DetachBatch()
+    {
+        var batch = Batch;
+        Batch = new() { HasEntryKinds = hasEntryKinds };
+        return batch;
+    }
+
     /// <summary>Advances the durable index after the batch in flight was fsynced.</summary>
     public void EndBatch()
     {

@@ -32,6 +32,9 @@ internal sealed class Instance(ScenarioWorld world, int index)
 
     public string? ClusterId { get; set; }
 
+    /// <summary>Whether a blocked link drops the probes of a port. Otherwise the firewall rejects them, so that the port seems closed.</summary>
+    public bool HasSilentFirewall { get; set; }
+
     public bool IsRunning { get; private set; }
 
     public bool IsReady => IsRunning && Node.CheckReadiness().IsReady;
@@ -61,16 +64,16 @@ internal sealed class Instance(ScenarioWorld world, int index)
         {
             DefaultName = Name,
             SecretKey = _key,
-            Replicas = world.Replicas,
+            Replicas = world.HasQuorum ? world.Replicas : null,
             ClusterId = ClusterId,
             BindAddresses = [new IPEndPoint(Address, Port)],
             Peers = [$"dns:service:{Port}"],
             HostLookup = (_, _) => Task.FromResult<IPAddress[]>([.. world.Instances.Select(static instance => instance.Address)]),
-            PortProbe = (at, _) => Task.FromResult(world.Transports.Links.IsBlocked(Address, at.Address) || world.Transports.FindTransport(at) is null),
+            PortProbe = (at, _) => Task.FromResult(world.Transports.Links.IsBlocked(Address, at.Address) ? !HasSilentFirewall : world.Transports.FindTransport(at) is null),
             Disk = Volume.Mount(isEmpty: false, world.Time),
         }, []);
         var machine = new WriteRecorder(world, Release);
-        var group = node.Groups.Join(KeyOf(Service), machine, new GroupOptions { Role = Role });
+        var group = node.Groups.Join(KeyOf(Service), machine, new GroupOptions { Role = world.HasQuorum ? Role : null });
         (_process, IsRunning) = ((node, group, node.Groups.Drivers.Single(), machine), true);
     }
 
@@ -128,7 +131,7 @@ internal sealed class Instance(ScenarioWorld world, int index)
             + $"log {Status.LastLogEntry} bonds {Group.Bonds.Count} voters {Status.Voters.Count} {Node.CheckReadiness()}"
         : $"{Name} down";
 
-    private static GroupKey KeyOf(string service) => GroupKey.FromSecret(UniqueId.From(service));
+    public IDisk FolderOf(GroupId group) => Volume.Disk.Root.OpenDirectory(NodeDataDirectory.GroupsDirectoryName).OpenDirectory(group.ToString());
 
-    private IDisk FolderOf(GroupId group) => Volume.Disk.Root.OpenDirectory(NodeDataDirectory.GroupsDirectoryName).OpenDirectory(group.ToString());
+    private static GroupKey KeyOf(string service) => GroupKey.FromSecret(UniqueId.From(service));
 }

@@ -22,6 +22,9 @@ internal sealed class ScenarioWorld : NodeWorld
 
     public int Replicas { get; set; } = 3;
 
+    /// <summary>False selects the safety mode Available.</summary>
+    public bool HasQuorum { get; set; } = true;
+
     public List<Instance> Instances { get; } = [];
 
     /// <summary>The event ids of the errors that the script provokes. Any other error is a violation.</summary>

@@ -1,4 +1,5 @@
 using Mosaik.Groups;
+using Mosaik.Groups.Protocol.Raft.Messages;
 using Mosaik.Primitives;
 
 namespace Mosaik.Collections.Protocol.Merging;
@@ -146,6 +147,21 @@ internal sealed class Checkpoints(SnapshotSyncOptions options)
             .Where(c => c.NextIndex > index)
             .Select(c => new RetainedRange(c.State, ReadEntries(c.State.Revision, c.NextIndex, log)));
         return [.. ranges.Where(range => range.EndIndex >= index), new RetainedRange(state, [])];
+    }
+
+    /// <summary>Returns the indexes at which the state can be rebuilt. The empty state at index 0 needs no checkpoint.</summary>
+    public List<LogRange> GetMergeRanges(LogIndex committed)
+    {
+        List<LogRange> ranges = [default];
+        foreach (var checkpoint in _checkpoints)
+        {
+            var end = checkpoint.SavedEntries is { } entries ? checkpoint.Index + (ulong)entries.Count : committed.Value;
+            ranges.Add(LogRange.FromBounds(checkpoint.Index, end));
+            if (!checkpoint.IsOlderThanLog)
+                break; // the log continues to the commit
+        }
+
+        return ranges.Count > PartitionSide.MaxMergeRanges ? ranges[^PartitionSide.MaxMergeRanges..] : ranges;
     }
 
     private bool IsCheckpointDue(ulong revision, long appliedBytes, LogIndex compactionIndex)

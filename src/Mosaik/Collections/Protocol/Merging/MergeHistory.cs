@@ -52,6 +52,9 @@ internal sealed class MergeHistory(Func<CollectionCore> createCore, PeerId local
     /// <summary>The merge that still has changes to propose, if there is one.</summary>
     public Merge? ActiveMerge => _merge is { IsFinished: false } ? _merge : null;
 
+    /// <summary>Whether the merge for the last installed snapshot has found all local changes, and can repeat them.</summary>
+    public bool IsLastMergeComplete { get; private set; }
+
     /// <summary>
     /// Records an applied command. Members coordinate a merge through log entries called markers. A marker is disguised as a snapshot
     /// request, so that members that cannot merge ignore it.
@@ -239,6 +242,7 @@ internal sealed class MergeHistory(Func<CollectionCore> createCore, PeerId local
     {
         CausalHistory = installation.CausalHistory?.ExtendTo(lastIncluded) ?? CausalHistory.FromFirstEntry(lastIncluded);
         Observer?.OnInstalled(lastIncluded, state.Items, installation.Merge);
+        IsLastMergeComplete = installation.Merge?.Report is { IsComplete: true, UnmergeableVecState: null };
         if (installation.Merge is ValueMerge { SupersededValues: var values })
             _lastValueMerge = (values.Count <= MaxSupersededValues ? values : [], lastIncluded.Index);
         if (installation.Merge is { } merge)

@@ -46,6 +46,10 @@ internal sealed class SnapshotProvider(ISyncHost host, Replica replica, Snapshot
 
     public override TermHistory? Terms => replica.MergeHistory?.CausalHistory.Terms;
 
+    public override IReadOnlyList<LogRange>? MergeRanges => replica.MergeHistory?.Checkpoints.GetMergeRanges(host.Committed.Index);
+
+    public override bool IsLastMergeComplete => replica.MergeHistory is { IsLastMergeComplete: true };
+
     public override TimeSpan NextDeadline
     {
         get

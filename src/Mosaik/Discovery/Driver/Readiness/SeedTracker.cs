@@ -39,6 +39,9 @@ internal sealed class SeedTracker(DiscoveryDriver discovery)
     /// <summary>Whether the node looks for peers by the network name: on this machine, by mDNS or in the DHT.</summary>
     public bool SearchesByName { get; set; }
 
+    /// <summary>For how long the node has been running.</summary>
+    public TimeSpan Uptime => Now;
+
     private TimeSpan Now => discovery.TimeProvider.GetElapsedTime(_startTimestamp);
 
     /// <summary>Registers a configured DNS name that has not been resolved yet.</summary>

@@ -37,13 +37,13 @@ internal sealed class SlotSearch(LocalNode node, DiscoveryDriver discovery, DhtO
             WarnIfUnreachable(dht);
             var mayPublish = !isPublished && !Discovery.Options.IsObserver && !HasRecentPublication(); // an observer is read-only
             var delay = _backoff.GetNextDelay(IsIsolated, hasFoundPeer);
+            TimeSpan? rescanDelay = null;
             if (mayPublish && claimableSlots.Count > 0 && !Node.Address.Addresses.IsEmpty)
-            {
-                var slot = claimableSlots[Options.Random.NextBelow(claimableSlots.Count)];
-                if (await PublishAsync(dht, slot).ConfigureAwait(false) is { } rescanDelay)
-                    delay = rescanDelay * (1 + (2 * Options.Random.NextDouble())); // with jitter
-            }
-
+                rescanDelay = await PublishAsync(dht, claimableSlots[Options.Random.NextBelow(claimableSlots.Count)]).ConfigureAwait(false);
+            if (rescanDelay is null || hasFoundPeer)
+                OnRoundFinished();
+            if (rescanDelay is not null)
+                delay = rescanDelay.Value * (1 + (2 * Options.Random.NextDouble())); // with jitter
             await PauseAsync(delay).ConfigureAwait(false);
         }
     }

@@ -1,4 +1,5 @@
 using Mosaik.Discovery;
+using Mosaik.Discovery.Protocol.Catalog;
 using Mosaik.Discovery.Protocol.Entries;
 using Mosaik.Groups.Protocol.Bonds;
 using Mosaik.Groups.Protocol.Raft.Messages;
@@ -38,12 +39,16 @@ internal sealed partial class BondManager
     /// <summary>Returns whether this node has a bond to every known member, and discovery is not expected to find more members.</summary>
     public bool AreAllMembersBonded()
     {
-        // Read the catalog directly, because its change notifications reach the groups with a delay.
         var catalog = _context.Discovery.Driver.State;
-        var knownMembers = _membershipEvidence.Where(static e => e.Value.IsMember).Select(static e => e.Key)
-            .Concat(catalog.MembersByGroup.TryGetValue(_context.GroupId, out var listedPeers) ? listedPeers : []);
-        return !_isStopped && knownMembers.All(peer => _bonds.TryGet(peer, out _)) && _memberDiscovery.IsComplete(catalog);
+        return !_isStopped && !GetUnbondedMembers(catalog).Any() && _memberDiscovery.IsComplete(catalog);
     }
+
+    /// <summary>Returns the known members that have no bond yet, but can be expected to connect.</summary>
+    public List<PeerId> GetConnectingMembers() =>
+    [
+        .. GetUnbondedMembers(_context.Discovery.Driver.State).Distinct().Order().Where(peer => !_membershipEvidence.ContainsKey(peer)
+            || _dialTable.IsBondExpected(peer, isRunning: _context.Discovery.Driver.Node.TryGetRtt(peer) is not null)),
+    ];
 
     /// <summary>Sends a new version of the local peer entry to all members, and revalidates the local tickets.</summary>
     public void OnLocalEntryPublished()
@@ -80,6 +85,12 @@ internal sealed partial class BondManager
         if (ParsedPeerEntry.TryRead(entry, out var parsed))
             ImportEntries(bond.PeerId, [parsed], isHint: !isUpdate);
     }
+
+    // Reads the catalog directly, because its change notifications reach the groups with a delay.
+    private IEnumerable<PeerId> GetUnbondedMembers(CatalogState catalog) =>
+        _membershipEvidence.Where(static e => e.Value.IsMember).Select(static e => e.Key)
+            .Concat(catalog.MembersByGroup.TryGetValue(_context.GroupId, out var listedPeers) ? listedPeers : [])
+            .Where(peer => !_bonds.TryGet(peer, out _));
 
     /// <summary>Verifies peer entries from a member, passes them to discovery, and optionally records them as hints. Thread-safe.</summary>
     private void ImportEntries(PeerId sender, IReadOnlyList<ParsedPeerEntry> entries, bool isHint = true)

@@ -49,6 +49,14 @@ internal sealed class BootstrapDriver(GroupContext context, DefinitionDriver def
             IsOutsideCluster = isNew && !context.NodeContext.Cluster.AllowsBootstrap(context.RequiresQuorum),
             IsAwaitingTurn = Pacer.IsWaiting,
         };
+        if (facts.IsNewWithoutQuorum)
+        {
+            _attempt ??= new Attempt(context.Now);
+            Decision = BootstrapCore.Decide(facts with { Discovery = ObserveDiscovery(_attempt, bonds) });
+            Execute(_attempt, Decision);
+            return;
+        }
+
         if (!facts.NeedsClusterView)
         {
             Decision = BootstrapCore.Decide(facts);
@@ -67,6 +75,21 @@ internal sealed class BootstrapDriver(GroupContext context, DefinitionDriver def
         if (Pacer.IsWaiting != facts.IsAwaitingTurn)
             Decision = BootstrapCore.Decide(facts with { IsAwaitingTurn = Pacer.IsWaiting });
         Execute(_attempt, Decision);
+    }
+
+    // Each stage reports its results before it finishes, so the stages are read in their order: searches, found peers, members.
+    private DiscoveryProgress ObserveDiscovery(Attempt attempt, BondManager bonds)
+    {
+        var discovery = context.Discovery.Driver;
+        return new DiscoveryProgress
+        {
+            Uptime = discovery.Seeds.Uptime,
+            Elapsed = context.Now - attempt.StartedAt,
+            RunningSearch = discovery.FirstRound.RunningSearch,
+            SilentSeeds = discovery.InitialSync.TimeSinceFirstSync is null ? discovery.Seeds.DescribeUnresponsivePeers(static _ => false) : null,
+            UnheardPeers = discovery.FirstRound.GetAwaitedPeers().FindAll(peer => !discovery.State.SignedEntries.ContainsKey(peer)),
+            ConnectingMembers = bonds.GetConnectingMembers(),
+        };
     }
 
     private ClusterView ObserveCluster(Attempt attempt, BondManager bonds)
@@ -136,13 +159,18 @@ internal sealed class BootstrapDriver(GroupContext context, DefinitionDriver def
         if (decision.IgnoredPeers is { } peers && !attempt.HasWarnedOfIgnoredPeers)
         {
             attempt.HasWarnedOfIgnoredPeers = true;
-            DefinitionsLog.BootstrapsWithoutPeers(context.Logger, context.GroupId, peers);
+            if (context.RequiresQuorum)
+                DefinitionsLog.BootstrapsWithoutPeers(context.Logger, context.GroupId, peers);
+            else
+                DefinitionsLog.DiscoveryTimedOut(context.Logger, context.GroupId, peers, BootstrapCore.DiscoveryTimeout);
         }
 
-        // The pacer wakes a group that waits for its turn, and such a wait is no reason for a warning.
-        var waitReason = decision.Cause == BootstrapCause.AwaitsTurn ? null : decision.Reason;
+        // The pacer wakes a group that waits for its turn, and such a wait is no reason for a warning. Without a quorum, only the wait for
+        // discovery needs polling, and its timeout has its own warning.
+        var isPolled = context.RequiresQuorum ? decision.Cause != BootstrapCause.AwaitsTurn : decision.Cause == BootstrapCause.AwaitsDiscovery;
+        var waitReason = isPolled ? decision.Reason : null;
         _nextPollAt = waitReason is null ? TimeSpan.MaxValue : context.Now + PollDelay;
-        WarnIfStuck(attempt, waitReason);
+        WarnIfStuck(attempt, context.RequiresQuorum ? waitReason : null);
     }
 
     private async Task SyncAsync(Attempt attempt, PeerId peer)
@@ -177,7 +205,7 @@ internal sealed class BootstrapDriver(GroupContext context, DefinitionDriver def
         }
     }
 
-    /// <summary>The state of one uninterrupted period as a voter without a voter set.</summary>
+    /// <summary>The state of one uninterrupted period as a voter without a voter set or, without a quorum, as a member without a term.</summary>
     private sealed class Attempt(TimeSpan startedAt)
     {
         public TimeSpan StartedAt => startedAt;

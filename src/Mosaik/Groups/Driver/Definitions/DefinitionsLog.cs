@@ -42,6 +42,11 @@ internal static partial class DefinitionsLog
         "the two will conflict. Correct Mosaik:Peers or the firewall, and set Mosaik:ClusterId.")]
     public static partial void BootstrapsWithoutPeers(ILogger logger, GroupId group, string peers);
 
+    [LoggerMessage(9470, LogLevel.Warning,
+        "Group {Group:N}: this node has had no answer from {Peers} within {Timeout}, and may bootstrap the group empty. If the group exists " +
+        "elsewhere, the writes of one side are merged or rolled back when the sides meet. Check the peers and the firewall, or set Replicas.")]
+    public static partial void DiscoveryTimedOut(ILogger logger, GroupId group, string peers, TimeSpan timeout);
+
     [LoggerMessage(4352, LogLevel.Warning, "The cluster id cannot be stored in '{Folder}'. This node keeps retrying. Check the disk and its permissions.")]
     public static partial void ClusterIdNotStored(ILogger logger, Exception error, string folder);
 

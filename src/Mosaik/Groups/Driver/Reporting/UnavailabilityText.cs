@@ -12,8 +12,10 @@ internal static class UnavailabilityText
         if (status.Suspension is { } suspension)
             return suspension.Reason;
         var (voterCount, quorumSize, reachableCount, withoutStateCount, allowBootstrap) = status.QuorumStatus;
-        if (quorumSize == 0 || status.Leader is not null || status.State != RaftState.Running) // 0: the group needs no fixed quorum
+        if (status.Leader is not null || status.State != RaftState.Running)
             return null;
+        if (quorumSize == 0) // the group needs no fixed quorum
+            return status.BootstrapBlocker;
 
         // A group has no voters until it is bootstrapped. A member that awaits a restore from backup is not waiting for a leader.
         if (voterCount == 0 && !allowBootstrap && !status.AwaitsBackup)

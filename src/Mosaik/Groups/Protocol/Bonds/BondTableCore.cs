@@ -64,6 +64,14 @@ internal sealed class BondTableCore(PeerId localId, RandomSource random)
 
     public DialPhase GetPhase(PeerId peer) => _peers.TryGetValue(peer, out var state) ? state.Phase : DialPhase.Idle;
 
+    /// <summary>
+    /// Whether a bond with a target can be expected: the first dial has not failed yet, or the peer is known to run and has not refused the
+    /// bond. On a busy host, the handshake with a running peer can time out.
+    /// </summary>
+    public bool IsBondExpected(PeerId peer, bool isRunning) =>
+        _peers.TryGetValue(peer, out var state) && state is { IsTarget: true, IsAtCapacity: false, Phase: not DialPhase.Bonded }
+        && (state.Backoff == TimeSpan.Zero || (isRunning && state.Backoff < MaxBackoff));
+
     /// <summary>Whether a dial is in flight and has not been aborted or replaced.</summary>
     public bool IsCurrentDial(PeerId peer, long dialNumber) =>
         _peers.TryGetValue(peer, out var state) && state.Phase == DialPhase.Dialling && state.DialNumber == dialNumber;

@@ -29,6 +29,9 @@ internal enum BootstrapCause
     /// <summary>The member has lost its log, because the journal was corrupted or another history replaced it.</summary>
     LostData,
 
+    /// <summary>The group has no quorum, and discovery may still find other members.</summary>
+    AwaitsDiscovery,
+
     TooFewVoters,
 
     /// <summary>A peer is reading its data directory, or is bootstrapping a variant with fewer voters.</summary>

@@ -14,6 +14,11 @@ namespace Mosaik.Groups.Protocol.Bootstrap;
 /// </remarks>
 internal sealed class BootstrapCore
 {
+    /// <summary>
+    /// The longest wait of a group without a quorum for discovery, from the start of the node, and for members, from the opening of the group.
+    /// </summary>
+    public static readonly TimeSpan DiscoveryTimeout = TimeSpan.FromSeconds(30);
+
     // Before a restore, a peer is ignored if it has not renewed its peer entry for this long; a running node renews it twice in that time.
     // After a disaster, the surviving nodes of other services still gossip the entries of the destroyed replicas for minutes.
     private static readonly TimeSpan PeerEntryRenewalTimeout = TimeSpan.FromSeconds(30);
@@ -45,11 +50,11 @@ internal sealed class BootstrapCore
             return new BootstrapCore(facts, facts.Cluster ?? throw new ArgumentException("The cluster view must be set.", nameof(facts))).DecideForVoter();
         if (facts.RequiresQuorum)
             return new(facts.IsVoterOfNewGroup ? BootstrapCause.Suspended : BootstrapCause.NotNeeded);
-
-        // A group without a quorum can be merged if it is bootstrapped twice, so it does not wait for peers.
-        if (facts.Progress != LocalProgress.None)
+        if (!facts.IsNewWithoutQuorum)
             return new(BootstrapCause.NotNeeded);
-        return facts.IsOutsideCluster ? OutsideCluster : new(FindPermanentBan(facts.Origin) ?? BootstrapCause.NotNeeded);
+        if (facts.IsOutsideCluster)
+            return OutsideCluster;
+        return FindPermanentBan(facts.Origin) is { } ban ? new(ban) : DecideWithoutQuorum(facts.Discovery ?? new());
     }
 
     /// <summary>
@@ -62,7 +67,21 @@ internal sealed class BootstrapCore
         return origin.ReplacesJournal || origin.AwaitsOtherHistory ? BootstrapCause.LostData : null;
     }
 
-    private static string FormatPeers(List<PeerId> peers) =>
+    /// <summary>
+    /// Without a quorum, a lone member elects itself, and its commits are rolled back if another member has done the same. So it first waits
+    /// for everything that could reveal that member. The wait is limited, because this mode must stay available in a partition.
+    /// </summary>
+    private static BootstrapDecision DecideWithoutQuorum(DiscoveryProgress discovery)
+    {
+        var search = discovery.RunningSearch ?? (discovery.UnheardPeers.Count > 0 ? FormatPeers(discovery.UnheardPeers) : discovery.SilentSeeds);
+        var members = discovery.ConnectingMembers.Count > 0 ? FormatPeers(discovery.ConnectingMembers) : null;
+        var awaited = (discovery.Uptime < DiscoveryTimeout ? search : null) ?? (discovery.Elapsed < DiscoveryTimeout ? members : null);
+        if (awaited is null)
+            return new(BootstrapCause.NotNeeded) { IgnoredPeers = members ?? search };
+        return new(BootstrapCause.AwaitsDiscovery, $"this node waits for an answer from {awaited}, because it may exist already") { PostponesTimeouts = true };
+    }
+
+    private static string FormatPeers(IReadOnlyList<PeerId> peers) =>
         string.Join(", ", peers.Take(3).Select(static p => p.ToString("N", null))) + (peers.Count > 3 ? " and others" : "");
 
     private BootstrapDecision DecideForVoter()

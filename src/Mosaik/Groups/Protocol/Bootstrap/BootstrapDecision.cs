@@ -19,7 +19,8 @@ internal readonly record struct BootstrapDecision(BootstrapCause Cause, string? 
         BootstrapCause.NotNeeded or BootstrapCause.Allowed => BootstrapPermit.Bounded,
         BootstrapCause.AllowedWithAllVoters => BootstrapPermit.Unanimous,
         BootstrapCause.Suspended or BootstrapCause.TooFewVoters or BootstrapCause.PeerIsBusy or BootstrapCause.VotersUnreachable
-            or BootstrapCause.AwaitsAnchorQuorum or BootstrapCause.AwaitsConfiguredPeers or BootstrapCause.AwaitsTurn => BootstrapPermit.Wait,
+            or BootstrapCause.AwaitsAnchorQuorum or BootstrapCause.AwaitsConfiguredPeers or BootstrapCause.AwaitsTurn
+            or BootstrapCause.AwaitsDiscovery => BootstrapPermit.Wait,
         _ => BootstrapPermit.Refuse,
     };
 
@@ -32,11 +33,11 @@ internal readonly record struct BootstrapDecision(BootstrapCause Cause, string? 
     public IReadOnlyList<PeerId>? PeersToContact { get; init; }
 
     /// <summary>
-    /// Whether calls must not time out, because the wait for a configured peer is still within its limit. Otherwise a program that writes at
+    /// Whether calls must not time out, because the wait for peers is still within its limit. Otherwise a program that writes at
     /// startup would always exit before that wait is over.
     /// </summary>
     public bool PostponesTimeouts { get; init; }
 
-    /// <summary>The configured peers that have not answered in time, and for which the node has stopped waiting; null if there are none.</summary>
+    /// <summary>The peers or searches that have not answered in time, and for which the node has stopped waiting; null if there are none.</summary>
     public string? IgnoredPeers { get; init; }
 }

@@ -29,6 +29,11 @@ internal readonly record struct BootstrapFacts
     /// <summary>What the node knows about other nodes. It is required if <see cref="NeedsClusterView"/> is true.</summary>
     public ClusterView? Cluster { get; init; }
 
+    /// <summary>The progress of discovery, for a member that <see cref="IsNewWithoutQuorum"/>. Null means that nothing is pending.</summary>
+    public DiscoveryProgress? Discovery { get; init; }
+
+    public bool IsNewWithoutQuorum => !RequiresQuorum && Progress == LocalProgress.None;
+
     public bool NeedsClusterView => RequiresQuorum && IsVoterOfNewGroup && !IsSuspended;
 }
 

@@ -316,6 +316,8 @@ internal sealed partial class RaftCore
         if (last < _log.Last || side == PartitionSideOrder.Smaller)
         {
             OnOutdatedLogSeen();
+            if (side == PartitionSideOrder.Smaller)
+                PrepareToReplaceStaleMember();
             if (Role == RaftRole.Follower && MayCampaign)
                 _electionTimer.Shorten();
 
@@ -335,6 +337,14 @@ internal sealed partial class RaftCore
     {
         if (Leader is null)
             _quorum.OnOutdatedLogRejected();
+    }
+
+    // A member with a worse log is already accepting writes, so a restarted node must campaign before the tie-break expires.
+    private void PrepareToReplaceStaleMember()
+    {
+        _partitionTieBreak.OnRivalRefused();
+        if (_restartBarrier.TryLift())
+            _electionTimer.SkipBootstrapDelay();
     }
 
     private Vote CastVote(GroupMember candidate, Vote vote)

@@ -75,6 +75,7 @@ internal sealed partial class RaftCore
             _step.RaiseEvent(new RaftEvent.RefusedLeader(bond.Peer, message.Term, GetEndPosition(message), _log.Committed));
             BecomeFollower(message.Term);
             OnOutdatedLogSeen();
+            PrepareToReplaceStaleMember();
             CampaignNow();
             return null;
         }

@@ -105,7 +105,7 @@ internal sealed partial class RaftCore : ICatchUpHost
     void ICatchUpHost.InstallSnapshot(
         BondView leader, LogCursor snapshotCursor, UniqueId? lineage, (LogIndex Index, ConfigEntry Entry)? voters, LogCursor? lastCommonEntry)
     {
-        _log.InstallSnapshot(leader.Peer, snapshotCursor, lineage, voters, lastCommonEntry);
+        _log.InstallSnapshot(leader.Peer, snapshotCursor, lineage, voters, lastCommonEntry, _syncProvider.IsLastMergeComplete);
         _syncProvider.OnCommitted(snapshotCursor);
         _bootstrapHistory.OnSnapshotInstalled(leader, lineage);
     }

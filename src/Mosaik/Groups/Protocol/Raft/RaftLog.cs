@@ -1,3 +1,4 @@
+using Mosaik.Groups.Protocol.Raft.Durability;
 using Mosaik.Groups.Protocol.Sync;
 using Mosaik.Primitives;
 using Mosaik.Waiting;
@@ -62,6 +63,9 @@ internal sealed partial class RaftLog
 
     /// <summary>The lineage (bootstrap id) to send with entries of this log; null while the log is empty.</summary>
     public UniqueId? LineageToSend => Last.Index.IsZero ? null : _bootstrapHistory.Lineage;
+
+    /// <summary>The fork points after which the log has all commands to execute again. Null if the state machine does not do that.</summary>
+    public LogRange? ReexecutableRange => _machine.NeedsAllRolledBackCommands ? new LogRange(_store.Available.Start, Committed.Index) : null;
 
     private int MaxReportedLostEntries => _machine.NeedsAllRolledBackCommands ? int.MaxValue : 10_000;
 
@@ -165,8 +169,10 @@ internal sealed partial class RaftLog
     }
 
     /// <summary>Resets the log to start after a snapshot that the state machine has loaded. See <see cref="ICatchUpHost.InstallSnapshot"/>.</summary>
+    /// <remarks><paramref name="isMerged"/> means that a merge repeats the writes that the snapshot rolls back.</remarks>
     public void InstallSnapshot(
-        PeerId leader, LogCursor snapshotCursor, UniqueId? lineage, (LogIndex Index, ConfigEntry Entry)? config, LogCursor? lastCommonEntry)
+        PeerId leader, LogCursor snapshotCursor, UniqueId? lineage, (LogIndex Index, ConfigEntry Entry)? config, LogCursor? lastCommonEntry,
+        bool isMerged = false)
     {
         if (config?.Entry.Level > _settings.MaxLevel)
             throw new InvalidDataException($"The snapshot from {leader:N} has feature level {config.Value.Entry.Level}, which this release does not support.");
@@ -182,6 +188,8 @@ internal sealed partial class RaftLog
             // Fail before changing the disk: only the in-memory state has been overwritten so far.
             if (_settings is { IsMajorityMode: true, IsVoter: true })
                 throw new InvalidOperationException($"The snapshot of leader {leader} lacks committed entries of this node: the group has two histories.");
+            if (!isMerged)
+                SetAsideIfWritesAreLost(lastKeptEntry.Index);
             var oldCommit = Committed;
             var lost = _store.GetRange(new LogRange(lastKeptEntry.Index.Next, oldCommit.Index));
             _step.Effects.Divergences.Add(new RaftDivergence(
@@ -269,6 +277,7 @@ internal sealed partial class RaftLog
         _step.Effects.Divergences.Add(new RaftDivergence(oldCommit, newCommit, leader, entries, isRebuilt, _bootstrapHistory.Lineage));
         if (isRebuilt)
         {
+            SetAsideIfWritesAreLost(newCommit.Index);
             Committed = LogCursor.Zero;
             ApplyUpTo(index - 1, isReplay: true);
             return true;
@@ -278,6 +287,16 @@ internal sealed partial class RaftLog
         DivergedAt = newCommit;
         _pendingCalls.FailAll(_step.Effects);
         return false;
+    }
+
+    // Asks the storage for a copy of the log before a rollback to the fork, unless the rolled-back entries hold no writes or are executed again.
+    private void SetAsideIfWritesAreLost(LogIndex fork)
+    {
+        if (PendingWrite is not { } write || _settings.IsMajorityMode || ReexecutableRange?.Contains(fork) == true)
+            return;
+        var lostRange = new LogRange(fork.Next, Committed.Index);
+        if (fork < _store.Available.Start || lostRange.IsEmpty || _store.GetRange(lostRange).Any(entry => _machine.IsWrite(entry.Bytes.Span)))
+            write.SetAside(new LostEntries(Committed, Math.Max(1, lostRange.Count)));
     }
 
     // After an invariant violation, the state must not be used again. In particular, the node must not respond to other members.

@@ -18,6 +18,12 @@ internal abstract class SyncProvider
     /// </summary>
     public virtual TermHistory? Terms => null;
 
+    /// <summary>The fork points after which a merge could repeat all local writes in another log. Null if this provider does not merge.</summary>
+    public virtual IReadOnlyList<LogRange>? MergeRanges => null;
+
+    /// <summary>Whether a merge repeats all writes that the last installed snapshot has rolled back, except those that lose a conflict.</summary>
+    public virtual bool IsLastMergeComplete => false;
+
     /// <summary>The entries that compaction retains, or null if the log is never compacted.</summary>
     public virtual RetainedTail? RetainedEntries => null;
 

@@ -40,7 +40,7 @@ internal sealed class AvailableQuorumPolicy(
 
     public override bool MayRequestVotes(LogCursor last)
     {
-        var isForbiddenEmptyStart = _permit == BootstrapPermit.Refuse && last.Index.IsZero;
+        var isForbiddenEmptyStart = _permit is BootstrapPermit.Refuse or BootstrapPermit.Wait && last.Index.IsZero;
         return restartBarrier.AllowsCampaign(last) && !isForbiddenEmptyStart; // the barrier first, because it reports the wait
     }
 

@@ -6,7 +6,8 @@ namespace Mosaik.Groups.Protocol.Raft.Available;
 
 /// <summary>
 /// Chooses the winner when a network partition heals in Available mode, where each side elects a leader and accepts writes. If both sides
-/// have committed entries, the log of the side with more members wins (docs/protocol/groups.md#when-a-partition-heals).
+/// have committed entries, a side that can merge its writes yields to one that cannot. Otherwise the log of the side with more members wins
+/// (docs/protocol/groups.md#when-a-partition-heals).
 /// </summary>
 /// <remarks>
 /// Comparing only terms would favor the side that had to elect a new leader, which is typically a single node with an unreliable
@@ -18,6 +19,12 @@ internal sealed class PartitionTieBreak(
 {
     /// <summary>How long a bond counts as new. This exceeds the time that the sides need to agree on a leader.</summary>
     private static readonly TimeSpan NewBondPeriod = TimeSpan.FromSeconds(10);
+
+    // The size of this node's side before its restart, and the commit at which it restarted. After a restart all bonds are new.
+    private (int Size, LogCursor Committed) _restoredSide;
+
+    // Until this time, the restored size still counts although this node commits, because the other side has yet to adopt its log.
+    private TimeSpan _restoredSideHeldUntil;
 
     // Majority mode lets only one side commit, and legacy peers (such as Rust nodes) do not support the tie-break.
     private bool IsApplicable => !settings.IsMajorityMode && !bootstrapHistory.HasHadLegacyPeer && !log.Committed.Index.IsZero;
@@ -31,9 +38,23 @@ internal sealed class PartitionTieBreak(
         {
             var size = 1;
             foreach (var bond in bonds)
-                size += bond.EstablishedAt + NewBondPeriod <= step.Now ? 1 : 0;
-            return size;
+                size += IsNew(bond) ? 0 : 1;
+            return HasRestoredSide ? Math.Max(size, _restoredSide.Size) : size;
         }
+    }
+
+    private bool HasRestoredSide => log.Committed == _restoredSide.Committed || step.Now < _restoredSideHeldUntil;
+
+    private IReadOnlyList<LogRange>? MergeRanges => syncProvider.MergeRanges ?? (log.ReexecutableRange is { } range ? [range] : null);
+
+    /// <summary>Records how many other members were connected at the last commit before the restart. Call it after the log is restored.</summary>
+    public void Restore(int knownPeerCount) => _restoredSide = (1 + knownPeerCount, log.Committed);
+
+    /// <summary>Records that this node has refused a leader or a candidate, and is about to campaign for its own log.</summary>
+    public void OnRivalRefused()
+    {
+        if (log.Committed == _restoredSide.Committed)
+            _restoredSideHeldUntil = step.Now + NewBondPeriod;
     }
 
     /// <summary>Describes this node's side for a heartbeat or a vote request; null if no bond is new, or the tie-break does not apply.</summary>
@@ -41,9 +62,13 @@ internal sealed class PartitionTieBreak(
     {
         if (!IsApplicable)
             return null;
-        var size = LocalSideSize;
-        var hasNewBond = size - 1 < bonds.Count; // the size counts this node and its old bonds
-        return hasNewBond ? new PartitionSide((ulong)size, GetTermHistory()) : null;
+        foreach (var bond in bonds)
+        {
+            if (IsNew(bond))
+                return new PartitionSide((ulong)LocalSideSize, GetTermHistory()) { MergeRanges = MergeRanges };
+        }
+
+        return null;
     }
 
     /// <summary>
@@ -52,12 +77,33 @@ internal sealed class PartitionTieBreak(
     /// </summary>
     public PartitionSideOrder Compare(PartitionSide? other, UniqueId? lineage)
     {
-        if (other is null || !IsApplicable)
+        if (other is null || !IsApplicable || !HasDiverged(other.TermHistory, lineage))
             return PartitionSideOrder.None;
-        if (other.Size == (ulong)LocalSideSize || !HasDiverged(other.TermHistory, lineage))
+        if (other.MergeRanges is { } remoteRanges && MergeRanges is { } localRanges)
+        {
+            var fork = bootstrapHistory.IsDifferentLineage(lineage) ? LogIndex.Zero : FindFork(GetTermHistory(), other.TermHistory);
+            var canMergeLocally = localRanges.Any(range => range.Contains(fork));
+            if (canMergeLocally != remoteRanges.Any(range => range.Contains(fork)))
+                return canMergeLocally ? PartitionSideOrder.Larger : PartitionSideOrder.Smaller;
+        }
+
+        if (other.Size == (ulong)LocalSideSize)
             return PartitionSideOrder.None;
         return other.Size > (ulong)LocalSideSize ? PartitionSideOrder.Larger : PartitionSideOrder.Smaller;
     }
+
+    /// <summary>
+    /// Returns the last index that two logs share: the smaller end of their latest common term. If the lists do not reach back to such a term,
+    /// the end of the shorter log is an upper bound. Both sides compute the same result.
+    /// </summary>
+    private static LogIndex FindFork(List<LogCursor> localTerms, IReadOnlyList<LogCursor> remoteTerms)
+    {
+        var (local, remote) = localTerms.Join(remoteTerms, static end => end.Term, static end => end.Term, static (x, y) => (x, y))
+            .FirstOrDefault((localTerms[0], remoteTerms[0]));
+        return local.Index < remote.Index ? local.Index : remote.Index;
+    }
+
+    private bool IsNew(BondView bond) => step.Now < bond.EstablishedAt + NewBondPeriod;
 
     /// <summary>
     /// Whether each side is known to have committed entries that the other side lacks. If not, the longer log can win without data loss.
@@ -107,9 +153,9 @@ internal enum PartitionSideOrder
     /// </summary>
     None,
 
-    /// <summary>The other side is smaller, and loses.</summary>
+    /// <summary>The other side loses, because only it can merge its writes, or because it is smaller.</summary>
     Smaller,
 
-    /// <summary>The other side is larger, and wins.</summary>
+    /// <summary>The other side wins, because only this side can merge its writes, or because the other side is larger.</summary>
     Larger,
 }

@@ -64,6 +64,14 @@ internal sealed class RestartBarrier(RaftSettings settings, StepContext step, Bo
         _mustUpdateKnownPeers = true;
     }
 
+    /// <summary>Lifts the barrier early. Returns false unless this node has restarted, and has not led or followed since.</summary>
+    public bool TryLift()
+    {
+        var hasRestarted = _deadline != TimeSpan.Zero;
+        _deadline = TimeSpan.Zero;
+        return hasRestarted;
+    }
+
     public void OnBondsChanged() => _mustUpdateKnownPeers = true;
 
     /// <summary>

@@ -22,6 +22,9 @@ internal sealed class WriteRequest
     /// </summary>
     public LogIndex? TruncateFrom { get; private set; }
 
+    /// <summary>Set if this request discards writes for good. The storage must then keep a copy of the log before it changes the log.</summary>
+    public LostEntries? Lost { get; private set; }
+
     public IReadOnlyList<LogEntry> Entries => _entries;
 
     /// <summary>
@@ -49,6 +52,12 @@ internal sealed class WriteRequest
         _entries.RemoveRange(_entries.Count - unwrittenCount, unwrittenCount);
         if (removedCount > (ulong)unwrittenCount)
             TruncateFrom = newLast.Next;
+    }
+
+    public void SetAside(LostEntries lost)
+    {
+        ResetIfIssued();
+        Lost = lost;
     }
 
     public void OnSnapshotInstalled()
@@ -83,5 +92,6 @@ internal sealed class WriteRequest
         _entries.Clear();
         _isIssued = ReplacesLog = false;
         TruncateFrom = null;
+        Lost = null;
     }
 }

@@ -21,12 +21,13 @@ internal readonly record struct MessageTail(UniqueId? Lineage, ulong? Round)
     private const ulong QuiescenceType = 0x1a;
     private const ulong SnapshotBytesType = 0x24;
     private const ulong OptionalResponseType = 0x26;
+    private const ulong MergeRangesType = 0x2c;
 
-    private const int FieldCount = 8, NumberFieldCount = 3, TypeAndLengthBytes = 2, MaxVarintBytes = 10;
+    private const int FieldCount = 9, NumberFieldCount = 3, TypeAndLengthBytes = 2, MaxVarintBytes = 10;
 
     /// <summary>An upper bound for the bytes that <see cref="Write"/> writes.</summary>
     public const int MaxLength = (FieldCount * TypeAndLengthBytes) + (NumberFieldCount * MaxVarintBytes) + UniqueId.Length + PeerId.Length
-        + PartitionSide.MaxLength - 1; // PartitionSide counts its own length byte
+        + PartitionSide.MaxLength + PartitionSide.MaxMergeRangesLength - 2; // PartitionSide counts its own length bytes
 
     /// <summary>The target of a leadership transfer.</summary>
     public PeerId? Successor { get; init; }
@@ -77,6 +78,12 @@ internal readonly record struct MessageTail(UniqueId? Lineage, ulong? Round)
 
         if (IsResponseOptional)
             writer.WriteTlv(OptionalResponseType, []);
+
+        if (Side is { MergeRanges: not null })
+        {
+            writer.WriteUInt64(MergeRangesType);
+            Side.WriteMergeRanges(ref writer);
+        }
     }
 
     public static bool TryRead(scoped ref PostcardReader reader, bool supportsExtensions, out MessageTail tail)
@@ -119,6 +126,7 @@ internal readonly record struct MessageTail(UniqueId? Lineage, ulong? Round)
             SnapshotBytesType => this with { SnapshotBytes = reader.ReadUInt64() },
             SuccessorType => this with { Successor = reader.ReadPeerUnchecked() },
             SideType => this with { Side = PartitionSide.Read(value) },
+            MergeRangesType when Side is { } side => this with { Side = side with { MergeRanges = PartitionSide.ReadMergeRanges(value) } },
             QuiescenceType => this with { BeginsQuiescence = true },
             OptionalResponseType => this with { IsResponseOptional = true },
             _ => this,
@@ -127,6 +135,7 @@ internal readonly record struct MessageTail(UniqueId? Lineage, ulong? Round)
         {
             LineageType or RoundType or TermType or SnapshotBytesType or SuccessorType => reader.IsValid() && reader.IsAtEnd,
             SideType => tail.Side is not null,
+            MergeRangesType => tail.Side is not { MergeRanges: null },
             _ => true,
         };
     }
