@@ -145,6 +145,33 @@ public sealed class ClusterCommandTests : IAsyncDisposable
         }
     }
 
+    [Fact]
+    public async Task Differing_states_are_reported_and_repaired_as_the_finding_says()
+    {
+        List<Group<int, Unit, int>> groups = [];
+        var isFixed = false;
+        foreach (var (index, name) in ((string[])["a", "b", "c"]).Index())
+        {
+            var node = await StartAsync(name, 3, hasDisk: true, [.. _nodes.Take(1).Select(static first => first.Local.Address.ToString())]);
+            groups.Add(node.Groups.Join(GroupKey.FromSecret("g"), () => new Sum(() => isFixed ? 0 : index), new GroupOptions { Name = "sum" }));
+        }
+
+        await UntilAsync(() => groups.TrueForAll(static group => group.IsOnline));
+        await RunAsync(0, "\"equal\":\"a b c\"", "cluster", "verify", "--json");
+        await RunAsync(1, "no member has a different state", "cluster", "repair", "sum", "--from", "b", "--yes");
+        await groups[0].ExecuteAsync(10, new CallOptions { Timeout = BusyMachine.Timeout });
+        await UntilAsync(() => _nodes.TrueForAll(static node => node.Groups.Drivers.Single().Status.Current.Core.Verdict is { Differing.Length: 3 }));
+        isFixed = true;
+        await RunAsync(4, $"mosaik cluster repair {groups[0].Id:S} --from NODE", "status");
+        await RunAsync(1, "\"different\":\"a b c\"", "cluster", "verify", "sum", "--json");
+        await RunAsync(1, "--from must name exactly one of the members a b c", "cluster", "repair", "sum", "--from", "d", "--yes");
+        await RunAsync(1, "--group-key-file", "cluster", "repair", "sum", "--from", "b", "--yes");
+        await RunAsync(0, "a b c have the same state", "cluster", "repair", $"{groups[0].Id:S}", "--from", "b", "--group-key", "g", "--yes");
+        foreach (var group in groups)
+            Assert.Equal(11, (await group.QueryAsync(default)).Result);
+        await RunAsync(0, "equal", "cluster", "verify");
+    }
+
     private static async Task UntilAsync(Func<bool> condition)
     {
         using var limit = new CancellationTokenSource(BusyMachine.Timeout);
@@ -186,6 +213,17 @@ public sealed class ClusterCommandTests : IAsyncDisposable
         await using var tool = ToolProcess.Mosaik(["cluster", "recover", .. ConnectArguments, "--wait", "300s"]);
         await tool.WriteLineAsync(answer);
         Assert.True(await tool.ExitAsync() == exitCode && tool.Errors.Contains(text, StringComparison.Ordinal), tool.Output + tool.Errors);
+    }
+
+    private sealed class Sum(Func<int> error) : IStateMachine<int, Unit, int>, ISnapshotable<int>
+    {
+        public UniqueId Signature => UniqueId.From("sum");
+
+        public int State { get; set; }
+
+        public void Apply(int command, in ApplyContext context) => State += command + error();
+
+        public int Query(Unit query) => State;
     }
 
     [WireName("shop::Card")]

@@ -22,12 +22,14 @@ internal abstract class NodeWorld : IDisposable
     private readonly RunOptions _options;
     private readonly SimulationRandom _random;
     private readonly NetworkId _networkId = NetworkId.From("simulation");
+    private readonly StateHashOracle _stateHashes;
     private int _nodes;
 
     protected NodeWorld(ulong seed, RunOptions options)
     {
         _options = options;
         _random = new SimulationRandom(seed);
+        _stateHashes = new(this);
         Scheduler.Describe = Describe;
         Transports = new InMemoryTransportNetwork(Scheduler.TimeProvider, _random.Stream("net"));
     }
@@ -80,8 +82,12 @@ internal abstract class NodeWorld : IDisposable
         try
         {
             Scheduler.RunUntil(
-                () => isOver || Violation is not null || Scheduler.Steps >= _options.Until, MaxRunTime,
-                "the end of the run");
+                () =>
+                {
+                    _stateHashes.Check(isOver);
+                    return isOver || Violation is not null || Scheduler.Steps >= _options.Until;
+                },
+                MaxRunTime, "the end of the run");
         }
         catch (SimulationException e)
         {
@@ -186,6 +192,7 @@ internal abstract class NodeWorld : IDisposable
             TransportFactory = options.TransportFactory ?? Transports.CreateTransport,
             LoggerFactory = new WorldLogger(this, name),
         });
+        _stateHashes.Add(name, node);
         _ = Spawn($"{name} has failed", () => node.Completion);
         return node;
     }

@@ -5,6 +5,8 @@ namespace Mosaik.Simulation;
 /// <summary>Forwards a node's log to the run's log. Errors are reported to the world even if logging is off.</summary>
 internal sealed class WorldLogger(NodeWorld world, string node) : ILoggerFactory, ILogger
 {
+    private const int StatesDifferEvent = 9440;
+
     public ILogger CreateLogger(string categoryName) => this;
 
     public void AddProvider(ILoggerProvider provider)
@@ -23,6 +25,8 @@ internal sealed class WorldLogger(NodeWorld world, string node) : ILoggerFactory
     {
         if (logLevel >= LogLevel.Information)
             world.OnEvent(node, eventId.Id);
+        if (eventId.Id == StatesDifferEvent)
+            world.Fail(StateHashOracle.Invariant, $"{node}: {formatter(state, exception)}");
         if (logLevel == LogLevel.Warning)
             world.OnWarning(node, () => formatter(state, exception));
         if (logLevel < LogLevel.Error && !world.IsLogging)

@@ -27,9 +27,9 @@ internal static class ClusterCommands
 
     public static readonly Option<bool> Yes = new("--yes", "-y") { Description = "Skips the confirmation prompt." };
 
-    public static Command Create() => new("cluster", "Recovers a running cluster from a lost quorum or a split brain.")
+    public static Command Create() => new("cluster", "Verifies a running cluster, and recovers it from a lost quorum, a split brain or differing states.")
     {
-        ClusterRecoverCommand.Create(), ClusterResolveCommand.Create(),
+        ClusterRecoverCommand.Create(), ClusterResolveCommand.Create(), ClusterVerifyCommand.Create(), ClusterRepairCommand.Create(),
     };
 
     public static Command Create(string name, string description, Func<ClusterSession, CancellationToken, Task<int>> run, Argument<string?>? group = null)

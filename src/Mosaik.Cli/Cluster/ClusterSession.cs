@@ -24,6 +24,9 @@ internal sealed class ClusterSession(CommandContext context, TimeSpan defaultTim
     /// <summary>The nodes that were running during the last call to <see cref="QueryMembersAsync"/>.</summary>
     public PeerId[] RunningNodes { get; private set; } = [];
 
+    /// <summary>Whether the groups without a quorum are queried too. Nodes that cannot compare states then report no groups.</summary>
+    public bool IncludesAllGroups { get; set; }
+
     public ClusterClient Client => field ??= new ClusterClient(context.Network.Local, FindGroupKey);
 
     public string GetNodeName(PeerId peer) => _watcher.Overview.GetNodeName(peer);
@@ -49,7 +52,7 @@ internal sealed class ClusterSession(CommandContext context, TimeSpan defaultTim
             .Where(IsSelected)
             .Select(static members => members.ToArray()).OrderBy(static members => members[0].DisplayName, StringComparer.Ordinal).ToList();
         if (groups.Count == 0 && group is not null)
-            throw new ToolException($"no running node has a group '{group}' with the safety mode Majority or Strict");
+            throw new ToolException($"no running node has a group '{group}'{(IncludesAllGroups ? "" : " with the safety mode Majority or Strict")}");
         return groups;
 
         // Store is the id that is derived from a collection's name.
@@ -60,7 +63,7 @@ internal sealed class ClusterSession(CommandContext context, TimeSpan defaultTim
         {
             try
             {
-                return await Client.ListGroupsAsync(peer, cancellation);
+                return await Client.ListGroupsAsync(peer, IncludesAllGroups ? ClusterOperation.ListAllGroups : ClusterOperation.ListGroups, cancellation);
             }
             catch (Exception error) when (error is LinkException or MosaikTimeoutException)
             {

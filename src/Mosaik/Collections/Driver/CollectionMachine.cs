@@ -1,5 +1,6 @@
 using System.Buffers;
 using System.Diagnostics.CodeAnalysis;
+using System.IO.Hashing;
 using Mosaik.Collections.Protocol;
 using Mosaik.Collections.Protocol.Merging;
 using Mosaik.Collections.Protocol.Sync;
@@ -65,6 +66,8 @@ internal sealed class CollectionMachine(
 
     /// <summary>Releases the items to free memory for an incoming snapshot.</summary>
     public bool TryUnload() => replica.TryUnload();
+
+    public IEnumerable<int> HashState(XxHash3 hash) => ItemSnapshotStore.Hash(hash, replica.Core.FreezeItems());
 
     /// <summary>A snapshot request is not application data, so a log with only such commands may be discarded in a conflict.</summary>
     public bool IsHousekeeping(ReadOnlySpan<byte> command) => command is [var tag, ..] && tag == replica.Core.SnapshotCommandTag;

@@ -1,4 +1,5 @@
 using System.Buffers;
+using System.IO.Hashing;
 using Mosaik.Collections.Persistent;
 using Mosaik.Collections.Protocol.Merging;
 using Mosaik.Collections.Protocol.Sync;
@@ -19,6 +20,17 @@ internal sealed class ItemSnapshotStore(Replica replica) : ISnapshotStore
     /// stay on disk until that merge is done, so that a member that restarts can still merge the remaining writes.
     /// </summary>
     public bool NeedsOldLog => replica.MergeHistory?.ActiveMerge is not null;
+
+    /// <summary>Returns the work of hashing the items. The causal history is omitted, because it differs between members.</summary>
+    public static IEnumerable<int> Hash(XxHash3 hash, Tree<StoredItem> items)
+    {
+        using var reader = new ItemSnapshotReader(history: default, items);
+        while (reader.ReadNext(out var chunk) == SnapshotReadResult.Chunk)
+        {
+            hash.Append(chunk.Span);
+            yield return chunk.Length;
+        }
+    }
 
     public ISnapshotReader Save() => new ItemSnapshotReader(replica.MergeHistory?.CausalHistory.Encode() ?? default, replica.Core.FreezeItems());
 

@@ -32,10 +32,10 @@ internal sealed partial class GroupDriver
     /// <summary>The group's continuous backup and restore, or null if the node has neither or the group is excluded.</summary>
     public IGroupBackup? BackupPort { get; }
 
-    private IJournal? Journal => _localMember.Journal;
-
     /// <summary>Whether the state machine is one of the library's data types, such as a map, rather than application code.</summary>
-    private bool IsBuiltInMachine => _components.Machine.BuiltIn is not null;
+    public bool IsBuiltInMachine => _components.Machine.BuiltIn is not null;
+
+    private IJournal? Journal => _localMember.Journal;
 
     /// <summary>Whether input processing is paused until pending disk writes complete. A failed disk (an outage) is not waited for.</summary>
     private bool IsWaitingForDisk => Journal is { Outage: null } journal && (_isAwaitingFsync || journal.IsBacklogged);

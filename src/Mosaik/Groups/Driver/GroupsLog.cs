@@ -233,4 +233,19 @@ internal static partial class GroupsLog
 
     [LoggerMessage(9203, LogLevel.Information, "Group {Group:N}: this node is downloading the backup.", EventName = "BackupRestoring")]
     public static partial void Restoring(ILogger logger, GroupId group);
+
+    [LoggerMessage(9440, LogLevel.Warning,
+        "Group {Group:N}: the members have applied the same commands, but their states differ. {Difference} Results depend on the member "
+        + "that answers. Make Apply deterministic, and then run 'mosaik cluster repair'.")]
+    public static partial void StatesDiffer(ILogger logger, GroupId group, string difference);
+
+    [LoggerMessage(9441, LogLevel.Information, "Group {Group:N}: no connected member has a different state at log index {Index}.")]
+    public static partial void StatesAgree(ILogger logger, GroupId group, LogIndex index);
+
+    [LoggerMessage(9442, LogLevel.Warning,
+        "Group {Group:N}: the state machine has thrown an exception while its state was hashed, so this member was not compared with the others.")]
+    public static partial void StateNotHashed(ILogger logger, Exception error, GroupId group);
+
+    [LoggerMessage(9443, LogLevel.Information, "Group {Group:N}: this node has replaced its state with the state of {Source:N}, as an operator requested.")]
+    public static partial void StateRepaired(ILogger logger, GroupId group, PeerId source);
 }

@@ -7,6 +7,7 @@ using Mosaik.Groups.Driver.States;
 using Mosaik.Groups.Driver.Traces;
 using Mosaik.Groups.Protocol;
 using Mosaik.Groups.Protocol.Raft;
+using Mosaik.Groups.Protocol.Raft.Verifying;
 using Mosaik.Networking;
 using Mosaik.Postcard;
 using Mosaik.Primitives;
@@ -111,6 +112,8 @@ internal class StateMachineAdapter<TCommand, TQuery, TResult> : IRaftMachine
 
     public bool CanReset => _factory is not null || Machine is IResettable;
 
+    public bool CanHashState => _builtIn is not null || (_usage.HasState && ApplicationHashes.CanHash(Machine, _applicationSnapshots is not null));
+
     public Type MachineType => Machine.GetType();
 
     /// <summary>Records replies so that retried local calls can look them up later. Null if no call has needed this.</summary>
@@ -141,6 +144,7 @@ internal class StateMachineAdapter<TCommand, TQuery, TResult> : IRaftMachine
             GroupsLog.MachineIsShared(context.Logger, context.GroupId, MachineType.Name);
         _context = context;
         _usage.Loop = context.Loop;
+        context.HasExactStateHash = _builtIn is not null || ApplicationHashes.IsExact(Machine);
         context.ApplyWatchdog.StateMachineType = MachineType;
         if (_usage.HasState)
             context.PrepareStateMachine = ResetForReuse;
@@ -253,6 +257,15 @@ internal class StateMachineAdapter<TCommand, TQuery, TResult> : IRaftMachine
         _builtIn is { } machine && TryStripHeaders(ref command, out _) && machine.IsKeepAlive(command, CommandCodec);
 
     public void OnSnapshotLoaded(LogCursor position) => _context?.ChangeFeed?.Restart(position);
+
+    public StateHasher? CaptureState(bool hasHadLegacyPeer)
+    {
+        if (_builtIn is not null)
+            return hasHadLegacyPeer ? null : StateHasher.ForBuiltIn(_builtIn);
+        return _context is { } context && ApplicationHashes.CanHash(Machine, _applicationSnapshots is not null)
+            ? ApplicationHashes.Capture(Machine, error => GroupsLog.StateNotHashed(context.Logger, error, GroupId))
+            : null;
+    }
 
     public bool TryReset()
     {

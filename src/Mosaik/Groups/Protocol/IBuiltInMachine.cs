@@ -1,4 +1,6 @@
+using System.IO.Hashing;
 using Mosaik.Groups.Protocol.Histories;
+using Mosaik.Groups.Protocol.Raft.Verifying;
 using Mosaik.Groups.Protocol.Sync;
 using Mosaik.Primitives;
 
@@ -51,6 +53,12 @@ internal interface IBuiltInMachine
     /// Discards the state's data to free memory until a snapshot is loaded. Returns false if that would not free enough to be worthwhile.
     /// </summary>
     bool TryUnload() => false;
+
+    /// <summary>
+    /// Captures the state, and returns the work of adding it to a hash: each element is a number of processed bytes. Later commands must not
+    /// affect the result, and equal states must give equal hashes. The default hashes the snapshot.
+    /// </summary>
+    IEnumerable<int> HashState(XxHash3 hash) => StateHasher.Append(hash, ((ISnapshotable)this).Save());
 }
 
 /// <summary>

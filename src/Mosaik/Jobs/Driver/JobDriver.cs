@@ -1,3 +1,4 @@
+using System.IO.Hashing;
 using Microsoft.Extensions.Logging;
 using Mosaik.Codecs.Json;
 using Mosaik.Groups;
@@ -260,6 +261,8 @@ internal sealed partial class JobDriver : SessionDriver<JobCommand, Unit>, IAsyn
 
         // No lock is needed: this method runs on the group's loop, which is the only writer of the replica.
         public IEnumerable<ReadOnlyMemory<byte>> Save() => driver._session.Replica.Save();
+
+        public IEnumerable<int> HashState(XxHash3 hash) => driver._session.Replica.HashState(hash);
 
         public void Load(IReadOnlyList<ReadOnlyMemory<byte>> pieces) => Consume(new(pieces));
 

@@ -156,12 +156,12 @@ internal sealed class ConsumerGroupState(ConsumerGroupCounters counters)
     /// <summary>Whether a job with the ordering key of <paramref name="body"/> is ready, running or waiting for a retry.</summary>
     public bool IsKeyInUse(byte[] body) => _ownedKeys.Contains(body);
 
-    /// <summary>Returns a shallow copy of all lists, as a snapshot stores them. Blocked jobs keep their order.</summary>
-    public (JobListKind Place, StoredJob[] Jobs)[] CopyLists() =>
+    /// <summary>Returns a shallow copy of all lists, as a snapshot stores them. Blocked jobs keep their order, unless they are sorted.</summary>
+    public (JobListKind Place, StoredJob[] Jobs)[] CopyLists(bool sortsBlockedJobs = false) =>
     [
         (JobListKind.Delayed, [.. this[JobListKind.Delayed]]),
         (JobListKind.Ready, [.. this[JobListKind.Ready], .. this[JobListKind.Interrupted]]),
-        (JobListKind.Blocked, [.. _blockedByKey.Values.SelectMany(static waiters => waiters)]),
+        (JobListKind.Blocked, [.. sortsBlockedJobs ? this[JobListKind.Blocked] : _blockedByKey.Values.SelectMany(static waiters => waiters)]),
         (JobListKind.DeadLetters, [.. DeadLetters.Values]),
         (JobListKind.Successor, [.. this[JobListKind.Successor]]),
     ];

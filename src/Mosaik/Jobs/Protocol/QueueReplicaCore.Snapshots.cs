@@ -20,7 +20,8 @@ internal sealed partial class QueueReplicaCore
     public bool IsUnloaded { get; private set; }
 
     /// <summary>Takes a shallow copy of the state immediately, and serializes the copy lazily as the chunks are enumerated.</summary>
-    public IEnumerable<ReadOnlyMemory<byte>> Save()
+    /// <param name="isCanonical">Whether the result is only hashed, and must therefore omit what differs between equal queues.</param>
+    public IEnumerable<ReadOnlyMemory<byte>> Save(bool isCanonical = false)
     {
         ConsumerGroupCounters[] copiedCounters = [.. _groups.Select(static group => group.Counters with { })];
         var header = new SavedHeader(Time, _lastJobNumber, _lastFencingToken, copiedCounters, [.. _levelOneSchedules.Values]);
@@ -34,17 +35,18 @@ internal sealed partial class QueueReplicaCore
 
         foreach (var (index, group) in _groups.Index())
         {
-            foreach (var (list, jobs) in group.CopyLists())
+            foreach (var (list, jobs) in group.CopyLists(isCanonical))
                 parts.Add(Split(jobs, static job => job.CountBytes()).Select(chunk => new SavedChunk { Group = index, ListKind = list, Jobs = chunk }));
         }
 
+        var ids = Split(isCanonical ? [] : _ids.ToArray(), static entry => JobIds.GetSize(entry.Id));
         if (FeatureLevel == 1)
-            parts.Add(SplitIds().Select(static entries => new SavedChunk { Ids = Array.ConvertAll(entries, ToLevelOne) }));
+            parts.Add(ids.Select(static entries => new SavedChunk { Ids = Array.ConvertAll(entries, ToLevelOne) }));
         var chunks = parts.SelectMany(static part => part);
         if (FeatureLevel > 1 && _groups.Count > 1)
             chunks = OmitRepeatedBodies(chunks);
         var snapshot = Sessions.Save().Concat(chunks.Select(static chunk => (ReadOnlyMemory<byte>)PostcardSerializer.Default.Encode(chunk)));
-        return FeatureLevel > 1 ? snapshot.Concat(SaveExtensions().Select(EncodeExtension)) : snapshot;
+        return FeatureLevel > 1 ? snapshot.Concat(SaveExtensions(ids).Select(EncodeExtension)) : snapshot;
 
         static LevelOneIdEntry ToLevelOne(IdEntry entry) => new(entry.Id, entry.CopyCount, entry.WindowOrExpiresAt);
 
@@ -108,9 +110,7 @@ internal sealed partial class QueueReplicaCore
         StoredJob OmitRepeatedBody(StoredJob job) => writtenJobNumbers.Add(job.Number) ? job : job with { Body = [] };
     }
 
-    private IEnumerable<IdEntry[]> SplitIds() => Split(_ids.ToArray(), static entry => JobIds.GetSize(entry.Id));
-
-    private IEnumerable<SavedExtension> SaveExtensions()
+    private IEnumerable<SavedExtension> SaveExtensions(IEnumerable<IdEntry[]> ids)
     {
         List<SavedExtension> settings = [new() { Queue = new(IsPaused, ConcurrencyLimit) }];
         settings.AddRange(_groups.Select(static group => new SavedExtension { Group = new(group.Name, group.Policy) }));
@@ -124,7 +124,7 @@ internal sealed partial class QueueReplicaCore
 
         return settings
             .Concat(SaveSchedules())
-            .Concat(SplitIds().Select(static chunk => new SavedExtension { Ids = chunk }))
+            .Concat(ids.Select(static chunk => new SavedExtension { Ids = chunk }))
             .Concat(Receipts.ToArray().Select(static receipt => new SavedExtension { Receipt = receipt }));
     }
 

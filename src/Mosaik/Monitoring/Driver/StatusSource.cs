@@ -98,6 +98,7 @@ internal sealed class StatusSource(
     public IEnumerable<Finding> ReadFindings(TimeSpan hungJobThreshold) =>
     [
         .. groups.Drivers.OrderBy(static group => group.GroupId).Select(GroupFindings.Diagnose).OfType<Finding>(),
+        .. groups.Drivers.OrderBy(static group => group.GroupId).Select(group => GroupFindings.DiagnoseStates(group, FormatNames)).OfType<Finding>(),
         .. FindFullHeap(),
         .. FindQueueProblems(hungJobThreshold),
     ];
@@ -117,6 +118,9 @@ internal sealed class StatusSource(
 
     /// <summary>Returns the other nodes that announce membership in a group.</summary>
     public IEnumerable<PeerId> GetMembers(GroupId id) => discovery.Catalog.PeersOf(id).Select(static peer => peer.Id);
+
+    private string FormatNames(IEnumerable<PeerId> peers) =>
+        Phrases.FormatList(peers.Select(peer => peerNames.GetName(peer) is { Length: > 0 } name ? name : $"{peer:S}"));
 
     private IEnumerable<GroupDriver> GetSplitBrainGroups() =>
         groups.Drivers.Where(static driver => driver.Status.Current.Core.Conflict is not null).OrderBy(static driver => driver.GroupId);

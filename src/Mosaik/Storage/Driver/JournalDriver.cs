@@ -56,6 +56,8 @@ internal sealed class JournalDriver(GroupContext context, NodeDataDirectory data
 
     public SlowVoteBackoff VoteBackoff { get; } = new(context.Options.Consensus.ElectionTimeout, context.Random);
 
+    public bool IsSnapshotRequested => _coreAndWriter is not { Core.IsSnapshotRequested: false };
+
     public bool IsSavingSnapshot => _coreAndWriter?.Core.IsSavingSnapshot == true;
 
     /// <summary>Set if the stored log has lost a split-brain conflict. Its files are then renamed, and an empty journal is opened.</summary>
@@ -208,6 +210,8 @@ internal sealed class JournalDriver(GroupContext context, NodeDataDirectory data
 
     /// <inheritdoc cref="JournalCore.RequestCompaction"/>
     public void RequestCompaction() => _coreAndWriter?.Core.RequestCompaction();
+
+    public void RequestSnapshot() => _coreAndWriter?.Core.RequestSnapshot();
 
     public StorageException ToStorageException(IOException error) => dataDirectory.ToStorageException(Path, error);
 

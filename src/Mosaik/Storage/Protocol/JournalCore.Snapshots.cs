@@ -28,6 +28,9 @@ internal sealed partial class JournalCore
 
     public bool IsSavingSnapshot => _snapshotSaver is not null;
 
+    /// <summary>Whether a requested checkpoint has yet to start. The last one starts only after the one before it is durable.</summary>
+    public bool IsSnapshotRequested => _requestedCompaction.Checkpoints > 0;
+
     private bool IsRequiredSnapshotDue =>
         _pendingLog.DependsOnUnsavedSnapshot
         && _snapshotStore is not { NeedsOldLog: true } // the old log must stay until its writes from a network partition have been merged
@@ -61,10 +64,12 @@ internal sealed partial class JournalCore
     public void RequestCompaction()
     {
         var canFreeSpace = _usage.SnapshotBytes > 0 || _usage.LogBytes > 2 * _limits.Segments.MinBytes;
-        var checkpoints = IsSavingSnapshot ? 3 : 2; // a snapshot in progress does not count, because it may contain data deleted since
         if (canFreeSpace && _appliedPosition.Cursor != _requestedCompaction.At)
-            _requestedCompaction = (_appliedPosition.Cursor, checkpoints);
+            RequestSnapshot();
     }
+
+    /// <summary>Replaces all files. A snapshot in progress does not count, because it may contain data that has changed since.</summary>
+    public void RequestSnapshot() => _requestedCompaction = (_appliedPosition.Cursor, IsSavingSnapshot ? 3 : 2);
 
     private void PlanSnapshot(TimeSpan now)
     {

@@ -138,12 +138,12 @@ internal sealed partial class SnapshotCatchUp : CatchUp
     private SharedFrame CreateRequestFrame()
     {
         var isFirstRequest = _retryDelay == InitialRetryDelay;
-        var hasState = !Host.Committed.Index.IsZero && !Host.IsUnloaded; // an unloaded member has discarded its items to free memory
+        var hasState = !Host.Committed.Index.IsZero && !Host.NeedsSnapshot;
         var canResumeFromLog = isFirstRequest && hasState && Leader.SupportsExtensions;
 
         // An unloaded member needs a snapshot at or after its own commit index. If the leader's commit index is lower, send the local
         // commit index so that the leader can adopt it.
-        var mustSendCommitIndex = canResumeFromLog || (Host.IsUnloaded && MessageBuffer.LeaderCommit < Host.Committed.Index);
+        var mustSendCommitIndex = canResumeFromLog || (Host.NeedsSnapshot && MessageBuffer.LeaderCommit < Host.Committed.Index);
         return mustSendCommitIndex
             ? SnapshotMessage.CreateRequestFrame(Host.Committed, Host.LineageToSend, _replica.MergeHistory?.CausalHistory)
             : SnapshotMessage.CreateRequestFrame();
@@ -173,8 +173,10 @@ internal sealed partial class SnapshotCatchUp : CatchUp
         var isFromCurrentLog = offer.LastIncluded.Term == Host.Term || sender.Peer == Leader.Peer;
         if (!isFromCurrentLog || !IsSnapshotUsable(offer.LastIncluded))
             return true;
-        if (Host.IsUnloaded && offer.LastIncluded.Index < Host.Committed.Index)
-            return true; // older than the state that this member has unloaded
+        if (Host.NeedsSnapshot && offer.LastIncluded.Index < Host.Committed.Index)
+            return true; // older than the state that it would replace
+        if (Host.RepairSource is { } source && sender.Peer != source)
+            return true;
         if (Host.Settings.IsMajorityMode && offer.VoterSet?.Decode(Host.Settings.InitialVoterCount) is null)
             return true; // the voter set is missing or invalid
 

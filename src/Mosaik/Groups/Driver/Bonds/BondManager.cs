@@ -310,7 +310,7 @@ internal sealed partial class BondManager
     private BondExtension? CreateLocalExtension()
     {
         var capabilities = BondExtension.TrailingTlvs | BondExtension.SharedHeartbeats | BondExtension.AnnouncesDeparture
-            | BondExtension.PreVote | BondExtension.ReducedVoterSets | BondExtension.ToCapabilities(_observer.Traits);
+            | BondExtension.PreVote | BondExtension.ReducedVoterSets | BondExtension.VerifiesState | BondExtension.ToCapabilities(_observer.Traits);
         if (_context.RequiresQuorum)
             capabilities |= BondExtension.SupportsBootstrapQuorum;
         if (_context.ClockSampler is not null)

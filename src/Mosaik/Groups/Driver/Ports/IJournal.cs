@@ -25,6 +25,9 @@ internal interface IJournal
 
     bool IsSavingSnapshot { get; }
 
+    /// <summary>Whether a requested snapshot is not durable yet.</summary>
+    bool IsSnapshotRequested { get; }
+
     /// <summary>Identifies the bootstrap, restore or disaster recovery that started the log to which new entries belong.</summary>
     GroupHistory? History { get; set; }
 
@@ -65,6 +68,9 @@ internal interface IJournal
 
     /// <summary>Asks for a snapshot, so that older files can be deleted.</summary>
     void RequestCompaction();
+
+    /// <summary>Asks for snapshots until no file has an earlier state than the current one.</summary>
+    void RequestSnapshot();
 
     StorageException ToStorageException(IOException error);
 

@@ -1,4 +1,6 @@
 using Mosaik.Diagnostics;
+using Mosaik.Groups.Protocol.Raft;
+using Mosaik.Primitives;
 
 namespace Mosaik.Groups.Driver.Reporting;
 
@@ -63,6 +65,23 @@ internal static class GroupFindings
 
         Finding Create(string code, string summary, string cause, string fix) =>
             new(code, FindingLevel.Unhealthy, summary, cause, $"Writes to {name} wait or fail on the reporting nodes.", fix) { Group = group.GroupId };
+    }
+
+    /// <summary>Returns a finding if the latest comparison has found members with different states, or null.</summary>
+    public static Finding? DiagnoseStates(GroupDriver group, Func<IEnumerable<PeerId>, string> formatNames)
+    {
+        if (group.Status.Current.Core is not { Verdict: { Differing.Length: > 0 } verdict, State: not RaftState.Terminated })
+            return null;
+        var (name, isExact) = (group.Statistics.SharedName, group.Context.HasExactStateHash);
+        var source = verdict.Agreeing.Length > 0 ? formatNames([verdict.Agreeing[0]]) : "NODE";
+        var fix = group.IsBuiltInMachine ? "Run" : "Deploy an Apply that depends on no clock, random number, file or hash order. Then run";
+        fix += $" 'mosaik cluster repair {group.GroupId:S} --from {source}', which gives all members the state of that node.";
+        if (!isExact)
+            fix += " If Save writes more than the replicated state, such as the time, implement IStateChecksum instead.";
+        return new Finding(
+            "states-differ", isExact ? FindingLevel.Unhealthy : FindingLevel.Degraded, $"The members of {name} have different {(isExact ? "states" : "snapshots")}.",
+            verdict.DescribeDifference(formatNames), "Results depend on the member that answers. A new member or a backup can copy either state.", fix)
+        { Group = group.GroupId };
     }
 
     // After a restart, the group has its own directory, and the application may simply open the other group later. That is only a notice.

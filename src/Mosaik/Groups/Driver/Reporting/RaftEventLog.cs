@@ -46,6 +46,12 @@ internal sealed class RaftEventLog(GroupContext context)
             case RaftEvent.Unloaded:
                 GroupsLog.StateUnloaded(logger, group);
                 break;
+            case RaftEvent.VerdictChanged { Verdict.Differing: [] } e:
+                GroupsLog.StatesAgree(logger, group, e.Verdict.Index);
+                break;
+            case RaftEvent.VerdictChanged e:
+                GroupsLog.StatesDiffer(logger, group, e.Verdict.DescribeDifference(static peers => string.Join(", ", peers.Select(static peer => $"{peer:N}"))));
+                break;
             case RaftEvent.CatchUpCompleted e:
                 GroupsLog.CatchUpCompleted(logger, group, e.Leader, e.LocalLastEntry);
                 break;

@@ -1,3 +1,5 @@
+using Mosaik.Groups.Protocol.Raft.Verifying;
+
 namespace Mosaik.Groups.Driver.States;
 
 /// <summary>The state object of an <see cref="ISnapshotable{TState}"/>, for callers that do not know its type.</summary>
@@ -11,4 +13,7 @@ internal interface ITypedState
 
     /// <summary>Returns the size of the state as JSON.</summary>
     long Measure();
+
+    /// <summary>Serializes the state, and returns its size and a function that hashes that copy.</summary>
+    (int Bytes, Func<StateHash> ComputeHash) CaptureForHash();
 }

@@ -45,6 +45,10 @@ internal sealed class StateSchema
     /// <exception cref="InvalidDataException">The state contains a type that JSON cannot preserve, whatever its value.</exception>
     public static StateSchema Of(JsonTypeInfo contract) => Schemas.GetValue(contract, static contract => new(contract));
 
+    /// <summary>Whether a property is part of the state, as opposed to computed or ignored.</summary>
+    public static bool IsStored(JsonTypeInfo contract, JsonPropertyInfo property) => !contract.IsIgnored(property) && !property.IsExtensionData
+        && (contract.IsDeserialized(property) || MemberStorage.IsStored(property.AttributeProvider as MemberInfo));
+
     /// <summary>Throws if the header is not that of a typed snapshot, or if its type differs from this one in a way that JSON would hide.</summary>
     /// <exception cref="InvalidDataException">Loading the snapshot could lose or change data.</exception>
     public void CheckCanRead(ReadOnlySpan<byte> header)
@@ -141,8 +145,7 @@ internal sealed class StateSchema
             Add(path + (contract.Kind == JsonTypeInfoKind.Dictionary ? ".{}" : ".[]"), contract.GetElementContract(), ancestors);
         foreach (var property in contract.Properties)
         {
-            var isStored = contract.IsDeserialized(property) || MemberStorage.IsStored(property.AttributeProvider as MemberInfo);
-            if (isStored && !contract.IsIgnored(property) && !property.IsExtensionData)
+            if (IsStored(contract, property))
                 Add($"{path}.{property.Name}", property.GetValueContract(), ancestors);
             else if (contract.IsIgnored(property))
                 _ignoredPaths.Add($"{path}.{property.Name}");

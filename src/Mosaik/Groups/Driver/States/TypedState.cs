@@ -1,5 +1,8 @@
+using System.IO.Hashing;
 using System.Runtime.CompilerServices;
 using System.Text.Json;
+using System.Text.Json.Serialization.Metadata;
+using Mosaik.Groups.Protocol.Raft.Verifying;
 using Mosaik.Groups.Protocol.Sync;
 using Mosaik.Networking;
 using Mosaik.Postcard;
@@ -17,7 +20,9 @@ internal sealed class TypedState<TState>(ISnapshotable<TState> machine) : ITyped
 
     private JsonDatumCodec<TState> Codec => field ??= CreateCodec(machine.SerializerOptions);
 
-    private StateSchema Schema => StateSchema.Of(Codec.UnderlyingReadContract ?? Codec.ReadContract);
+    private JsonTypeInfo Contract => Codec.UnderlyingReadContract ?? Codec.ReadContract;
+
+    private StateSchema Schema => StateSchema.Of(Contract);
 
     public void Validate()
     {
@@ -40,6 +45,12 @@ internal sealed class TypedState<TState>(ISnapshotable<TState> machine) : ITyped
     }
 
     public long Measure() => Codec.Encode(machine.State).Length;
+
+    public (int Bytes, Func<StateHash> ComputeHash) CaptureForHash()
+    {
+        var json = Codec.Encode(machine.State);
+        return (json.Length, () => new(XxHash3.HashToUInt64(Schema.Header.Span), JsonStateHash.Compute(json, Contract)));
+    }
 
     /// <exception cref="InvalidDataException">A member that loaded the snapshot would have another state.</exception>
     public List<ReadOnlyMemory<byte>> Save()

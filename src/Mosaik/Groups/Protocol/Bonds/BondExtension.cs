@@ -58,6 +58,9 @@ internal sealed record BondExtension(ulong Capabilities, GroupRole? Role, Incarn
     /// <summary>The sender answers requests for its wall-clock time. Only groups that timestamp their commands set this bit.</summary>
     public const ulong ReportsClock = 256;
 
+    /// <summary>The sender understands the messages that compare the members' states.</summary>
+    public const ulong VerifiesState = 512;
+
     private const uint Version = 1;
     private const uint RoleTlv = 1;
     private const uint IncarnationTlv = 2;
@@ -95,7 +98,8 @@ internal sealed record BondExtension(ulong Capabilities, GroupRole? Role, Incarn
     public BondTraits Traits => (StartId is null ? BondTraits.None : BondTraits.Durable)
         | MapCapability(SupportsBootstrapQuorum, BondTraits.SupportsBootstrapQuorum) | MapCapability(IsNew, BondTraits.New)
         | MapCapability(BootstrapsEarly, BondTraits.BootstrapsEarly) | MapCapability(AnnouncesDeparture, BondTraits.AnnouncesDeparture)
-        | MapCapability(PreVote, BondTraits.PreVote) | MapCapability(ReducedVoterSets, BondTraits.ReducedVoterSets);
+        | MapCapability(PreVote, BondTraits.PreVote) | MapCapability(ReducedVoterSets, BondTraits.ReducedVoterSets)
+        | MapCapability(VerifiesState, BondTraits.VerifiesState);
 
     private static ReadOnlySpan<byte> Magic => "MNX1"u8;
 

@@ -50,6 +50,9 @@ internal sealed class BondView(long number, GroupMember member, bool supportsExt
     /// <inheritdoc cref="BondTraits.ReducedVoterSets"/>
     public bool SupportsReducedVoterSets => (traits & BondTraits.ReducedVoterSets) != BondTraits.None;
 
+    /// <inheritdoc cref="BondTraits.VerifiesState"/>
+    public bool VerifiesState => (traits & BondTraits.VerifiesState) != BondTraits.None;
+
     /// <summary>The peer's last pre-vote request, if this node ignored it because the leader still appeared to be alive.</summary>
     public (PreVote Request, TimeSpan At)? IgnoredPreVote { get; set; }
 
@@ -154,4 +157,7 @@ internal enum BondTraits
 
     /// <summary>The peer supports a voter set that is temporarily below its configured size (<see cref="Voting.ReducedVoterSetRules"/>).</summary>
     ReducedVoterSets = 128,
+
+    /// <summary>The peer understands the messages that compare the members' states (<see cref="Verifying.StateVerifier"/>).</summary>
+    VerifiesState = 256,
 }

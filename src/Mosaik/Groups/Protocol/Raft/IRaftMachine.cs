@@ -14,6 +14,9 @@ internal interface IRaftMachine
 
     bool CanReset => false;
 
+    /// <summary>Whether there is a state that <see cref="CaptureState"/> can hash.</summary>
+    bool CanHashState => false;
+
     /// <summary>This node's leadership preference. The core reads it whenever it arms the election timer or answers a vote request.</summary>
     LeadershipPreference Preference { get; }
 
@@ -55,6 +58,10 @@ internal interface IRaftMachine
     {
         // Only a group with a change feed needs the position.
     }
+
+    /// <summary>Captures the current state for hashing. Returns null if the state cannot be compared.</summary>
+    /// <param name="hasHadLegacyPeer">Whether the state may come from a Rust member, which serializes a collection's values anew.</param>
+    Verifying.StateHasher? CaptureState(bool hasHadLegacyPeer) => null;
 
     /// <summary>Resets the state machine to its initial state. Returns false if that is not supported.</summary>
     bool TryReset();

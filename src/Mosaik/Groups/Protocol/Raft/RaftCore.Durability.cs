@@ -55,6 +55,7 @@ internal sealed partial class RaftCore
         _restartBarrier.Restore(knownPeers);
         _log.Restore(log, commitIndex, voterSet);
         _partitionTieBreak.Restore(knownPeers.Count);
+        _verifier.Start();
         _electionTimer.Start(knowsVoterSet: _log.Configs.Current is not null);
 
         // A nonzero term means that this member has run before. It may then start an early election only if it is known to

@@ -138,8 +138,7 @@ internal sealed partial class RaftCore
 
     private bool AppendOrCatchUp(AcceptedLeader leader, BondView bond, in AppendEntries message)
     {
-        // An unloaded member has dropped its state machine's data to free memory, and needs a snapshot even if the logs match.
-        if (!IsUnloaded && MatchesPreviousEntry(message, leader, bond))
+        if (!NeedsSnapshot && MatchesPreviousEntry(message, leader, bond))
         {
             leader.CatchUp = null;
             return TryAppendEntries(leader, bond, message);
@@ -166,7 +165,7 @@ internal sealed partial class RaftCore
     {
         // Before fetching a snapshot, drop the local entry that failed the consistency check, unless it is committed.
         var usesSnapshots = !_syncScheme.RetainsFullLog;
-        var hasConflictingEntry = !IsUnloaded && usesSnapshots && _log.Store.TermAt(message.Previous.Index) is not null;
+        var hasConflictingEntry = !NeedsSnapshot && usesSnapshots && _log.Store.TermAt(message.Previous.Index) is not null;
         if (hasConflictingEntry && message.Previous.Index > _log.Committed.Index)
             TryTruncate(message.Previous.Index.Value, bond.Peer);
         if (!leader.IsFollowerLagging)

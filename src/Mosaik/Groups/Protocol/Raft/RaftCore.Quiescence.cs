@@ -66,11 +66,10 @@ internal sealed partial class RaftCore
             EndQuiescence();
     }
 
-    // Two message kinds do not wake the leader: responses, which Quiescence.OnResponse handles, and durable watermarks, which only report
-    // disk progress.
+    // These messages do not wake the leader: responses, which Quiescence.OnResponse handles, and reports of disk progress or state hashes.
     private void EndLeaderQuiescence(RaftMessageKind kind)
     {
-        if (kind is not (RaftMessageKind.AppendEntriesResponse or RaftMessageKind.DurableWatermark))
+        if (kind is not (RaftMessageKind.AppendEntriesResponse or RaftMessageKind.DurableWatermark or RaftMessageKind.Verify))
             _leadership?.Quiescence.End();
     }
 

@@ -107,6 +107,7 @@ internal sealed partial class RaftCore
         _earlyElection = new EarlyElection(settings, _step, _bonds, machine, _quorum);
         _syncProvider = _syncScheme.CreateProvider(this);
         _partitionTieBreak = new PartitionTieBreak(settings, _step, _bonds, _log, _bootstrapHistory, _syncProvider);
+        _verifier = new(this, _step, _log, machine);
     }
 
     public RaftRole Role => (_leadership, _election) switch
@@ -172,6 +173,7 @@ internal sealed partial class RaftCore
         Committed = Committed,
         LastLogEntry = _log.Last,
         DivergedAt = DivergedAt,
+        Verdict = _verifier.Verdict,
     };
 
     /// <summary>The id of the bootstrap that wrote the entries of term 1; null if there are none, or the id is unknown.</summary>
@@ -223,7 +225,7 @@ internal sealed partial class RaftCore
             next = Min(next, Min(_callsAcrossLeaderTransfer.Deadline, _departure.Deadline));
             next = Min(next, CatchUp?.NextDeadline ?? TimeSpan.MaxValue);
             next = Min(next, _staleCopyDetector.GetNextDeadline(_term));
-            return Min(next, _syncProvider.NextDeadline);
+            return Min(next, Min(_syncProvider.NextDeadline, _verifier.NextDeadline));
         }
     }
 
@@ -232,6 +234,7 @@ internal sealed partial class RaftCore
     {
         BeginInput(now, effects);
         _log.Start();
+        _verifier.Start();
         _electionTimer.Start();
         EndInput();
     }
@@ -351,6 +354,7 @@ internal sealed partial class RaftCore
         _staleCopyDetector.Advance(_term);
         _syncProvider.Advance(_step.Now);
         CatchUp?.Advance(_step.Now);
+        _verifier.Advance();
     }
 
     /// <summary>Handles a message. This method and all message handlers return false only on a protocol violation.</summary>
@@ -382,6 +386,7 @@ internal sealed partial class RaftCore
             RaftMessageKind.DurableWatermark => _staleCopyDetector.TryReceive(bond, message.Span, _term),
             RaftMessageKind.Wake => bond.HasSharedHeartbeat, // EndLeaderQuiescence has handled it; valid only if the peer can quiesce
             RaftMessageKind.Leaving => _departure.TryReceive(bond, message.Span),
+            RaftMessageKind.Verify => _verifier.TryReceive(bond, message.Span),
             RaftMessageKind.PreVote or RaftMessageKind.PreVoteGranted => TryHandlePreVote(bond, kind, message.Span),
             _ => false,
         };
@@ -424,6 +429,7 @@ internal sealed partial class RaftCore
         _leadership?.OnBondUp(bond);
         _syncProvider.OnBondUp(bond);
         CatchUp?.OnBondUp(bond);
+        _verifier.OnMembersChanged();
     }
 
     private void RemoveBond(PeerId peer, bool hasDeparted)
@@ -442,6 +448,7 @@ internal sealed partial class RaftCore
         if (_acceptedLeader is { } leader && leader.Member.PeerId == peer)
             OnLeaderDisconnected(leader, bond);
         CatchUp?.OnBondDown(bond);
+        _verifier.OnBondDown(peer);
     }
 
     private void OnCommitted()

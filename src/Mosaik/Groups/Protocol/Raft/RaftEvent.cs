@@ -29,6 +29,9 @@ internal abstract record RaftEvent
     /// <summary>The state machine has discarded its data to free memory for an incoming snapshot.</summary>
     public sealed record Unloaded : RaftEvent;
 
+    /// <summary>The set of members whose state differs has changed, and may now be empty.</summary>
+    public sealed record VerdictChanged(Verifying.StateVerdict Verdict) : RaftEvent;
+
     /// <summary>The local log matches the leader's log again.</summary>
     public sealed record CatchUpCompleted(PeerId Leader, LogCursor LocalLastEntry) : RaftEvent;
 

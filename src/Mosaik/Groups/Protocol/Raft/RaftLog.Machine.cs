@@ -1,6 +1,7 @@
 using System.Runtime.InteropServices;
 using Mosaik.Groups.Protocol.Raft.Leading;
 using Mosaik.Groups.Protocol.Raft.Messages;
+using Mosaik.Primitives;
 using Mosaik.Waiting;
 
 namespace Mosaik.Groups.Protocol.Raft;
@@ -18,6 +19,15 @@ internal sealed partial class RaftLog
     /// Whether the state machine has discarded its data to free memory. The member is then unusable until it installs a snapshot.
     /// </summary>
     public bool IsUnloaded { get; private set; }
+
+    /// <summary>The member whose snapshot must replace the local state, because an operator repairs this member. Otherwise null.</summary>
+    public PeerId? RepairSource { get; set; }
+
+    /// <summary>Whether the member needs a snapshot even if its log matches the leader's. The snapshot must include all applied entries.</summary>
+    public bool NeedsSnapshot => IsUnloaded || RepairSource is not null;
+
+    /// <summary>An action that runs when the state machine has applied the entry at an index, and no later entry.</summary>
+    public (LogIndex Index, Action OnReached)? Breakpoint { get; set; }
 
     /// <summary>Receives the first and last index of newly committed entries, before the entries are applied and possibly compacted.</summary>
     public Action<ulong, ulong>? CommitObserver { get; set; }
@@ -91,7 +101,8 @@ internal sealed partial class RaftLog
         {
             var first = Committed.Index.Value + 1;
             var term = GetTerm(first);
-            var next = CollectBatch(first, index, term);
+            var breakIndex = isReplay ? null : Breakpoint?.Index.Value;
+            var next = CollectBatch(first, breakIndex >= first ? Math.Min(index, breakIndex.Value) : index, term);
             if (_applyBatch.Count > 0)
             {
                 // Replies are needed only for the commands that local callers are waiting for.
@@ -119,6 +130,8 @@ internal sealed partial class RaftLog
             // Complete the calls now, while the state machine still has their replies.
             if (!isReplay)
                 _pendingCalls.CompleteCommitted(_store, Committed.Index, _step.Effects);
+            if (Committed.Index.Value == breakIndex)
+                Breakpoint?.OnReached();
         }
     }
 

@@ -202,6 +202,7 @@ internal sealed partial class RaftLog
         var previousIndex = Committed.Index;
         Committed = snapshotCursor;
         IsUnloaded = false; // the state machine may have dropped its data to free memory for the snapshot
+        RepairSource = null;
         if (_settings.IsMajorityMode && _store.TermAt(snapshotCursor.Index) == snapshotCursor.Term)
         {
             // Keep the entries after the snapshot: this member may have acknowledged them, and the leader relies on that.

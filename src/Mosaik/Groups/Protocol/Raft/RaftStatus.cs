@@ -115,4 +115,7 @@ internal readonly record struct RaftStatus
 
     /// <summary>The last entry in common with the leader, if the state machine could not be rolled back to it.</summary>
     public LogCursor? DivergedAt { get; init; }
+
+    /// <inheritdoc cref="Verifying.StateVerifier.Verdict"/>
+    public Verifying.StateVerdict? Verdict { get; init; }
 }

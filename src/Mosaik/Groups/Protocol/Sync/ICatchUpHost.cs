@@ -15,8 +15,11 @@ internal interface ICatchUpHost : ISyncHost
 
     RandomSource Random { get; }
 
-    /// <inheritdoc cref="RaftLog.IsUnloaded"/>
-    bool IsUnloaded { get; }
+    /// <inheritdoc cref="RaftLog.NeedsSnapshot"/>
+    bool NeedsSnapshot { get; }
+
+    /// <inheritdoc cref="RaftLog.RepairSource"/>
+    PeerId? RepairSource { get; }
 
     /// <summary>
     /// Discards the state machine's data if the heap cannot hold both that data and an incoming snapshot (docs/protocol/groups.md#memory).

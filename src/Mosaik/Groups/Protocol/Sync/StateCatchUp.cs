@@ -111,7 +111,7 @@ internal sealed class StateCatchUp : CatchUp
                 break;
             case StateMessage.Offer offer when BelongsToTransfer(sender, offer.TransferId) && _phase == Phase.RequestingSnapshot:
                 // With Safety.Majority, the commit index must never decrease.
-                if (Host.Settings.IsMajorityMode && offer.Cursor.Index < Host.Committed.Index)
+                if ((Host.Settings.IsMajorityMode || Host.NeedsSnapshot) && offer.Cursor.Index < Host.Committed.Index)
                 {
                     _failedSources.Add(_source);
                     StartComparison();
@@ -149,8 +149,7 @@ internal sealed class StateCatchUp : CatchUp
     {
         if (_phase == Phase.Comparing && response.Cursor == Host.Committed)
         {
-            // A state machine that has unloaded its data to free memory needs a snapshot even if the logs match.
-            if (response.IsSame && !Host.IsUnloaded)
+            if (response.IsSame && !Host.NeedsSnapshot)
                 FetchEntries(Host.Committed.Index.Value + 1);
             else
                 RequestSnapshot();
@@ -179,7 +178,8 @@ internal sealed class StateCatchUp : CatchUp
     private void RequestSnapshot()
     {
         var source = Host.Bonds.Where(bond => bond.Peer != Leader.Peer && !_failedSources.Contains(bond.Peer)).FirstOrDefault()?.Peer;
-        if (source is null && _failedSources.Contains(Leader.Peer))
+        source = Host.RepairSource ?? source ?? Leader.Peer;
+        if (_failedSources.Contains(source.Value))
         {
             // All members have refused, so all are asked again after a backoff.
             _failedSources.Clear();
@@ -187,7 +187,7 @@ internal sealed class StateCatchUp : CatchUp
             return;
         }
 
-        _source = source ?? Leader.Peer;
+        _source = source.Value;
         _transferId = Host.Random.NextUInt64();
         SendRequest(Phase.RequestingSnapshot, _source, new StateMessage.Request(_transferId));
     }

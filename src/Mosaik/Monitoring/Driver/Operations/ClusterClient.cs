@@ -1,6 +1,7 @@
 using Mosaik.Groups;
 using Mosaik.Groups.Driver.Bonds;
 using Mosaik.Groups.Protocol.Bonds;
+using Mosaik.Groups.Protocol.Raft.Verifying;
 using Mosaik.Monitoring.Protocol.Operations;
 using Mosaik.Networking;
 using Mosaik.Networking.Driver;
@@ -23,11 +24,14 @@ internal sealed class ClusterClient(LocalNode node, Func<MemberReport, GroupKey?
     private static readonly TimeSpan ConnectTimeout = TimeSpan.FromSeconds(10);
 
     /// <summary>Requests a report for each quorum-based group on a node.</summary>
-    public async Task<List<MemberReport>> ListGroupsAsync(EndpointAddress peer, CancellationToken cancellationToken)
+    public Task<List<MemberReport>> ListGroupsAsync(EndpointAddress peer, CancellationToken cancellationToken) =>
+        ListGroupsAsync(peer, ClusterOperation.ListGroups, cancellationToken);
+
+    /// <summary>Requests a report for each group that a listing operation selects.</summary>
+    public async Task<List<MemberReport>> ListGroupsAsync(EndpointAddress peer, ClusterOperation operation, CancellationToken cancellationToken)
     {
         List<MemberReport> reports = [];
-        await SendAsync(peer, ClusterOperation.ListGroups, member: null, historiesToDiscard: [], TryHandleReply, cancellationToken)
-            .ConfigureAwait(false);
+        await SendAsync(peer, operation, member: null, historiesToDiscard: [], TryHandleReply, cancellationToken).ConfigureAwait(false);
         return reports;
 
         bool TryHandleReply(ClusterReply reply)
@@ -61,6 +65,21 @@ internal sealed class ClusterClient(LocalNode node, Func<MemberReport, GroupKey?
 
         return rejectionReason;
     }
+
+    /// <summary>Asks a leader to compare its members' states. <c>Verdict</c> is null if the request was rejected.</summary>
+    public async Task<(StateVerdict? Verdict, string? Refusal)> VerifyAsync(MemberReport leader, CancellationToken cancellationToken)
+    {
+        StateVerdict? verdict = null;
+        var rejectionReason = await SendAsync(leader.Node, ClusterOperation.Verify, leader, [], TryHandleReply, cancellationToken).ConfigureAwait(false);
+        return (verdict, rejectionReason);
+
+        bool TryHandleReply(ClusterReply reply) =>
+            verdict is null && (reply is ClusterReply.Progress || (verdict = (reply as ClusterReply.Comparison)?.Verdict) is not null);
+    }
+
+    /// <summary>Asks a member to copy the state of another member, and waits until it has stored the copy.</summary>
+    public Task<string?> RepairAsync(MemberReport member, PeerId source, CancellationToken cancellationToken) =>
+        SendAsync(member.Node, ClusterOperation.Repair, member, [], static reply => reply is ClusterReply.Progress, cancellationToken, source: source);
 
     /// <summary>Reads a member's copy of a collection. <c>Content</c> is the export's header, or null if the request was rejected.</summary>
     public async Task<(ClusterReply.ExportHeader? Content, List<ExportedItem> Items, string? Refusal)> ExportAsync(
@@ -123,7 +142,7 @@ internal sealed class ClusterClient(LocalNode node, Func<MemberReport, GroupKey?
     // That callback returns false for an unexpected reply, which aborts the connection.
     private async Task<string?> SendAsync(
         EndpointAddress peer, ClusterOperation operation, MemberReport? member, UniqueId[] historiesToDiscard, Func<ClusterReply, bool> tryHandleReply,
-        CancellationToken cancellationToken, DateTimeOffset time = default)
+        CancellationToken cancellationToken, DateTimeOffset time = default, PeerId source = default)
     {
         var link = await Deadline.RunAsync(
             node.Links.TimeProvider, ConnectTimeout, "Connecting", peer.Id,
@@ -135,6 +154,7 @@ internal sealed class ClusterClient(LocalNode node, Func<MemberReport, GroupKey?
         var request = new ClusterRequest(node.NetworkId, operation, member?.Group ?? default, member?.HistoryId ?? default, proof, historiesToDiscard)
         {
             RestoreTime = Math.Max(0, time.ToUnixTimeMilliseconds()),
+            RepairSource = source,
         };
         await link.SendRawAsync(request.Encode(), cancellationToken).ConfigureAwait(false);
         while (true)

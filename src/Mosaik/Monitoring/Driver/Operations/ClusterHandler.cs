@@ -17,7 +17,7 @@ using Mosaik.Services.Protocol;
 namespace Mosaik.Monitoring.Driver.Operations;
 
 /// <summary>
-/// Serves an operator's requests to repair or export a Raft group, one per connection (docs/protocol/cluster.md). Except to list the groups,
+/// Serves an operator's requests to repair or export a Raft group, one per connection (docs/protocol/cluster.md). Except to list or verify groups,
 /// the client needs the same group key as a joining member.
 /// <para>A history is one continuous log of a group; after a split brain, each side has its own. A request names the history that it
 /// expects, so that a request based on an outdated report is rejected.</para>
@@ -28,6 +28,21 @@ internal sealed partial class ClusterHandler(NetworkGroups groups) : IProtocolHa
     public static readonly TimeSpan ReplyTimeout = TimeSpan.FromMinutes(1);
 
     private const int MaxBatchBytes = 256 * 1024;
+
+    private static readonly TimeSpan ProgressInterval = TimeSpan.FromSeconds(10);
+
+    /// <summary>Awaits work that can outlast the client's timeout, and sends progress messages meanwhile.</summary>
+    public static async Task<T> AwaitWithProgressAsync<T>(Link link, Task<T> work, TimeProvider time, CancellationToken cancellation)
+    {
+        while (!work.IsCompleted)
+        {
+            using var deadline = new Deadline(time, ReplyTimeout, "Answering an operator", link.RemoteId, stallTimeout: null, cancellation);
+            await link.SendRawAsync(new ClusterReply.Progress().Encode(), deadline).ConfigureAwait(false);
+            await ((Task)work).WaitAsync(ProgressInterval, time, CancellationToken.None).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        }
+
+        return await work.ConfigureAwait(false);
+    }
 
     public async ValueTask ServeAsync(InboundConnection inbound, CancellationToken termination)
     {
@@ -100,14 +115,23 @@ internal sealed partial class ClusterHandler(NetworkGroups groups) : IProtocolHa
 
     private async Task<(IEnumerable<ClusterReply> Replies, string? RejectionReason)> HandleAsync(Link link, ClusterRequest request)
     {
-        if (request.Operation == ClusterOperation.ListGroups)
+        var needsQuorum = request.Operation is not (ClusterOperation.ListAllGroups or ClusterOperation.Verify or ClusterOperation.Repair);
+        if (request.Operation is ClusterOperation.ListGroups or ClusterOperation.ListAllGroups)
         {
-            var quorumGroups = groups.Drivers.Where(static driver => driver.Context.RequiresQuorum).OrderBy(static driver => driver.GroupId);
-            return (quorumGroups.Select(static driver => new ClusterReply.Member(MemberReports.Create(driver))), RejectionReason: null);
+            var listedGroups = groups.Drivers.Where(driver => driver.Context.RequiresQuorum || !needsQuorum).OrderBy(static driver => driver.GroupId);
+            return (listedGroups.Select(static driver => new ClusterReply.Member(MemberReports.Create(driver))), RejectionReason: null);
         }
 
-        if (groups.Find(request.Group) is not { Context.RequiresQuorum: true } group)
+        if (groups.Find(request.Group) is not { } group || (needsQuorum && !group.Context.RequiresQuorum))
             return ([], "the group is not open on this node");
+
+        // A comparison changes nothing, and reveals no more than the status does, so it needs no key.
+        if (request.Operation == ClusterOperation.Verify)
+        {
+            var verdict = await AwaitWithProgressAsync(link, group.VerifyAsync(), groups.Context.TimeProvider, CancellationToken.None).ConfigureAwait(false);
+            return verdict is null ? ([], "its leader has changed; try again") : ([new ClusterReply.Comparison(verdict)], RejectionReason: null);
+        }
+
         if (FindRejectionReason(link, request, group) is { } rejectionReason)
             return ([], rejectionReason);
         LogRequested(groups.Context.Logger, group.GroupId, link.RemoteId, request.Operation);
@@ -121,6 +145,9 @@ internal sealed partial class ClusterHandler(NetworkGroups groups) : IProtocolHa
                 return await RestoreRequestHandler.HandleAsync(link, request, group).ConfigureAwait(false);
             case ClusterOperation.GetUndoTime: // restoring to this time (Unix milliseconds, or 0 for none) undoes this node's last rollback
                 return ([new ClusterReply.RestorePlan(group.Backup?.Rollback.UndoTime ?? 0, ExclusionReason: null)], RejectionReason: null);
+            case ClusterOperation.Repair:
+                var repairTask = group.RepairAsync(request.RepairSource);
+                return ([], await AwaitWithProgressAsync(link, repairTask, groups.Context.TimeProvider, CancellationToken.None).ConfigureAwait(false));
             case ClusterOperation.Export:
                 if (group.Status.Current.Committed.IsZero || (group.Options.OwningService as ServiceInstance)?.Export() is not { } state)
                     return ([], "this node has no copy of such a collection or work queue");

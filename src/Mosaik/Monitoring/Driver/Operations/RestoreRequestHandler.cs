@@ -15,8 +15,6 @@ internal static class RestoreRequestHandler
 {
     private const long NoSnapshotTime = 0; // the time that a plan reports if there is no snapshot to restore
 
-    private static readonly TimeSpan ProgressInterval = TimeSpan.FromSeconds(10);
-
     /// <summary>Runs a request. A download can outlast the client's timeout, so the client receives progress messages meanwhile.</summary>
     public static async Task<(IEnumerable<ClusterReply> Replies, string? Refusal)> HandleAsync(Link link, ClusterRequest request, GroupDriver group)
     {
@@ -27,21 +25,11 @@ internal static class RestoreRequestHandler
             return ([], Refusal: RollbackPlan.NotConfiguredMessage);
         }
 
-        var time = group.Context.TimeProvider;
         using var cancellation = CancellationTokenSource.CreateLinkedTokenSource(backup.StopToken);
-        var requestTask = RunAsync(request, group, backup.Rollback, cancellation.Token);
         try
         {
-            while (!requestTask.IsCompleted)
-            {
-                using var deadline = new Deadline(
-                    time, ClusterHandler.ReplyTimeout, "Answering an operator", link.RemoteId, stallTimeout: null, cancellation.Token);
-                await link.SendRawAsync(new ClusterReply.Progress().Encode(), deadline).ConfigureAwait(false);
-                var doneOrProgressDue = ((Task)requestTask).WaitAsync(ProgressInterval, time, CancellationToken.None);
-                await doneOrProgressDue.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-            }
-
-            return await requestTask.ConfigureAwait(false);
+            var requestTask = RunAsync(request, group, backup.Rollback, cancellation.Token);
+            return await ClusterHandler.AwaitWithProgressAsync(link, requestTask, group.Context.TimeProvider, cancellation.Token).ConfigureAwait(false);
         }
         finally
         {

@@ -1,6 +1,7 @@
 using Mosaik.Groups;
 using Mosaik.Groups.Protocol.Histories;
 using Mosaik.Groups.Protocol.Layouts;
+using Mosaik.Groups.Protocol.Raft.Verifying;
 using Mosaik.Monitoring.Protocol.Details;
 using Mosaik.Postcard;
 using Mosaik.Primitives;
@@ -17,7 +18,7 @@ internal abstract record ClusterReply
 {
     public const int MaxItemsPerBatch = 4096;
 
-    private const byte EndTag = 0, MemberTag = 1, ExportHeaderTag = 2, BatchTag = 3, RestorePlanTag = 4, ProgressTag = 5;
+    private const byte EndTag = 0, MemberTag = 1, ExportHeaderTag = 2, BatchTag = 3, RestorePlanTag = 4, ProgressTag = 5, ComparisonTag = 6;
     private const int MaxTextLength = 4096, MaxNameLength = 256, MaxVoters = 64, MaxPartsPerItem = 3;
     private const int MaxLayoutLength = 2 * GroupLayouts.MaxBytes; // leaves room for Base64
     private const long MaxUnixMilliseconds = 253_402_300_799_999; // the end of the year 9999
@@ -36,6 +37,7 @@ internal abstract record ClusterReply
                 new ExportedItem(r.ReadList(MaxPartsPerItem, static (ref part) => part.ReadBytes().ToArray()), r.ReadNumber(MaxUnixMilliseconds)))),
             RestorePlanTag => new RestorePlan(reader.ReadNumber(MaxUnixMilliseconds), ReadOptionalText(ref reader)),
             ProgressTag => new Progress(),
+            ComparisonTag => new Comparison(StateVerdict.Read(ref reader)),
             _ => null,
         };
         return reader.IsValid() ? reply : null;
@@ -143,10 +145,20 @@ internal abstract record ClusterReply
         }
     }
 
-    /// <summary>Reports that the node is still working on a restore request.</summary>
+    /// <summary>Reports that the node is still working on the request.</summary>
     internal sealed record Progress : ClusterReply
     {
         protected override void Write(ref PostcardWriter writer) => writer.WriteByte(ProgressTag);
+    }
+
+    /// <summary>The result of <see cref="ClusterOperation.Verify"/>.</summary>
+    internal sealed record Comparison(StateVerdict Verdict) : ClusterReply
+    {
+        protected override void Write(ref PostcardWriter writer)
+        {
+            writer.WriteByte(ComparisonTag);
+            Verdict.Write(ref writer);
+        }
     }
 
     /// <summary>The next items of an export. An item's parts are its encoded fields, such as a key and a value.</summary>

@@ -26,6 +26,9 @@ internal sealed record ClusterRequest(
     /// <summary>The time to restore, in Unix milliseconds. Only the two restore operations have this field.</summary>
     public long RestoreTime { get; init; }
 
+    /// <summary>The member whose state is copied. Only <see cref="ClusterOperation.Repair"/> has this field.</summary>
+    public PeerId RepairSource { get; init; }
+
     private bool HasRestoreTime => Operation is ClusterOperation.PlanRestore or ClusterOperation.Restore;
 
     /// <summary>Reads a request, or returns null if it is malformed. Trailing bytes are reserved for later releases.</summary>
@@ -37,6 +40,8 @@ internal sealed record ClusterRequest(
             reader.ReadList(GroupHistory.MaxSuperseded, static (ref r) => r.ReadId(), UniqueId.Length));
         if (request.HasRestoreTime)
             request = request with { RestoreTime = (long)reader.ReadUInt64(AgreedClock.MaxTimestamp) };
+        if (request.Operation == ClusterOperation.Repair)
+            request = request with { RepairSource = reader.ReadPeerUnchecked() };
         return reader.IsValid() ? request : null;
     }
 
@@ -51,6 +56,8 @@ internal sealed record ClusterRequest(
             writer.WriteRaw(history.ToByteArray());
         if (HasRestoreTime)
             writer.WriteUInt64((ulong)RestoreTime);
+        if (Operation == ClusterOperation.Repair)
+            writer.WriteRaw(RepairSource.AsSpan());
         return writer.ToArrayAndDispose();
     }
 }
@@ -77,4 +84,13 @@ internal enum ClusterOperation : byte
 
     /// <summary>Asks the node that has restored the group for the time that undoes the restore.</summary>
     GetUndoTime,
+
+    /// <summary>Like <see cref="ListGroups"/>, but includes the groups without a quorum.</summary>
+    ListAllGroups,
+
+    /// <summary>Asks a leader to compare the states of its group's members.</summary>
+    Verify,
+
+    /// <summary>Asks a member to replace its state with the state of another member.</summary>
+    Repair,
 }

@@ -147,4 +147,7 @@ internal enum RaftMessageKind : byte
     /// or above.
     /// </summary>
     Seal = 71,
+
+    /// <summary>Compares the hashes of the members' states. Sent only to members that support it.</summary>
+    Verify = 72,
 }

@@ -1,0 +1,88 @@
+using Mosaik.Groups.Protocol.Raft;
+using Mosaik.Groups.Protocol.Raft.Verifying;
+using Mosaik.Groups.Protocol.Sync;
+using Mosaik.Primitives;
+using Mosaik.Waiting;
+
+namespace Mosaik.Groups.Driver;
+
+// Executes the operator's commands that compare and repair the members' states. In the reason for a refusal, "it" is the group.
+internal sealed partial class GroupDriver
+{
+    private const string StoppedReason = "it has stopped or restarted on this node";
+
+    private static readonly TimeSpan OperatorPollInterval = TimeSpan.FromMilliseconds(20), RepairStallTimeout = TimeSpan.FromMinutes(1);
+
+    /// <summary>The parts of the member whose states the simulation compares. They may be used only on the loop or between its steps.</summary>
+    public (RaftCore Core, IRaftMachine Machine, ISnapshotStore? Snapshots) Member => (_core, _components.Machine, _components.Sync?.SnapshotStore);
+
+    /// <summary>Compares the members' states now. Returns null if this node is not the leader until the end.</summary>
+    public async Task<StateVerdict?> VerifyAsync()
+    {
+        StateVerdict? previous = null, verdict = null;
+        await _loop.RunAsync(() =>
+        {
+            previous = _core.Status.Verdict;
+            _core.RequestVerification();
+        }).ConfigureAwait(false);
+        await PollAsync(() =>
+        {
+            verdict = _core.Role == RaftRole.Leader && _core.IsInSync ? _core.Status.Verdict : null;
+            return !_core.IsVerificationPending || !_core.IsInSync;
+        }).ConfigureAwait(false);
+        return ReferenceEquals(verdict, previous) ? null : verdict;
+    }
+
+    /// <summary>Replaces this member's state with a member's state, also on disk. Returns null on success, or the reason for a failure.</summary>
+    public async Task<string?> RepairAsync(PeerId source)
+    {
+        if (Status.Current.Core.IsLeader && !await StepDownAsync().ConfigureAwait(false))
+            return "this node is its leader, and no other member has taken over";
+
+        // A former leader needs a moment to follow the new one.
+        var giveUpAt = _context.Now + StepDownTimeout;
+        await PollAsync(() => _core.IsInSync || _context.Now >= giveUpAt).ConfigureAwait(false);
+        var (failure, repairedCore) = ((string?)StoppedReason, _core);
+        await _loop.RunAsync(() => (failure, repairedCore) = (_core.StartRepair(source, _context.Now, _effects.Current), _core)).ConfigureAwait(false);
+        failure ??= await AwaitSnapshotAsync(repairedCore).ConfigureAwait(false);
+        if (failure is not null)
+            return failure;
+        GroupsLog.StateRepaired(_context.Logger, GroupId, source);
+
+        // The disk still has the old state, or the commands that have led to it.
+        await _loop.RunAsync(() => Journal?.RequestSnapshot()).ConfigureAwait(false);
+        var isStored = false;
+        await PollAsync(() => (isStored = Journal is not { IsSnapshotRequested: true }) || Journal is { Outage: not null } || _context.HasFailedSnapshot)
+            .ConfigureAwait(false);
+        return isStored ? null : "the copied state could not be saved, so a restart would undo the repair; run 'mosaik status'";
+    }
+
+    private async Task<string?> AwaitSnapshotAsync(RaftCore core)
+    {
+        var (receivedBytes, progressAt, failure) = (default(ulong?), _context.Now, (string?)StoppedReason);
+        await PollAsync(() =>
+        {
+            if (core.CatchUp?.SnapshotBytes is { } bytes && bytes > receivedBytes.GetValueOrDefault())
+                (receivedBytes, progressAt) = (bytes, _context.Now);
+            if (core != _core)
+                return true;
+            failure = core.RepairSource is not { } source ? null
+                : core.Role == RaftRole.Leader ? "this node has become its leader; try again"
+                : !_bonds.TryGet(source, out _) ? "the source has disconnected"
+                : _context.Now - progressAt > RepairStallTimeout ? "the source has sent nothing for a minute"
+                : null;
+            if (failure is not null)
+                core.CancelRepair();
+            return core.RepairSource is null;
+        }).ConfigureAwait(false);
+        return core.RepairSource is null ? failure : StoppedReason;
+    }
+
+    /// <summary>Evaluates a condition on the loop until it is true or the loop has stopped.</summary>
+    private async Task PollAsync(Func<bool> isDone)
+    {
+        var timer = new Signal(_context.Scheduler, _context.TimeProvider);
+        while (!await _loop.InvokeAsync(isDone).ConfigureAwait(false) && !_loop.IsStopped)
+            await timer.WaitAsync(OperatorPollInterval).ConfigureAwait(false);
+    }
+}

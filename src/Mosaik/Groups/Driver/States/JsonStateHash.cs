@@ -1,0 +1,90 @@
+using System.IO.Hashing;
+using System.Runtime.InteropServices;
+using System.Text.Json;
+using System.Text.Json.Serialization.Metadata;
+using Mosaik.Primitives;
+
+namespace Mosaik.Groups.Driver.States;
+
+/// <summary>
+/// Hashes the JSON of a typed state so that equal states have equal hashes. The hash ignores the order of dictionaries and sets, which
+/// depends on a member's history and on its process, and computed properties, which may depend on anything.
+/// </summary>
+internal sealed class JsonStateHash
+{
+    private readonly Dictionary<JsonTypeInfo, Dictionary<ulong, (bool IsStored, JsonTypeInfo? Contract)>> _properties = [];
+    private readonly Dictionary<Type, bool> _isOrdered = [];
+
+    public static ulong Compute(ReadOnlyMemory<byte> json, JsonTypeInfo contract)
+    {
+        using var document = JsonDocument.Parse(json, new JsonDocumentOptions { MaxDepth = contract.Options.MaxDepth });
+        return new JsonStateHash().Hash(document.RootElement, contract);
+    }
+
+    private static ulong Combine(ulong first, ulong second) => XxHash3.HashToUInt64(MemoryMarshal.AsBytes([first, second]));
+
+    private static ulong HashName(JsonProperty property) => JsonMarshal.GetRawUtf8PropertyName(property) is var name && name.Contains((byte)'\\')
+        ? HashText(property.Name)
+        : XxHash3.HashToUInt64(name);
+
+    private static ulong HashText(string? text) => XxHash3.HashToUInt64(System.Text.Encoding.UTF8.GetBytes(text ?? ""));
+
+    // A null contract means that a custom converter has written the value, whose arrays may then be sets.
+    private ulong Hash(JsonElement value, JsonTypeInfo? contract) => value.ValueKind switch
+    {
+        JsonValueKind.Object => HashObject(value, contract?.ResolveDerivedContract(value)),
+        JsonValueKind.Array => HashArray(value, contract),
+        JsonValueKind.String => JsonMarshal.GetRawUtf8Value(value)[1..^1] is var text && text.Contains((byte)'\\')
+            ? HashText(value.GetString())
+            : XxHash3.HashToUInt64(text),
+        _ => XxHash3.HashToUInt64(JsonMarshal.GetRawUtf8Value(value)),
+    };
+
+    private ulong HashObject(JsonElement value, JsonTypeInfo? contract)
+    {
+        var properties = contract?.HasProperties() == true ? GetProperties(contract) : null;
+        var unknown = (IsStored: true, Contract: contract?.Kind == JsonTypeInfoKind.Dictionary ? contract.GetElementContract() : null);
+        var sum = 0UL;
+        foreach (var property in value.EnumerateObject())
+        {
+            var name = HashName(property);
+            var (isStored, valueContract) = properties?.GetValueOrDefault(name, unknown) ?? unknown;
+            if (isStored)
+                sum += Combine(name, Hash(property.Value, valueContract));
+        }
+
+        return sum;
+    }
+
+    private ulong HashArray(JsonElement value, JsonTypeInfo? contract)
+    {
+        var isOrdered = contract is { Kind: JsonTypeInfoKind.Enumerable } && IsOrdered(contract.Type);
+        var elementContract = contract?.GetElementContract();
+        var hash = 1UL;
+        foreach (var element in value.EnumerateArray())
+            hash = isOrdered ? Combine(hash, Hash(element, elementContract)) : hash + Combine(0, Hash(element, elementContract));
+        return hash;
+    }
+
+    // Other types, and interfaces such as ICollection<T>, may be hash sets.
+    private bool IsOrdered(Type type)
+    {
+        if (!_isOrdered.TryGetValue(type, out var isOrdered))
+        {
+            _isOrdered[type] = isOrdered = type.IsAssignableTo(typeof(System.Collections.IList))
+                || type.Name.Contains("List`", StringComparison.Ordinal) || type.Name.Contains("Queue`", StringComparison.Ordinal);
+        }
+
+        return isOrdered;
+    }
+
+    private Dictionary<ulong, (bool IsStored, JsonTypeInfo? Contract)> GetProperties(JsonTypeInfo contract)
+    {
+        if (_properties.TryGetValue(contract, out var properties))
+            return properties;
+        _properties[contract] = properties = [];
+        foreach (var property in contract.Properties)
+            properties[HashText(property.Name)] = (StateSchema.IsStored(contract, property), property.GetValueContract());
+        return properties;
+    }
+}
