@@ -158,7 +158,7 @@ internal sealed partial class GroupDriver
     }
 
     private void UpdateQuota() => QuotaPort.Update(
-        _core, LogBytes, isCompactionEnabled: _components.Sync is { RetainsFullLog: false },
+        _core, LogBytes, isCompactionEnabled: HasSnapshots,
         diskBytes: Journal?.StoredBytes ?? 0, isSavingSnapshot: Journal is { IsSavingSnapshot: true });
 
     private bool TryDrain(IJournal journal)

@@ -16,6 +16,9 @@ internal sealed partial class GroupDriver
     /// <summary>The parts of the member whose states the simulation compares. They may be used only on the loop or between its steps.</summary>
     public (RaftCore Core, IRaftMachine Machine, ISnapshotStore? Snapshots) Member => (_core, _components.Machine, _components.Sync?.SnapshotStore);
 
+    /// <summary>Whether a member can copy another member's state, instead of replaying the log.</summary>
+    public bool HasSnapshots => _components.Sync is { RetainsFullLog: false };
+
     /// <summary>Compares the members' states now. Returns null if this node is not the leader until the end.</summary>
     public async Task<StateVerdict?> VerifyAsync()
     {
@@ -43,7 +46,12 @@ internal sealed partial class GroupDriver
         var giveUpAt = _context.Now + StepDownTimeout;
         await PollAsync(() => _core.IsInSync || _context.Now >= giveUpAt).ConfigureAwait(false);
         var (failure, repairedCore) = ((string?)StoppedReason, _core);
-        await _loop.RunAsync(() => (failure, repairedCore) = (_core.StartRepair(source, _context.Now, _effects.Current), _core)).ConfigureAwait(false);
+        await _loop.RunAsync(() =>
+        {
+            (failure, repairedCore) = (_core.StartRepair(source, _context.Now, _effects.Current), _core);
+            if (failure is null)
+                _components.Machine.BuiltIn?.OnRepairStarting();
+        }).ConfigureAwait(false);
         failure ??= await AwaitSnapshotAsync(repairedCore).ConfigureAwait(false);
         if (failure is not null)
             return failure;
@@ -52,14 +60,18 @@ internal sealed partial class GroupDriver
         // The disk still has the old state, or the commands that have led to it.
         await _loop.RunAsync(() => Journal?.RequestSnapshot()).ConfigureAwait(false);
         var isStored = false;
-        await PollAsync(() => (isStored = Journal is not { IsSnapshotRequested: true }) || Journal is { Outage: not null } || _context.HasFailedSnapshot)
-            .ConfigureAwait(false);
-        return isStored ? null : "the copied state could not be saved, so a restart would undo the repair; run 'mosaik status'";
+        await PollAsync(() =>
+        {
+            isStored = Journal is null or { IsRequestedSnapshotSaved: true };
+            return Journal is not { IsRequestedSnapshotSaved: null, Outage: null };
+        }).ConfigureAwait(false);
+        return isStored ? null : "the copied state could not be saved, so a restart would undo the repair; see the log of this node";
     }
 
     private async Task<string?> AwaitSnapshotAsync(RaftCore core)
     {
         var (receivedBytes, progressAt, failure) = (default(ulong?), _context.Now, (string?)StoppedReason);
+        var stallTimeout = RepairStallTimeout + ((_components.Sync?.SnapshotStore as TransferStore)?.FetchTimeout ?? TimeSpan.Zero);
         await PollAsync(() =>
         {
             if (core.CatchUp?.SnapshotBytes is { } bytes && bytes > receivedBytes.GetValueOrDefault())
@@ -69,7 +81,7 @@ internal sealed partial class GroupDriver
             failure = core.RepairSource is not { } source ? null
                 : core.Role == RaftRole.Leader ? "this node has become its leader; try again"
                 : !_bonds.TryGet(source, out _) ? "the source has disconnected"
-                : _context.Now - progressAt > RepairStallTimeout ? "the source has sent nothing for a minute"
+                : _context.Now - progressAt > stallTimeout ? "the transfer has stalled"
                 : null;
             if (failure is not null)
                 core.CancelRepair();

@@ -35,6 +35,8 @@ internal sealed partial class TransferStore(
 
     private StateFetch? _lastFetch;
 
+    public TimeSpan FetchTimeout => machine.FetchTimeout;
+
     /// <summary>
     /// Creates the snapshot store for a state machine: a <see cref="TransferStore"/> if the state machine implements
     /// <see cref="IStateTransfer"/>, or otherwise the ordinary store for full snapshots.

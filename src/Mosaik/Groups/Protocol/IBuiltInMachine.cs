@@ -55,10 +55,16 @@ internal interface IBuiltInMachine
     bool TryUnload() => false;
 
     /// <summary>
-    /// Captures the state, and returns the work of adding it to a hash: each element is a number of processed bytes. Later commands must not
+    /// Returns the work of adding the state to a hash: each element is a number of processed bytes. Commands after the first element must not
     /// affect the result, and equal states must give equal hashes. The default hashes the snapshot.
     /// </summary>
     IEnumerable<int> HashState(XxHash3 hash) => StateHasher.Append(hash, ((ISnapshotable)this).Save());
+
+    /// <summary>Announces that the next snapshot repairs the state, and can therefore change data without changing its revision.</summary>
+    void OnRepairStarting()
+    {
+        // Only a data type whose readers rely on revisions must react.
+    }
 }
 
 /// <summary>

@@ -39,6 +39,9 @@ internal sealed class ConsumerGroupState(ConsumerGroupCounters counters)
     /// <summary>The DeadLetters list, indexed by job number. The due time of a dead letter is the time of its final failure.</summary>
     public SortedDictionary<long, StoredJob> DeadLetters { get; } = [];
 
+    /// <summary>The running hashes that must see each change of a list.</summary>
+    public List<JobListHash> ListObservers { get; } = [];
+
     public bool HasReadyJobs => this[JobListKind.Ready].Count > 0;
 
     public int WaitingCount =>
@@ -100,6 +103,8 @@ internal sealed class ConsumerGroupState(ConsumerGroupCounters counters)
     {
         var isInterrupted = list == JobListKind.Ready && job.History is { CrashCount: > 0 };
         this[isInterrupted ? JobListKind.Interrupted : list].Add(job);
+        foreach (var observer in ListObservers)
+            observer.OnChanged(isInterrupted ? JobListKind.Interrupted : list, job, isAdded: true);
         _jobsByNumber?.Add(job.Number, job);
         if (list == JobListKind.DeadLetters)
             DeadLetters.Add(job.Number, job);
@@ -116,6 +121,8 @@ internal sealed class ConsumerGroupState(ConsumerGroupCounters counters)
     public StoredJob Take(JobListKind list, StoredJob job)
     {
         this[list].Remove(job);
+        foreach (var observer in ListObservers)
+            observer.OnChanged(list, job, isAdded: false);
         _jobsByNumber?.Remove(job.Number);
         if (list == JobListKind.DeadLetters)
             DeadLetters.Remove(job.Number);
@@ -156,12 +163,12 @@ internal sealed class ConsumerGroupState(ConsumerGroupCounters counters)
     /// <summary>Whether a job with the ordering key of <paramref name="body"/> is ready, running or waiting for a retry.</summary>
     public bool IsKeyInUse(byte[] body) => _ownedKeys.Contains(body);
 
-    /// <summary>Returns a shallow copy of all lists, as a snapshot stores them. Blocked jobs keep their order, unless they are sorted.</summary>
-    public (JobListKind Place, StoredJob[] Jobs)[] CopyLists(bool sortsBlockedJobs = false) =>
+    /// <summary>Returns a shallow copy of all lists, as a snapshot stores them. Blocked jobs keep their order.</summary>
+    public (JobListKind Place, StoredJob[] Jobs)[] CopyLists() =>
     [
         (JobListKind.Delayed, [.. this[JobListKind.Delayed]]),
         (JobListKind.Ready, [.. this[JobListKind.Ready], .. this[JobListKind.Interrupted]]),
-        (JobListKind.Blocked, [.. sortsBlockedJobs ? this[JobListKind.Blocked] : _blockedByKey.Values.SelectMany(static waiters => waiters)]),
+        (JobListKind.Blocked, [.. _blockedByKey.Values.SelectMany(static waiters => waiters)]),
         (JobListKind.DeadLetters, [.. DeadLetters.Values]),
         (JobListKind.Successor, [.. this[JobListKind.Successor]]),
     ];

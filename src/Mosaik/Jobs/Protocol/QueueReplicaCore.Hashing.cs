@@ -4,12 +4,26 @@ using Mosaik.Groups.Protocol.Raft.Verifying;
 
 namespace Mosaik.Jobs.Protocol;
 
-// Hashes a work queue for the comparison between its members. Snapshots of equal queues can differ in two parts, which are replaced here:
-// the order of hash tables, and the fields of an IdEntry that only report a job's status.
+// Hashes a work queue for the comparison between its members. Snapshots of equal queues can differ in the order of hash tables, and in the
+// fields of an IdEntry that only report a job's status. The job lists and the ids are therefore hashed separately.
 internal sealed partial class QueueReplicaCore
 {
     /// <inheritdoc cref="Groups.Protocol.IBuiltInMachine.HashState"/>
-    public IEnumerable<int> HashState(XxHash3 hash) => StateHasher.Append(hash, Save(isCanonical: true)).Concat(HashIds(hash, _ids.ToArray()));
+    public IEnumerable<int> HashState(XxHash3 hash)
+    {
+        var work = StateHasher.Append(hash, Save(isPartial: true)).Concat(HashIds(hash, _ids.ToArray()));
+        JobListHash[] lists = [.. _groups.SelectMany(static _ => Enum.GetValues<JobListKind>(), static (group, list) => new JobListHash(group, list))];
+        try
+        {
+            foreach (var bytes in work.Concat(lists.SelectMany(static list => list.Walk())))
+                yield return bytes;
+            hash.Append(MemoryMarshal.AsBytes(Array.ConvertAll(lists, static list => list.Sum).AsSpan()));
+        }
+        finally
+        {
+            Array.ForEach(lists, static list => list.Dispose());
+        }
+    }
 
     private static IEnumerable<int> HashIds(XxHash3 hash, IdEntry[] entries)
     {

@@ -20,8 +20,8 @@ internal sealed partial class QueueReplicaCore
     public bool IsUnloaded { get; private set; }
 
     /// <summary>Takes a shallow copy of the state immediately, and serializes the copy lazily as the chunks are enumerated.</summary>
-    /// <param name="isCanonical">Whether the result is only hashed, and must therefore omit what differs between equal queues.</param>
-    public IEnumerable<ReadOnlyMemory<byte>> Save(bool isCanonical = false)
+    /// <param name="isPartial">Whether to omit the job lists and the ids, which <see cref="HashState"/> handles itself.</param>
+    public IEnumerable<ReadOnlyMemory<byte>> Save(bool isPartial = false)
     {
         ConsumerGroupCounters[] copiedCounters = [.. _groups.Select(static group => group.Counters with { })];
         var header = new SavedHeader(Time, _lastJobNumber, _lastFencingToken, copiedCounters, [.. _levelOneSchedules.Values]);
@@ -35,11 +35,11 @@ internal sealed partial class QueueReplicaCore
 
         foreach (var (index, group) in _groups.Index())
         {
-            foreach (var (list, jobs) in group.CopyLists(isCanonical))
+            foreach (var (list, jobs) in isPartial ? [] : group.CopyLists())
                 parts.Add(Split(jobs, static job => job.CountBytes()).Select(chunk => new SavedChunk { Group = index, ListKind = list, Jobs = chunk }));
         }
 
-        var ids = Split(isCanonical ? [] : _ids.ToArray(), static entry => JobIds.GetSize(entry.Id));
+        var ids = Split(isPartial ? [] : _ids.ToArray(), static entry => JobIds.GetSize(entry.Id));
         if (FeatureLevel == 1)
             parts.Add(ids.Select(static entries => new SavedChunk { Ids = Array.ConvertAll(entries, ToLevelOne) }));
         var chunks = parts.SelectMany(static part => part);

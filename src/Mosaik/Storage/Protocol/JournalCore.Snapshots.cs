@@ -28,8 +28,8 @@ internal sealed partial class JournalCore
 
     public bool IsSavingSnapshot => _snapshotSaver is not null;
 
-    /// <summary>Whether a requested checkpoint has yet to start. The last one starts only after the one before it is durable.</summary>
-    public bool IsSnapshotRequested => _requestedCompaction.Checkpoints > 0;
+    /// <summary>True once the last requested checkpoint starts, because the one before it is then durable. False after a failure.</summary>
+    public bool? IsRequestedSnapshotSaved => _requestedCompaction.Checkpoints == 0 ? true : _snapshotRetryAt > TimeSpan.Zero ? false : null;
 
     private bool IsRequiredSnapshotDue =>
         _pendingLog.DependsOnUnsavedSnapshot
@@ -65,11 +65,18 @@ internal sealed partial class JournalCore
     {
         var canFreeSpace = _usage.SnapshotBytes > 0 || _usage.LogBytes > 2 * _limits.Segments.MinBytes;
         if (canFreeSpace && _appliedPosition.Cursor != _requestedCompaction.At)
-            RequestSnapshot();
+            RequestCheckpoints();
     }
 
-    /// <summary>Replaces all files. A snapshot in progress does not count, because it may contain data that has changed since.</summary>
-    public void RequestSnapshot() => _requestedCompaction = (_appliedPosition.Cursor, IsSavingSnapshot ? 3 : 2);
+    /// <summary>Replaces all files now, even if an earlier snapshot has failed.</summary>
+    public void RequestSnapshot()
+    {
+        _snapshotRetryAt = TimeSpan.Zero;
+        RequestCheckpoints();
+    }
+
+    // A snapshot in progress does not count, because it may contain data that has changed since.
+    private void RequestCheckpoints() => _requestedCompaction = (_appliedPosition.Cursor, IsSavingSnapshot ? 3 : 2);
 
     private void PlanSnapshot(TimeSpan now)
     {

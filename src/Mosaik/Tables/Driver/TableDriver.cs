@@ -128,12 +128,16 @@ internal sealed class TableDriver
         Writer.Wake();
     }
 
+    /// <summary>The number of repairs that have started on this node. Used only on the group's event loop.</summary>
+    public int RepairCount { get; set; }
+
     /// <summary>Replaces the replica with a snapshot, or with an empty table if the snapshot is null. Runs on the group's event loop.</summary>
     public void ReplaceState(Queue<ReadOnlyMemory<byte>>? snapshot)
     {
         var core = CreateCore();
         if (snapshot is not null)
             core.Load(snapshot);
+        core.RepairCount = RepairCount;
         _instance.Publish(core.Freeze());
         lock (_lock)
         {

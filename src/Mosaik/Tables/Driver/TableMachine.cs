@@ -45,6 +45,8 @@ internal sealed class TableMachine(UniqueId signature, TableDriver driver)
 
     public bool TryUnload() => driver.TryUnload(); // frees memory for an incoming snapshot
 
+    public void OnRepairStarting() => driver.RepairCount++;
+
     public TableDriver Driver => driver;
 
     public Task Completion => driver.Completion;

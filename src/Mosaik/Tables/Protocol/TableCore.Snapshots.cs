@@ -16,6 +16,9 @@ internal sealed partial class TableCore
 {
     private const int ChunkBytes = 64 * 1024;
 
+    /// <summary>A local number that changes when a repair replaces the rows, which keeps their revisions. Running watches are then reset.</summary>
+    public int RepairCount { get; set; }
+
     /// <summary>Takes a snapshot without copying any rows. Later commands do not affect the snapshot.</summary>
     public IEnumerable<ReadOnlyMemory<byte>> Save()
     {

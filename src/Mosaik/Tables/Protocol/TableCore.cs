@@ -93,7 +93,8 @@ internal sealed partial class TableCore(TableLimits limits)
     public bool HasSuspendedRows(ulong session) => _suspendedRows.FindFirstByRank(session) is not null;
 
     /// <summary>Returns an immutable view of the current state, for readers.</summary>
-    public TableState Freeze() => new(Revision, _rows.Tree.Freeze(), _tombstonesByAge.Tree.Freeze(), _lastTrimmedRevision, _epochs);
+    public TableState Freeze() =>
+        new(Revision, _rows.Tree.Freeze(), _tombstonesByAge.Tree.Freeze(), _lastTrimmedRevision, _epochs) { RepairCount = RepairCount };
 
     /// <exception cref="InvalidDataException">The command is malformed.</exception>
     public void Apply(ReadOnlySpan<byte> command, ulong term, long time)

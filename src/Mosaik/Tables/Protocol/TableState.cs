@@ -24,6 +24,9 @@ internal sealed class TableState(
 {
     private static readonly TableState Initial = new(revision: 0, rows: default, tombstones: default, lastTrimmedRevision: 0, [Epoch.First]);
 
+    /// <inheritdoc cref="TableCore.RepairCount"/>
+    public int RepairCount { get; init; }
+
     public TableCheckpoint Checkpoint => CreateCheckpoint(Revision);
 
     /// <summary>
@@ -49,7 +52,7 @@ internal sealed class TableState(
         // 1. Reset the reader if it needs tombstones that were discarded. It needs none up to ScanStart, because it never received the rows
         // that were removed before its last reset.
         var removalCutoff = Math.Max(checkpoint.DeliveredRevision, checkpoint.ScanStart);
-        var isReset = removalCutoff < lastTrimmedRevision || !DescendsFrom(checkpoint);
+        var isReset = removalCutoff < lastTrimmedRevision || !DescendsFrom(checkpoint) || RepairCount != (checkpointState ?? this).RepairCount;
         var deliveredRevision = isReset ? 0 : checkpoint.DeliveredRevision;
         var scanStart = checkpoint.ScanStart;
         if (isReset)

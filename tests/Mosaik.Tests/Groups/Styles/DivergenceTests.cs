@@ -1,10 +1,12 @@
 using System.IO.Compression;
 using System.Text.Json;
+using Mosaik.Collections;
 using Mosaik.Diagnostics;
 using Mosaik.Groups;
 using Mosaik.Groups.Driver;
 using Mosaik.Groups.Protocol.Raft.Messages;
 using Mosaik.Groups.Protocol.Raft.Verifying;
+using Mosaik.Jobs.Protocol;
 using Mosaik.Primitives;
 using Mosaik.Testing;
 using Machine = Mosaik.Groups.IStateMachine<int, Mosaik.Groups.Unit, Mosaik.Groups.Unit>;
@@ -99,6 +101,64 @@ public sealed class DivergenceTests : IDisposable
     });
 
     [Theory]
+    [InlineData(0), InlineData(1), InlineData(2)]
+    public void A_new_member_does_not_copy_a_member_that_differs(int faultyMember) => _world.Run(async () =>
+    {
+        await JoinAsync(member => new Typed<int>(0, (sum, command) => sum + command + (member == faultyMember ? 1 : 0)));
+        await _groups[0].ExecuteManyAsync([.. Enumerable.Repeat(1, 50)]);
+        await Leader.VerifyAsync();
+
+        var machine = new Typed<int>(0, static (sum, command) => sum + command);
+        await (await _world.StartAsync("shop", new() { Replicas = 3 })).Groups.Join(GroupWorld.Key, machine).When.Online();
+        Assert.Equal(50, machine.State);
+    });
+
+    [Fact]
+    public void A_repair_resets_the_watches_of_a_table() => _world.Run(async () =>
+    {
+        for (var member = 0; member < 3; member++)
+            _nodes.Add(await _world.StartAsync("shop", new() { Replicas = 3 }));
+        var tables = _nodes.ConvertAll(static node => node.Collections.Table<int, int>("rows"));
+        await tables[0].SetAsync(1, 1);
+        await using var changes = tables[0].WatchAsync().GetAsyncEnumerator();
+        while (await changes.MoveNextAsync() && changes.Current.Kind != TableChangeKind.Set)
+            continue;
+        await _world.DelayAsync(TimeSpan.FromSeconds(5));
+
+        Assert.Null(await _nodes[0].Groups.Drivers.Single().RepairAsync(_nodes[1].Local.Id));
+        Assert.True(await changes.MoveNextAsync());
+        Assert.Equal(TableChangeKind.Reset, changes.Current.Kind);
+    });
+
+    [Fact]
+    public void A_job_list_is_hashed_as_it_was_although_it_keeps_changing()
+    {
+        for (var seed = 0UL; seed < 200; seed++)
+        {
+            var (random, group, number) = (new SimulationRandom(seed), new ConsumerGroupState(new() { Name = "" }), 0);
+            Change(random.NextBelow(300));
+            using JobListHash expected = new(group, JobListKind.Delayed), actual = new(group, JobListKind.Delayed);
+            _ = expected.Walk().Sum();
+            Change(5);
+            foreach (var _ in actual.Walk())
+                Change(random.NextBelow(20));
+            Assert.Equal(expected.Sum, actual.Sum);
+            Assert.Empty(group.ListObservers);
+
+            void Change(int count)
+            {
+                for (var jobs = group[JobListKind.Delayed]; count > 0; count--)
+                {
+                    if (jobs.Count > 0 && random.NextBelow(3) == 0)
+                        group.Take(JobListKind.Delayed, jobs.ElementAt(random.NextBelow(jobs.Count)));
+                    else
+                        group.AddToList(JobListKind.Delayed, new(++number, DueAt: random.NextBelow(100), Body: [(byte)number], History: null));
+                }
+            }
+        }
+    }
+
+    [Theory]
     [InlineData("1 1 1", "", "a b c", ""), InlineData("1 1 2", "", "a b", "c"), InlineData("1 2 3", "", "", "a b c"), InlineData("1 1 2 2", "", "", "a b c d")]
     [InlineData("1 - -", "", "", ""), InlineData("1 1 -", "c", "a b", "c"), InlineData("1 1 1", "c", "a b c", ""), InlineData("1 1", "c", "a b", "")]
     public void The_most_common_hash_is_the_reference(string hashes, string differedBefore, string agreeing, string differing)
@@ -170,7 +230,7 @@ public sealed class DivergenceTests : IDisposable
 
         public UniqueId Signature => UniqueId.From("typed");
 
-        public IStateSync StateSync { get; } = new SnapshotSync(typeof(Checksummed)); // the same group for every T
+        public IStateSync StateSync { get; } = new SnapshotSync(typeof(Checksummed)) { RetainedCommands = 5 }; // the same group for every T
 
         public void Apply(int command, in ApplyContext context) => State = apply(State, command);
 

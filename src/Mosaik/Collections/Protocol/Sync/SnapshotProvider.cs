@@ -92,7 +92,7 @@ internal sealed class SnapshotProvider(ISyncHost host, Replica replica, Snapshot
                 continue; // the voter set changed after the snapshot was taken; the requester will retry
             var snapshot = Retain(lastIncluded, items);
             _requestedAt.Remove(requester);
-            if (host.Bonds.Find(requester) is not { } bond)
+            if (host.Bonds.Find(requester) is not { } bond || host.TryDeferSnapshot(requester))
                 continue;
             replica.MergeHistory?.Estimator.OnCatchUpServing(bond);
             if (!bond.SupportsExtensions && !CanServeRust(snapshot, bond))

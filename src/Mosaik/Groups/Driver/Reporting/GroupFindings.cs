@@ -74,8 +74,13 @@ internal static class GroupFindings
             return null;
         var (name, isExact) = (group.Statistics.SharedName, group.Context.HasExactStateHash);
         var source = verdict.Agreeing.Length > 0 ? formatNames([verdict.Agreeing[0]]) : "NODE";
-        var fix = group.IsBuiltInMachine ? "Run" : "Deploy an Apply that depends on no clock, random number, file or hash order. Then run";
-        fix += $" 'mosaik cluster repair {group.GroupId:S} --from {source}', which gives all members the state of that node.";
+        var fix = group.IsBuiltInMachine ? "" : "Deploy an Apply that depends on no clock, random number, file or hash order. ";
+        fix += group switch
+        {
+            { HasSnapshots: false } => "Each restarted member then replays the whole log.",
+            { Options.Tickets.Count: > 0 } => "Restart the members that differ one at a time, each without the group's directory.",
+            _ => $"Run 'mosaik cluster repair {group.GroupId:S} --from {source}', which gives all members the state of that node.",
+        };
         if (!isExact)
             fix += " If Save writes more than the replicated state, such as the time, implement IStateChecksum instead.";
         return new Finding(

@@ -1,5 +1,6 @@
 using System.IO.Hashing;
 using System.Runtime.InteropServices;
+using System.Text;
 using Mosaik.Groups.Protocol.Raft.Verifying;
 
 namespace Mosaik.Groups.Driver.States;
@@ -21,43 +22,34 @@ internal static class ApplicationHashes
     public static StateHasher Capture(object machine, Action<Exception> onFailed)
     {
         StateHash? hash = null;
-        var work = Hash(machine, result => hash = result).GetEnumerator();
-        var hasWork = true;
+        return new(HashGuarded(), () => hash);
 
-        // Everything up to the first element sees the state at the captured position.
-        var bytes = Step();
-        return new(Continue(), () => hash);
-
-        IEnumerable<int> Continue()
+        IEnumerable<int> HashGuarded()
         {
-            using (work)
-            {
-                for (; hasWork; bytes = Step())
-                    yield return bytes;
-            }
+            using var work = Hash(machine, result => hash = result is { } value ? new StateHash(GetBuildScheme(machine), value) : null).GetEnumerator();
+            while (TryMoveNext(work))
+                yield return work.Current;
         }
 
-        int Step()
+        bool TryMoveNext(IEnumerator<int> work)
         {
             try
             {
-                hasWork = work.MoveNext();
-                return hasWork ? work.Current : 0;
+                return work.MoveNext();
             }
             catch (Exception error) when (error is not OutOfMemoryException)
             {
-                hasWork = false;
                 onFailed(error);
-                return 0;
+                return false;
             }
         }
     }
 
-    private static IEnumerable<int> Hash(object machine, Action<StateHash?> setResult)
+    private static IEnumerable<int> Hash(object machine, Action<ulong?> setResult)
     {
         if (machine is IStateChecksum checksum)
         {
-            setResult(checksum.GetChecksum() is { } value ? new StateHash(GetBuildScheme(machine), value) : null);
+            setResult(checksum.GetChecksum());
             yield break;
         }
 
@@ -85,11 +77,12 @@ internal static class ApplicationHashes
 
         yield return (int)Math.Min(unreportedBytes, int.MaxValue);
         if (!LooksRandom(counts))
-            setResult(new StateHash(GetBuildScheme(machine), XxHash3.HashToUInt64(MemoryMarshal.AsBytes(counts.AsSpan()))));
+            setResult(XxHash3.HashToUInt64(MemoryMarshal.AsBytes(counts.AsSpan())));
     }
 
-    // The library cannot see whether a release has changed handwritten code, so it compares only the members that run the same build.
-    private static ulong GetBuildScheme(object machine) => XxHash3.HashToUInt64(machine.GetType().Module.ModuleVersionId.ToByteArray());
+    // The library cannot see whether a release has changed how equal states are written, so it compares only the members that run the same build.
+    private static ulong GetBuildScheme(object machine) =>
+        XxHash3.HashToUInt64([.. machine.GetType().Module.ModuleVersionId.ToByteArray(), .. Encoding.UTF8.GetBytes(machine.GetType().ToString())]);
 
     // Compression turns another order into other bytes.
     private static bool LooksRandom(long[] counts)

@@ -1,5 +1,3 @@
-using Mosaik.Groups.Protocol.Raft.Verifying;
-
 namespace Mosaik.Groups.Driver.States;
 
 /// <summary>The state object of an <see cref="ISnapshotable{TState}"/>, for callers that do not know its type.</summary>
@@ -14,6 +12,6 @@ internal interface ITypedState
     /// <summary>Returns the size of the state as JSON.</summary>
     long Measure();
 
-    /// <summary>Serializes the state, and returns its size and a function that hashes that copy.</summary>
-    (int Bytes, Func<StateHash> ComputeHash) CaptureForHash();
+    /// <summary>Serializes the state, and returns its size and a function that hashes that copy, or returns null if it cannot.</summary>
+    (int Bytes, Func<ulong?> ComputeHash) CaptureForHash();
 }

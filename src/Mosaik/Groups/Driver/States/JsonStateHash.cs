@@ -1,6 +1,7 @@
 using System.IO.Hashing;
 using System.Runtime.InteropServices;
 using System.Text.Json;
+using System.Text.Json.Serialization;
 using System.Text.Json.Serialization.Metadata;
 using Mosaik.Primitives;
 
@@ -15,8 +16,11 @@ internal sealed class JsonStateHash
     private readonly Dictionary<JsonTypeInfo, Dictionary<ulong, (bool IsStored, JsonTypeInfo? Contract)>> _properties = [];
     private readonly Dictionary<Type, bool> _isOrdered = [];
 
-    public static ulong Compute(ReadOnlyMemory<byte> json, JsonTypeInfo contract)
+    /// <summary>Returns null if references are preserved, because their ids and positions then depend on the order of hash tables.</summary>
+    public static ulong? Compute(ReadOnlyMemory<byte> json, JsonTypeInfo contract)
     {
+        if (contract.Options.ReferenceHandler is { } handler && handler != ReferenceHandler.IgnoreCycles)
+            return null;
         using var document = JsonDocument.Parse(json, new JsonDocumentOptions { MaxDepth = contract.Options.MaxDepth });
         return new JsonStateHash().Hash(document.RootElement, contract);
     }
@@ -44,13 +48,14 @@ internal sealed class JsonStateHash
     {
         var properties = contract?.HasProperties() == true ? GetProperties(contract) : null;
         var unknown = (IsStored: true, Contract: contract?.Kind == JsonTypeInfoKind.Dictionary ? contract.GetElementContract() : null);
+        var isOrdered = contract is { Kind: JsonTypeInfoKind.Dictionary } && IsOrdered(contract.Type);
         var sum = 0UL;
         foreach (var property in value.EnumerateObject())
         {
             var name = HashName(property);
             var (isStored, valueContract) = properties?.GetValueOrDefault(name, unknown) ?? unknown;
             if (isStored)
-                sum += Combine(name, Hash(property.Value, valueContract));
+                sum = (isOrdered ? Combine(sum, 0) : sum) + Combine(name, Hash(property.Value, valueContract));
         }
 
         return sum;

@@ -1,8 +1,6 @@
-using System.IO.Hashing;
 using System.Runtime.CompilerServices;
 using System.Text.Json;
 using System.Text.Json.Serialization.Metadata;
-using Mosaik.Groups.Protocol.Raft.Verifying;
 using Mosaik.Groups.Protocol.Sync;
 using Mosaik.Networking;
 using Mosaik.Postcard;
@@ -46,10 +44,10 @@ internal sealed class TypedState<TState>(ISnapshotable<TState> machine) : ITyped
 
     public long Measure() => Codec.Encode(machine.State).Length;
 
-    public (int Bytes, Func<StateHash> ComputeHash) CaptureForHash()
+    public (int Bytes, Func<ulong?> ComputeHash) CaptureForHash()
     {
         var json = Codec.Encode(machine.State);
-        return (json.Length, () => new(XxHash3.HashToUInt64(Schema.Header.Span), JsonStateHash.Compute(json, Contract)));
+        return (json.Length, () => JsonStateHash.Compute(json, Contract));
     }
 
     /// <exception cref="InvalidDataException">A member that loaded the snapshot would have another state.</exception>

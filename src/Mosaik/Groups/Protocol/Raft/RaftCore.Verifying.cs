@@ -1,4 +1,5 @@
 using Mosaik.Groups.Protocol.Raft.Verifying;
+using Mosaik.Groups.Protocol.Sync;
 using Mosaik.Primitives;
 
 namespace Mosaik.Groups.Protocol.Raft;
@@ -30,6 +31,10 @@ internal sealed partial class RaftCore
             return "this node is not a follower that has caught up; try again";
         if (_bonds.Find(source) is not { SupportsExtensions: true })
             return "the source is not a connected .NET member";
+
+        // A follower learns what is committed from the leader, and the leader may need this member for that.
+        if (_settings.IsMajorityMode && IsCommittedVoter && source != Leader && _quorum.QuorumStatus is var quorum && quorum.PresentCount <= quorum.QuorumSize)
+            return "its quorum needs this node, so start the missing voters first, or copy the state of the leader";
         BeginInput(now, effects);
         _log.RepairSource = source;
         EndQuiescence(); // the leader's next message starts the catch-up
@@ -39,4 +44,6 @@ internal sealed partial class RaftCore
 
     /// <summary>Abandons a repair. The member continues with its own state.</summary>
     public void CancelRepair() => _log.RepairSource = null;
+
+    bool ISyncHost.TryDeferSnapshot(PeerId requester) => _verifier.TryDeferSnapshot(requester);
 }

@@ -53,6 +53,9 @@ internal interface ISyncHost
     /// <summary>Sends a frame to all members, and takes over the caller's reference to it.</summary>
     void Broadcast(SharedFrame frame);
 
+    /// <inheritdoc cref="Raft.Verifying.StateVerifier.TryDeferSnapshot"/>
+    bool TryDeferSnapshot(PeerId requester);
+
     /// <summary>Whether the local log has the same entry as the sender's log at a cursor.</summary>
     bool IsSameEntry(LogCursor cursor, BondView sender, UniqueId? lineage);
 

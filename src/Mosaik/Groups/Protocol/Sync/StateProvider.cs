@@ -113,7 +113,8 @@ internal sealed class StateProvider(ISyncHost host, IStateStore store, RetainedT
     private void StartTransfer(BondView sender, ulong id)
     {
         EndTransfer(sender.Peer);
-        if (!host.IsOnline || host.Committed.Index.IsZero || (host.Settings.IsMajorityMode && host.CommittedConfigEntry is null))
+        if (!host.IsOnline || host.Committed.Index.IsZero || (host.Settings.IsMajorityMode && host.CommittedConfigEntry is null)
+            || host.TryDeferSnapshot(sender.Peer))
         {
             Send(sender, new StateMessage.Unavailable(id));
             return;

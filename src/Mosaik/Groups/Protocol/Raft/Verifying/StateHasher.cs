@@ -3,14 +3,23 @@ using System.IO.Hashing;
 namespace Mosaik.Groups.Protocol.Raft.Verifying;
 
 /// <summary>Hashes a captured state in slices, so that the group can apply commands in between.</summary>
-/// <param name="work">Each element is the number of bytes that enumerating it has processed.</param>
-/// <param name="finish">Returns the hash after all the work, or null if the state cannot be compared.</param>
-internal sealed class StateHasher(IEnumerable<int> work, Func<StateHash?> finish) : IDisposable
+internal sealed class StateHasher : IDisposable
 {
     /// <summary>The scheme of the built-in data types. It must change if a release hashes the same state differently.</summary>
     public const ulong BuiltInScheme = 1;
 
-    private readonly IEnumerator<int> _work = work.GetEnumerator();
+    private readonly IEnumerator<int> _work;
+    private readonly Func<StateHash?> _finish;
+    private bool _hasWork;
+
+    /// <summary>Enumerates the first element of the work, which must capture the state.</summary>
+    /// <param name="work">Each element is the number of bytes that enumerating it has processed.</param>
+    /// <param name="finish">Returns the hash after all the work, or null if the state cannot be compared.</param>
+    public StateHasher(IEnumerable<int> work, Func<StateHash?> finish)
+    {
+        (_work, _finish) = (work.GetEnumerator(), finish);
+        _hasWork = _work.MoveNext();
+    }
 
     /// <summary>The number of bytes that have been processed.</summary>
     public long Bytes { get; private set; }
@@ -34,16 +43,10 @@ internal sealed class StateHasher(IEnumerable<int> work, Func<StateHash?> finish
     /// <summary>Processes about <paramref name="maxBytes"/> more bytes. Returns false if work remains.</summary>
     public bool TryFinish(long maxBytes, out StateHash? hash)
     {
-        hash = null;
-        for (var start = Bytes; Bytes - start < maxBytes; Bytes += _work.Current)
-        {
-            if (_work.MoveNext())
-                continue;
-            hash = finish();
-            return true;
-        }
-
-        return false;
+        for (var start = Bytes; _hasWork && Bytes - start < maxBytes; _hasWork = _work.MoveNext())
+            Bytes += _work.Current;
+        hash = _hasWork ? null : _finish();
+        return !_hasWork;
     }
 
     public void Dispose() => _work.Dispose();

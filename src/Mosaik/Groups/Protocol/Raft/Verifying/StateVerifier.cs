@@ -27,6 +27,10 @@ internal sealed class StateVerifier(ISyncHost host, StepContext step, RaftLog lo
     // The interval doubles after each round. An application's state machine starts with a short one, so that a mistake shows in development.
     private static readonly TimeSpan MinInterval = TimeSpan.FromSeconds(1), MinBuiltInInterval = TimeSpan.FromMinutes(1), MaxInterval = TimeSpan.FromMinutes(5);
 
+    // A member that has found no other source asks again within this time.
+    private static readonly TimeSpan DeferralTime = TimeSpan.FromSeconds(30);
+
+    private readonly Dictionary<PeerId, TimeSpan> _deferredUntil = [];
     private Round? _round;
     private LocalHash? _localHash;
     private LogCursor? _verifiedPosition; // null if a member has yet to be compared
@@ -63,6 +67,20 @@ internal sealed class StateVerifier(ISyncHost host, StepContext step, RaftLog lo
     /// <summary>Starts a round as soon as the current one has finished. Only a leader can.</summary>
     public void Request() => _isRequested = host.IsLeader;
 
+    /// <summary>
+    /// Whether to ignore a request for a snapshot, so that the requester copies another member. A member that differs from the most common
+    /// state does so once. It serves a repeated request, because it may be the only source, or the one that an operator has chosen.
+    /// </summary>
+    public bool TryDeferSnapshot(PeerId requester)
+    {
+        if (Verdict is not { Agreeing.Length: > 0 } verdict || !verdict.Differing.Contains(host.Settings.LocalId))
+            return false;
+        if (_deferredUntil.TryGetValue(requester, out var until) && step.Now < until)
+            return false;
+        _deferredUntil[requester] = step.Now + DeferralTime;
+        return true;
+    }
+
     public void OnMembersChanged()
     {
         _verifiedPosition = null;
@@ -76,6 +94,7 @@ internal sealed class StateVerifier(ISyncHost host, StepContext step, RaftLog lo
 
     public void OnBondDown(PeerId peer)
     {
+        _deferredUntil.Remove(peer);
         _round?.Awaited.Remove(peer);
         _round?.Hashes.Remove(peer);
         if (Verdict?.Differing.Contains(peer) == true)
