@@ -1,4 +1,3 @@
-using System.Text.Json;
 using Mosaik.Groups;
 using Mosaik.Primitives;
 using PolyType;
@@ -25,38 +24,26 @@ public sealed record Receipt(bool IsAccepted, int Left);
 [GenerateShape]
 public partial record LowStock(string Item, int Left);
 
-/// <summary>The state machine, which holds the stock of each item. Every replica applies the same orders in the same order.</summary>
-public sealed class Stock : IStateMachine<Order, string, int, Receipt>, ISnapshotable
+/// <summary>The stock of each item, and the receipt of each order. The library saves both in snapshots.</summary>
+public sealed record Inventory(Dictionary<string, int> Items, Dictionary<Guid, Receipt> Receipts);
+
+/// <summary>The state machine. Every replica applies the same orders in the same order.</summary>
+public sealed class Stock : IStateMachine<Order, string, int, Receipt>, ISnapshotable<Inventory>
 {
-    private Dictionary<string, int> _items = [];
-    private Dictionary<Guid, Receipt> _receipts = [];
+    public Inventory State { get; set; } = new([], []);
 
     public UniqueId Signature => UniqueId.From("stock service v1");
 
-    public IStateSync StateSync { get; } = new SnapshotSync(typeof(Stock));
-
     public Receipt Apply(Order order, in ApplyContext context)
     {
-        if (_receipts.TryGetValue(order.Id, out var receipt))
+        if (State.Receipts.TryGetValue(order.Id, out var receipt))
             return receipt;
-        var there = _items.GetValueOrDefault(order.Item);
+        var there = Query(order.Item);
         var left = order is Order.Deliver ? there + order.Count : there - order.Count;
         if (left >= 0)
-            _items[order.Item] = left;
-        return _receipts[order.Id] = left >= 0 ? new Receipt(true, left) : new Receipt(false, there);
+            State.Items[order.Item] = left;
+        return State.Receipts[order.Id] = left >= 0 ? new Receipt(true, left) : new Receipt(false, there);
     }
 
-    public int Query(string item) => _items.GetValueOrDefault(item);
-
-    public IEnumerable<ReadOnlyMemory<byte>> Save()
-    {
-        var pieces = _receipts.Chunk(10_000).Select(static part => JsonSerializer.SerializeToUtf8Bytes(part)).ToList();
-        return pieces.Prepend(JsonSerializer.SerializeToUtf8Bytes(_items)).Select(static bytes => (ReadOnlyMemory<byte>)bytes);
-    }
-
-    public void Load(IReadOnlyList<ReadOnlyMemory<byte>> pieces)
-    {
-        _items = JsonSerializer.Deserialize<Dictionary<string, int>>(pieces[0].Span)!; // as Save wrote them
-        _receipts = pieces.Skip(1).SelectMany(static piece => JsonSerializer.Deserialize<KeyValuePair<Guid, Receipt>[]>(piece.Span)!).ToDictionary();
-    }
+    public int Query(string item) => State.Items.GetValueOrDefault(item);
 }
