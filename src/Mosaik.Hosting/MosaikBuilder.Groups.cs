@@ -108,7 +108,10 @@ public sealed partial class MosaikBuilder
 
         // IsHosted declares that the name is unique within the application. A name that cannot be displayed is omitted.
         var defaults = new GroupOptions { Name = RecentNames.IsValidName(name) ? name : null, IsHosted = true, Format = ReadFormat(starter, section) };
-        var options = Bind(starter, section, defaults, additionalAllowedSetting: "Key");
+        var options = Bind(starter, section, defaults, "Key", "IgnoreLateWrites") with
+        {
+            IgnoreLateWrites = section.GetValue("IgnoreLateWrites", SwitchText.Parse, false),
+        };
         return configure?.Invoke(options) ?? options;
     }
 
@@ -122,10 +125,10 @@ public sealed partial class MosaikBuilder
         return format?.Name == starter.DefaultFormat.Name ? starter.DefaultFormat : format;
     }
 
-    private static T Bind<T>(NodeStarter starter, SettingsSection section, T defaults, string additionalAllowedSetting)
+    private static T Bind<T>(NodeStarter starter, SettingsSection section, T defaults, params string[] additionalAllowedSettings)
         where T : ReplicationOptions
     {
-        var options = section.Bind(defaults with { Safety = starter.DefaultSafety }, additionalAllowedSetting, "Format");
+        var options = section.Bind(defaults with { Safety = starter.DefaultSafety }, [.. additionalAllowedSettings, "Format"]);
         var lacksDataDirectory = options.IsStored == true && starter.Options is { DataDirectory: null };
         if (!lacksDataDirectory || starter.Services.IsDesignTime)
             return options;

@@ -72,7 +72,7 @@ internal sealed class ClusterRequirements(NetworkOptions options, bool isHosted,
         OptionCheck.Require(
             sync is not LogReplaySync || options.Allow.HasFlag(Allowances.NoSnapshots), "StateSync",
             $"of the group \"{group.Name}\" must be SnapshotSync, which implementing ISnapshotable<TState> selects. Otherwise the log grows "
-            + $"without bound, and adding snapshots later creates another group. If the group already has data, add NoSnapshots to {_prefix}Allow");
+            + $"without bound. If the group already has data, add the snapshots with GroupOptions.Migration, or add NoSnapshots to {_prefix}Allow");
         return group;
     }
 

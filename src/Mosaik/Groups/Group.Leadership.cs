@@ -11,6 +11,8 @@ public partial class Group<TCommand, TQuery, TResult>
     /// <summary>The group's replicated clock. Requires <see cref="GroupOptions.AgreesOnTime"/>.</summary>
     internal GroupTime Time => _instance.Machine.Time ?? throw new InvalidOperationException("The group has no agreed time.");
 
+    internal GroupDriver Driver => _driver;
+
     /// <inheritdoc cref="RaftStatus.IsSealed"/>
     internal bool IsSealed => Status.Core.IsSealed;
 

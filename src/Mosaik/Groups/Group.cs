@@ -375,6 +375,8 @@ public partial class Group<TCommand, TQuery, TResult> : IAsyncDisposable, IDispo
     {
         // Failure is null if the commands were executed but this node does not have their replies.
         var (outcome, reason) = result.Failure ?? new(OfflineOutcome.Unknown, OfflineReason.ReplyLost);
+        if (reason == OfflineReason.NoLeader && _driver.Context.Migrator?.IsPending(Status.Core) == true)
+            reason = OfflineReason.MigrationPending;
         return new(Id, commands, outcome, reason, result.AssignedRange, MissingVoters);
     }
 

@@ -151,6 +151,18 @@ public sealed record GroupOptions : ReplicationOptions
     public long MaxWatchBytes { get; init; } = 64L * 1024 * 1024;
 
     /// <summary>
+    /// The earlier group from which this group gets its initial state, or null (the default) to start empty. Use it to change the state
+    /// machine's <c>Signature</c>, its snapshots, or an option that is part of the group id.
+    /// </summary>
+    public GroupMigration? Migration { get; init; }
+
+    /// <summary>
+    /// Whether the group serves calls although the source of its <see cref="Migration"/> is writable, as it is after a rollback. The group then
+    /// lacks the commands that the old release has executed since the migration. The default is false, which suspends the group.
+    /// </summary>
+    public bool IgnoreLateWrites { get; init; }
+
+    /// <summary>
     /// Creates options for one of <paramref name="count"/> identical replicas: <see cref="Safety.Majority(int)"/> with
     /// <see cref="GroupRole.Voter"/>.
     /// </summary>
@@ -175,6 +187,9 @@ public sealed record GroupOptions : ReplicationOptions
     /// host.
     /// </summary>
     internal bool IsHosted { get; init; }
+
+    /// <summary>Whether the node has joined the group only to convert its state for another group.</summary>
+    internal bool IsMigrationSource { get; init; }
 
     /// <summary>
     /// Whether the state only lists running processes. Such a group is not backed up, because a restored cluster would wait for processes

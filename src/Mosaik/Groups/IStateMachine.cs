@@ -25,8 +25,8 @@ namespace Mosaik.Groups;
 public interface IStateMachine<TCommand, TQuery, TResult>
 {
     /// <summary>
-    /// Gets the identity of the state machine, which is part of the group id. A new signature creates a new, empty group, so keep it
-    /// across releases, and add commands instead of changing their meaning. It is read once, on joining.
+    /// Gets the identity of the state machine, which is part of the group id. A new signature creates a new group, which is empty
+    /// without a <see cref="GroupOptions.Migration"/>. Prefer adding commands to changing their meaning. It is read once, on joining.
     /// </summary>
     UniqueId Signature { get; }
 

@@ -4,6 +4,7 @@ using Mosaik.Groups.Driver.Calls;
 using Mosaik.Groups.Driver.Clocks;
 using Mosaik.Groups.Driver.Definitions;
 using Mosaik.Groups.Driver.Layouts;
+using Mosaik.Groups.Driver.Migrating;
 using Mosaik.Groups.Driver.Reporting;
 using Mosaik.Groups.Protocol;
 using Mosaik.Groups.Protocol.Definitions;
@@ -22,7 +23,7 @@ namespace Mosaik.Groups;
 /// the group on this node. Later joins only add handles, and disposing the last handle leaves the group. The node's peer entry (the record
 /// that it gossips) lists its groups and is updated atomically with each join and leave, so a concurrently rejoined group stays listed.
 /// </remarks>
-public sealed class NetworkGroups
+public sealed partial class NetworkGroups
 {
     private readonly Lock _lock = new();
     private readonly Dictionary<GroupId, GroupInstance> _groups = [];
@@ -246,21 +247,30 @@ public sealed class NetworkGroups
         if (adapter.Format.IsPostcard) // with this format, the state machine's type name is part of the group id
             _wireNames.Resolve(machine.GetType());
         var definition = CreateDefinition(key, callerKey, machine, adapter, options, sync);
-        lock (_lock)
+        var source = OpenMigrationSource(callerKey, machine, sync, options, definition.IdWithoutSafety);
+        try
         {
-            if (_isStopped)
-                throw new NetworkClosedException();
-            if (_groups.TryGetValue(definition.Id, out var existing))
-                return AcquireExisting(existing, adapter, options);
-            var instance = RegisterAndCreate(definition, options, registration => Create(key, registration, machine, adapter, options, sync));
-            _groups[definition.Id] = instance;
-            instance.HandleCount = 1;
-            instance.Readiness = new GroupReadiness(Context, instance); // the group's part of the node's readiness probe
-            Context.Discovery.Driver.Readiness.Add(instance.Readiness);
-            instance.Driver.Start();
-            Context.QuotaPort.OnGroupStarted();
-            FirstJoined.TrySetResult();
-            return instance;
+            lock (_lock)
+            {
+                if (_isStopped)
+                    throw new NetworkClosedException();
+                if (_groups.TryGetValue(definition.Id, out var existing))
+                    return AcquireExisting(existing, adapter, options);
+                var instance = RegisterAndCreate(definition, options, registration => Create(key, registration, machine, adapter, options, sync, source));
+                source = null; // the new group owns it
+                _groups[definition.Id] = instance;
+                instance.HandleCount = 1;
+                instance.Readiness = new GroupReadiness(Context, instance); // the group's part of the node's readiness probe
+                Context.Discovery.Driver.Readiness.Add(instance.Readiness);
+                instance.Driver.Start();
+                Context.QuotaPort.OnGroupStarted();
+                FirstJoined.TrySetResult();
+                return instance;
+            }
+        }
+        finally
+        {
+            ReleaseInBackground(source);
         }
     }
 
@@ -339,7 +349,7 @@ public sealed class NetworkGroups
         if (options.Consensus is { InheritedElectionTimeout: null } consensus)
             options = options with { Consensus = consensus with { InheritedElectionTimeout = electionTimeout } };
         options.Validate();
-        var adjustedOptions = Context.Policy.PrepareGroup?.Invoke(options, machine is NoOp ? null : machine.StateSync);
+        var adjustedOptions = Context.Policy.PrepareGroup?.Invoke(options, machine is NoOp || options.IsMigrationSource ? null : machine.StateSync);
         return ApplyNodeConstraints(adjustedOptions ?? options);
     }
 
@@ -397,7 +407,7 @@ public sealed class NetworkGroups
 
     private GroupInstance<TCommand, TQuery, TResult> Create<TCommand, TQuery, TResult>(
         GroupKey key, OpenGroupRegistration registration, IStateMachine<TCommand, TQuery, TResult> machine,
-        StateMachineAdapter<TCommand, TQuery, TResult> adapter, GroupOptions options, IStateSync sync)
+        StateMachineAdapter<TCommand, TQuery, TResult> adapter, GroupOptions options, IStateSync sync, IMigrationSource? source)
     {
         // The context holds the identity and settings that all components of the group share.
         var id = registration.Definition.Id;
@@ -439,7 +449,11 @@ public sealed class NetworkGroups
         var storage = IsPersisted(options) ? Context.Storage : null;
         var isDurable = storage is not null && context.RequiresQuorum;
         var settings = CreateRaftSettings(context, sync as LogReplaySync) with { IsDurable = isDurable, MaxLevel = adapter.MaxFeatureLevel };
-        var driver = new GroupDriver(context, new RaftCoreComponents(settings, log, adapter, catchUpScheme), registration, storage, OnFailed);
+        var components = new RaftCoreComponents(settings, log, adapter, catchUpScheme);
+        context.Migrator = source is null ? null : new GroupMigrator(source, context, components);
+        var driver = new GroupDriver(context, components, registration, storage, OnFailed);
+        if (source is not null)
+            driver.BackupPort?.MarkAsMigrationTarget(isMigrationPending: static () => false); // the group exists only with its whole state
         adapter.Traces = driver.Traces;
         return new GroupInstance<TCommand, TQuery, TResult>(driver, registration, adapter);
     }

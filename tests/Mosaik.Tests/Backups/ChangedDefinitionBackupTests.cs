@@ -27,10 +27,11 @@ public sealed class ChangedDefinitionBackupTests : IDisposable
     }
 
     [Theory]
-    [InlineData(false, false, "other options"), InlineData(true, true, "another Signature"), InlineData(true, false, "another Signature")]
-    public void A_restore_does_not_start_a_changed_group_empty(bool changesSignature, bool isHosted, string reason) => _world.Run(async () =>
+    [InlineData(false, false, null, "other options"), InlineData(true, true, "tally", "another Signature")]
+    [InlineData(true, false, "tally", "another Signature"), InlineData(true, false, null, "another Signature")]
+    public void A_restore_does_not_start_a_changed_group_empty(bool changesSignature, bool isHosted, string? name, string reason) => _world.Run(async () =>
     {
-        var options = changesSignature ? new GroupOptions { IsHosted = isHosted, Name = "tally" } : new GroupOptions();
+        var options = new GroupOptions { IsHosted = isHosted, Name = name };
         var node = await _world.StartAsync("shop", Options);
         var group = node.Groups.Join(StoredWorld.Key, new Tally(), options);
         await group.When.Online();
@@ -38,7 +39,7 @@ public sealed class ChangedDefinitionBackupTests : IDisposable
         await WaitAsync();
         await node.DisposeAsync();
 
-        node = await _world.StartAsync("shop", Options with { RestoreFrom = Options.Backup, Policy = new() { IsStrict = changesSignature } });
+        node = await _world.StartAsync("shop", Options with { RestoreFrom = Options.Backup, Policy = new() { IsStrict = name is not null } });
         var changed = node.Groups.Join(StoredWorld.Key, new Tally(changesSignature ? "v2" : "v1"), options with { RepeatableCalls = !changesSignature });
         await WaitAsync();
         Assert.False(changed.IsOnline);
@@ -48,6 +49,29 @@ public sealed class ChangedDefinitionBackupTests : IDisposable
         group = node.Groups.Join(StoredWorld.Key, new Tally(), options);
         await WaitAsync();
         Assert.Equal((10, true), ((await group.QueryAsync(default)).Result, changed.IsOnline));
+    });
+
+    [Theory]
+    [InlineData(false), InlineData(true)]
+    public void A_backup_from_before_or_after_a_migration_is_restored(bool isHosted) => _world.Run(async () =>
+    {
+        var options = new GroupOptions { IsHosted = isHosted, Name = isHosted ? "tally" : null };
+        var migration = GroupMigration.From(static () => new Tally(), static (Tally old) => 100 * old.Query(default));
+        var node = await _world.StartAsync("shop", Options);
+        await node.Groups.Join(StoredWorld.Key, new Tally(), options).ExecuteAsync(10, new CallOptions());
+
+        // The first restore finds only the source, the second finds both groups, and the third runs without the declaration.
+        foreach (var (declaration, sum) in ((GroupMigration?, long)[])[(migration, 1000), (migration, 1001), (null, 1002)])
+        {
+            await WaitAsync();
+            await node.DisposeAsync();
+            node = await _world.StartAsync("shop", Options with { RestoreFrom = Options.Backup, Policy = new() { IsStrict = isHosted } });
+            var group = node.Groups.Join(StoredWorld.Key, new TypedTally("v2"), options with { Migration = declaration });
+            await WaitAsync();
+            Assert.True(group.IsOnline && node.CheckReadiness().IsReady, $"{node.CheckReadiness()}");
+            Assert.Equal(sum, (await group.QueryAsync(default)).Result);
+            await group.ExecuteAsync(1);
+        }
     });
 
     [Theory]

@@ -97,14 +97,16 @@ internal sealed class RestorePlanner(GroupBackup groupBackup)
     {
         if (await reader.FindRestorePointAsync(groupBackup.GroupDirectory, time, stopToken).ConfigureAwait(false) is { } point)
         {
+            if (point.Snapshot is null && groupBackup.Context.Migrator is not null)
+                throw CreateMismatchException("the time in Mosaik:RestoreFrom precedes its migration; choose a later time, or restore with the earlier release");
             var gapNote = point.PrecedesGap ? $"the backup has a gap, so the state of {BackupLocation.FormatTime(point.Time)} was restored" : null;
             return new RestorePlan((reader, point), gapNote);
         }
 
         await ThrowIfDefinitionChangedAsync(reader, stopToken).ConfigureAwait(false);
 
-        // The reason is reported with a list of groups, to which "them" refers.
-        return new RestorePlan(null, "the backup contains no write to them, so they started empty");
+        // The reason is reported with a list of groups, to which "them" refers. A migration fills the group from its restored source.
+        return new RestorePlan(null, groupBackup.Context.Migrator is not null ? null : "the backup contains no write to them, so they started empty");
     }
 
     /// <summary>
@@ -164,14 +166,17 @@ internal sealed class RestorePlanner(GroupBackup groupBackup)
     {
         var context = groupBackup.Context;
         var isEnabled = context.Options.Collection is null
-            ? context.NodeContext.Policy.IsStrict && context.Variants is not null
-            : context.NodeContext.Policy.IsStrict || context.NodeContext.ClusterId is not null;
-        if (!isEnabled || context.Name is null)
+            ? context.Variants is not null && (groupBackup.NodeBackup.Source is not null || (context.NodeContext.Policy.IsStrict && context.Name is not null))
+            : context.Name is not null && (context.NodeContext.Policy.IsStrict || context.NodeContext.ClusterId is not null);
+        if (!isEnabled)
             return false;
 
         // An application that opens one name several times uses it for several tenants. If the data directory has the name, its scan decides.
         return context.HostedId is not null
-            || (!context.HasStoredNamesake && !groupBackup.NodeBackup.GetOpenGroups().Exists(other => other != groupBackup && other.Name == context.Name));
+            || (!context.HasStoredNamesake && !groupBackup.NodeBackup.GetOpenGroups().Exists(IsAnotherTenant));
+
+        bool IsAnotherTenant(GroupBackup other) =>
+            other != groupBackup && other.Name == groupBackup.Name && other.Context is { Migrator: null, Options.IsMigrationSource: false };
     }
 
     /// <summary>Returns the first of the listed backups that has this group's name and label, or null.</summary>
@@ -182,7 +187,7 @@ internal sealed class RestorePlanner(GroupBackup groupBackup)
         {
             if (await ReadLatestEpochAsync(reader, directory, stopToken).ConfigureAwait(false) is not { } epoch)
                 continue;
-            if (epoch.Name == groupBackup.Context.Name && epoch.Label == groupBackup.Context.Definition.Description)
+            if (epoch.Name == groupBackup.Name && epoch.Label == groupBackup.Context.Definition.Description)
                 return (prefix, directory, epoch);
             _unrelatedDirectories[directory] = true;
         }
@@ -196,7 +201,7 @@ internal sealed class RestorePlanner(GroupBackup groupBackup)
 
     private static BackupException CreateChangedException(EpochRecord other, string difference, string hint) => CreateMismatchException(
         $"the backup contains it as \"{WireNames.FormatForDisplay(other.Label)}\", with {difference}; "
-        + $"use that definition with Mosaik:RestoreFrom, or set AllowEmptyStart to start it empty{hint}");
+        + $"use that definition with Mosaik:RestoreFrom, declare a Migration from it, or set AllowEmptyStart to start it empty{hint}");
 }
 
 /// <summary>How a group without data starts.</summary>

@@ -4,6 +4,7 @@ using Mosaik.Groups.Driver.Calls;
 using Mosaik.Groups.Driver.Clocks;
 using Mosaik.Groups.Driver.Definitions;
 using Mosaik.Groups.Driver.Layouts;
+using Mosaik.Groups.Driver.Migrating;
 using Mosaik.Groups.Driver.Reporting;
 using Mosaik.Groups.Protocol.Definitions;
 using Mosaik.Networking.Driver;
@@ -73,6 +74,9 @@ internal sealed partial class GroupContext(GroupsContext node, GroupKey key, Gro
 
     /// <summary>Retains applied commands for the application's readers. Null unless the options enable it. Set before the loop starts.</summary>
     public ChangeFeed? ChangeFeed { get; set; }
+
+    /// <summary>Fills the group from an earlier group. Null unless the options declare a migration. Set before the loop starts.</summary>
+    public GroupMigrator? Migrator { get; set; }
 
     public GroupOptions Options { get; } = options;
 

@@ -1,4 +1,5 @@
 using Mosaik.Groups.Driver.Calls;
+using Mosaik.Groups.Protocol.Migrating;
 using Mosaik.Groups.Protocol.Raft.Available;
 using Mosaik.Groups.Protocol.Raft.Leading;
 using Mosaik.Groups.Protocol.Sync;
@@ -43,6 +44,14 @@ internal sealed partial class GroupDriver
     /// <summary>Like <see cref="RequestFeatureLevel"/>, but asks to make the group read-only for a migration (sealed), or writable again.</summary>
     public FeatureLevelBlocker? RequestSeal(bool isSealed) =>
         IsWaitingForDisk || _context.IsSuspended ? null : _core.RequestSeal(isSealed, _context.Now, _effects.Current);
+
+    /// <summary>Describes this group as the source of a migration.</summary>
+    public SourceStatus ReadSourceStatus()
+    {
+        Invariant.Holds(_loop.IsCurrent);
+        var isCurrent = Status.Current.IsOnline && _core.IsOnline && _core.Committed.Term == _core.Term;
+        return new(isCurrent, HasSeal: _core.IsSealed, IsSealCommitted: _core.Status.IsSealed, Gate is { Claim.HasWrites: true }, _core.Committed);
+    }
 
     /// <summary>Starts a strong query (leader read).</summary>
     public void SubmitQuery(StrongQueryCall call)

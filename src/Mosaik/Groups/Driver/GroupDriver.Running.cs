@@ -29,6 +29,8 @@ internal sealed partial class GroupDriver
     /// <summary>Counts the migrations on this node that keep the group sealed (read-only) while they copy its data.</summary>
     public SealHolders SealHolders { get; } = new();
 
+    public RaftCoreComponents Components => _components;
+
     /// <summary>The group's continuous backup and restore, or null if the node has neither or the group is excluded.</summary>
     public IGroupBackup? BackupPort { get; }
 
@@ -52,6 +54,8 @@ internal sealed partial class GroupDriver
         Exception? cause = null;
         try
         {
+            if (_context.Migrator is not null)
+                await _context.Migrator.StartAsync().ConfigureAwait(false);
             do
             {
                 await _localMember.CloseAsync(cause: null).ConfigureAwait(false); // the previous member, if there is one
@@ -79,6 +83,8 @@ internal sealed partial class GroupDriver
         await _localMember.CloseAsync(cause).ConfigureAwait(false);
         if (BackupPort is { } backup)
             await backup.DisposeAsync().ConfigureAwait(false);
+        if (_context.Migrator is { } migrator)
+            await migrator.DisposeAsync().ConfigureAwait(false);
     }
 
     private async Task RunStepsAsync()

@@ -247,7 +247,11 @@ internal sealed partial class GroupDriver : IBondObserver
         PollLeaderActivity();
         _bonds.Advance();
         if (Gate is { } gate)
+        {
             BackupPort?.CompleteRestoreIfLoaded(gate, _effects.Current);
+            _context.Migrator?.CompleteIfLoaded(gate, _effects.Current);
+        }
+
         _localMember.Advance(_core, _bonds);
 
         // A new group may hold its first election early once there are no more members to wait for.

@@ -1,5 +1,6 @@
 using Mosaik.Groups.Driver.Bonds;
 using Mosaik.Groups.Driver.Definitions;
+using Mosaik.Groups.Driver.Migrating;
 using Mosaik.Groups.Driver.Ports;
 using Mosaik.Groups.Protocol.Bootstrap;
 using Mosaik.Groups.Protocol.Definitions;
@@ -52,7 +53,7 @@ internal sealed class LocalMemberManager(
 
     private BootstrapDecision Bootstrap => _bootstrap?.Decision ?? default;
 
-    private bool IsRestoring => backup is { IsLoading: true };
+    private bool IsRestoring => backup is { IsLoading: true } || context.Migrator is { IsLoading: true };
 
     private bool IsRejoinDue => context.Now >= _rejoinTimer.Deadline;
 
@@ -108,11 +109,14 @@ internal sealed class LocalMemberManager(
             canOpenJournal: storage is not null && Journal is null && ConfigurationConflict is null);
         UpdateSuspension(bonds); // first, because the suspension is a fact of the bootstrap decision
 
-        _bootstrap?.Advance(core, bonds);
+        _bootstrap?.Advance(core, bonds, Gate);
         core.SetBootstrapPermit(Bootstrap.Permit);
         core.IsAwaitingBootstrapTurn = _pacer.IsWaiting;
+        context.Migrator?.IsAwaited = Bootstrap.AwaitsBackup;
         if (Bootstrap.Cause == BootstrapCause.Converts)
             _lifecycle.RequestRestart(); // the next member converts the data when it opens its journal
+        else if (Bootstrap.Cause == BootstrapCause.Migrates)
+            context.Migrator?.Start();
         else if (Bootstrap.Cause == BootstrapCause.RestoresBackup)
             backup?.StartRestore();
         else
@@ -125,9 +129,10 @@ internal sealed class LocalMemberManager(
     {
         if (isLeaving())
             _lifecycle.OnLeaving();
+        var conflict = ConfigurationConflict ?? context.Migrator?.FindSuspension();
 
         // The quota is asked last, because it reserves memory for the state that a connected member is about to fetch.
-        var suspension = _lifecycle.FindSuspension(ConfigurationConflict, IsRestoring, Journal?.Outage) ?? quota.CheckCapacity(bonds.All);
+        var suspension = _lifecycle.FindSuspension(conflict, IsRestoring, Journal?.Outage) ?? quota.CheckCapacity(bonds.All);
         if (suspension != _lifecycle.Suspension)
             LogSuspension(suspension);
         _lifecycle.SetSuspension(suspension);
@@ -235,6 +240,8 @@ internal sealed class LocalMemberManager(
 
     private void LogSuspension(GroupSuspension? suspension)
     {
+        if (suspension == GroupMigrator.Converting)
+            return; // the migrator logs the result
         if (suspension == GroupSuspension.Restoring)
             GroupsLog.Restoring(context.Logger, context.GroupId);
         else if (suspension is null)

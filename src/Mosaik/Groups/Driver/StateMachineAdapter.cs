@@ -62,7 +62,8 @@ internal class StateMachineAdapter<TCommand, TQuery, TResult> : IRaftMachine
     public IDatumCodec<TResult> ResultCodec { get; }
 
     /// <summary>The highest feature level (version of the command set) that the state machine supports.</summary>
-    public int MaxFeatureLevel => (Machine as IFeatureLevels<TCommand>)?.MaxFeatureLevel ?? 1;
+    /// <remarks>An application's group supports the level that allows sealing, so that a later release can migrate it.</remarks>
+    public int MaxFeatureLevel => (Machine as IFeatureLevels<TCommand>)?.MaxFeatureLevel ?? (_builtIn is null && Machine is not NoOp ? ConfigEntry.SealLevel : 1);
 
     public GroupId GroupId => _context?.GroupId ?? default;
 

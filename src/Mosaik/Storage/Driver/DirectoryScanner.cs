@@ -106,7 +106,7 @@ internal static class DirectoryScanner
             return [];
         var candidates = namesakes;
         if (context.Variants is not null)
-            candidates = related.FindAll(r => r.File.Label != nameof(NoOp) && !IsSameGroup(context.Definition.IdWithoutSafety, r.Id, r.File));
+            candidates = related.FindAll(r => r.File is { Label: not nameof(NoOp), History: not { AwaitsFirstWrite: true } } && !IsSameGroup(context.Definition.IdWithoutSafety, r.Id, r.File));
         else if (namesakes.Count == MinTenantCount || namesakes.Exists(r => localGroups.WasOpen(r.Id)))
             return [];
         return [.. candidates.Take(MaxUnopenedGroups).Where(r => HasEntries(dataDirectory, r.Id, r.File)).Select(static r => r.Id)];

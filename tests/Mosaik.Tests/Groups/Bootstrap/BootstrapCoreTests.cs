@@ -102,6 +102,7 @@ public sealed class BootstrapCoreTests
         ("a backup", With(Restorable), BootstrapCause.RestoresBackup),
         ("a backup, where an empty start is forbidden", With(Restorable) with { Origin = NotAllowed, IsOutsideCluster = true }, BootstrapCause.RestoresBackup),
         ("an unchecked backup", With(View with { Backup = new(ShouldRestore: false, "checking") }), BootstrapCause.AwaitsBackup),
+        ("a migration", With(View with { Backup = BackupLookupResult.Restore with { IsMigration = true } }), BootstrapCause.Migrates),
         ("a backup and a smaller id", With(Restorable with { ConnectedVoters = [Smaller, B, C] }), BootstrapCause.AwaitsBackup),
         ("a backup and a leader", With(Restorable) with { HasLeader = true }, BootstrapCause.AwaitsBackup),
         ("a backup and a silent peer", With(Restorable with { FindSilentPeers = static _ => Silent }), BootstrapCause.AwaitsBackup),

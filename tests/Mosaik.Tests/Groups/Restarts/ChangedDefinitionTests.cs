@@ -64,15 +64,18 @@ public sealed class ChangedDefinitionTests : IDisposable
     });
 
     [Fact]
-    public void A_new_signature_starts_empty_with_a_finding_until_the_earlier_group_is_opened() => _stored.Run(async () =>
+    public void A_new_signature_starts_empty_and_is_not_ready_until_the_earlier_group_is_opened() => _stored.Run(async () =>
     {
         var hosts = await _stored.StartAsync(1);
         await AddAsync((await DeployAsync(hosts, "base"))[0], 10);
         await AssertSumAsync(0, await DeployAsync(hosts, "v2"));
         Assert.Equal(FindingLevel.Degraded, GetFindingLevel(hosts[0]));
+        Assert.Matches("has started empty.*Migration.*AllowEmptyStart", Assert.Single(hosts[0].Node.CheckReadiness().Reasons));
+        Assert.False(hosts[0].Node.CheckReadiness().IsReady);
 
         await AssertSumAsync(10, Join(hosts[0], "base"));
         Assert.Null(GetFindingLevel(hosts[0]));
+        await World.UntilAsync(() => hosts[0].Node.CheckReadiness().IsReady, 60, "the node is ready");
     });
 
     [Theory]
@@ -120,6 +123,7 @@ public sealed class ChangedDefinitionTests : IDisposable
         await AddAsync((await DeployAsync(hosts[1..], change, replicas: 3))[0], 1);
         await AssertSumAsync(1, await DeployAsync(hosts[..1], change, replicas: 3));
         Assert.Equal(FindingLevel.Degraded, GetFindingLevel(hosts[0]));
+        await World.UntilAsync(() => hosts[0].Node.CheckReadiness().IsReady, 60, "the node is ready");
     });
 
     [Fact]
@@ -240,6 +244,7 @@ public sealed class ChangedDefinitionTests : IDisposable
     {
         await World.DelayAsync(60);
         Assert.All(groups, group => Assert.Contains(reason, group.MissingVoters, StringComparison.Ordinal));
+        Assert.All(groups, static group => Assert.Contains("declare a Migration", group.MissingVoters, StringComparison.Ordinal));
         Assert.DoesNotContain(groups, static group => group.IsOnline);
         Assert.DoesNotContain(hosts, static host => host.Node.CheckReadiness().IsReady);
     }

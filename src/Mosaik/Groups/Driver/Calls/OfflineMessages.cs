@@ -27,7 +27,7 @@ internal static class OfflineMessages
             + "commands per call",
         OfflineReason.UpgradePending => "not all members run a release that can read the command, or its feature level is not active; "
             + "finish the upgrade first",
-        OfflineReason.MigrationPending => "a migration is filling the collection, or has sealed it as its source; finish the deployment or the rollback",
+        OfflineReason.MigrationPending => "a migration is filling the group or collection, or has sealed it as its source; finish the deployment or the rollback",
         _ => throw new ArgumentOutOfRangeException(nameof(reason), reason, null),
     };
 

@@ -3,6 +3,7 @@ using Mosaik.Groups.Driver.Bonds;
 using Mosaik.Groups.Driver.Ports;
 using Mosaik.Groups.Protocol.Bootstrap;
 using Mosaik.Groups.Protocol.Definitions;
+using Mosaik.Groups.Protocol.Histories;
 using Mosaik.Groups.Protocol.Raft;
 using Mosaik.Primitives;
 
@@ -33,7 +34,7 @@ internal sealed class BootstrapDriver(GroupContext context, DefinitionDriver def
     private TimeSpan PollDelay => TimeMath.Max(context.NodeContext.Definitions.Count * PollIntervalPerGroup, PollInterval);
 
     /// <summary>Updates the decision. It runs before the Raft timers, so that no election starts on stale information.</summary>
-    public void Advance(RaftCore core, BondManager bonds)
+    public void Advance(RaftCore core, BondManager bonds, HistoryGate? gate)
     {
         var progress = DefinitionDriver.GetProgress(core, context);
         var isVoterOfNewGroup = context.RequiresQuorum && core.CanVote && core.CurrentVoters.Count == 0;
@@ -67,7 +68,7 @@ internal sealed class BootstrapDriver(GroupContext context, DefinitionDriver def
         }
 
         _attempt ??= new Attempt(context.Now);
-        facts = facts with { Cluster = ObserveCluster(_attempt, bonds) };
+        facts = facts with { Cluster = ObserveCluster(_attempt, bonds, gate) };
         Decision = BootstrapCore.Decide(facts);
 
         // The decision determines whether the group queues for a turn, and the result of that is a new fact.
@@ -92,7 +93,7 @@ internal sealed class BootstrapDriver(GroupContext context, DefinitionDriver def
         };
     }
 
-    private ClusterView ObserveCluster(Attempt attempt, BondManager bonds)
+    private ClusterView ObserveCluster(Attempt attempt, BondManager bonds, HistoryGate? gate)
     {
         var members = bonds.All.ToArray();
         var voters = members.Where(bond => bond.Extension?.Role == GroupRole.Voter && context.Safety.AllowsVoter(bond.PeerId));
@@ -105,10 +106,10 @@ internal sealed class BootstrapDriver(GroupContext context, DefinitionDriver def
             ConnectedMembers = Array.ConvertAll(members, static bond => bond.PeerId),
             ConnectedVoters = [.. voters.Select(static bond => bond.PeerId)],
             AreAllMembersConnected = definitions.Resolution.ConversionSource is not null && bonds.AreAllMembersBonded(), // only a conversion asks
-            ConnectedVoterWithData = Array.Find(members, static bond => bond.Extension is { Role: GroupRole.Voter, History.BelongsToHistory: true })?.PeerId,
+            ConnectedVoterWithData = Array.Find(members, bond => bond.Extension?.Role == GroupRole.Voter && gate?.BelongsToHistory(bond.PeerId) == true)?.PeerId,
             FormerMembers = definitions.Scan?.ConversionSourceMembers ?? [],
             IsClusterIdConfigured = context.NodeContext.ClusterId is not null,
-            Backup = backup?.LookUpRestorePoint(),
+            Backup = backup?.LookUpRestorePoint() ?? context.Migrator?.LookUp(bonds.PublicView),
             Anchor = ObserveAnchor(attempt),
             FindSilentPeers = FindSilentPeers,
             Elapsed = context.Now - attempt.StartedAt,

@@ -55,11 +55,21 @@ internal static class GroupFindings
             { Level = FindingLevel.Degraded, Impact = "New or lagging members cannot catch up from these nodes, and their log on disk keeps growing." };
         }
 
+        if (group.Context.Migrator is { } migrator && migrator.IsPending(status.Core))
+        {
+            return migrator.Failure?.Split("; ", 2) is [var cause, var fix]
+                ? Create("migration-stopped", $"The migration to {name} has stopped.", $"{name}: {cause}.", $"{char.ToUpperInvariant(fix[0])}{fix[1..]}.")
+                : Create(
+                    "migration-pending", $"The migration to {name} is not complete.", $"{name}: {UnavailabilityText.Describe(status.Core)}.",
+                    "Let the rollout continue on all replicas, or roll it back.") with
+                { Level = FindingLevel.Degraded };
+        }
+
         // A migration seals the group that it copies from, making it read-only. That is expected if this node runs the migration (HasHolders).
         if (status.Core is not { IsSealed: true, CanVote: true } || group.SealHolders.HasHolders || !group.Options.AffectsReadiness)
             return DiagnoseUnopenedData(group);
         return Create(
-            "migration-sealed", $"{name} is sealed by a migration.", "Another replica has declared a migration from this collection, which makes it read-only.",
+            "migration-sealed", $"{name} is sealed by a migration.", $"Another replica has declared a migration from {name}, which makes it read-only.",
             "Finish the rollout or the rollback on all replicas, and start all voters.") with
         { Level = FindingLevel.Degraded };
 
@@ -101,7 +111,7 @@ internal static class GroupFindings
             + $"A release has probably changed its {setting}.",
             $"{name} does not contain that data.",
             "If the application opens that group later, for example for another tenant or shard, set AllowEmptyStart and delete nothing. "
-            + $"Otherwise restore the earlier {setting}. Only if the data is obsolete, stop the node and delete that group's directory.")
+            + $"Otherwise restore the earlier {setting}, or declare a Migration. Only if the data is obsolete, stop the node and delete that group's directory.")
         { Group = group.GroupId };
     }
 }

@@ -1,6 +1,7 @@
 using Mosaik.Discovery.Driver.Readiness;
 using Mosaik.Discovery.Protocol.Readiness;
 using Mosaik.Groups.Protocol.Definitions;
+using Mosaik.Groups.Protocol.Raft;
 using Mosaik.Groups.Protocol.Readiness;
 using Mosaik.Primitives;
 
@@ -63,9 +64,29 @@ internal sealed class GroupReadiness(GroupsContext context, GroupInstance group)
             _wasReady |= result.State == ComponentState.Ready;
             _previousResult = result;
             _bootstrappingSince = result.State == ComponentState.Bootstrapping ? _bootstrappingSince ?? now : null;
+            if (group.Driver.Context.Migrator is { } migrator)
+                result = migrator.AdjustReadiness(result, group.Driver.Status.Current, readinessContext);
+            else if (result.State <= ComponentState.AwaitingReplicas && FindAbandonedData(inputs.Status) is { } storedGroup)
+                result = ComponentReadiness.NotReady(DescribeAbandonedData(storedGroup));
             var isSealedWithoutLocalMigration = inputs.Status is { IsSealed: true, CanVote: true } && !group.Driver.SealHolders.HasHolders;
             return AffectsReadiness && isSealedWithoutLocalMigration && result.State == ComponentState.Ready ? SealedResult : result;
         }
+    }
+
+    private static string DescribeAbandonedData(GroupId storedGroup) =>
+        $"has started empty, although the data directory has the group {storedGroup:S} with the same key or name, which nothing has opened. "
+        + "If a release has changed the Signature, restore the earlier one, or keep the state with GroupOptions.Migration and a Signature that "
+        + "has not been used yet. If that group is obsolete or belongs to another shard or tenant, set AllowEmptyStart";
+
+    /// <summary>
+    /// Returns the stored group that an application's new group may have replaced, or null. A group that was written before this process
+    /// started is not new: this node has only returned with an old volume.
+    /// </summary>
+    private GroupId? FindAbandonedData(in RaftStatus status)
+    {
+        if (group.Driver.Context is not { Variants: not null, Options.IsMigrationSource: false, UnopenedData: { HasStartedEmpty: true, Remaining: [var storedGroup, ..] } })
+            return null;
+        return status.History?.FirstWriteAt < (long)context.Discovery.Driver.Local.ProcessStartMs ? default(GroupId?) : storedGroup;
     }
 
     private GroupReadinessInputs CollectInputs()

@@ -6,4 +6,7 @@ namespace Mosaik.Groups.Protocol.Bootstrap;
 internal sealed record BackupLookupResult(bool ShouldRestore, string Reason)
 {
     public static BackupLookupResult Restore { get; } = new(ShouldRestore: true, "it is being restored from its backup");
+
+    /// <summary>Whether the group has no backup, and the converted state of a migration's source takes its place.</summary>
+    public bool IsMigration { get; init; }
 }

@@ -21,6 +21,9 @@ internal enum BootstrapCause
     AwaitsBackup,
 
     RestoresBackup,
+
+    /// <summary>This node seals the source of the group's migration, and converts its state.</summary>
+    Migrates,
     OutsideCluster,
 
     /// <summary>The option <c>AllowBootstrap</c> is false.</summary>

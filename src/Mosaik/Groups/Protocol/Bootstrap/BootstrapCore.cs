@@ -144,11 +144,12 @@ internal sealed class BootstrapCore
     {
         if ((_view.ConnectedVoterWithData ?? members.Find(static s => s.HasFlags(GroupStateFlags.Bootstrapped))?.Peer) is { } dataOwner)
             return new(BootstrapCause.ExistsElsewhere, $"it exists on {dataOwner:N}, and this node waits for a leader that has its data");
-        if ((backup.ShouldRestore ? DescribeRestoreObstacle(members) : backup.Reason) is { } obstacle)
+        if ((backup.ShouldRestore ? DescribeRestoreObstacle(members, backup.IsMigration) : backup.Reason) is { } obstacle)
             return new(BootstrapCause.AwaitsBackup, obstacle);
         var decision = CheckWitnesses();
         var restores = decision.Cause == BootstrapCause.Allowed && !_facts.HasLeader && _facts.Progress == LocalProgress.None;
-        return decision with { Cause = restores ? BootstrapCause.RestoresBackup : BootstrapCause.AwaitsBackup, Reason = decision.Reason ?? backup.Reason };
+        var action = backup.IsMigration ? BootstrapCause.Migrates : BootstrapCause.RestoresBackup;
+        return decision with { Cause = restores ? action : BootstrapCause.AwaitsBackup, Reason = decision.Reason ?? backup.Reason };
     }
 
     /// <summary>
@@ -204,16 +205,20 @@ internal sealed class BootstrapCore
     }
 
     // Returns null if this node should restore now. The voter with the smallest id restores.
-    private string? DescribeRestoreObstacle(List<DiscoveredGroup> members)
+    private string? DescribeRestoreObstacle(List<DiscoveredGroup> members, bool isMigration)
     {
+        var (operation, work) = isMigration ? ("migration", "converting the state") : ("restore", "downloading the backup");
         var absentVoters = members.Select(static member => member.Peer).OfType<PeerId>().Except(_view.ConnectedVoters).ToList();
         if (absentVoters.Count > 0)
-            return $"its restore waits for {FormatPeers(absentVoters)}, which is downloading the backup or cannot be reached";
+            return $"its {operation} waits for {FormatPeers(absentVoters)}, which is {work} or cannot be reached";
         if (_view.ConnectedVoters.Count + 1 < RequiredVoters)
-            return $"its restore starts when {RequiredVoters} replicas are connected";
-        return _view.ConnectedVoters.Append(_view.LocalId).Min() is var restorer && restorer != _view.LocalId
-            ? $"{restorer:N} restores it, and needs the same Mosaik:RestoreFrom as this node"
-            : DescribeBusyPeer();
+            return $"its {operation} starts when {RequiredVoters} replicas are connected";
+        var restorer = _view.ConnectedVoters.Append(_view.LocalId).Min();
+        if (restorer == _view.LocalId)
+            return DescribeBusyPeer();
+        return isMigration
+            ? $"{restorer:N} runs its migration, and reports any problem in its readiness check"
+            : $"{restorer:N} restores it, and needs the same Mosaik:RestoreFrom as this node";
     }
 
     private string? DescribeExistingGroup()

@@ -26,8 +26,8 @@ internal readonly record struct BootstrapDecision(BootstrapCause Cause, string? 
 
     public bool MayCampaign => Permit is BootstrapPermit.Bounded or BootstrapPermit.Unanimous;
 
-    /// <summary>Whether the group has, or may have, a backup that must be restored first.</summary>
-    public bool AwaitsBackup => Cause is BootstrapCause.AwaitsBackup or BootstrapCause.RestoresBackup;
+    /// <summary>Whether the group has, or may have, a backup that must be restored first, or waits for its migration.</summary>
+    public bool AwaitsBackup => Cause is BootstrapCause.AwaitsBackup or BootstrapCause.RestoresBackup or BootstrapCause.Migrates;
 
     /// <summary>The voters of the anchor with which the node must exchange catalogs before the wait can end; null if there are none.</summary>
     public IReadOnlyList<PeerId>? PeersToContact { get; init; }

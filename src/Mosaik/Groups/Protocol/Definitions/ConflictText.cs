@@ -15,7 +15,7 @@ internal static class ConflictText
     public const string ShardHint = " (set it if each tenant or shard has its own group)";
 
     private const string ReplicasSetting = "Mosaik:Replicas (NetworkOptions.Replicas)";
-    private const string CopyOrStartEmpty = "join both groups and copy the state, or set AllowEmptyStart to start it empty";
+    private const string MigrateOrStartEmpty = "declare a Migration to keep the data, or set AllowEmptyStart to start it empty";
 
     /// <summary>
     /// Creates the status that explains why this node keeps the group suspended instead of joining it. If <paramref name="fix"/> is set,
@@ -43,20 +43,20 @@ internal static class ConflictText
         {
             return CreateConflict(
                 "with other options that are part of its id (RepeatableCalls, AgreesOnTime, StateSync, tickets, heartbeats)",
-                $"restore the earlier options, {CopyOrStartEmpty}");
+                fix ?? $"restore the earlier options, {MigrateOrStartEmpty}");
         }
 
         if (existing.HasFlags(GroupStateFlags.OtherSignature))
         {
             return CreateConflict(
-                "with another Signature, or other options that are part of its id", $"restore the earlier definition, {CopyOrStartEmpty}{ShardHint}");
+                "with another Signature, or other options that are part of its id", fix ?? $"restore the earlier definition, {MigrateOrStartEmpty}{ShardHint}");
         }
 
         var hint = HasOtherTypes(local, existing) ? " (if a type was renamed, give it a [WireName] with its earlier name)" : "";
         if (HasOtherTypes(local, existing) && UsesJson(local.Description) && !UsesJson(existing.Description))
             hint = " (if the data was written with the default format of AddMosaik, set Mosaik:Format to Postcard)";
         var tenantHint = existing.HasFlags(GroupStateFlags.OtherSecret) ? TenantHint : "";
-        fix ??= $"restore the earlier definition{hint}, use another name, or set AllowEmptyStart to start it empty{tenantHint}";
+        fix ??= $"restore the earlier definition{hint}, use another name, {MigrateOrStartEmpty}{tenantHint}";
         return CreateConflict(DescribeDifference(local, existing), fix);
 
         GroupSuspension CreateConflict(string difference, string remedy) =>

@@ -70,6 +70,9 @@ internal sealed class HistoryGate(RaftCore core, GroupMember self, ILogStore log
     /// <summary>Whether Raft may exchange messages on a bond.</summary>
     public bool IsOpen(PeerId peer, long bondNumber) => FindPeer(peer, bondNumber) is { IsHidden: false };
 
+    /// <summary>Whether a peer's latest claim has a history. An empty member has one only while it follows a leader, which may have crashed.</summary>
+    public bool BelongsToHistory(PeerId peer) => _peers.GetValueOrDefault(peer) is { Claim.BelongsToHistory: true };
+
     /// <summary>
     /// Registers a new bond and the claim from its handshake, which is null for old releases. Returns whether Raft may use the bond.
     /// </summary>
