@@ -207,10 +207,10 @@ public sealed class GroupMigrationTests : IDisposable
         {
             old.Apply(60, default);
             return new Ballast { Megabytes = old.Query(default) };
-        });
+        }, static options => options with { IsStored = true });
         await RestartAsync(hosts, isStrict: false);
         foreach (var host in hosts)
-            _groups[host] = host.Node.Groups.Join(StoredWorld.Key, new Ballast(), new() { Migration = migration });
+            _groups[host] = host.Node.Groups.Join(StoredWorld.Key, new Ballast(), new() { Migration = migration, IsStored = false }); // the fake disk is slow
         await AssertSumAsync(70, hosts);
         await DeployAsync(hosts, "base");
         await AssertSumAsync(10, hosts);
