@@ -1,0 +1,38 @@
+using Mosaik;
+using Mosaik.Streams;
+
+namespace OrderBook;
+
+/// <summary>Sends random orders, and repeats each order until the observer confirms it.</summary>
+internal sealed class Trader(Network network, Side side) : Node(network)
+{
+    public List<Order> Sent { get; } = [];
+
+    public async Task TradeAsync(CancellationToken closing)
+    {
+        var orders = Network.Streams.Produce<Order>();
+        var confirmations = ConsumeFrom<Confirmation>("observer");
+        while (!closing.IsCancellationRequested)
+        {
+            var order = new Order(Name, Sent.Count + 1, side, Price: Random.Shared.Next(98, 103), Quantity: Random.Shared.Next(1, 10));
+            Sent.Add(order);
+            do
+                await orders.WriteAsync(order, Stopping.Token);
+            while (!await IsConfirmedAsync(order, confirmations));
+            await Task.Delay(10, Stopping.Token);
+        }
+    }
+
+    private static async Task<bool> IsConfirmedAsync(Order order, Consumer<Confirmation> confirmations)
+    {
+        using var timeout = new CancellationTokenSource(TimeSpan.FromMilliseconds(250));
+        try
+        {
+            return await confirmations.ReadAllAsync(timeout.Token).AnyAsync(confirmation => confirmation.Order == order);
+        }
+        catch (OperationCanceledException) when (timeout.IsCancellationRequested)
+        {
+            return false;
+        }
+    }
+}
