@@ -124,13 +124,11 @@ internal sealed partial class GroupMigrator(IMigrationSource source, GroupContex
             return result;
         if (!IsPending(target.Core))
             return _wasPending ? new(ComponentState.Bootstrapping, "is copying the state of its migration") : result;
-        if (Failure is { } failure)
-            return ComponentReadiness.NotReady($"has no data yet: {failure}");
-        var reason = $"has no data yet: {UnavailabilityText.Describe(target.Core)}";
+        var reason = $"has no data yet: {Failure ?? UnavailabilityText.Describe(target.Core)}";
         var sourceResult = source.Readiness.CheckReadiness(node);
         if (sourceResult.State > ComponentState.AwaitingReplicas)
             return sourceResult with { Reason = $"needs the source of its migration, which {sourceResult.Reason}" };
-        if (!_isVerified && _source.HasWrites && sourceResult.State == ComponentState.Ready)
+        if (Failure is not null || (!_isVerified && _source.HasWrites && sourceResult.State == ComponentState.Ready))
             return ComponentReadiness.NotReady(reason);
         _wasPending = true;
         var awaitsReplicas = target.Core.QuorumStatus.LacksQuorum && !_isLoading;
