@@ -1,3 +1,4 @@
+using Microsoft.Extensions.Logging.Abstractions;
 using Mosaik;
 using Mosaik.Streams;
 
@@ -15,8 +16,14 @@ internal abstract class Node(Network network) : IAsyncDisposable
     /// <summary>Canceled when the node is killed.</summary>
     protected CancellationTokenSource Stopping { get; } = new();
 
-    public static ValueTask<Network> StartAsync(string name, string role) => Network.StartAsync(
-        NetworkName, new NetworkOptions { Reach = Reach.ThisMachine, Replicas = 3, Name = name, Discovery = new() { Tags = [role] } });
+    public static ValueTask<Network> StartAsync(string name, string role) => Network.StartAsync(NetworkName, new NetworkOptions
+    {
+        Reach = Reach.ThisMachine,
+        Replicas = 3,
+        Name = name,
+        Discovery = new() { Tags = [role] },
+        LoggerFactory = NullLoggerFactory.Instance, // remove this line to see the nodes' warnings about the crash
+    });
 
     /// <summary>Stops the node like a crash: it hands over nothing, and notifies no peer.</summary>
     public void Kill()
