@@ -39,7 +39,7 @@ internal static class Worlds
         FaultyStoreScenario.World, RestoreScenarios.World, RollbackScenarios.World, BackupIncidentScenarios.World,
         LevelScenarios.World, HistoryScenarios.World, ClusterIdScenarios.World, EvidenceScenarios.World, StartOrderScenarios.World,
         SelectionWorldKind.Choices, SelectionWorldKind.SilentVoter, SelectionWorldKind.CutOffVoter, SelectionWorldKind.PartlyConnectedVoter,
-        new GroupMigrationsWorldKind()];
+        new GroupMigrationsWorldKind(), new BestProducersWorldKind()];
 
     private static readonly IWorld[] Variants =
     [

@@ -161,8 +161,8 @@ public sealed class Consumer<T> : ChannelReader<T>, IAsyncEnumerable<T>, IAsyncD
     }
 
     /// <summary>
-    /// Evaluates <see cref="ConsumerOptions{T}.SubscribeIf"/> and the ticket validators again for all producers, in the
-    /// background. Call it when a rule depends on application state that has changed.
+    /// Evaluates <see cref="ConsumerOptions{T}.SubscribeIf"/>, <see cref="ConsumerOptions{T}.RankBy"/> and the ticket validators again for all
+    /// producers, in the background. Call it when a rule depends on application state that has changed.
     /// </summary>
     public void Reevaluate() => _driver.Reevaluate();
 

@@ -76,6 +76,20 @@ public sealed record ConsumerOptions<T>
     public Func<PeerInfo, bool>? SubscribeIf { get; init; }
 
     /// <summary>
+    /// The number of producers to subscribe to. The consumer selects the best producers that the access rules allow, by <see cref="RankBy"/>
+    /// and then by round-trip time, which it measures with pings. It switches immediately when a producer fails, and after about 8 seconds
+    /// when another producer is clearly better. During a switch, more producers can be connected. Null (the default) subscribes to all producers.
+    /// </summary>
+    public int? MaxProducers { get; init; }
+
+    /// <summary>
+    /// A function that ranks the producers for <see cref="MaxProducers"/>. Lower values are better, and the round-trip time decides between
+    /// equal values. The function must be fast and must not block. If it throws, the producer ranks last. Null (the default) ranks all
+    /// producers equally.
+    /// </summary>
+    public Func<PeerInfo, double>? RankBy { get; init; }
+
+    /// <summary>
     /// Ticket validators. A producer must have a valid ticket for each validator. When a ticket expires, the producer's
     /// peer entry is checked for a renewed one. The default is empty.
     /// </summary>
@@ -134,5 +148,7 @@ public sealed record ConsumerOptions<T>
         OptionCheck.RequireNotNull(Criteria);
         OptionCheck.RequireAtLeast(MaxReadAheadBytes, 0);
         OptionCheck.RequireAtLeast(MaxDatumBytes, 1);
+        OptionCheck.RequireAtLeast(MaxProducers, 1);
+        OptionCheck.Require(RankBy is null || MaxProducers is not null, nameof(MaxProducers), "must be set together with RankBy");
     }
 }

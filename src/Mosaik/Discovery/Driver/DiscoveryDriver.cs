@@ -105,6 +105,8 @@ internal sealed partial class DiscoveryDriver : ISubsystem
     /// <summary>The maximum round-trip time of usable peers, or null for no limit.</summary>
     public TimeSpan? MaxRtt => _options.MaxRtt;
 
+    public TimeSpan RttProbeInterval => _options.RttProbeInterval;
+
     /// <summary>This node's own peer entry, including changes that have not been signed yet.</summary>
     public LocalEntry Local { get; }
 

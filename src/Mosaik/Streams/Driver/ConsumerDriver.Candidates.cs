@@ -8,7 +8,8 @@ namespace Mosaik.Streams.Driver;
 
 /// <content>
 /// The loop that selects a consumer's producers. A candidate is a peer whose peer entry (its gossiped record) advertises the stream. A
-/// candidate that passes the application's access rules is eligible, and gets a subscription, which reconnects automatically.
+/// candidate that passes the application's access rules is eligible, and gets a subscription, which reconnects automatically. With
+/// MaxProducers, only the selected candidates get a subscription.
 /// <para>Discovery reports changes through queues, called feeds, so the catalog is never scanned.
 /// Each iteration reads the feeds, evaluates the rules for each candidate whose entry, round-trip time (RTT) or credentials may have
 /// changed, and sleeps until more work is due.</para>
@@ -67,7 +68,7 @@ internal sealed partial class ConsumerDriver<T>
             await TrackProducersAsync().ConfigureAwait(false);
             foreach (var subscription in _candidates.Values)
                 StopSubscription(subscription);
-            await Task.WhenAll(_stopTasks.Values).ConfigureAwait(false);
+            await Task.WhenAll(_stopTasks.Values.Concat(_probes)).ConfigureAwait(false);
         }
         finally
         {
@@ -98,10 +99,7 @@ internal sealed partial class ConsumerDriver<T>
                 RunDueEvaluations(rttFeed);
                 if (producerFeed.IsCompleted)
                     break;
-                var reportAt = ReportProgress();
-                var wakeAt = _reevaluations.NextDueAt;
-                if (reportAt is not null && (wakeAt is null || reportAt < wakeAt))
-                    wakeAt = reportAt;
+                var wakeAt = TimeMath.Earliest(SelectProducers(rttFeed), TimeMath.Earliest(ReportProgress(), _reevaluations.NextDueAt));
                 await _signal.WaitAsync(Context.GetTimeUntil(wakeAt), _stop.Token).ConfigureAwait(false);
             }
         }
@@ -135,8 +133,8 @@ internal sealed partial class ConsumerDriver<T>
             // A subscription that was replaced meanwhile has already been stopped.
             if (_candidates.TryGetValue(subscription.ProducerId, out var current) && current == subscription)
             {
-                _candidates[subscription.ProducerId] = null;
-                StopSubscription(subscription);
+                _selection?.Remove(subscription.ProducerId, Context.Now);
+                Unsubscribe(subscription.ProducerId, TimeSpan.Zero);
             }
         }
 
@@ -160,6 +158,7 @@ internal sealed partial class ConsumerDriver<T>
                 if (_candidates.Remove(delta.PeerId, out var removedSubscription))
                     StopSubscription(removedSubscription, Context.Options.DrainTimeout);
                 _reevaluations.Remove(delta.PeerId);
+                _selection?.Remove(delta.PeerId, Context.Now);
                 rttFeed.Unsubscribe(delta.PeerId);
                 break;
             default:
@@ -222,7 +221,7 @@ internal sealed partial class ConsumerDriver<T>
         _reevaluations.OnEvaluated(id, Context.Now, watchesRtt, Context.ToMonotonicTime(verdict.Expiration));
 
         var subscription = _candidates[id];
-        if (peer is not null && isWithinRttLimit && verdict.IsAllowed)
+        if (UpdateSelection(id, isWithinRttLimit && verdict.IsAllowed ? peer?.Entry : null) && peer is not null)
         {
             // A restart of the producer leaves the old connection dead, so it needs a new subscription. But a clock jump also looks like
             // a restart. If a .NET producer's entry is otherwise unchanged, keep the subscription and test its connection instead.
@@ -237,11 +236,16 @@ internal sealed partial class ConsumerDriver<T>
             var needsRttCheck = verdict.DependsOnRtt && peer.Rtt is null; // the subscription measures the RTT, and may then call OnIneligible
             _candidates[id] = new IncomingSubscription<T>(this, peer.Entry, previousStopTask, needsRttCheck);
         }
-        else if (subscription is not null)
+        else
         {
-            _candidates[id] = null;
-            StopSubscription(subscription);
+            Unsubscribe(id, TimeSpan.Zero);
         }
+    }
+
+    private void Unsubscribe(PeerId id, TimeSpan gracePeriod)
+    {
+        StopSubscription(_candidates[id], gracePeriod);
+        _candidates[id] = null;
     }
 
     /// <summary>

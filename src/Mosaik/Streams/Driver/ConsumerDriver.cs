@@ -51,10 +51,13 @@ internal sealed partial class ConsumerDriver<T> : IConsumerWorker, IAsyncDisposa
         (Channels, _onlineSource) = context.CreateConditions(Name);
         _labels = context.Metrics.CreateLabels(streamId);
         Rules = new PeerRules(context, Name, options.SubscribeIf, options.Tickets);
+        _selection = options.MaxProducers is { } count ? new BestProducersCore(count, context.Discovery.Driver.RttProbeInterval) : null;
         _signal = new Signal(context.Scheduler, context.TimeProvider);
         _drained = new Completion(context.Scheduler);
         var defaultCondition = new ChannelCondition(Channels);
         _onlineCounter = (options.OnlineWhen?.Invoke(defaultCondition) ?? defaultCondition).CreateCounter();
+        OptionCheck.Require(
+            !(_onlineCounter.RequiredCount > options.MaxProducers), nameof(options.MaxProducers), "must be at least the number that OnlineWhen requires");
         When = new StreamWhen(Channels, _onlineSource);
         Channels.Observe(_onlineCounter, OnChannelsChanged);
         context.Metrics.OnConsumerOpened(streamId, Labels); // after everything that can throw

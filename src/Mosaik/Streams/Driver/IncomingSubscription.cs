@@ -45,6 +45,7 @@ internal sealed partial class IncomingSubscription<T> : IAsyncDisposable
     private StreamId _requestedStreamId; // a Rust producer may know the stream under another id
     private volatile Signal? _disconnectSignal; // non-null while connected; signaled on disconnect
     private volatile bool _isStopping;
+    private volatile SubscriptionStatus _status;
 
     /// <summary>Starts the subscription as soon as the previous subscription to the same producer has closed its link.</summary>
     /// <param name="consumer">The owning consumer.</param>
@@ -115,6 +116,16 @@ internal sealed partial class IncomingSubscription<T> : IAsyncDisposable
 
     public PeerId ProducerId => _producerEntry.Id;
 
+    public SubscriptionStatus Status
+    {
+        get => _status;
+        private set
+        {
+            _status = value;
+            _consumer.OnStatusChanged();
+        }
+    }
+
     private async Task RunAsync()
     {
         await _previousStopTask.ConfigureAwait(false);
@@ -154,6 +165,8 @@ internal sealed partial class IncomingSubscription<T> : IAsyncDisposable
                 UpdateChannelAfterDisconnect(nextAttempt.TerminatesChannel, code);
             }
 
+            if (!nextAttempt.NeedsCatalogSync) // an introduction is part of the first attempt
+                Status = SubscriptionStatus.Failed;
             await WaitForRetryAsync(nextAttempt).ConfigureAwait(false);
         }
 
@@ -219,6 +232,7 @@ internal sealed partial class IncomingSubscription<T> : IAsyncDisposable
             _isRepeatedFailure = false;
             _disconnectSignal = new Signal(_context.Scheduler, _context.TimeProvider);
             _consumer.SetChannelState(channel, ChannelState.Connected);
+            Status = SubscriptionStatus.Connected;
             StreamsLog.ProducerConnected(_context.Logger, _consumer.Name, ProducerId);
             await ReceiveAsync(link, channel).ConfigureAwait(false);
             return (SubscriptionEndReason.Lost, CloseCode.Cancelled, IsHealthy());

@@ -30,6 +30,8 @@ internal sealed partial class ProducerDriver<T>
             lock (_lock)
             {
                 result = CheckAdmission(handle);
+                if (result == SendResult.Full && _sendQueue.Count == 0 && _core.IsWantedByFreeSubscription(_filters.Evaluate(message)))
+                    result = SendResult.Accepted;
                 if (result == SendResult.Full)
                     OnSenderBlocked();
                 if (result != SendResult.Accepted || TryPublish(message, frame, ref effects))
@@ -210,13 +212,13 @@ internal sealed partial class ProducerDriver<T>
             return;
         try
         {
-            if (!sink.TryWrite(message) && _undeliveredLogLimiter.ShouldLog("full", out var suppressed))
+            if (!sink.TryWrite(message) && _logLimiter.ShouldLog("full", out var suppressed))
                 StreamsLog.UndeliveredDiscarded(_context.Logger, Name, suppressed);
         }
         catch (Exception error) when (error is not OutOfMemoryException)
         {
             // The sink is user code. The message was already accepted, so the sender must not see this failure.
-            if (_undeliveredLogLimiter.ShouldLog("failed", out _))
+            if (_logLimiter.ShouldLog("failed", out _))
                 StreamsLog.UndeliveredFailed(_context.Logger, Name, error);
         }
     }
@@ -265,6 +267,18 @@ internal sealed partial class ProducerDriver<T>
         pending.Frame?.Release();
         pending.Frame = null;
         return pending;
+    }
+
+    /// <summary>Names the consumers whose full backlogs block the senders. The caller must hold the lock.</summary>
+    private string DescribeBlockingConsumers()
+    {
+        var consumers = _subscriptions.Where(s => _core.BlocksSenders(s.Backlog)).Select(static s => s.ConsumerId).ToList();
+        return consumers.Count switch
+        {
+            0 => "earlier writes",
+            1 => $"consumer {consumers[0]:N}",
+            _ => $"consumer {consumers[0]:N} and {consumers.Count - 1} more",
+        };
     }
 
     private readonly LagHistory _lagHistory = new();

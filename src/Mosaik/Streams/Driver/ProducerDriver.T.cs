@@ -34,7 +34,7 @@ internal sealed partial class ProducerDriver<T> : ProducerDriver
     private readonly FanOutCore _core;
     private readonly CriteriaTable<T> _filters = new(); // the consumers' message filters, which the public API calls criteria
     private readonly ConsumerGate? _authorizationGate; // rechecks each consumer from TryEnter until Leave; null if all are allowed
-    private readonly LogLimiter _undeliveredLogLimiter;
+    private readonly LogLimiter _logLimiter;
     private readonly LinkedList<PendingSend<T>> _sendQueue = [];
     private readonly List<OutgoingSubscription<T>> _subscriptions = [];
     private readonly Signal _backgroundLoopSignal;
@@ -44,6 +44,7 @@ internal sealed partial class ProducerDriver<T> : ProducerDriver
     private volatile bool _isOnline;
     private volatile bool _isClosed;
     private int _handleCount = 1;
+    private TimeSpan? _nextCheckAt; // when the background loop wakes by itself
     private (long Messages, long Bytes, long Missed) _closedSubscriptionTotals;
 
     /// <summary>Creates a stream with one open handle. <paramref name="alias"/> is the stream's id for Rust consumers, if it differs.</summary>
@@ -60,7 +61,7 @@ internal sealed partial class ProducerDriver<T> : ProducerDriver
         Labels = context.Metrics.CreateLabels(streamId);
         (Channels, _onlineSource) = context.CreateConditions(Name);
         EntryTracker = new ConsumerEntryTracker(context, Channels, _backgroundLoopSignal);
-        _undeliveredLogLimiter = new LogLimiter(context.TimeProvider, TimeSpan.FromMinutes(1));
+        _logLimiter = new LogLimiter(context.TimeProvider, TimeSpan.FromMinutes(1));
         var defaultCondition = new ChannelCondition(Channels);
         _onlineCounter = (options.OnlineWhen?.Invoke(defaultCondition) ?? defaultCondition).CreateCounter();
         When = new StreamWhen(Channels, _onlineSource);
@@ -427,11 +428,11 @@ internal sealed partial class ProducerDriver<T> : ProducerDriver
     /// <summary>Starts the stall timer when full backlogs block a sender. The caller must hold the lock.</summary>
     private void OnSenderBlocked()
     {
-        if (_core.StallDeadline is not null)
-            return;
         _core.OnSenderBlocked(_context.Now);
-        if (_core.StallDeadline is not null)
-            _backgroundLoopSignal.Set();
+        if (_core.NextCheckAt is not { } checkAt || checkAt >= _nextCheckAt)
+            return;
+        _nextCheckAt = checkAt;
+        _backgroundLoopSignal.Set();
     }
 
     /// <summary>Processes the send queue when the producer comes online, handles stalls, and applies peer entry updates.</summary>
@@ -442,13 +443,18 @@ internal sealed partial class ProducerDriver<T> : ProducerDriver
             EntryTracker.ApplyUpdates();
             PublishEffects effects = default; // work to do after the lock is released, such as disconnecting a stalled consumer
             TimeSpan? delay;
+            string? blockingConsumers;
             lock (_lock)
             {
                 _core.OnStallCheck(_context.Now, ref effects);
-                delay = _core.StallDeadline - _context.Now;
+                blockingConsumers = _core.TryReportThrottling(_context.Now) ? DescribeBlockingConsumers() : null;
+                _nextCheckAt = _core.NextCheckAt;
+                delay = _nextCheckAt - _context.Now;
             }
 
             effects.Apply();
+            if (blockingConsumers is not null && _logLimiter.ShouldLog("throttled", out _))
+                StreamsLog.Throttled(_context.Logger, Name, blockingConsumers, FanOutCore.ThrottlingReportDelay.TotalSeconds);
             ProcessSendQueue();
             if (delay is { } remaining)
                 await _backgroundLoopSignal.WaitAsync(remaining > TimeSpan.Zero ? remaining : TimeSpan.FromMilliseconds(1)).ConfigureAwait(false);

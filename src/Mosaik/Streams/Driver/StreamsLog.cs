@@ -124,4 +124,15 @@ internal static partial class StreamsLog
         "Stream {Stream}: the layout of its type ({Bytes} bytes) does not fit into the handshake, so consumers cannot detect an "
         + "incompatible type. Split the stream, or check the type with LayoutAssert in a test.")]
     public static partial void LayoutTooLarge(ILogger logger, string stream, int bytes);
+
+    [LoggerMessage(3900, LogLevel.Warning,
+        "Stream {Stream}: the producer has been throttled by {Consumers} for at least {Seconds} s, so writes are delayed and TrySend returns Full. "
+        + "Read faster, write less, or set QueueFullMode.DropOldest on the consumer.")]
+    public static partial void Throttled(ILogger logger, string stream, string consumers, double seconds);
+
+    [LoggerMessage(3901, LogLevel.Information, "Stream {Stream}: unsubscribing from producer {Peer:N}, because a clearly better producer is connected.")]
+    public static partial void ProducerReplaced(ILogger logger, string stream, PeerId peer);
+
+    [LoggerMessage(3902, LogLevel.Warning, "Stream {Stream}: RankBy threw an exception for producer {Peer:N}, so the producer ranks last.")]
+    public static partial void RankingFailed(ILogger logger, string stream, PeerId peer, Exception error);
 }

@@ -79,6 +79,9 @@ internal sealed class Backlog
     /// </summary>
     public float MatchRate { get; private set; }
 
+    /// <summary>Whether the subscription has delayed filtered subscriptions for too long, and has not caught up since.</summary>
+    public bool IsSlow { get; set; }
+
     /// <summary>The current batch, which owns references to its frames.</summary>
     public FrameBatch Batch { get; } = new();
 

@@ -20,6 +20,9 @@ internal sealed class ChannelCounter(int minCount, bool isInverted, ImmutableArr
     /// </summary>
     public bool IsMet => _errorCount == 0 && _matchCount >= minCount != isInverted;
 
+    /// <summary>The number of connected channels without which the condition cannot be met.</summary>
+    public int RequiredCount => isInverted ? 0 : minCount;
+
     /// <summary>The last exception that a user's predicate threw.</summary>
     public Exception? Error { get; private set; }
 

@@ -1,6 +1,7 @@
 using System.Diagnostics;
 using Mosaik.Networking.Frames;
 using Mosaik.Waiting;
+using static Mosaik.Primitives.TimeMath;
 
 namespace Mosaik.Streams.Protocol;
 
@@ -11,23 +12,34 @@ namespace Mosaik.Streams.Protocol;
 /// <i>stalled</i> if it blocks the application's senders for the stall timeout without progress.</para>
 /// <para>With <see cref="LagPolicy.SlowProducer"/>, senders wait while any backlog is full. With Disconnect and Skip, they wait only while all
 /// are full, so slower subscriptions can fall behind. A lagging or stalled subscription is disconnected; with Skip, it misses messages.</para>
+/// <para>A subscription whose filter rarely matches always has free space. If it counted as the fastest, a sender in a tight loop would overrun
+/// consumers that read at full speed. Senders therefore wait for the busier subscriptions, but only within a delay budget. The subscriptions
+/// that exhaust the budget are <i>slow</i>, and do not hold up the filtered subscriptions until they have caught up.</para>
 /// <para>Call order per subscription: <see cref="Add"/>; then any number of <see cref="Publish"/>, <see cref="OnConsumerProgress"/>, and
 /// <see cref="Backlog.TakeBatch"/> followed by <see cref="OnBatchWritten"/>; then <see cref="Remove"/>. The caller serializes all calls and
 /// queues the waiting sends. A send goes to all subscriptions, unless it names its recipients.</para>
 /// </remarks>
 internal sealed class FanOutCore
 {
+    /// <summary>How long senders must have been waiting before <see cref="TryReportThrottling"/> reports it.</summary>
+    public static readonly TimeSpan ThrottlingReportDelay = TimeSpan.FromSeconds(10);
+
     /// <summary>Longer stall timeouts are treated as infinite, so that computing a deadline cannot overflow.</summary>
     private static readonly TimeSpan MaxStallTimeout = TimeSpan.MaxValue / 2;
 
     /// <summary>Equal to <c>Timeout.InfiniteTimeSpan</c>. Classes in the I/O-free protocol layer may not reference <c>Timeout</c>.</summary>
     private static readonly TimeSpan InfiniteTimeout = TimeSpan.FromMilliseconds(-1);
 
+    /// <summary>The time per message that a consumer may take without using the delay budget: 50,000 messages per second.</summary>
+    private const long FreeTicksPerMessage = 20 * TimeSpan.TicksPerMicrosecond;
+
     private readonly int _bufferSize;
     private readonly long _maxBufferedBytes;
     private readonly LagPolicy _policy;
     private readonly TimeSpan _stallTimeout;
     private readonly List<Backlog> _activeBacklogs = [];
+    private readonly WaitBudget _delayBudget = new(TimeSpan.FromMilliseconds(500), recoveryRate: 0.1); // waits while a backlog has free space
+    private readonly WaitBudget _throttlingBudget = new(ThrottlingReportDelay, recoveryRate: 1); // all waits
 
     private TimeSpan? _blockedSince;
     private bool _isBackpressureSuspended; // after a stall under the Skip policy, full backlogs miss messages instead of blocking senders
@@ -57,26 +69,29 @@ internal sealed class FanOutCore
             if (_policy == LagPolicy.SlowProducer)
                 return AllHaveFreeSpace;
 
-            // Normally one backlog with free space is enough. However, a subscription whose filter rarely matches always has free space, and
-            // would disable backpressure. Backlogs are therefore weighted by MatchRate, the fraction of messages that they receive (0 to 1).
-            // Those with free space must together reach half the rate of the busiest full backlog. A sum of 0.5 always does.
+            // Backlogs are weighted by MatchRate, the fraction of messages that they receive (0 to 1). Those with free space must together
+            // reach half the rate of the busiest full backlog that is not slow. A sum of 0.5 always does.
+            var isAnyFree = _activeBacklogs.Count == 0;
             var availableRate = 0f;
             var maxFullRate = 0f;
             foreach (var backlog in _activeBacklogs)
             {
-                if (!HasFreeSpace(backlog))
+                if (HasFreeSpace(backlog))
+                    (isAnyFree, availableRate) = (true, availableRate + backlog.MatchRate);
+                else if (!backlog.IsSlow)
                     maxFullRate = Math.Max(maxFullRate, backlog.MatchRate);
-                else
-                    availableRate += backlog.MatchRate;
                 if (availableRate >= 0.5f)
                     return true;
             }
 
-            return availableRate >= maxFullRate / 2; // also true without subscriptions
+            return isAnyFree && availableRate >= maxFullRate / 2;
         }
     }
 
-    /// <summary>The time at which <see cref="OnStallCheck"/> is due, or null if no sender is blocked.</summary>
+    /// <summary>The time at which <see cref="OnStallCheck"/> and <see cref="TryReportThrottling"/> are due, or null if no sender is blocked.</summary>
+    public TimeSpan? NextCheckAt => Earliest(StallDeadline, Earliest(_delayBudget.ExhaustedAt, _throttlingBudget.ExhaustedAt));
+
+    /// <summary>The time at which the subscriptions that block senders count as stalled, or null if no sender is blocked.</summary>
     public TimeSpan? StallDeadline
     {
         get
@@ -86,8 +101,7 @@ internal sealed class FanOutCore
             TimeSpan? deadline = null;
             foreach (var backlog in _activeBacklogs)
             {
-                var blocksSenders = !HasFreeSpace(backlog) && (_nextRecipients is null || _nextRecipients.Contains(backlog));
-                if (!blocksSenders)
+                if (!BlocksSenders(backlog))
                     continue;
                 var stalledAt = GetStallDeadline(backlog, blockedSince);
 
@@ -98,6 +112,23 @@ internal sealed class FanOutCore
 
             return deadline;
         }
+    }
+
+    /// <summary>Returns whether the senders wait for this subscription while there is no capacity.</summary>
+    public bool BlocksSenders(Backlog backlog) => !HasFreeSpace(backlog) && (_nextRecipients is null || _nextRecipients.Contains(backlog));
+
+    /// <summary>
+    /// Returns whether a message may be published without <see cref="HasCapacity"/>, because a filtered subscription with free space wants it.
+    /// A sender that cannot wait would otherwise drop that subscription's message because of another consumer.
+    /// </summary>
+    public bool IsWantedByFreeSubscription(ReadOnlySpan<bool> matches)
+    {
+        if (_policy == LagPolicy.SlowProducer)
+            return false;
+        foreach (var backlog in _activeBacklogs)
+            if (backlog.FilterIndex != Backlog.NoFilter && matches[backlog.FilterIndex] && HasFreeSpace(backlog))
+                return true;
+        return false;
     }
 
     /// <summary>Adds a subscription, which receives all later messages.</summary>
@@ -135,6 +166,7 @@ internal sealed class FanOutCore
     /// <returns>The number of intended recipients. Zero means that the message is undelivered.</returns>
     public int Publish(SharedFrame frame, ReadOnlySpan<bool> matches, ref PublishEffects effects)
     {
+        _delayBudget.Forgive(TimeSpan.FromTicks(Math.Max(FreeTicksPerMessage, frame.Length))); // one tick per byte is 10 MB per second
         var matchCount = 0;
         for (var i = _activeBacklogs.Count - 1; i >= 0; i--)
         {
@@ -224,8 +256,9 @@ internal sealed class FanOutCore
     public bool OnBatchWritten(Backlog backlog, TimeSpan now)
     {
         var hasMore = backlog.OnBatchWritten();
+        backlog.IsSlow &= hasMore;
         OnConsumerProgress(backlog, now);
-        StopStallTimerIfUnblocked();
+        StopStallTimerIfUnblocked(now);
         CheckInvariants();
         return hasMore;
     }
@@ -242,16 +275,44 @@ internal sealed class FanOutCore
     /// <summary>Starts the stall timer when a send waits or is rejected because the buffer is full.</summary>
     public void OnSenderBlocked(TimeSpan now)
     {
-        if (!HasCapacity)
-            _blockedSince ??= now;
+        if (HasCapacity)
+            return;
+        _blockedSince ??= now;
+        _delayBudget.Update(now, isWaiting: _policy != LagPolicy.SlowProducer && _nextRecipients is null && IsAnyFree);
+        _throttlingBudget.Update(now, isWaiting: true);
         CheckInvariants();
+    }
+
+    /// <summary>Returns true once each time that senders have waited for <see cref="ThrottlingReportDelay"/> longer than they have run.</summary>
+    public bool TryReportThrottling(TimeSpan now)
+    {
+        if (!(now >= _throttlingBudget.ExhaustedAt))
+            return false;
+        _throttlingBudget.StopWaiting(now);
+        _throttlingBudget.Forgive(ThrottlingReportDelay);
+        return true;
     }
 
     /// <summary>
     /// Disconnects the stalled subscriptions once <see cref="StallDeadline"/> has passed. With the Skip policy, it instead suspends
-    /// backpressure until a subscription makes progress (see <see cref="CanResumeBackpressure"/>).
+    /// backpressure until a subscription makes progress (see <see cref="CanResumeBackpressure"/>). Also marks the subscriptions that have
+    /// exhausted the delay budget as slow.
     /// </summary>
     public void OnStallCheck(TimeSpan now, ref PublishEffects effects)
+    {
+        HandleStall(now, ref effects);
+        if (now >= _delayBudget.ExhaustedAt)
+        {
+            _delayBudget.StopWaiting(now);
+            foreach (var backlog in _activeBacklogs)
+                backlog.IsSlow |= !HasFreeSpace(backlog);
+        }
+
+        StopStallTimerIfUnblocked(now);
+        CheckInvariants();
+    }
+
+    private void HandleStall(TimeSpan now, ref PublishEffects effects)
     {
         if (StallDeadline is not { } deadline || now < deadline || _blockedSince is not { } blockedSince)
             return;
@@ -270,13 +331,21 @@ internal sealed class FanOutCore
                 effects.AddWriterToDisconnect(backlog.Owner);
             }
         }
-
-        StopStallTimerIfUnblocked();
-        CheckInvariants();
     }
 
     private TimeSpan GetStallDeadline(Backlog backlog, TimeSpan blockedSince) =>
         (backlog.LastProgressAt > blockedSince ? backlog.LastProgressAt : blockedSince) + _stallTimeout;
+
+    private bool IsAnyFree
+    {
+        get
+        {
+            foreach (var backlog in _activeBacklogs)
+                if (HasFreeSpace(backlog))
+                    return true;
+            return false;
+        }
+    }
 
     private bool AllHaveFreeSpace
     {
@@ -301,10 +370,13 @@ internal sealed class FanOutCore
         return true;
     }
 
-    private void StopStallTimerIfUnblocked()
+    private void StopStallTimerIfUnblocked(TimeSpan? now = null)
     {
-        if (HasCapacity)
-            _blockedSince = null;
+        if (_blockedSince is null || !HasCapacity)
+            return;
+        _blockedSince = null;
+        _delayBudget.StopWaiting(now);
+        _throttlingBudget.StopWaiting(now);
     }
 
     private bool HasFreeSpace(Backlog backlog) =>

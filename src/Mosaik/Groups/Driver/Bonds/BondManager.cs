@@ -82,7 +82,7 @@ internal sealed partial class BondManager
     }
 
     /// <summary>When <see cref="Advance"/> must be called next, or null if nothing is scheduled.</summary>
-    public TimeSpan? NextDeadline => Earliest(Earliest(_dialTable.NextDeadline, _memberDiscovery.NextDeadline), GetNextTicketExpiration());
+    public TimeSpan? NextDeadline => TimeMath.Earliest(TimeMath.Earliest(_dialTable.NextDeadline, _memberDiscovery.NextDeadline), GetNextTicketExpiration());
 
     /// <summary>
     /// Starts dialing the known members and validating this node's tickets. Called whenever the group starts a new Raft core.
@@ -202,8 +202,6 @@ internal sealed partial class BondManager
 
     /// <summary>Removes a closed bond. Returns false if the loop has stopped, so that the bond must complete its own waiters. Thread-safe.</summary>
     public ValueTask<bool> OnClosedAsync(BondConnection bond) => _context.Loop.RunAsync(() => OnClosed(bond));
-
-    private static TimeSpan? Earliest(TimeSpan? x, TimeSpan? y) => x is null || y is null ? x ?? y : TimeMath.Min(x.Value, y.Value);
 
     private void BeginStop()
     {
