@@ -65,6 +65,9 @@ public sealed partial class Mailbox<T>
     /// <summary>The maximum number of queued items.</summary>
     public int Capacity { get; }
 
+    /// <summary>Creates the exception for a canceled read, on the canceling thread. It must not throw. Null uses the default message.</summary>
+    internal Func<CancellationToken, OperationCanceledException>? CreateCanceledReadError { get; init; }
+
     /// <summary>The current number of queued items.</summary>
     public int Count
     {
@@ -408,7 +411,7 @@ public sealed partial class Mailbox<T>
                 owner._pendingRead = PendingRead.None;
             }
 
-            Fail(new OperationCanceledException(token));
+            Fail(owner.CreateCanceledReadError?.Invoke(token) ?? new OperationCanceledException(token));
         }
 
         protected override void OnReleased()

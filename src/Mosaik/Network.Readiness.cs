@@ -1,6 +1,6 @@
-using Mosaik.Diagnostics;
 using Mosaik.Discovery.Driver.Readiness;
 using Mosaik.Discovery.Protocol.Readiness;
+using Mosaik.Networking;
 
 namespace Mosaik;
 
@@ -34,11 +34,10 @@ public sealed partial class Network
             let verdict = component.CheckReadiness(context)
             where verdict.State != ComponentState.Ready
             orderby verdict.State descending
-            let text = $"The {component.Kind} \"{component.Name}\" {verdict.Reason}."
+            let text = component.Describe(verdict)
             select (verdict.State, verdict.IsWaitingForPeers, verdict.AffectsAllReplicas, Text: text)).ToList();
-        const string NoAddress = "The node has no address at which other nodes can reach it.";
         if (!Local.IsOnline)
-            findings.Insert(0, (ComponentState.NotReady, IsWaitingForPeers: false, AffectsAllReplicas: false, NoAddress));
+            findings.Insert(0, (ComponentState.NotReady, IsWaitingForPeers: false, AffectsAllReplicas: false, LocalNode.NoAddressReason));
 
         // The states below NotReady mean that a new component is still starting. They are listed, but the node stays ready.
         var isReady = findings.TrueForAll(static finding => finding.State < ComponentState.NotReady);
@@ -46,26 +45,11 @@ public sealed partial class Network
         if (findings.Count > MaxReasons)
             reasons.Add($"{findings.Count - MaxReasons} more components are affected.");
         if (!isReady)
-            reasons.AddRange(GetLikelyCauses(context, findings.Exists(static finding => finding.IsWaitingForPeers)));
+            reasons.AddRange(Discovery.Driver.GetLikelyCauses(context, findings.Exists(static finding => finding.IsWaitingForPeers)));
         var restartReasons = findings.Where(static f => f.State == ComponentState.NeedsRestart).Take(MaxReasons).Select(static f => f.Text);
         return new NodeReadiness(isReady, reasons, [.. restartReasons])
         {
             IsOutageShared = !isReady && findings.TrueForAll(static finding => finding.State < ComponentState.NotReady || finding.AffectsAllReplicas),
         };
-    }
-
-    /// <summary>
-    /// Returns the configuration faults that may explain why this node is not ready. Rejected incoming connections are excluded, because
-    /// they could come from anyone and do not indicate a local problem.
-    /// </summary>
-    private IEnumerable<string> GetLikelyCauses(ReadinessContext context, bool isWaitingForPeers)
-    {
-        var faults = Local.Faults.Current
-            .Where(static fault => fault.Kind is not (ContactFaultKind.CallerRefused or ContactFaultKind.IdentityCopied or ContactFaultKind.NoAnswer))
-            .DistinctBy(static fault => fault.Kind)
-            .Select(static fault => fault.Describe());
-
-        // Without a fault, explain why some replicas were not reached (CoverageProblem), unless a quorum proves that this node is connected.
-        return isWaitingForPeers && context is { HasMultiVoterQuorum: false, CoverageProblem: { } problem } ? faults.DefaultIfEmpty(problem) : faults;
     }
 }

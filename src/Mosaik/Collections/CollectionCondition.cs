@@ -22,6 +22,9 @@ public readonly record struct CollectionCondition : IEquatable<CollectionConditi
     /// <summary>Gets whether the condition is currently met.</summary>
     public bool IsMet => _condition.IsMet;
 
+    /// <inheritdoc cref="GroupCondition.WaitReason"/>
+    public string? WaitReason => _condition.WaitReason;
+
     /// <summary>Returns the negation of this condition.</summary>
     /// <returns>A new condition.</returns>
     public CollectionCondition Not() => new(_condition.Not(), _store);

@@ -18,6 +18,9 @@ public sealed class GroupBonds : IReadOnlyCollection<Bond>
     internal GroupBonds(TaskScheduler scheduler, TimeProvider time) =>
         _snapshot = new ObservedValue<Snapshot>(new Snapshot([], 0), scheduler) { Clock = time };
 
+    /// <summary>Sets the function that describes the group to waits on these conditions.</summary>
+    internal void DescribeWaitsWith(Func<string> describe) => _snapshot.Describe = describe;
+
     /// <inheritdoc/>
     public int Count => _snapshot.Current.Bonds.Length;
 

@@ -18,24 +18,30 @@ public readonly record struct GroupCondition : IEquatable<GroupCondition>
     private readonly Func<bool>? _isMet;
     private readonly Func<bool, CancellationToken, ValueTask>? _wait; // the bool argument is _isInverted
     private readonly bool _isInverted;
-    private readonly TimeProvider? _time;
+    private readonly IObservedValue? _source;
 
-    private GroupCondition(Func<bool>? isMet, Func<bool, CancellationToken, ValueTask>? wait, bool isInverted, TimeProvider? time)
+    private GroupCondition(Func<bool>? isMet, Func<bool, CancellationToken, ValueTask>? wait, bool isInverted, IObservedValue? source)
     {
         _isMet = isMet;
         _wait = wait;
         _isInverted = isInverted;
-        _time = time;
+        _source = source;
     }
 
     /// <summary>Gets whether the condition is currently met.</summary>
     public bool IsMet => _isMet is not null && _isMet() != _isInverted;
 
-    internal TimeProvider Time => _time ?? TimeProvider.System;
+    /// <summary>
+    /// Gets why the condition is not met, in sentences for people, or null if it is met. The exception of a wait that times out or is
+    /// canceled contains the same text.
+    /// </summary>
+    public string? WaitReason => IsMet ? null : _source?.Describe();
+
+    internal TimeProvider Time => _source?.Clock ?? TimeProvider.System;
 
     /// <summary>Returns the negation of this condition.</summary>
     /// <returns>A new condition.</returns>
-    public GroupCondition Not() => new(_isMet, _wait, !_isInverted, _time);
+    public GroupCondition Not() => new(_isMet, _wait, !_isInverted, _source);
 
     /// <summary>Waits until the condition is met.</summary>
     /// <param name="cancellationToken">Cancels this wait.</param>
@@ -75,11 +81,11 @@ public readonly record struct GroupCondition : IEquatable<GroupCondition>
     internal static GroupCondition Create<T>(ObservedValue<T> value, Func<T, bool> predicate, Func<T, Exception?>? getFailure = null)
         where T : class
     {
-        return new(() => predicate(value.Current), WaitForPredicateAsync, isInverted: false, value.Clock);
+        return new(() => predicate(value.Current), WaitForPredicateAsync, isInverted: false, value);
 
         // Waits for the predicate to be true, or false if inverted. Only a wait that is not inverted can fail as unreachable.
-        async ValueTask WaitForPredicateAsync(bool isInverted, CancellationToken token) =>
-            await value.WaitAsync(v => predicate(v) != isInverted || (!isInverted && ThrowIfUnreachable(getFailure, v)), token).ConfigureAwait(false);
+        async ValueTask WaitForPredicateAsync(bool isInverted, CancellationToken token) => await value.WaitAsync(
+            v => predicate(v) != isInverted || (!isInverted && ThrowIfUnreachable(getFailure, v)), explainsCancellation: true, token).ConfigureAwait(false);
     }
 
     /// <summary>Throws if an unmet condition can no longer be met, and otherwise returns false.</summary>
@@ -90,14 +96,14 @@ public readonly record struct GroupCondition : IEquatable<GroupCondition>
         where T : class
     {
         var lastSeenCount = getCount(value.Current) - (isMetNow ? 1 : 0); // one less makes the first wait complete immediately
-        return new(() => HasIncreased(value.Current), WaitForCountAsync, isInverted: false, value.Clock);
+        return new(() => HasIncreased(value.Current), WaitForCountAsync, isInverted: false, value);
 
         bool HasIncreased(T current) => getCount(current) > Volatile.Read(ref lastSeenCount);
 
         async ValueTask WaitForCountAsync(bool isInverted, CancellationToken token)
         {
             bool IsDone(T current) => isInverted ? !HasIncreased(current) : HasIncreased(current) || ThrowIfUnreachable(getFailure, current);
-            var matchingValue = await value.WaitAsync(IsDone, token).ConfigureAwait(false);
+            var matchingValue = await value.WaitAsync(IsDone, explainsCancellation: true, token).ConfigureAwait(false);
             if (!isInverted)
                 Volatile.Write(ref lastSeenCount, getCount(matchingValue));
         }

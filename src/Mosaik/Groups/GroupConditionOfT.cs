@@ -12,17 +12,20 @@ public readonly record struct GroupCondition<TValue> : IEquatable<GroupCondition
 {
     private readonly Func<bool>? _isMet;
     private readonly Func<CancellationToken, ValueTask<TValue>>? _wait;
-    private readonly TimeProvider? _time;
+    private readonly IObservedValue? _source;
 
-    private GroupCondition(Func<bool> isMet, Func<CancellationToken, ValueTask<TValue>> wait, TimeProvider time)
+    private GroupCondition(Func<bool> isMet, Func<CancellationToken, ValueTask<TValue>> wait, IObservedValue source)
     {
         _isMet = isMet;
         _wait = wait;
-        _time = time;
+        _source = source;
     }
 
     /// <summary>Gets whether the condition is currently met.</summary>
     public bool IsMet => _isMet is not null && _isMet();
+
+    /// <inheritdoc cref="GroupCondition.WaitReason"/>
+    public string? WaitReason => IsMet ? null : _source?.Describe();
 
     /// <summary>Waits until the condition is met.</summary>
     /// <param name="cancellationToken">Cancels this wait.</param>
@@ -48,7 +51,7 @@ public readonly record struct GroupCondition<TValue> : IEquatable<GroupCondition
         var self = this; // a lambda in a struct cannot capture this
         var result = default(TValue);
         await TimeLimit.WaitAsync(
-            async token => result = await self.WaitAsync(token).ConfigureAwait(false), timeout, _time ?? TimeProvider.System, "a group",
+            async token => result = await self.WaitAsync(token).ConfigureAwait(false), timeout, _source?.Clock ?? TimeProvider.System, "a group",
             cancellationToken).ConfigureAwait(false);
         return result!; // assigned by the callback above
     }
@@ -73,7 +76,7 @@ public readonly record struct GroupCondition<TValue> : IEquatable<GroupCondition
         ObservedValue<T> value, Func<T, bool> predicate, Func<T, TValue> selector, Func<T, Exception?>? getFailure = null)
         where T : class => new(
         () => predicate(value.Current),
-        async token => selector(
-            await value.WaitAsync(v => predicate(v) || GroupCondition.ThrowIfUnreachable(getFailure, v), token).ConfigureAwait(false)),
-        value.Clock);
+        async token => selector(await value.WaitAsync(
+            v => predicate(v) || GroupCondition.ThrowIfUnreachable(getFailure, v), explainsCancellation: true, token).ConfigureAwait(false)),
+        value);
 }

@@ -7,6 +7,8 @@ namespace Mosaik.Networking;
 /// <content>This node's addresses, and its paths to peers.</content>
 public sealed partial class LocalNode
 {
+    internal const string NoAddressReason = "The node has no address at which other nodes can reach it.";
+
     private bool _isWaitingForRelay;
 
     /// <summary>

@@ -54,7 +54,10 @@ public sealed partial class LocalNode
         _onFailed = onFailed;
         _tasks = new TaskSet(context.Scheduler);
         _dialThrottle = new DialThrottle(context.TimeProvider, context.Scheduler);
-        _onlineCondition = new ConditionSource(false, context.Scheduler);
+        _onlineCondition = new ConditionSource(false, context.Scheduler)
+        {
+            Describe = () => _isWaitingForRelay ? "The node is not connected to a relay yet." : NoAddressReason,
+        };
         _createdAtTimestamp = context.TimeProvider.GetTimestamp();
         _isLoopbackOnly = transport.LocalEndPoints.All(static e => IPAddress.IsLoopback(e.Address));
         Faults = new ContactFaults(() => Now); // recent failures to contact peers

@@ -38,6 +38,12 @@ public sealed class Condition
     /// <summary>Whether the condition is currently met.</summary>
     public bool IsMet => _source.IsMet == _targetValue;
 
+    /// <summary>
+    /// Explains why the condition is not met, in sentences for people, or null if it is met. The exception of a wait that times out or is
+    /// canceled contains the same text.
+    /// </summary>
+    public string? WaitReason => IsMet ? null : _source.Describe();
+
     /// <summary>Returns the negated condition, which has no history of earlier waits.</summary>
     /// <returns>A new condition.</returns>
     public Condition Not() => new(_source, isInverted: _targetValue, _isLevelTriggered);
@@ -133,7 +139,15 @@ public sealed class Condition
     {
         do
         {
-            await WaitForChangeAsync(state, cancellationToken).ConfigureAwait(false);
+            try
+            {
+                await WaitForChangeAsync(state, cancellationToken).ConfigureAwait(false);
+            }
+            catch (OperationCanceledException) when (cancellationToken.IsCancellationRequested)
+            {
+                throw WaitReasons.CreateCanceled(_source.Describe(), cancellationToken);
+            }
+
             state = _source.GetSnapshot();
         }
         while (!TryReportTransition(state, reportedCount));

@@ -26,6 +26,9 @@ internal sealed class ConditionSource(bool isMet = false, TaskScheduler? schedul
     /// <summary>Names the observed object in timeout messages.</summary>
     public string Subject { get; init; } = "the node";
 
+    /// <summary>Describes the current state in sentences, as the reason why a condition is not met. It is called without a lock.</summary>
+    public Func<string> Describe { get; set; } = static () => "The state has not changed.";
+
     public bool IsMet => Volatile.Read(ref _isMet);
 
     /// <summary>Creates an edge-triggered condition with no history of waits.</summary>

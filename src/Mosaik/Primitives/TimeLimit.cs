@@ -31,10 +31,8 @@ internal static class TimeLimit
         }
         catch (OperationCanceledException error) when (!cancellationToken.IsCancellationRequested && timeoutSource.IsCancellationRequested)
         {
-            throw new TimeoutException(
-                string.Create(CultureInfo.InvariantCulture,
-                    $"The awaited condition of {subject} was not met within {timeout.TotalSeconds:0.###} s."),
-                error);
+            var message = string.Create(CultureInfo.InvariantCulture, $"The awaited condition of {subject} was not met within {timeout.TotalSeconds:0.###} s.");
+            throw new TimeoutException(WaitReasons.Join(message, WaitReasons.Find(error)), error);
         }
     }
 }

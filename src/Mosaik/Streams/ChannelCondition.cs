@@ -50,7 +50,10 @@ public sealed class ChannelCondition
     /// Whether the condition is currently met. It is false while a predicate throws for a connected channel. Reading it
     /// does not consume a transition.
     /// </summary>
-    public bool IsMet => _channels.RunLocked(Evaluate);
+    public bool IsMet => _channels.RunLocked(() => GetCurrentCounter().IsMet);
+
+    /// <inheritdoc cref="Condition.WaitReason"/>
+    public string? WaitReason => IsMet ? null : _channels.Describe(_channels.RunLocked(GetCurrentCounter));
 
     /// <summary>Counts the matching channels. The <see cref="ChannelSet"/> keeps it up to date. Null until the first wait.</summary>
     internal ChannelCounter? Counter { get; private set; }
@@ -165,13 +168,13 @@ public sealed class ChannelCondition
     /// <summary>Called by the <see cref="ChannelSet"/>, under its lock, when the stream closes.</summary>
     internal void OnClosed(Func<Exception> error) => _source!.Fail(error); // a registered condition has a source
 
-    private bool Evaluate()
+    private ChannelCounter GetCurrentCounter()
     {
         if (Counter is not null)
-            return Counter.IsMet;
+            return Counter;
         var counter = CreateCounter();
         _channels.InitializeCounter(counter);
-        return counter.IsMet;
+        return counter;
     }
 
     private Condition BeginWait()
@@ -180,7 +183,7 @@ public sealed class ChannelCondition
         {
             Counter = CreateCounter();
             _channels.InitializeCounter(Counter);
-            _source = new ConditionSource(Counter.IsMet, _channels.Scheduler);
+            _source = new ConditionSource(Counter.IsMet, _channels.Scheduler) { Describe = () => _channels.Describe(Counter) };
             _condition = _source.Condition;
             if (Counter.Error is { } predicateError)
                 _source.Fail(predicateError);

@@ -35,6 +35,12 @@ public sealed class Consumer<T> : ChannelReader<T>, IAsyncEnumerable<T>, IAsyncD
     /// </summary>
     public bool IsOnline => _driver.IsOnline;
 
+    /// <summary>
+    /// Explains why a read would wait now, in sentences for people, or null if it would not wait. The exception of a canceled read contains
+    /// the same text.
+    /// </summary>
+    public string? WaitReason => _driver.WaitReason;
+
     /// <summary>Awaitable conditions on the consumer, such as being online or subscribed.</summary>
     public StreamWhen When => _driver.When;
 

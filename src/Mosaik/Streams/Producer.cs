@@ -41,6 +41,12 @@ public sealed class Producer<T> : ChannelWriter<T>, IAsyncDisposable, IDisposabl
     /// </summary>
     public bool IsOnline => _driver.IsOnline && !_handle.IsClosed;
 
+    /// <summary>
+    /// Explains why a write would wait now, in sentences for people, or null if it would not wait. The exception of a canceled write contains
+    /// the same text.
+    /// </summary>
+    public string? WaitReason => _handle.IsClosed ? null : _driver.WaitReason;
+
     /// <summary>Awaitable conditions on the producer, such as being online or having subscribers.</summary>
     public StreamWhen When { get; }
 

@@ -107,6 +107,9 @@ internal sealed partial class CacheDriver : IAsyncDisposable
 
     public Completion WarmupCompletion { get; }
 
+    /// <summary>Why <see cref="WarmupCompletion"/> is pending, or null if it has completed.</summary>
+    public string? WaitReason => WarmupCompletion.IsCompleted ? null : _readiness.DescribeState(_context.Discovery.Driver);
+
     /// <summary>The number of open handles, maintained by <see cref="NetworkCollections"/> under its lock.</summary>
     public int HandleCount { get; set; }
 

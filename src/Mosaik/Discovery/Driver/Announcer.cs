@@ -184,6 +184,8 @@ internal sealed class Announcer(DiscoveryDriver driver, IGossip gossip) : IAsync
         // An entry that arrives directly from its author was signed recently, so an out-of-range timestamp indicates clock skew.
         if (sender == entry.Id && rejection is UpsertResult.FromFuture or UpsertResult.Outdated)
             driver.ClockSkew.CheckInBackground(sender);
+        if (rejection is null or UpsertResult.Outdated && entry.Id != state.LocalId && driver.ClockSkew.ExpiresEarly(entry.Id, entry.Version))
+            driver.ClockSkew.CheckInBackground(entry.Id, entry);
         if (rejection is null && !driver.EntryVerifier.TryAcquireBudget(sender)) // the rate limit for signature checks
             rejection = UpsertResult.Throttled;
         if (rejection is null)

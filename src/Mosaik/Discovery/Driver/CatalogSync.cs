@@ -75,7 +75,7 @@ internal static class CatalogSync
             DiscoveryLog.Synced(driver.Logger, start.Peer, changedCount, scan.UnchangedCount);
             await CloseAsync(link).ConfigureAwait(false);
             // A version contains the sender's wall clock time. If that suggests clock skew, confirm it with a measurement.
-            if (scan is not { IsFromObserver: false, SenderVersion: { } version } || !driver.ClockSkew.ExceedsTolerance(version))
+            if (scan is not { IsFromObserver: false, SenderVersion: { } version } || !driver.ClockSkew.IsSuspect(start.Peer, version))
                 return;
             if (await driver.ClockSkew.MeasureAsync(start.Peer, cancellationToken).ConfigureAwait(false) is { } clockSkew)
                 throw DiscoveryException.ClocksDiffer(start.Peer, clockSkew, driver.ClockSkew.Tolerance);
@@ -124,7 +124,7 @@ internal static class CatalogSync
         deadline.StartStep();
         await link.SendAsync(snapshot, CatalogSnapshot.Codec.Instance, deadline).ConfigureAwait(false);
         DiscoveryLog.Served(driver.Logger, peer, changedCount, scan.UnchangedCount);
-        if (scan is { IsFromObserver: false, SenderVersion: { } version } && driver.ClockSkew.ExceedsTolerance(version))
+        if (scan is { IsFromObserver: false, SenderVersion: { } version } && driver.ClockSkew.IsSuspect(peer, version))
             driver.ClockSkew.CheckInBackground(peer);
         return scan;
     }

@@ -83,7 +83,7 @@ internal sealed partial class DiscoveryDriver : ISubsystem
         Local = new LocalEntry(node.SecretKey, node.NetworkId, node.Address, options.Tags, WallMs, options.Gossip.EmulatesRust);
         Hub = new DiscoveryHub(Scheduler, options.EventsBacklog);
         EntryVerifier = new PeerEntryVerifier(new SignatureVerifier(SignatureCache.Shared), new SignatureBudget(), Scheduler, TimeProvider);
-        ClockSkew = new ClockSkewDetector(this, options.MaxTimeDrift);
+        ClockSkew = new ClockSkewDetector(this, options);
         Duplicates = new DuplicateDetector(this);
         Seeds = new SeedTracker(this);
         Readiness = new ReadinessRegistry(Seeds);
@@ -229,6 +229,10 @@ internal sealed partial class DiscoveryDriver : ISubsystem
     public ValueTask<UpsertResult[]> OfferAsync(
         IReadOnlyList<SignedPeerEntry> entries, EntrySource source, CancellationToken cancellationToken = default) =>
         InvokeAsync(now => _core.Offer(entries, source, now), cancellationToken);
+
+    /// <summary>Offers the entry from a ping that has measured how far its author's clock is behind. If the queue is full, a later ping repeats it.</summary>
+    public void OnClockLagMeasured(SignedPeerEntry entry, long lagMs) =>
+        _mailbox.TryPost(new DiscoveryInput.Command(now => _core.Offer([entry], EntrySource.FromClockCheck(lagMs), now)));
 
     /// <summary>Inserts an entry that the local application has supplied for a peer, and that therefore lacks the peer's signature.</summary>
     public ValueTask<bool> InsertUnsignedAsync(PeerEntry entry, CancellationToken cancellationToken) =>

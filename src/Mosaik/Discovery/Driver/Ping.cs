@@ -34,15 +34,15 @@ internal static class Ping
     }
 
     /// <summary>Pings a peer. If the ping fails or is canceled, this method logs the reason and returns null.</summary>
-    public static async Task<PingResult?> TryRunAsync(DiscoveryDriver driver, PeerId peer, CancellationToken cancellationToken)
+    public static async Task<PingResult?> TryRunAsync(DiscoveryDriver driver, EndpointAddress address, CancellationToken cancellationToken)
     {
         try
         {
-            return await RunAsync(driver, peer, cancellationToken).ConfigureAwait(false);
+            return await RunAsync(driver, address, cancellationToken).ConfigureAwait(false);
         }
         catch (Exception e) when (e is MosaikException or OperationCanceledException)
         {
-            DiscoveryLog.PingFailed(driver.Logger, peer, e.Message);
+            DiscoveryLog.PingFailed(driver.Logger, address.Id, e.Message);
             return null;
         }
     }

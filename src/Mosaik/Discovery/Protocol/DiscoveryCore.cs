@@ -97,7 +97,7 @@ internal sealed partial class DiscoveryCore
         for (var i = 0; i < entries.Count; i++)
         {
             var entry = entries[i];
-            results[i] = _catalog.Upsert(entry, now.WallMs);
+            results[i] = _catalog.Upsert(entry, now.WallMs, source.ClockLagMs);
             Effects.UpsertResults.Add(results[i]);
             if (results[i] == UpsertResult.Self)
                 OnEntryWithLocalId(entry, now);

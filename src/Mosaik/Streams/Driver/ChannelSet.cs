@@ -36,6 +36,12 @@ internal sealed class ChannelSet(TaskScheduler scheduler)
     /// <inheritdoc cref="ConditionSource.Subject"/>
     public string Subject { get; init; } = "a stream";
 
+    /// <summary>What the peers are: "consumer" or "producer".</summary>
+    public string PeerRole { get; init; } = "peer";
+
+    /// <summary>Returns sentences that explain why no more peers are connected. It is called without the lock.</summary>
+    public Func<IEnumerable<string>> DescribeMissingPeers { get; init; } = static () => [];
+
     /// <summary>Creates the exception for waits after the stream has closed. Null while the stream is open.</summary>
     public Func<Exception>? ClosedExceptionFactory { get; private set; }
 
@@ -135,6 +141,23 @@ internal sealed class ChannelSet(TaskScheduler scheduler)
                 condition.OnClosed(createException);
             _conditions.Clear();
         }
+    }
+
+    /// <summary>Explains the state of a counter in sentences. Null selects the counter that decides whether the owner is online.</summary>
+    public string Describe(ChannelCounter? counter = null)
+    {
+        string count;
+        bool lacksChannels;
+        lock (_lock)
+        {
+            if (ClosedExceptionFactory is not null)
+                return $"The {Subject} is closed.";
+            var described = counter ?? _onlineCounter!; // the owner registers its counter before it exposes a condition
+            count = $"The {Subject} {(counter is not null ? "" : described.IsMet ? "is online. It " : "is offline. It ")}has {described.Describe(PeerRole)}.";
+            lacksChannels = described.LacksChannels;
+        }
+
+        return lacksChannels ? WaitReasons.Join([count, .. DescribeMissingPeers()]) : count;
     }
 
     /// <summary>Runs <paramref name="action"/> while no channel can change.</summary>

@@ -134,6 +134,7 @@ internal sealed partial class ConsumerDriver<T>
             if (_candidates.TryGetValue(subscription.ProducerId, out var current) && current == subscription)
             {
                 _selection?.Remove(subscription.ProducerId, Context.Now);
+                _rejectedProducers[subscription.ProducerId] = "has a round-trip time that SubscribeIf or MaxRtt does not allow";
                 Unsubscribe(subscription.ProducerId, TimeSpan.Zero);
             }
         }
@@ -158,6 +159,7 @@ internal sealed partial class ConsumerDriver<T>
                 if (_candidates.Remove(delta.PeerId, out var removedSubscription))
                     StopSubscription(removedSubscription, Context.Options.DrainTimeout);
                 _reevaluations.Remove(delta.PeerId);
+                _rejectedProducers.TryRemove(delta.PeerId, out _);
                 _selection?.Remove(delta.PeerId, Context.Now);
                 rttFeed.Unsubscribe(delta.PeerId);
                 break;
@@ -219,6 +221,11 @@ internal sealed partial class ConsumerDriver<T>
         else
             rttFeed.Unsubscribe(id);
         _reevaluations.OnEvaluated(id, Context.Now, watchesRtt, Context.ToMonotonicTime(verdict.Expiration));
+
+        if (peer is null || (isWithinRttLimit && verdict.IsAllowed))
+            _rejectedProducers.TryRemove(id, out _);
+        else
+            _rejectedProducers[id] = isWithinRttLimit ? "is not allowed by this consumer's SubscribeIf or Tickets" : "exceeds MaxRtt";
 
         var subscription = _candidates[id];
         if (UpdateSelection(id, isWithinRttLimit && verdict.IsAllowed ? peer?.Entry : null) && peer is not null)

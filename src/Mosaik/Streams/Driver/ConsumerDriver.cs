@@ -47,8 +47,11 @@ internal sealed partial class ConsumerDriver<T> : IConsumerWorker, IAsyncDisposa
         Codec = StreamContext.GetCodecOrDefault(options.Codec);
         Matcher = CreateMatcher(options.Criteria);
         MaxMessageBytes = options.MaxDatumBytes ?? context.Options.MaxDatumBytes;
-        Queue = new Mailbox<Delivery<T>>(options.QueueSize, context.Scheduler);
-        (Channels, _onlineSource) = context.CreateConditions(Name);
+        Queue = new Mailbox<Delivery<T>>(options.QueueSize, context.Scheduler)
+        {
+            CreateCanceledReadError = token => WaitReasons.CreateCanceled(WaitReason, token),
+        };
+        (Channels, _onlineSource) = context.CreateConditions(Name, "producer", DescribeMissingProducers);
         _labels = context.Metrics.CreateLabels(streamId);
         Rules = new PeerRules(context, Name, options.SubscribeIf, options.Tickets);
         _selection = options.MaxProducers is { } count ? new BestProducersCore(count, context.Discovery.Driver.RttProbeInterval) : null;

@@ -35,6 +35,7 @@ internal sealed partial class IncomingSubscription<T> : IAsyncDisposable
     private IDatumCodec<T> _codec; // the codec for the current connection
     private volatile ChannelInfo? _channel; // the public view of this subscription, listed in Consumer.Producers
     private CriteriaMatcher<T>? _filter; // set if the consumer has a filter that the producer does not apply
+    private string? _layoutConflict; // why the producer's type was incompatible in the latest handshake
     private long _receivedCount;
     private bool _isRepeatedFailure;
     private bool _needsRttCheck;
@@ -111,6 +112,7 @@ internal sealed partial class IncomingSubscription<T> : IAsyncDisposable
     {
         _stop.Cancel();
         await _loop.ConfigureAwait(false);
+        _consumer.SetFailure(ProducerId, problem: null);
         _stop.Dispose();
     }
 
@@ -183,6 +185,13 @@ internal sealed partial class IncomingSubscription<T> : IAsyncDisposable
         var logLevel = _isRepeatedFailure ? LogLevel.Debug : LogLevel.Information;
         StreamsLog.ProducerLost(_context.Logger, logLevel, _consumer.Name, ProducerId, outcome, code, nextAttempt.Delay);
         _isRepeatedFailure = true;
+        _consumer.SetFailure(ProducerId, outcome switch
+        {
+            SubscriptionEndReason.ClosedByPeer => $"has closed the subscription: {code}",
+            SubscriptionEndReason.Refused when _layoutConflict is not null => $"has an incompatible type. {_layoutConflict.TrimEnd('.')}",
+            SubscriptionEndReason.Refused => $"has sent data that this consumer rejects: {code}",
+            _ => "cannot be reached",
+        });
         if (code == CloseCode.TooSlow && !_hasReportedTooSlow)
             ReportTooSlow();
         _hasReportedTooSlow = false;
@@ -231,6 +240,7 @@ internal sealed partial class IncomingSubscription<T> : IAsyncDisposable
             var channel = GetOrAddChannel();
             _isRepeatedFailure = false;
             _disconnectSignal = new Signal(_context.Scheduler, _context.TimeProvider);
+            _consumer.SetFailure(ProducerId, problem: null);
             _consumer.SetChannelState(channel, ChannelState.Connected);
             Status = SubscriptionStatus.Connected;
             StreamsLog.ProducerConnected(_context.Logger, _consumer.Name, ProducerId);
@@ -328,7 +338,7 @@ internal sealed partial class IncomingSubscription<T> : IAsyncDisposable
     /// </summary>
     private bool CheckLayoutCompatibility(ReadOnlySpan<byte> layoutBlock)
     {
-        _codec = _defaultCodec;
+        (_codec, _layoutConflict) = (_defaultCodec, null);
         if (_defaultCodec is not ILayoutSource { Layout: { } localLayout } || StreamLayout.Decode(layoutBlock) is not { } producerLayout)
             return true;
         if (localLayout.FindConflict(producerLayout) is not { } conflict)
@@ -345,6 +355,7 @@ internal sealed partial class IncomingSubscription<T> : IAsyncDisposable
             RecordUndecodableEvent();
         }
 
+        _layoutConflict = conflict;
         _consumer.ReportLoss(ProducerId, DatumLossCause.Undecodable, $"The producer has an incompatible type. {conflict}");
         return false;
     }

@@ -138,7 +138,7 @@ internal sealed partial class ProducerDriver<T>
                 if (_sendQueue.First is not { } first || !_isOnline || !_core.HasCapacity)
                 {
                     // Freeing space may have stopped the timer that detects stalled consumers. Restart it for the remaining senders.
-                    if (_sendQueue.Count > 0 && _isOnline)
+                    if (_sendQueue.Count > 0)
                         OnSenderBlocked();
                     return;
                 }
@@ -235,6 +235,7 @@ internal sealed partial class ProducerDriver<T>
         }
         catch (OperationCanceledException)
         {
+            var reason = WaitReason; // while the send is still queued
             bool isWithdrawn;
             lock (_lock)
             {
@@ -246,7 +247,7 @@ internal sealed partial class ProducerDriver<T>
             if (isWithdrawn)
             {
                 ProcessSendQueue();
-                throw;
+                throw WaitReasons.CreateCanceled(reason, cancellationToken);
             }
 
             // The send was served concurrently with the cancellation, so report its real result.
@@ -267,18 +268,6 @@ internal sealed partial class ProducerDriver<T>
         pending.Frame?.Release();
         pending.Frame = null;
         return pending;
-    }
-
-    /// <summary>Names the consumers whose full backlogs block the senders. The caller must hold the lock.</summary>
-    private string DescribeBlockingConsumers()
-    {
-        var consumers = _subscriptions.Where(s => _core.BlocksSenders(s.Backlog)).Select(static s => s.ConsumerId).ToList();
-        return consumers.Count switch
-        {
-            0 => "earlier writes",
-            1 => $"consumer {consumers[0]:N}",
-            _ => $"consumer {consumers[0]:N} and {consumers.Count - 1} more",
-        };
     }
 
     private readonly LagHistory _lagHistory = new();

@@ -59,7 +59,7 @@ internal sealed partial class ProducerDriver<T> : ProducerDriver
         _backgroundLoopSignal = new Signal(context.Scheduler, context.TimeProvider);
         _whenClosed = new Completion(context.Scheduler);
         Labels = context.Metrics.CreateLabels(streamId);
-        (Channels, _onlineSource) = context.CreateConditions(Name);
+        (Channels, _onlineSource) = context.CreateConditions(Name, "consumer", DescribeMissingConsumers);
         EntryTracker = new ConsumerEntryTracker(context, Channels, _backgroundLoopSignal);
         _logLimiter = new LogLimiter(context.TimeProvider, TimeSpan.FromMinutes(1));
         var defaultCondition = new ChannelCondition(Channels);
@@ -138,6 +138,8 @@ internal sealed partial class ProducerDriver<T> : ProducerDriver
         refusal ??= await ServeAuthorizedAsync(link, peer.Entry, requestedStreamId, criteria, matcher, isAddressable).ConfigureAwait(false);
         if (refusal is not { } code)
             return;
+        lock (_lock)
+            _lastRefusal = (link.RemoteId, code);
         _context.Metrics.OnSubscriptionRejected(Labels);
         if (_context.LogLimiter.ShouldLog(code.Name, out var suppressed))
             StreamsLog.ConsumerRefused(_context.Logger, Name, link.RemoteId, code, suppressed);
@@ -177,9 +179,17 @@ internal sealed partial class ProducerDriver<T> : ProducerDriver
 
         foreach (var (subscription, written) in waits)
         {
-            if (written is not null)
-                await written.WaitAsync(cancellationToken).ConfigureAwait(false);
-            await subscription.WaitAllAcknowledgedAsync(cancellationToken).ConfigureAwait(false);
+            try
+            {
+                if (written is not null)
+                    await written.WaitAsync(cancellationToken).ConfigureAwait(false);
+                await subscription.WaitAllAcknowledgedAsync(cancellationToken).ConfigureAwait(false);
+            }
+            catch (OperationCanceledException) when (cancellationToken.IsCancellationRequested)
+            {
+                var reason = $"Consumer {subscription.ConsumerId:N} has not acknowledged all messages of stream {Name}.";
+                throw WaitReasons.CreateCanceled(reason, cancellationToken);
+            }
         }
     }
 
@@ -388,6 +398,8 @@ internal sealed partial class ProducerDriver<T> : ProducerDriver
             var filterIndex = _filters.Add(matcher);
             subscription = new OutgoingSubscription<T>(this, link, peer, _core, requestedStreamId, criteria, filterIndex);
             _subscriptions.Add(subscription);
+            if (_lastRefusal?.Consumer == link.RemoteId)
+                _lastRefusal = null;
         }
 
         _context.Metrics.OnSubscriptionAccepted(Labels);
@@ -417,6 +429,7 @@ internal sealed partial class ProducerDriver<T> : ProducerDriver
             if (_isClosed || isMet == _isOnline)
                 return;
             _isOnline = isMet;
+            _offlineReportAt = null;
             _onlineSource.Set(isMet);
         }
 
@@ -425,15 +438,20 @@ internal sealed partial class ProducerDriver<T> : ProducerDriver
             _backgroundLoopSignal.Set();
     }
 
-    /// <summary>Starts the stall timer when full backlogs block a sender. The caller must hold the lock.</summary>
+    /// <summary>Starts the timers for a sender that must wait. The caller must hold the lock.</summary>
     private void OnSenderBlocked()
     {
-        _core.OnSenderBlocked(_context.Now);
-        if (_core.NextCheckAt is not { } checkAt || checkAt >= _nextCheckAt)
+        if (_isOnline)
+            _core.OnSenderBlocked(_context.Now);
+        else
+            _offlineReportAt ??= _context.Now + FanOutCore.ThrottlingReportDelay;
+        if (GetNextCheckTime() is not { } checkAt || checkAt >= _nextCheckAt)
             return;
         _nextCheckAt = checkAt;
         _backgroundLoopSignal.Set();
     }
+
+    private TimeSpan? GetNextCheckTime() => TimeMath.Earliest(_core.NextCheckAt, _offlineReportAt == TimeSpan.MaxValue ? null : _offlineReportAt);
 
     /// <summary>Processes the send queue when the producer comes online, handles stalls, and applies peer entry updates.</summary>
     private async Task RunBackgroundLoopAsync()
@@ -441,20 +459,17 @@ internal sealed partial class ProducerDriver<T> : ProducerDriver
         while (!_isClosed)
         {
             EntryTracker.ApplyUpdates();
+            ReportLongWaits();
             PublishEffects effects = default; // work to do after the lock is released, such as disconnecting a stalled consumer
             TimeSpan? delay;
-            string? blockingConsumers;
             lock (_lock)
             {
                 _core.OnStallCheck(_context.Now, ref effects);
-                blockingConsumers = _core.TryReportThrottling(_context.Now) ? DescribeBlockingConsumers() : null;
-                _nextCheckAt = _core.NextCheckAt;
+                _nextCheckAt = GetNextCheckTime();
                 delay = _nextCheckAt - _context.Now;
             }
 
             effects.Apply();
-            if (blockingConsumers is not null && _logLimiter.ShouldLog("throttled", out _))
-                StreamsLog.Throttled(_context.Logger, Name, blockingConsumers, FanOutCore.ThrottlingReportDelay.TotalSeconds);
             ProcessSendQueue();
             if (delay is { } remaining)
                 await _backgroundLoopSignal.WaitAsync(remaining > TimeSpan.Zero ? remaining : TimeSpan.FromMilliseconds(1)).ConfigureAwait(false);

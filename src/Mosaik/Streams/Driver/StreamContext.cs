@@ -89,9 +89,12 @@ internal sealed class StreamContext(NetworkDiscovery discovery, ILogger logger) 
         id == LocalId ? new PeerInfo(Discovery.Driver.Local.Entry, TimeSpan.Zero) : Discovery.Catalog.GetKnown(id);
 
     /// <summary>Creates a producer's or consumer's set of channels (subscriptions), and its awaitable "is online" flag.</summary>
-    public (ChannelSet Channels, ConditionSource Online) CreateConditions(string stream) => (
-        new ChannelSet(Scheduler) { Time = TimeProvider, Subject = $"stream {stream}" },
-        new ConditionSource(isMet: false, Scheduler) { Time = TimeProvider, Subject = $"stream {stream}" });
+    public (ChannelSet Channels, ConditionSource Online) CreateConditions(string stream, string peerRole, Func<IEnumerable<string>> describeMissingPeers)
+    {
+        var subject = $"stream {stream}";
+        var channels = new ChannelSet(Scheduler) { Time = TimeProvider, Subject = subject, PeerRole = peerRole, DescribeMissingPeers = describeMissingPeers };
+        return (channels, new ConditionSource(isMet: false, Scheduler) { Time = TimeProvider, Subject = subject, Describe = () => channels.Describe() });
+    }
 
     /// <summary>Creates a channel (one subscription). Its generation is a sequential id that is unique within the node.</summary>
     public ChannelInfo CreateChannel(StreamId stream, PeerId producer, PeerId consumer, PeerEntry peer, Criteria criteria) =>

@@ -135,4 +135,7 @@ internal static partial class StreamsLog
 
     [LoggerMessage(3902, LogLevel.Warning, "Stream {Stream}: RankBy threw an exception for producer {Peer:N}, so the producer ranks last.")]
     public static partial void RankingFailed(ILogger logger, string stream, PeerId peer, Exception error);
+
+    [LoggerMessage(3903, LogLevel.Warning, "Stream {Stream}: writes have been waiting for {Seconds} s. {Reason}")]
+    public static partial void WriteWaits(ILogger logger, string stream, double seconds, string reason);
 }

@@ -23,8 +23,16 @@ internal sealed class ChannelCounter(int minCount, bool isInverted, ImmutableArr
     /// <summary>The number of connected channels without which the condition cannot be met.</summary>
     public int RequiredCount => isInverted ? 0 : minCount;
 
+    /// <summary>Whether fewer channels match than the minimum count.</summary>
+    public bool LacksChannels => _matchCount < minCount;
+
     /// <summary>The last exception that a user's predicate threw.</summary>
     public Exception? Error { get; private set; }
+
+    /// <summary>Compares the matching channels with the minimum count, in a phrase that follows "has".</summary>
+    public string Describe(string peers) =>
+        $"{_matchCount} {(predicates.IsEmpty ? "connected" : "matching")} {peers}{(_matchCount == 1 ? "" : "s")}, and the condition requires "
+        + $"{(isInverted ? "fewer than" : "at least")} {minCount}";
 
     public void OnConnected(ChannelInfo channel) => AdjustCount(channel, 1);
 

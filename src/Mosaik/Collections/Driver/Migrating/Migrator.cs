@@ -75,6 +75,7 @@ internal sealed class Migrator : IAsyncDisposable
         _source = new MigrationSource(handles.Source, context) { RequiresSeal = true };
         _readiness = new MigrationReadiness(target, handles, Gate);
         context.Discovery.Driver.Readiness.Add(_readiness);
+        target.Group.Readiness.Migration = _readiness;
 
         // Tell backups whether the migration is still pending.
         target.Group.MarkAsMigrationTargetForBackup(() => !Gate.IsOpen && !Gate.IsCopyComplete);

@@ -18,4 +18,7 @@ internal interface IReadinessComponent
 
     /// <summary>Evaluates the component's current state without blocking.</summary>
     ComponentReadiness CheckReadiness(ReadinessContext readinessContext);
+
+    /// <summary>Returns a sentence that names the component and gives the reason for its state.</summary>
+    string Describe(ComponentReadiness readiness) => $"The {Kind} \"{Name}\" {readiness.Reason}.";
 }

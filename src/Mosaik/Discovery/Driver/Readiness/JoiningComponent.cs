@@ -1,4 +1,5 @@
 using Mosaik.Discovery.Protocol.Readiness;
+using Mosaik.Primitives;
 
 namespace Mosaik.Discovery.Driver.Readiness;
 
@@ -18,6 +19,10 @@ internal sealed class JoiningComponent(TimeProvider time, Func<bool> isJoining) 
 
     /// <summary>Returns whether the other replicas' data has been copied. Null for a component without data.</summary>
     public Func<bool>? HasCopiedData { get; init; }
+
+    /// <summary>Describes the component's state, as the reason why a wait for its data is pending.</summary>
+    public string DescribeState(DiscoveryDriver discovery) =>
+        WaitReasons.Join([((IReadinessComponent)this).Describe(CheckReadiness(discovery.Readiness.GetContext())), .. discovery.GetLikelyCauses()]);
 
     public ComponentReadiness CheckReadiness(ReadinessContext readinessContext)
     {

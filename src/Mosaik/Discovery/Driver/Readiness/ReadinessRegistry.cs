@@ -63,7 +63,7 @@ internal sealed class ReadinessRegistry(SeedTracker seeds)
             var unusableComponents = Components.Where(static component => component.AffectsReadiness)
                 .Select(component => (Component: component, Result: component.CheckReadiness(context)))
                 .Where(static item => item.Result is { State: not ComponentState.Ready, IsOnlyWarning: false })
-                .Select(static item => (item.Component, $"The {item.Component.Kind} \"{item.Component.Name}\" {item.Result.Reason}."));
+                .Select(static item => (item.Component, item.Component.Describe(item.Result)));
             _cachedEvaluation = evaluation = new(version, now, [.. unusableComponents.Take(2)]);
         }
 

@@ -41,6 +41,9 @@ internal sealed record CatalogState
     /// <summary>Nonstandard expiry times. Any other signed entry expires <c>PurgeAfter</c> after its timestamp (<c>Version.Update</c>).</summary>
     public ImmutableSortedDictionary<PeerId, long> ExpiryOverrides { get; init; } = ImmutableSortedDictionary<PeerId, long>.Empty;
 
+    /// <summary>The peers whose clocks are known to be behind, and by how much. Their entries live that much longer.</summary>
+    public ImmutableSortedDictionary<PeerId, long> ClockLags { get; init; } = ImmutableSortedDictionary<PeerId, long>.Empty;
+
     /// <summary>The number of known peers whose round-trip time exceeds <see cref="DiscoveryOptions.MaxRtt"/>.</summary>
     public int SlowPeerCount { get; init; }
 
@@ -48,8 +51,10 @@ internal sealed record CatalogState
     public long EarliestExpiryMs { get; init; } = long.MaxValue;
 
     /// <summary>Returns the limits for an entry's timestamp. Rust peers announce less often, so their entries may be older.</summary>
-    public CatalogTimes GetTimeLimits(long nowMs, bool isRustPeer = false) =>
-        new(nowMs, PeerExpiryPolicy.GetMaxAgeMs(Options, isRustPeer), Options.MaxTimeDriftMs);
+    public CatalogTimes GetTimeLimits(long nowMs, bool isRustPeer = false, long clockLagMs = 0) =>
+        new(nowMs, PeerExpiryPolicy.GetMaxAgeMs(Options, isRustPeer) + clockLagMs, Options.MaxTimeDriftMs);
+
+    public long GetClockLagMs(PeerId id) => ClockLags.GetValueOrDefault(id);
 
     public long GetExpiryMs(SignedPeerEntry entry) =>
         ExpiryOverrides.TryGetValue(entry.Id, out var expiry) ? expiry : Saturating.Add(entry.Version.Update, Options.PurgeAfterMs);
@@ -97,7 +102,7 @@ internal sealed record CatalogState
         entry.Version,
         SignedEntries.TryGetValue(entry.Id, out var storedEntry) ? storedEntry.Version : null,
         Tombstones.TryGetValue(entry.Id, out var tombstone) && tombstone.IsUnexpired(nowMs) ? tombstone : null,
-        GetTimeLimits(nowMs, entry.IsRustPeer));
+        GetTimeLimits(nowMs, entry.IsRustPeer, GetClockLagMs(entry.Id)));
 }
 
 /// <summary>An unsigned entry that the local application inserted. Its expiry time is calculated from the insertion time.</summary>

@@ -32,6 +32,7 @@ internal sealed class CatalogStore
     private readonly ImmutableSortedDictionary<PeerId, SignedPeerEntry>.Builder _signedEntries;
     private readonly ImmutableSortedDictionary<PeerId, UnsignedPeer>.Builder _unsignedEntries;
     private readonly ImmutableSortedDictionary<PeerId, long>.Builder _expiryOverrides; // expiries other than last update + PurgeAfter
+    private readonly ImmutableSortedDictionary<PeerId, long>.Builder _clockLags;
     private readonly TombstoneTable _tombstones = new();
     private readonly ImmutableSortedDictionary<PeerId, RttEstimate>.Builder _rtts;
     private readonly CatalogIndex<StreamId> _producersByStream = new();
@@ -55,6 +56,7 @@ internal sealed class CatalogStore
         _signedEntries = State.SignedEntries.ToBuilder();
         _unsignedEntries = State.UnsignedEntries.ToBuilder();
         _expiryOverrides = State.ExpiryOverrides.ToBuilder();
+        _clockLags = State.ClockLags.ToBuilder();
         _rtts = State.Rtts.ToBuilder();
     }
 
@@ -96,11 +98,17 @@ internal sealed class CatalogStore
     public bool IsFresh(PeerId id, long nowMs) => Find(id) is { } slot && nowMs <= GetExpiryMs(slot);
 
     /// <summary>Adds or updates a verified entry, if the catalog's rules accept it.</summary>
-    public UpsertResult Upsert(SignedPeerEntry entry, long nowMs)
+    /// <param name="entry">The entry.</param>
+    /// <param name="nowMs">The current time.</param>
+    /// <param name="measuredLagMs">How far the author's clock is behind, if the entry answers a ping that has measured that.</param>
+    public UpsertResult Upsert(SignedPeerEntry entry, long nowMs, long? measuredLagMs = null)
     {
         var id = entry.Id;
         var slot = Find(id);
-        if (FindRejectionReason(slot, entry, nowMs) is { } rejection)
+
+        // A lag never exceeds the age of an entry at its arrival, so it shrinks when either clock is corrected.
+        var lagMs = Math.Min(measuredLagMs ?? _clockLags.GetValueOrDefault(id), Math.Max(0, Saturating.Subtract(nowMs, entry.Version.Update)));
+        if (FindRejectionReason(slot, entry, nowMs, lagMs) is { } rejection)
             return rejection;
         if (slot is not null && PurgeIfExpired(slot, nowMs))
             slot = null;
@@ -110,6 +118,7 @@ internal sealed class CatalogStore
             _signedEntries[id] = slot.Signed = entry;
             Reindex(existing.Entry, entry.Entry);
             Changes.Add(PeerChange.Updated(existing.Entry, entry.Entry, entry));
+            SetClockLag(id, lagMs);
             OnStored(slot, _signedByReceiveTime, nowMs);
             return UpsertResult.Updated;
         }
@@ -133,6 +142,7 @@ internal sealed class CatalogStore
         slot ??= GetOrAddSlot(id);
         _signedEntries[id] = slot.Signed = entry;
         _tombstones.Remove(id); // the entry was accepted, so any tombstone is obsolete
+        SetClockLag(id, lagMs);
         OnStored(slot, _signedByReceiveTime, nowMs);
         return UpsertResult.New;
     }
@@ -251,6 +261,7 @@ internal sealed class CatalogStore
             UnsignedEntries = _unsignedEntries.ToImmutable(),
             Tombstones = _tombstones.ToImmutable(),
             ExpiryOverrides = _expiryOverrides.ToImmutable(),
+            ClockLags = _clockLags.ToImmutable(),
             Rtts = _rtts.ToImmutable(),
             ProducersByStream = _producersByStream.ToImmutable(),
             MembersByGroup = _membersByGroup.ToImmutable(),
@@ -287,16 +298,25 @@ internal sealed class CatalogStore
         return slot;
     }
 
-    private UpsertResult? FindRejectionReason(CatalogSlot? slot, SignedPeerEntry entry, long nowMs) => UpsertRules.Precheck(
+    private UpsertResult? FindRejectionReason(CatalogSlot? slot, SignedPeerEntry entry, long nowMs, long lagMs) => UpsertRules.Precheck(
         isSameNetwork: entry.NetworkId == State.Network,
         isSelf: entry.Id == State.LocalId,
         newVersion: entry.Version,
         storedVersion: slot?.Signed?.Version,
         _tombstones.Find(entry.Id, nowMs),
-        State.GetTimeLimits(nowMs, entry.Entry.IsRustPeer));
+        State.GetTimeLimits(nowMs, entry.Entry.IsRustPeer, lagMs));
 
-    private long GetExpiryMs(CatalogSlot slot) =>
-        slot.Signed is { } signed ? _expiryPolicy.GetExpiryMs(slot, signed) : State.GetExpiryMs(slot.Unsigned!); // not null if Signed is null
+    private void SetClockLag(PeerId id, long lagMs)
+    {
+        if (lagMs > 0)
+            _clockLags[id] = lagMs;
+        else
+            _clockLags.Remove(id);
+    }
+
+    private long GetExpiryMs(CatalogSlot slot) => slot.Signed is { } signed
+        ? _expiryPolicy.GetExpiryMs(slot, signed, _clockLags.GetValueOrDefault(slot.Id))
+        : State.GetExpiryMs(slot.Unsigned!); // not null if Signed is null
 
     private void ScheduleExpiry(CatalogSlot slot)
     {
@@ -327,6 +347,7 @@ internal sealed class CatalogStore
         {
             _signedByReceiveTime.Remove(slot);
             _expiryOverrides.Remove(id);
+            _clockLags.Remove(id);
             RemovedSignedCount++;
         }
         else

@@ -10,7 +10,8 @@ namespace Mosaik.Discovery.Protocol.Catalog;
 /// than expected, the timeout is at least three observed intervals, which allows for jitter.</para>
 /// <para>An entry normally expires <see cref="DiscoveryOptions.PurgeAfter"/> after its timestamp. A Rust peer's entry never expires before
 /// its keep-alive is overdue. If the timestamp is in the future, the lifetime is counted from the receive time instead. Otherwise a dead
-/// peer whose clock was ahead would stay in the catalog too long.</para>
+/// peer whose clock was ahead would stay in the catalog too long. If a ping has shown that the peer's clock is behind, that lag is added to
+/// the lifetime. An old timestamp alone proves nothing, because the entry may have been delayed.</para>
 /// </remarks>
 internal sealed class PeerExpiryPolicy(DiscoveryOptions options)
 {
@@ -33,6 +34,9 @@ internal sealed class PeerExpiryPolicy(DiscoveryOptions options)
     public static long GetMaxAgeMs(DiscoveryOptions options, bool isRustPeer) =>
         isRustPeer ? Math.Max(options.PurgeAfterMs, RustKeepAliveTimeoutMs) : options.PurgeAfterMs;
 
+    /// <summary>Returns the age above which an announcement has lost half of the time that it has to spare before the next one is due.</summary>
+    public static long GetSuspectAgeMs(DiscoveryOptions options) => (long)(options.PurgeAfterMs - GetMaxAnnounceIntervalMs(options)) / 2;
+
     /// <summary>Returns how long a peer may go without a keep-alive before it is considered missing.</summary>
     public long GetKeepAliveTimeoutMs(CatalogSlot slot)
     {
@@ -42,10 +46,10 @@ internal sealed class PeerExpiryPolicy(DiscoveryOptions options)
         return slot.RefreshIntervalMs > maxInterval ? Math.Max(timeout, ObservedIntervalMultiplier * slot.RefreshIntervalMs) : timeout;
     }
 
-    public long GetExpiryMs(CatalogSlot slot, SignedPeerEntry entry)
+    public long GetExpiryMs(CatalogSlot slot, SignedPeerEntry entry, long clockLagMs)
     {
         var lifetime = entry.Entry.IsRustPeer ? Math.Max(options.PurgeAfterMs, GetKeepAliveTimeoutMs(slot)) : options.PurgeAfterMs;
-        return Saturating.Add(IsFutureDated(slot, entry) ? slot.ReceivedMs : entry.Version.Update, lifetime);
+        return Saturating.Add(IsFutureDated(slot, entry) ? slot.ReceivedMs : entry.Version.Update, lifetime + clockLagMs);
     }
 
     /// <summary>Whether an entry's timestamp is ahead of its receive time by more than the tolerated clock skew.</summary>

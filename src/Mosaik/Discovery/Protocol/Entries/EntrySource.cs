@@ -12,6 +12,9 @@ namespace Mosaik.Discovery.Protocol.Entries;
 [StructLayout(LayoutKind.Auto)]
 internal readonly record struct EntrySource(bool TriggersSync, PeerId? InboundSyncPeer, long? OutboundSyncId)
 {
+    /// <summary>How far the clock of the entries' author is known to be behind, in milliseconds. Null unless a ping has just measured it.</summary>
+    public long? ClockLagMs { get; init; }
+
     /// <summary>Whether the entries come from a peer's catalog snapshot.</summary>
     public bool IsSync => OutboundSyncId is not null || InboundSyncPeer is not null;
 
@@ -23,6 +26,9 @@ internal readonly record struct EntrySource(bool TriggersSync, PeerId? InboundSy
 
     /// <summary>The entries arrived in gossip announcements.</summary>
     public static EntrySource Gossip => new(TriggersSync: true, null, null);
+
+    /// <summary>The entry answered a ping that measured its author's clock.</summary>
+    public static EntrySource FromClockCheck(long lagMs) => new(TriggersSync: true, null, null) { ClockLagMs = lagMs };
 
     /// <summary>The entries arrived in a sync that <paramref name="peer"/> started.</summary>
     public static EntrySource FromInboundSync(PeerId peer) => new(TriggersSync: true, peer, null);

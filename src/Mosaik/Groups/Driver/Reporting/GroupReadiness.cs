@@ -2,6 +2,7 @@ using Mosaik.Discovery.Driver.Readiness;
 using Mosaik.Discovery.Protocol.Readiness;
 using Mosaik.Groups.Protocol.Definitions;
 using Mosaik.Groups.Protocol.Raft;
+using Mosaik.Groups.Protocol.Raft.Voting;
 using Mosaik.Groups.Protocol.Readiness;
 using Mosaik.Primitives;
 
@@ -43,6 +44,31 @@ internal sealed class GroupReadiness(GroupsContext context, GroupInstance group)
     /// <summary>Whether the group has never been online and too few replicas have opened it, so that a call need not wait for a leader.</summary>
     public bool IsAwaitingReplicas => group.Driver.Status.Current is { OnlineTransitionCount: 0, Core.QuorumStatus.QuorumSize: > 0 }
         && CheckReadiness(context.Discovery.Driver.Readiness.GetContext()).State == ComponentState.AwaitingReplicas;
+
+    /// <summary>The migration that must complete before the group's collection is online, if there is one.</summary>
+    public IReadinessComponent? Migration { get; set; }
+
+    /// <summary>Describes the group's state, as the reason why one of its conditions is not met.</summary>
+    public string DescribeState()
+    {
+        var discovery = context.Discovery.Driver;
+        var readinessContext = discovery.Readiness.GetContext();
+        var status = group.Driver.Status.Current;
+        var readiness = CheckReadiness(readinessContext);
+        var isHealthy = status.IsOnline && readiness.State == ComponentState.Ready;
+        List<string?> sentences = [((IReadinessComponent)this).Describe(isHealthy ? readiness with { Reason = "is online" } : readiness)];
+        if (Migration?.CheckReadiness(readinessContext) is { State: not ComponentState.Ready } migration)
+            sentences.Add(Migration.Describe(migration));
+        if (status.Leader is { } leader)
+            sentences.Add($"Its leader is {(leader == context.LocalId ? "this node" : $"{leader:N}")}, and the commit index is {status.Committed.Index}.");
+        if (status is { IsOnline: true, IsVoterSetComplete: false })
+            sentences.Add($"Not all of its voters are present{VoterRecord.DescribeMissing(status.Core.VoterRecords)}.");
+        var memberCount = group.Driver.Bonds.Count;
+        sentences.Add(memberCount == 0 ? "No other member is connected." : $"Connected members besides this node: {memberCount}.");
+        if (memberCount == 0 || status.Leader is null)
+            sentences.AddRange(discovery.GetLikelyCauses());
+        return WaitReasons.Join(sentences);
+    }
 
     public ComponentReadiness CheckReadiness(ReadinessContext readinessContext)
     {

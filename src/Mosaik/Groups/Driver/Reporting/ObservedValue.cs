@@ -1,3 +1,4 @@
+using Mosaik.Primitives;
 using Mosaik.Waiting;
 
 namespace Mosaik.Groups.Driver.Reporting;
@@ -6,7 +7,7 @@ namespace Mosaik.Groups.Driver.Reporting;
 /// An immutable value with one publisher, which any thread can read or wait on. Every waiter sees every value that is published while it
 /// waits. Thread-safe.
 /// </summary>
-internal sealed class ObservedValue<T>(T initialValue, TaskScheduler scheduler)
+internal sealed class ObservedValue<T>(T initialValue, TaskScheduler scheduler) : IObservedValue
     where T : class
 {
     private readonly Lock _lock = new();
@@ -14,8 +15,9 @@ internal sealed class ObservedValue<T>(T initialValue, TaskScheduler scheduler)
     private T _current = initialValue;
     private Exception? _error;
 
-    /// <summary>The clock for callers that add a timeout to their wait.</summary>
     public TimeProvider Clock { get; init; } = TimeProvider.System;
+
+    public Func<string> Describe { get; set; } = static () => "The group is starting.";
 
     public T Current => Volatile.Read(ref _current);
 
@@ -50,7 +52,11 @@ internal sealed class ObservedValue<T>(T initialValue, TaskScheduler scheduler)
     }
 
     /// <summary>Returns the first value that satisfies a predicate, starting with the current value.</summary>
-    public async ValueTask<T> WaitAsync(Func<T, bool> predicate, CancellationToken cancellationToken)
+    public ValueTask<T> WaitAsync(Func<T, bool> predicate, CancellationToken cancellationToken) =>
+        WaitAsync(predicate, explainsCancellation: false, cancellationToken);
+
+    /// <summary>Waits like the other overload. An application's wait that is canceled can carry the result of <see cref="Describe"/>.</summary>
+    public async ValueTask<T> WaitAsync(Func<T, bool> predicate, bool explainsCancellation, CancellationToken cancellationToken)
     {
         cancellationToken.ThrowIfCancellationRequested();
         var waiter = new ValueWaiter(predicate, new Completion<T>(scheduler));
@@ -76,6 +82,8 @@ internal sealed class ObservedValue<T>(T initialValue, TaskScheduler scheduler)
                     _waiters.Remove(node);
             }
 
+            if (explainsCancellation)
+                throw WaitReasons.CreateCanceled(Describe(), cancellationToken);
             throw;
         }
     }

@@ -1,0 +1,62 @@
+using System.Collections.Concurrent;
+using Mosaik.Primitives;
+
+namespace Mosaik.Streams.Driver;
+
+/// <content>Explains why reads and conditions wait.</content>
+internal sealed partial class ConsumerDriver<T>
+{
+    private const int MaxDescribedProducers = 3;
+
+    // Why a producer is not connected, as a phrase that follows its name. The consumer's loop owns the first table, and subscriptions the second.
+    private readonly ConcurrentDictionary<PeerId, string> _rejectedProducers = [];
+    private readonly ConcurrentDictionary<PeerId, string> _failedProducers = [];
+
+    /// <summary>Why a read would wait now, or null if it would not.</summary>
+    public string? WaitReason
+    {
+        get
+        {
+            if (_isClosed || Queue.Count > 0)
+                return null;
+            if (Channels.ConnectedCount == 0)
+                return When.Subscribed().WaitReason;
+            return $"The connected producers of stream {Name} have sent no further message{(Matcher is null ? "" : " that matches the criteria")}.";
+        }
+    }
+
+    /// <summary>Records why a subscription has failed. Null means that the subscription has connected or stopped.</summary>
+    public void SetFailure(PeerId producer, string? problem)
+    {
+        if (problem is null)
+            _failedProducers.TryRemove(producer, out _);
+        else
+            _failedProducers[producer] = problem;
+    }
+
+    private IEnumerable<(PeerId Id, string Text)> FindOtherFormats() => Options.Mismatch is not { } mismatch
+        ? []
+        : Context.Discovery.Catalog.PeersOf(mismatch.Id).Where(peer => !peer.Entry.HasStream(StreamId))
+            .Select(peer => (peer.Id, $"uses the format {mismatch.ProducerFormat}, and this consumer uses {mismatch.ConsumerFormat}"));
+
+    private IEnumerable<string> DescribeMissingProducers()
+    {
+        var connecting = Channels.Snapshot.Where(static channel => !channel.IsConnected);
+        var problems = _rejectedProducers.Concat(_failedProducers).Select(static pair => (Id: pair.Key, Text: pair.Value))
+            .Concat(FindOtherFormats())
+            .Concat(connecting.Select(static channel => (Id: channel.ProducerId, Text: "has not answered yet")))
+            .DistinctBy(static problem => problem.Id).OrderBy(static problem => problem.Id).ToList();
+        foreach (var (id, text) in problems.Take(MaxDescribedProducers))
+            yield return $"Producer {id:N} {text}.";
+        if (problems.Count > MaxDescribedProducers)
+            yield return $"{problems.Count - MaxDescribedProducers} more producers are not connected.";
+        if (problems.Count == 0 && !Context.Discovery.Catalog.PeersOf(StreamId).Any())
+            yield return "No known peer produces the stream.";
+        if (Options is { IncludeOwnNode: false, ReceiveHooks: null } && Context.Discovery.Driver.Local.Entry.HasStream(StreamId))
+            yield return "To receive from the producer on this node, set IncludeOwnNode.";
+        if (Options.MaxProducers is { } limit)
+            yield return $"MaxProducers is {limit}.";
+        foreach (var cause in Context.Discovery.Driver.GetLikelyCauses())
+            yield return cause;
+    }
+}

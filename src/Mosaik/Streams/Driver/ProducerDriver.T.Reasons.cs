@@ -1,0 +1,74 @@
+using Mosaik.Networking;
+using Mosaik.Primitives;
+using Mosaik.Streams.Protocol;
+
+namespace Mosaik.Streams.Driver;
+
+/// <content>Explains why writes and conditions wait, and reports writes that wait for long.</content>
+internal sealed partial class ProducerDriver<T>
+{
+    private (PeerId Consumer, CloseCode Code)? _lastRefusal; // until that consumer is accepted
+    private TimeSpan? _offlineReportAt; // set by the first write that waits while the producer is offline
+
+    /// <summary>Why a write would wait now, or null if it would not.</summary>
+    public string? WaitReason
+    {
+        get
+        {
+            lock (_lock)
+            {
+                if (_isClosed || (_isOnline && _sendQueue.Count == 0 && _core.HasCapacity))
+                    return null;
+                if (_isOnline)
+                    return $"The producer of stream {Name} is throttled by {DescribeBlockingConsumers()}.";
+            }
+
+            return When.Online().WaitReason; // takes the channel set's lock, which must not be taken under this lock
+        }
+    }
+
+    private IEnumerable<string> DescribeMissingConsumers()
+    {
+        (PeerId Consumer, CloseCode Code)? refusal;
+        lock (_lock)
+            refusal = _lastRefusal;
+        if (refusal is var (consumer, code))
+            yield return $"The producer has rejected consumer {consumer:N}: {code}.";
+        else if (_context.Discovery.Catalog.PeersCount > 0)
+            yield return "Check that a consumer uses the same stream name and format, and that its access rules allow this node.";
+        foreach (var cause in _context.Discovery.Driver.GetLikelyCauses())
+            yield return cause;
+    }
+
+    /// <summary>Names the consumers whose full backlogs block the senders. The caller must hold the lock.</summary>
+    private string DescribeBlockingConsumers()
+    {
+        var consumers = _subscriptions.Where(s => _core.BlocksSenders(s.Backlog)).Select(static s => s.ConsumerId).ToList();
+        return consumers.Count switch
+        {
+            0 => "earlier writes",
+            1 => $"consumer {consumers[0]:N}",
+            _ => $"consumer {consumers[0]:N} and {consumers.Count - 1} more",
+        };
+    }
+
+    /// <summary>Logs why writes have been waiting for long. A caller that waits without a token, or bounds only its task, learns it nowhere else.</summary>
+    private void ReportLongWaits()
+    {
+        string? blockingConsumers;
+        bool isOfflineForLong;
+        lock (_lock)
+        {
+            blockingConsumers = _core.TryReportThrottling(_context.Now) ? DescribeBlockingConsumers() : null;
+            isOfflineForLong = _context.Now >= _offlineReportAt && _sendQueue.Count > 0;
+            if (_context.Now >= _offlineReportAt)
+                _offlineReportAt = _sendQueue.Count > 0 ? TimeSpan.MaxValue : null; // one report until the producer has been online
+        }
+
+        var seconds = FanOutCore.ThrottlingReportDelay.TotalSeconds;
+        if (blockingConsumers is not null && _logLimiter.ShouldLog("throttled", out _))
+            StreamsLog.Throttled(_context.Logger, Name, blockingConsumers, seconds);
+        if (isOfflineForLong && When.Online().WaitReason is { } reason && _logLimiter.ShouldLog("offline", out _))
+            StreamsLog.WriteWaits(_context.Logger, Name, seconds, reason);
+    }
+}
