@@ -16,16 +16,17 @@ internal sealed class Trader(Network network, Side side) : Node(network)
         {
             var order = new Order(Name, Sent.Count + 1, side, Price: Random.Shared.Next(98, 103), Quantity: Random.Shared.Next(1, 10));
             Sent.Add(order);
+            var patience = TimeSpan.FromMilliseconds(100);
             do
                 await orders.WriteAsync(order, Stopping.Token);
-            while (!await IsConfirmedAsync(order, confirmations));
+            while (!await IsConfirmedAsync(order, confirmations, patience *= 2)); // backs off, so that repeats cannot overload the book
             await Task.Delay(10, Stopping.Token);
         }
     }
 
-    private static async Task<bool> IsConfirmedAsync(Order order, Consumer<Confirmation> confirmations)
+    private static async Task<bool> IsConfirmedAsync(Order order, Consumer<Confirmation> confirmations, TimeSpan patience)
     {
-        using var timeout = new CancellationTokenSource(TimeSpan.FromMilliseconds(250));
+        using var timeout = new CancellationTokenSource(patience);
         try
         {
             return await confirmations.ReadAllAsync(timeout.Token).AnyAsync(confirmation => confirmation.Order == order);
