@@ -96,7 +96,7 @@ public sealed partial class MosaikBuilder
         if ((GetGroupSection(starter, name).GetValue("Key", GroupKey.FromSecret, null) ?? key) is { } explicitKey)
             return explicitKey;
         if (starter.Options?.Key is not null)
-            return GroupKey.FromName(UniqueId.Hash("mosaik.net/hosting/group/1"u8).Derive(name));
+            return GroupKey.FromGroupName(name);
         throw GetGroupSection(starter, name).CreateException(
             "Key", "is missing. Set the same group key on all members (GroupKey.Generate().ToSecretText() creates one), "
             + $"or set {RootSection}:Key for the whole network");

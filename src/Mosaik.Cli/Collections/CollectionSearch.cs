@@ -1,7 +1,6 @@
 using Mosaik.Collections.Protocol;
 using Mosaik.Discovery;
 using Mosaik.Groups;
-using Mosaik.Groups.Protocol;
 using Mosaik.Groups.Protocol.Definitions;
 using Mosaik.Primitives;
 
@@ -62,12 +61,10 @@ internal sealed class CollectionSearch(CommandContext commandContext, string nam
         var groupsWithSameName = collectionsContext.Definitions.PeerDefinitionCache.Find(definition, includeInferred: true);
         foreach (var group in groupsWithSameName.DistinctBy(static group => (group.Id, group.Flags, group.Description)))
         {
-            if (!group.HasFlags(GroupStateFlags.Bootstrapped) || group.HasFlags(GroupStateFlags.Suspended))
+            if (!group.IsRunning)
                 continue;
             var shape = CollectionShape.Parse(group.Description, TextType.FromWireName) ?? assumedShape;
-            // The safety mode Strict includes a voter list, which members do not announce. group.Safety is then null.
-            var safety = group.Safety ?? Safety;
-            if (safety is not null && MatchesOptions(shape, safety) && GroupIdentity.WithSafety(ComputeBaseId(shape), safety) == group.Id)
+            if (group.FindSafety(ComputeBaseId(shape), Safety) is { } safety && MatchesOptions(shape, safety))
             {
                 found.Add((group.Id, shape, safety));
                 continue;

@@ -53,7 +53,7 @@ public sealed partial class NetworkCollections
         options.Validate();
         ValidateKeyType<TKey>(nameof(TKey));
         var valueCodec = CreateValueCodec<TValue>(StoreId.From(name), options.Format);
-        var channel = GetCacheChannel(name, GetTypeNames([typeof(TKey), typeof(TValue)], valueCodec));
+        var channel = GetCacheChannel(name, GetTypeNames([typeof(TKey), typeof(TValue)], valueCodec.Format));
         lock (_lock)
         {
             if (!_caches.TryGetValue(channel, out var driver))

@@ -113,6 +113,7 @@ public sealed class CollectionMigration
                 {
                     AffectsReadiness = false,
                     AllowsEarlyReads = true,
+                    KeepsSettings = true,
                     AllowEmptyStart = false, // the migration must not copy from a newly created, empty source
                     ConflictFix = SourceMismatchHint,
                 };

@@ -54,7 +54,7 @@ public sealed record CollectionOptions : ReplicationOptions
     /// <summary>
     /// The serialization format of values. If null (the default), <see cref="NetworkOptions.Format"/> applies, except that a table uses JSON
     /// in place of postcard, the built-in binary format. Keys, priorities and the elements of a set always use postcard. The format's name is
-    /// part of the collection's identity, so existing data cannot be opened with another format.
+    /// part of the collection's identity, so existing data cannot be opened with another format. If null, a reader adopts its writers' postcard or JSON.
     /// </summary>
     [AffectsGroupId]
     public DatumFormat? Format { get; init; }
@@ -98,6 +98,12 @@ public sealed record CollectionOptions : ReplicationOptions
 
     /// <summary>The options for the <see cref="Migration"/>'s source collection, from the .NET host's configuration.</summary>
     internal CollectionOptions? MigrationSourceOptions { get; init; }
+
+    /// <summary>For a reader that has adopted its writers' settings, the options that the application has passed.</summary>
+    internal CollectionOptions? RequestedOptions { get; init; }
+
+    /// <summary>Whether a reader must not adopt its writers' settings, as the source of a migration, whose target may have the same name.</summary>
+    internal bool KeepsSettings { get; init; }
 
     /// <summary>Whether local reads are allowed before the collection has come online, even if the node's policy rejects such reads.</summary>
     internal bool AllowsEarlyReads { get; init; }

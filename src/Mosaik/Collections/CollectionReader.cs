@@ -66,15 +66,15 @@ public abstract partial class CollectionReader : IAsyncDisposable, IDisposable
     /// Gets a task that completes when the collection stops on this node. It faults with
     /// <see cref="GroupTerminatedException"/> if an error, such as a disk failure, stopped it.
     /// </summary>
-    public Task Completion => Instance.Group.Completion;
+    public Task Completion => field ??= Instance.FollowsWriters ? FollowCompletionAsync() : Instance.Group.Completion;
 
     /// <inheritdoc cref="Group{TCommand, TQuery, TResult}.IsAwaitingReplicas"/>
     internal bool IsAwaitingReplicas => Instance.Group.IsAwaitingReplicas;
 
     /// <summary>The local replica, which all handles of the collection share. Exposes <see cref="Instance"/> to other classes.</summary>
-    internal CollectionInstance SharedInstance => _handle.Instance;
+    internal CollectionInstance SharedInstance => Instance;
 
-    private protected CollectionInstance Instance => _handle.Instance;
+    private protected CollectionInstance Instance => _handle.Instance.Latest;
 
     /// <summary>
     /// Whether writes accumulate, as appends to a list do. If such a write is applied on both sides of a partition, it appears twice after
@@ -134,6 +134,9 @@ public abstract partial class CollectionReader : IAsyncDisposable, IDisposable
         NodeWork.Block(() => DisposeAsync().AsTask());
     }
 
+    /// <summary>Returns the value codec, or null for a reader, whose codec changes if it adopts its writers' format.</summary>
+    private protected ValueCodec<T>? GetFixedValueCodec<T>() => Instance.FollowsWriters ? null : GetValueCodec<T>();
+
     /// <summary>Returns the value codec. Do not call it for a set, which has only keys.</summary>
     private protected ValueCodec<T> GetValueCodec<T>() => (ValueCodec<T>)Instance.Codec!; // a handle has the same value type as its instance
 
@@ -146,7 +149,15 @@ public abstract partial class CollectionReader : IAsyncDisposable, IDisposable
         var timeout = _handle.Options.WriteTimeout;
         if (Instance.MigrationGate is { IsOpen: false } gate) // a migration is still filling the collection: queue a no-op to wait for it
             await gate.RunWhenOpenAsync(default(Unit), static () => default(ValueTask<Unit>), timeout, cancellationToken).ConfigureAwait(false);
-        await Instance.ReadBarrier.WaitAsync(timeout, cancellationToken).ConfigureAwait(false);
+        var instance = Instance;
+        try
+        {
+            await instance.ReadBarrier.WaitAsync(timeout, cancellationToken).ConfigureAwait(false);
+        }
+        catch (CollectionClosedException) when (instance.Successor is not null) // the reader has moved to its writers' group
+        {
+            await WaitUntilCurrentAsync(cancellationToken).ConfigureAwait(false);
+        }
     }
 
     /// <summary>Reads the state for an async method, whose own stack frame must not reference the state.</summary>
@@ -248,7 +259,7 @@ public abstract partial class CollectionReader : IAsyncDisposable, IDisposable
             if (isMigrating || Instance.BlockingSuspension is not null)
             {
                 // A watch pauses during a migration, and while this node is suspended from the group, as after a configuration conflict.
-                await GroupCondition.Create(Instance.Group.When.Status, s => s.Suspension is null && !Instance.IsMigrating)
+                await When.FromGroup(when => GroupCondition.Create(when.Status, s => s.Suspension is null && !Instance.IsMigrating))
                     .WaitAsync(cancellationToken).ConfigureAwait(false);
                 continue;
             }
@@ -268,6 +279,12 @@ public abstract partial class CollectionReader : IAsyncDisposable, IDisposable
     {
         if (Volatile.Read(ref _disposed) != 0)
             throw new ObjectDisposedException($"{GetType().Name.Split('`')[0]} {StoreId:S}");
+    }
+
+    private async Task FollowCompletionAsync()
+    {
+        for (var instance = Instance; instance is not null; instance = (CollectionInstance?)instance.Successor)
+            await instance.Group.Completion.ConfigureAwait(false);
     }
 
     private long ReserveQuota(ReadOnlyMemory<byte> command, int itemCount)

@@ -7,26 +7,27 @@ namespace Mosaik.Collections;
 /// <summary>The awaitable conditions of a collection, as in <c>await prices.When.Online()</c>.</summary>
 public sealed class CollectionWhen
 {
-    private readonly CollectionInstance _instance;
-    private readonly GroupWhen _groupConditions;
+    private readonly CollectionInstance _firstInstance;
 
-    internal CollectionWhen(CollectionInstance instance) => (_instance, _groupConditions) = (instance, instance.Group.When);
+    internal CollectionWhen(CollectionInstance instance) => _firstInstance = instance;
+
+    private CollectionInstance Instance => _firstInstance.Latest;
 
     /// <summary>
     /// Returns a condition that is met while the collection accepts writes: this node is the leader, or has caught up
     /// with the leader, and the collection's migration, if it has one, is complete.
     /// </summary>
     /// <returns>The condition.</returns>
-    public CollectionCondition Online() => _instance.IsMigrating
-        ? CreateCondition(s => s.IsOnline && !_instance.IsMigrating)
-        : new(_groupConditions.Online(), _instance.StoreId);
+    public CollectionCondition Online() => Instance.IsMigrating
+        ? CreateCondition(s => s.IsOnline && !Instance.IsMigrating)
+        : new(FromGroup(static when => when.Online()), Instance.StoreId);
 
     /// <summary>
     /// Returns a condition that is met while there is no leader, this node is catching up or a migration is incomplete, and after the
     /// collection is closed.
     /// </summary>
     /// <returns>The condition.</returns>
-    public CollectionCondition Offline() => CreateCondition(s => !s.IsOnline || _instance.IsMigrating);
+    public CollectionCondition Offline() => CreateCondition(s => !s.IsOnline || Instance.IsMigrating);
 
     /// <summary>
     /// Returns a condition that is met when the revision differs from the revision at the time of this call.
@@ -36,8 +37,8 @@ public sealed class CollectionWhen
     {
         // Compare identities instead of revisions, because the state that is installed after a partition heals can have the same revision
         // as the old state. The condition is re-evaluated on each status update, and a new state is always published before that update.
-        var initialIdentity = _instance.PublishedState.Identity;
-        return CreateCondition(_ => !ReferenceEquals(_instance.PublishedState.Identity, initialIdentity) && !_instance.IsMigrating);
+        var initialIdentity = Instance.PublishedState.Identity;
+        return CreateCondition(_ => !ReferenceEquals(Instance.PublishedState.Identity, initialIdentity) && !Instance.IsMigrating);
     }
 
     /// <summary>
@@ -46,19 +47,23 @@ public sealed class CollectionWhen
     /// </summary>
     /// <param name="revision">The revision that a write returned, on any node.</param>
     /// <returns>The condition.</returns>
-    public CollectionCondition Reaches(Revision revision) => CreateCondition(s => GetRevision(s) >= revision.Value && !_instance.IsMigrating);
+    public CollectionCondition Reaches(Revision revision) => CreateCondition(s => GetRevision(s) >= revision.Value && !Instance.IsMigrating);
 
     /// <summary>
     /// Returns a condition that is met while this node's tickets satisfy the collection's validators. It is always met
     /// if the collection requires no tickets.
     /// </summary>
     /// <returns>The condition.</returns>
-    public CollectionCondition Authorized() => new(_groupConditions.Authorized(), _instance.StoreId);
+    public CollectionCondition Authorized() => new(FromGroup(static when => when.Authorized()), Instance.StoreId);
+
+    /// <summary>Returns a condition of the collection's group. A reader's condition follows the reader when it moves to its writers' group.</summary>
+    internal GroupCondition FromGroup(Func<GroupWhen, GroupCondition> select) =>
+        _firstInstance.FollowsWriters ? GroupCondition.Follow(() => Instance.Group.When, select) : select(Instance.Group.When);
 
     // An ordinary collection's revision is the commit index. A type with its own state machine, such as a table, publishes its revision.
     private ulong GetRevision(GroupStatus status) =>
-        _instance.CustomStateMachine is null ? status.Committed.Index.Value : _instance.PublishedState.Revision;
+        Instance.CustomStateMachine is null ? status.Committed.Index.Value : Instance.PublishedState.Revision;
 
     private CollectionCondition CreateCondition(Func<GroupStatus, bool> predicate) =>
-        new(GroupCondition.Create(_groupConditions.Status, predicate), _instance.StoreId);
+        new(FromGroup(when => GroupCondition.Create(when.Status, predicate)), Instance.StoreId);
 }

@@ -17,9 +17,10 @@ public class MapReader<TKey, TValue> : CollectionReader, IReadOnlyDictionary<TKe
     where TKey : notnull
 {
     internal MapReader(CollectionHandleContext handle)
-        : base(handle) => Codec = GetValueCodec<TValue>();
+        : base(handle) => Codec = GetFixedValueCodec<TValue>();
 
-    private protected ValueCodec<TValue> Codec { get; }
+    [AllowNull]
+    private protected ValueCodec<TValue> Codec { get => field ?? GetValueCodec<TValue>(); private init; }
 
     /// <inheritdoc/>
     public IEnumerable<TKey> Keys => Snapshot().Keys;

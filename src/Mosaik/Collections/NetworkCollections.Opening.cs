@@ -167,7 +167,8 @@ public sealed partial class NetworkCollections
             createCore: () => new MapCore(CanonicalCodec<TKey>.Instance, valueCodec.ComparisonNormalizer),
             types: [typeof(TKey), typeof(TValue)], valueCodec, keyParts: [DescribeKeyType<TKey>("key")],
             MigrationPlan.Create<KeyValuePair<TKey, TValue>>(
-                entry => MapCommands<TKey, TValue>.EncodeSet(entry, valueCodec), MapCommands<TKey, TValue>.EncodeClear));
+                entry => MapCommands<TKey, TValue>.EncodeSet(entry, valueCodec), MapCommands<TKey, TValue>.EncodeClear),
+            reopen: adopted => OpenMap<TKey, TValue>(store, adopted, isWriter));
     }
 
     private Driver.CollectionHandleContext OpenVec<T>(StoreId store, CollectionOptions? options, bool isWriter)
@@ -175,7 +176,8 @@ public sealed partial class NetworkCollections
         var valueCodec = CreateValueCodec<T>(store, options?.Format);
         return Open(
             CollectionKind.Vec, store, options, isWriter, static () => new VecCore(), [typeof(T)], valueCodec, keyParts: [],
-            MigrationPlan.Create<T>(element => VecCommands<T>.EncodePushBack(element, valueCodec), VecCommands<T>.EncodeClear));
+            MigrationPlan.Create<T>(element => VecCommands<T>.EncodePushBack(element, valueCodec), VecCommands<T>.EncodeClear),
+            reopen: adopted => OpenVec<T>(store, adopted, isWriter));
     }
 
     private Driver.CollectionHandleContext OpenSet<T>(StoreId store, CollectionOptions? options, bool isWriter)
@@ -187,7 +189,8 @@ public sealed partial class NetworkCollections
         return Open(
             CollectionKind.Set, store, options, isWriter, static () => new SetCore(CanonicalCodec<T>.Instance),
             types: [typeof(T)], valueCodec: null, keyParts: [DescribeKeyType<T>("element")],
-            MigrationPlan.Create<T>(SetCommands<T>.EncodeAdd, SetCommands<T>.EncodeClear) with { IgnoresDuplicates = true });
+            MigrationPlan.Create<T>(SetCommands<T>.EncodeAdd, SetCommands<T>.EncodeClear) with { IgnoresDuplicates = true },
+            reopen: adopted => OpenSet<T>(store, adopted, isWriter));
     }
 
     private Driver.CollectionHandleContext OpenRegister<T>(CollectionKind kind, StoreId store, CollectionOptions? options, bool isWriter)
@@ -195,7 +198,8 @@ public sealed partial class NetworkCollections
         var valueCodec = CreateValueCodec<T>(store, options?.Format);
         return Open(
             kind, store, options, isWriter, () => new RegisterCore(valueCodec.ComparisonNormalizer), [typeof(T)], valueCodec, keyParts: [],
-            MigrationPlan.Create<T>(value => RegisterCommands<T>.EncodeWrite(value, valueCodec), RegisterCommands<T>.EncodeClear));
+            MigrationPlan.Create<T>(value => RegisterCommands<T>.EncodeWrite(value, valueCodec), RegisterCommands<T>.EncodeClear),
+            reopen: adopted => OpenRegister<T>(kind, store, adopted, isWriter));
     }
 
     private Driver.CollectionHandleContext OpenOnce<T>(StoreId store, CollectionOptions? options, bool isWriter)
@@ -203,7 +207,8 @@ public sealed partial class NetworkCollections
         var valueCodec = CreateValueCodec<T>(store, options?.Format);
         return Open(
             CollectionKind.Once, store, options, isWriter, static () => new OnceCore(), [typeof(T)], valueCodec, keyParts: [],
-            MigrationPlan.Create<T>(value => OnceCommands<T>.EncodeWrite(value, valueCodec), encodeClear: null));
+            MigrationPlan.Create<T>(value => OnceCommands<T>.EncodeWrite(value, valueCodec), encodeClear: null),
+            reopen: adopted => OpenOnce<T>(store, adopted, isWriter));
     }
 
     private Driver.CollectionHandleContext OpenPriorityQueue<TPriority, TKey, TValue>(
@@ -219,7 +224,8 @@ public sealed partial class NetworkCollections
             () => new QueueCore(priorityOrdering, CanonicalCodec<TKey>.Instance, valueCodec.ComparisonNormalizer, capacity),
             [typeof(TPriority), typeof(TKey), typeof(TValue)], valueCodec, [DescribeKeyType<TPriority>("priority"), DescribeKeyType<TKey>("key")],
             MigrationPlan.Create<PriorityEntry<TPriority, TKey, TValue>>(
-                entry => QueueCommands<TPriority, TKey, TValue>.EncodeSet(entry, valueCodec), QueueCommands<TPriority, TKey, TValue>.EncodeClear));
+                entry => QueueCommands<TPriority, TKey, TValue>.EncodeSet(entry, valueCodec), QueueCommands<TPriority, TKey, TValue>.EncodeClear),
+            reopen: adopted => OpenPriorityQueue<TPriority, TKey, TValue>(store, capacity, adopted, isWriter));
     }
 
     private static (string, LayoutUse, PostcardConverter) DescribeKeyType<T>(string role) => (role, LayoutUse.Key, CanonicalCodec<T>.Instance.Converter);
@@ -244,7 +250,7 @@ public sealed partial class NetworkCollections
     /// Returns the type names from which the collection's id is derived. The value type comes last. If values use a format other than
     /// postcard, the format's name is used instead of the value type's name.
     /// </summary>
-    private string[] GetTypeNames(Type[] types, ValueCodec? valueCodec) => valueCodec?.Format.WireName is { } format
+    private string[] GetTypeNames(Type[] types, DatumFormat? valueFormat) => valueFormat?.WireName is { } format
         ? [.. types[..^1].Select(_nameResolver.Resolve), format]
         : Array.ConvertAll(types, _nameResolver.Resolve);
 }

@@ -113,17 +113,19 @@ public sealed partial class NetworkCollections
     /// <param name="keyParts">The fields of an item that precede its value. <c>Role</c> is a field's name, such as "priority" or "key".</param>
     /// <param name="migrationPlan">Turns the items of an older collection into commands, if the options request a migration.</param>
     /// <param name="createMachine">Creates the state machine of a data type that has its own, such as a table.</param>
+    /// <param name="reopen">Opens the same kind of reader with other options, so that a reader can adopt its writers' settings.</param>
     private CollectionHandleContext Open(
         CollectionKind kind, StoreId store, CollectionOptions? options, bool isWriter, Func<CollectionCore>? createCore, Type[] types,
         ValueCodec? valueCodec, (string Role, LayoutUse Use, PostcardConverter Converter)[] keyParts, MigrationPlan migrationPlan,
-        Func<CollectionInstance, UniqueId, ICustomStateMachine>? createMachine = null)
+        Func<CollectionInstance, UniqueId, ICustomStateMachine>? createMachine = null, Func<CollectionOptions, CollectionHandleContext>? reopen = null)
     {
         // Resolve the options and the collection's identity.
         options ??= new CollectionOptions();
         options.Validate();
+        var adoption = isWriter || reopen is null ? null : CreateAdoption(kind, store, options.RequestedOptions ?? options, types, valueCodec, reopen);
         options = options with { Safety = kind.CreateGroupOptions($"{store:N}", options, _context.DefaultSafety).Safety };
         kind = kind with { Options = options };
-        var typeNames = options.TypeNames ?? GetTypeNames(types, valueCodec);
+        var typeNames = options.TypeNames ?? GetTypeNames(types, valueCodec?.Format);
         var definition = new ServiceDefinition(kind, store, types, typeNames);
         var idWithoutSafety = kind.ComputeBaseId(store, typeNames, options);
 
@@ -160,6 +162,8 @@ public sealed partial class NetworkCollections
             PostcardConverter? GetConverter(int part) => part < keyParts.Length ? keyParts[part].Converter : valueCodec?.Converter;
             var instance = new CollectionInstance(definition, options)
             {
+                Services = Services,
+                Adoption = adoption,
                 Codec = valueCodec,
                 CreateCore = createCore,
                 RejectsEarlyReads = _context.Policy.RejectsEarlyReads && !options.AllowsEarlyReads,
@@ -203,10 +207,27 @@ public sealed partial class NetworkCollections
                 migrationHandles = null;
             if (options.Sync != instance.Options.Sync || !Equals(valueCodec?.Format, instance.Codec?.Format))
                 CollectionsLog.ReopenedWithDifferentOptions(_logger, store);
+            if (instance.Adoption?.IsEquivalentTo(adoption) == false)
+                instance.Adoption = null; // this handle needs the settings as they are
             instance.AdjustWriterCount(writerPreference, 1);
             if (requestedGroupOptions.Role == GroupRole.Voter)
                 instance.Group.BecomeVoter(); // an earlier handle may have joined as a learner
         }
+    }
+
+    // The node's format is only a default for what it writes. Replicas is a choice, because it promises that the node's data has a quorum.
+    private ReaderAdoption? CreateAdoption(
+        CollectionKind kind, StoreId store, CollectionOptions options, Type[] types, ValueCodec? valueCodec, Func<CollectionOptions, CollectionHandleContext> reopen)
+    {
+        var nodeSafety = _context.DefaultSafety == Safety.Available ? null : _context.DefaultSafety;
+        var safety = options.ExplicitSafety ?? nodeSafety;
+        DatumFormat?[] formats = valueCodec is null || options.Format is not null
+            ? [options.Format]
+            : [.. new[] { _context.DefaultFormat, DatumFormat.Postcard, JsonFormat.Adopted }.DistinctBy(static format => format.Name)];
+        if ((safety is not null && formats.Length == 1) || options is not { Migration: null, KeepsSettings: false, AllowEmptyStart: false, DisablesExtensions: false })
+            return null;
+        return new ReaderAdoption(
+            options, formats, safety, format => (kind with { Options = options }).ComputeBaseId(store, GetTypeNames(types, format), options), reopen);
     }
 
     private CollectionMachine CreateMachine(

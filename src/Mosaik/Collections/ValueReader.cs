@@ -12,9 +12,10 @@ namespace Mosaik.Collections;
 public abstract class ValueReader<T> : CollectionReader
 {
     private protected ValueReader(CollectionHandleContext handle)
-        : base(handle) => Codec = GetValueCodec<T>();
+        : base(handle) => Codec = GetFixedValueCodec<T>();
 
-    private protected ValueCodec<T> Codec { get; }
+    [AllowNull]
+    private protected ValueCodec<T> Codec { get => field ?? GetValueCodec<T>(); private init; }
 
     /// <summary>Gets whether this node's state contains a value.</summary>
     public bool HasValue => Count > 0;

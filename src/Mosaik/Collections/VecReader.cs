@@ -15,9 +15,10 @@ namespace Mosaik.Collections;
 public class VecReader<T> : CollectionReader, IReadOnlyList<T>
 {
     internal VecReader(CollectionHandleContext handle)
-        : base(handle) => Codec = GetValueCodec<T>();
+        : base(handle) => Codec = GetFixedValueCodec<T>();
 
-    private protected ValueCodec<T> Codec { get; }
+    [AllowNull]
+    private protected ValueCodec<T> Codec { get => field ?? GetValueCodec<T>(); private init; }
 
     /// <inheritdoc/>
     public T this[int index] => Snapshot()[index];

@@ -264,12 +264,12 @@ public sealed class NetworkDiscovery
     });
 
     /// <summary>
-    /// Subscribes to changes in the producers of a stream. A producer may advertise either the stream's id or <paramref name="alias"/>, the id
+    /// Subscribes to changes in the producers of a stream. A producer may advertise either the stream's id or <paramref name="aliases"/>, the id
     /// that Rust nodes use for it. Unlike <see cref="Catalog.Get"/>, this method does not hide peers because of their round-trip time. Pass
     /// <paramref name="signal"/> to wait for several event sources with one signal. The caller must dispose the result.
     /// </summary>
-    internal StreamPeerSubscription SubscribeToProducers(StreamId stream, Signal? signal = null, StreamId? alias = null) => _driver.Hub.SubscribeToProducers(
-        alias is { } aliasId ? [stream, aliasId] : [stream],
+    internal StreamPeerSubscription SubscribeToProducers(StreamId stream, Signal? signal = null, params StreamId?[] aliases) => _driver.Hub.SubscribeToProducers(
+        [stream, .. aliases.OfType<StreamId>()],
         _driver.Node.Id,
         streams =>
         {

@@ -88,6 +88,26 @@ public readonly record struct GroupCondition : IEquatable<GroupCondition>
             v => predicate(v) != isInverted || (!isInverted && ThrowIfUnreachable(getFailure, v)), explainsCancellation: true, token).ConfigureAwait(false);
     }
 
+    /// <summary>Creates a condition on a source that can be replaced. A wait continues on the new source when the old one's group stops.</summary>
+    internal static GroupCondition Follow<T>(Func<T> getSource, Func<T, GroupCondition> create)
+        where T : class
+    {
+        return new(() => create(getSource()).IsMet, WaitOnLatestAsync, isInverted: false, new FollowedValue(() => create(getSource())));
+
+        async ValueTask WaitOnLatestAsync(bool isInverted, CancellationToken token)
+        {
+            var source = getSource();
+            try
+            {
+                await (isInverted ? create(source).Not() : create(source)).WaitAsync(token).ConfigureAwait(false);
+            }
+            catch (GroupTerminatedException) when (getSource() != source)
+            {
+                await WaitOnLatestAsync(isInverted, token).ConfigureAwait(false);
+            }
+        }
+    }
+
     /// <summary>Throws if an unmet condition can no longer be met, and otherwise returns false.</summary>
     internal static bool ThrowIfUnreachable<T>(Func<T, Exception?>? getFailure, T value) => getFailure?.Invoke(value) is { } error ? throw error : false;
 
@@ -107,5 +127,12 @@ public readonly record struct GroupCondition : IEquatable<GroupCondition>
             if (!isInverted)
                 Volatile.Write(ref lastSeenCount, getCount(matchingValue));
         }
+    }
+
+    private sealed class FollowedValue(Func<GroupCondition> getCurrent) : IObservedValue
+    {
+        public TimeProvider Clock => getCurrent().Time;
+
+        public Func<string> Describe => () => getCurrent()._source?.Describe() ?? "";
     }
 }

@@ -34,6 +34,22 @@ public sealed class GroupKey : IEquatable<GroupKey>
     /// </summary>
     internal bool IsSecret { get; private init; } = true;
 
+    /// <summary>The name from which <see cref="FromGroupName"/> has derived the key; null for any other key.</summary>
+    internal string? GroupName { get; private init; }
+
+    /// <summary>
+    /// Returns the key that a host's <c>AddGroup</c> derives from the group's name, so that a node without a host can join that group. The key
+    /// is not secret: every node of the network can join, so protect the network with <c>NetworkOptions.Key</c>.
+    /// </summary>
+    /// <param name="name">The group's name, which must be unique in the network.</param>
+    /// <returns>The key.</returns>
+    /// <exception cref="ArgumentException">The name is empty.</exception>
+    public static GroupKey FromGroupName(string name)
+    {
+        ArgumentException.ThrowIfNullOrEmpty(name);
+        return new(UniqueId.Hash("mosaik.net/hosting/group/1"u8).Derive(name)) { IsSecret = false, GroupName = name };
+    }
+
     /// <summary>Creates a non-secret key, which identifies a group but does not restrict access to it.</summary>
     internal static GroupKey FromName(UniqueId name) => new(name) { IsSecret = false };
 

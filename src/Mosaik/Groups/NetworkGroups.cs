@@ -228,7 +228,10 @@ public sealed partial class NetworkGroups
         GroupKey key, IStateMachine<TCommand, TQuery, TResult> machine, StateMachineAdapter<TCommand, TQuery, TResult> adapter, GroupOptions? options)
     {
         ArgumentNullException.ThrowIfNull(key);
-        options = ResolveOptions(options ?? new GroupOptions(), machine);
+        options ??= new GroupOptions();
+        if (key.GroupName is { } name && !options.IsHosted) // identifies the group as a host does, so that a differing option is a conflict
+            options = options with { IsHosted = true, Name = options.Name ?? (RecentNames.IsValidName(name) ? name : null) };
+        options = ResolveOptions(options, machine);
         OptionCheck.Require(options.Secret is null || !key.IsSecret, nameof(options.Secret), "must not be set for a group that has its own key");
         var callerKey = key;
         if (options.Secret is not null || options.Collection is not null)

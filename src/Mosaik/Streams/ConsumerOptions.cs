@@ -108,14 +108,17 @@ public sealed record ConsumerOptions<T>
     public IDatumCodec<T>? Codec { get; init; }
 
     /// <summary>
-    /// The serialization format of the messages. Null (the default) uses <see cref="NetworkOptions.Format"/>. Producers
-    /// and consumers connect only if their formats have the same name. It must not be set together with
+    /// The serialization format of the messages. Null (the default) uses <see cref="NetworkOptions.Format"/>, and adopts postcard or
+    /// JSON for a producer that uses the other one. Otherwise the formats of producer and consumer must have the same name. It must not be set together with
     /// <see cref="Codec"/>.
     /// </summary>
     public DatumFormat? Format { get; init; }
 
     /// <summary>Identifies producers that publish this stream in another format, so that the consumer can warn about them.</summary>
     internal FormatMismatch? Mismatch { get; init; }
+
+    /// <inheritdoc cref="StreamFormat{T}.OtherCodec"/>
+    internal Lazy<IDatumCodec<T>?>? OtherCodec { get; init; }
 
     /// <summary>
     /// A function that creates the reconnection backoff for each subscription. Null (the default) uses

@@ -174,7 +174,7 @@ public sealed partial class NetworkStreams
                 var format = StreamFormat<T>.Resolve(id, options.Format, _context.DefaultFormat);
                 id = format.Id;
                 // Mismatch lets the consumer warn about producers that publish the stream in another format.
-                options = options with { Codec = format.Codec, Format = null, Mismatch = format.Mismatch };
+                options = options with { Codec = format.Codec, Format = null, Mismatch = format.Mismatch, OtherCodec = format.OtherCodec };
             }
 
             var driver = new ConsumerDriver<T>(_context, id, GetRustAlias<T>(id), options, RemoveConsumer);
@@ -235,6 +235,13 @@ public sealed partial class NetworkStreams
     {
         lock (_lock)
             return _producers.GetValueOrDefault(stream) ?? _producers.Values.Where(s => s.Alias == stream).MinBy(s => (UniqueId)s.StreamId);
+    }
+
+    /// <summary>Returns the id of a local stream that differs from the given one only in its format, or null.</summary>
+    internal StreamId? FindStreamWithOtherFormat(StreamId stream)
+    {
+        lock (_lock)
+            return _producers.Values.FirstOrDefault(producer => FormatMismatch.DifferOnlyInFormat(producer.StreamId, stream))?.StreamId;
     }
 
     /// <summary>Returns the counters of the open streams, ordered by id. Consumers of the same stream are summed.</summary>

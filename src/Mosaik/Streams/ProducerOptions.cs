@@ -96,8 +96,8 @@ public sealed record ProducerOptions<T>
     public IDatumCodec<T>? Codec { get; init; }
 
     /// <summary>
-    /// The serialization format of the messages. Null (the default) uses <see cref="NetworkOptions.Format"/>. Producers
-    /// and consumers connect only if their formats have the same name. It must not be set together with
+    /// The serialization format of the messages. Null (the default) uses <see cref="NetworkOptions.Format"/>. A consumer
+    /// needs a format with the same name, or adopts postcard or JSON if it has set none. It must not be set together with
     /// <see cref="Codec"/>.
     /// </summary>
     public DatumFormat? Format { get; init; }

@@ -67,8 +67,8 @@ public sealed record StreamDefinition<T>
     public IDatumCodec<T>? Codec { get; init; }
 
     /// <summary>
-    /// The serialization format of the messages. Null (the default) uses <see cref="NetworkOptions.Format"/>. Producers
-    /// and consumers connect only if their formats have the same name. It must not be set together with
+    /// The serialization format of the messages. Null (the default) uses <see cref="NetworkOptions.Format"/>. A consumer
+    /// then also adopts the postcard or JSON of its producers. It must not be set together with
     /// <see cref="Codec"/>.
     /// </summary>
     public DatumFormat? Format { get; init; }

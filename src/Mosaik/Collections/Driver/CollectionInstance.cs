@@ -4,6 +4,7 @@ using Mosaik.Collections.Driver.Merging;
 using Mosaik.Collections.Driver.Migrating;
 using Mosaik.Collections.Protocol;
 using Mosaik.Groups;
+using Mosaik.Groups.Driver.Definitions;
 using Mosaik.Groups.Protocol.Definitions;
 using Mosaik.Primitives;
 using Mosaik.Services.Driver;
@@ -15,7 +16,7 @@ namespace Mosaik.Collections.Driver;
 /// This node's replica of a collection: the Raft group and the latest state, which all handles (such as a <c>Map</c>) share.
 /// Application reads go through <see cref="ReadState"/>, which rejects them while the local state is unusable.
 /// </summary>
-internal sealed class CollectionInstance(ServiceDefinition definition, CollectionOptions options) : ServiceInstance(definition)
+internal sealed class CollectionInstance(ServiceDefinition definition, CollectionOptions options) : ServiceInstance(definition), IWriterFollower
 {
     // Nodes that write to the collection are preferred as its leader. Each writer handle requests a factor for this node's election
     // timeout, so a lower factor means more willing to lead. _lowestFactor is the lowest factor of the open handles, or 0 without any.
@@ -49,6 +50,16 @@ internal sealed class CollectionInstance(ServiceDefinition definition, Collectio
 
     /// <summary>Runs the migration; null if there is none.</summary>
     public Migrator? Migrator { get; set; }
+
+    /// <summary>Set while all handles are readers that would adopt their writers' settings. Changed only under the lock of <see cref="Services"/>.</summary>
+    public ReaderAdoption? Adoption { get => Volatile.Read(ref field); set => Volatile.Write(ref field, value); }
+
+    public required ServiceRegistry Services { get; init; }
+
+    /// <summary>This instance, or the one to which its readers have moved.</summary>
+    public CollectionInstance Latest => Successor is { } successor ? ((CollectionInstance)successor).Latest : this;
+
+    public bool FollowsWriters => Adoption is not null;
 
     public bool IsMigrating => MigrationGate is { IsOpen: false };
 
@@ -117,6 +128,15 @@ internal sealed class CollectionInstance(ServiceDefinition definition, Collectio
         if (Migrator is { } migrator)
             await migrator.DisposeAsync().ConfigureAwait(false);
     }
+
+    public bool TryFollow(DiscoveredGroup group) => Services.TryReplace(this, () =>
+    {
+        if (Adoption?.TryOpen(group) is not { } successor)
+            return null;
+        Merger.Reports.MoveTo(successor.Merger.Reports);
+        DefinitionsLog.AdoptedWriterSettings(Services.Groups.Context.Logger, group.Id, ConflictText.DescribeSettings(group.Description, group.Safety));
+        return successor;
+    });
 
     /// <summary>Returns the state for an application read. Logs a warning if no state has arrived yet.</summary>
     public CollectionState ReadState()

@@ -196,6 +196,8 @@ internal sealed class LocalMemberManager(
             }
 
             _lifecycle.OnJournalOpened();
+            if (context.Options.Follower is not null)
+                return journal; // a reader's other directories are from before it adopted the writers' settings
             var relatedGroups = _definitions.Scan?.RelatedGroups.Where(id => id != context.GroupId).ToList();
             if (journal.IsNew && conversionSourceId is null && relatedGroups is [var relatedGroup, ..])
                 disk.LogEmptyStart(relatedGroup);

@@ -20,7 +20,12 @@ internal sealed class JsonFormat(JsonSerializerOptions options) : DatumFormat("j
     /// <summary>The format for callers that pass no options.</summary>
     public static JsonFormat Default { get; } = new(CreateDefaultOptions());
 
+    /// <summary>The format of a reader or consumer that has adopted JSON from its writers, whose serializer options it does not know.</summary>
+    public static JsonFormat Adopted { get; } = new(Default.Options) { IsAdopted = true };
+
     private JsonSerializerOptions Options => options;
+
+    private bool IsAdopted { get; init; }
 
     public override IDatumCodec<T> GetCodec<T>()
     {
@@ -28,7 +33,10 @@ internal sealed class JsonFormat(JsonSerializerOptions options) : DatumFormat("j
         {
             Freeze(options);
             if (options.TypeInfoResolver is not null && options.TryGetTypeInfo(typeof(T), out var type))
-                return new JsonDatumCodec<T>((JsonTypeInfo<T>)type, ReadOptionsCache.GetValue(options, JsonSetters.CreateReadOptions));
+            {
+                var readOptions = ReadOptionsCache.GetValue(options, JsonSetters.CreateReadOptions);
+                return new JsonDatumCodec<T>((JsonTypeInfo<T>)type, readOptions) { RequiresKnownProperty = IsAdopted };
+            }
         }
         catch (Exception error) when (error is InvalidOperationException or ArgumentException)
         {

@@ -16,6 +16,9 @@ internal abstract class ServiceInstance(ServiceDefinition definition)
     /// <summary>The number of open handles, guarded by the lock of the <see cref="ServiceRegistry"/>.</summary>
     public int HandleCount { get; set; }
 
+    /// <summary>The instance that has taken over this instance's handles (<see cref="ServiceRegistry.TryReplace"/>), or null.</summary>
+    public ServiceInstance? Successor { get => Volatile.Read(ref field); set => Volatile.Write(ref field, value); }
+
     /// <summary>The item count to show in status reports, or null if the instance is not reported as a collection.</summary>
     public virtual int? Count => null;
 

@@ -77,10 +77,30 @@ internal sealed class ServiceRegistry(NetworkGroups groups)
         static string FormatTypeNames(Type[] types) => string.Join(", ", types.Select(static type => type.GetDisplayName()));
     }
 
+    /// <summary>Moves all handles of an instance to another one, and closes the instance. Returns false if nothing has changed.</summary>
+    /// <param name="instance">The instance.</param>
+    /// <param name="openSuccessor">Opens another instance with one handle, or returns null. It runs under the registry's lock.</param>
+    public bool TryReplace(ServiceInstance instance, Func<ServiceInstance?> openSuccessor)
+    {
+        lock (_lock)
+        {
+            if (instance.HandleCount == 0 || openSuccessor() is not { } successor)
+                return false;
+            successor.HandleCount += instance.HandleCount - 1;
+            instance.HandleCount = 0;
+            instance.Successor = successor;
+            _openInstances.Remove(_openInstances.First(entry => entry.Value == instance).Key);
+            var closeTask = instance.CloseAsync().AsTask();
+            groups.Context.Discovery.Driver.StartBackgroundTask(() => closeTask);
+            return true;
+        }
+    }
+
     public async ValueTask ReleaseAsync(ServiceInstance instance)
     {
         lock (_lock)
         {
+            instance = GetLatest(instance);
             if (instance.HandleCount > 1)
             {
                 instance.HandleCount--;
@@ -93,6 +113,7 @@ internal sealed class ServiceRegistry(NetworkGroups groups)
         ValueTask closeTask;
         lock (_lock)
         {
+            instance = GetLatest(instance);
             if (--instance.HandleCount > 0)
                 return;
 
@@ -109,4 +130,6 @@ internal sealed class ServiceRegistry(NetworkGroups groups)
 
     /// <summary>Lets all instances perform their final writes. Called at the start of a graceful shutdown.</summary>
     public Task PrepareToLeaveAsync() => Task.WhenAll(GetInstances<ServiceInstance>().Select(static instance => instance.PrepareToLeaveAsync()));
+
+    private static ServiceInstance GetLatest(ServiceInstance instance) => instance.Successor is { } successor ? GetLatest(successor) : instance;
 }

@@ -24,7 +24,6 @@ internal sealed partial class ConsumerDriver<T>
     private readonly ReevaluationCore<PeerId> _reevaluations = new(); // when each candidate must be evaluated again
     private readonly ConcurrentQueue<IncomingSubscription<T>> _ineligibleSubscriptions = [];
     private readonly Dictionary<PeerId, Task> _stopTasks = [];
-    private readonly HashSet<PeerId> _mismatchedProducers = [];
     private readonly Signal _signal;
     private int _reevaluateAll;
     private TimeSpan _nextReportAt;
@@ -84,7 +83,7 @@ internal sealed partial class ConsumerDriver<T>
         // A stream's id depends on its serialization format, so a producer with the wrong format would go unnoticed. Options.Mismatch has
         // the id that such a producer would advertise. If one appears, the guard reports it to the node's readiness check.
         using var formatGuard = Options.Mismatch is { } mismatch ? new FormatGuard(Context, StreamId, mismatch) : null;
-        using var producerFeed = Context.Discovery.SubscribeToProducers(StreamId, _signal, _alias);
+        using var producerFeed = Context.Discovery.SubscribeToProducers(StreamId, _signal, _alias, AdoptableId);
         using var mismatchFeed = Options.Mismatch is { } otherFormat ? Context.Discovery.SubscribeToProducers(otherFormat.Id, _signal) : null;
         using var rttFeed = Context.Discovery.CreatePeerSubscription(_signal);
         try
@@ -170,22 +169,6 @@ internal sealed partial class ConsumerDriver<T>
         }
     }
 
-    /// <summary>Reports a producer that uses a different format. Each producer is reported only once while it advertises the stream.</summary>
-    private void ReportMismatch(StreamPeerDelta delta, FormatMismatch mismatch, FormatGuard guard)
-    {
-        if (delta.Kind == StreamPeerDeltaKind.Removed)
-            _mismatchedProducers.Remove(delta.PeerId);
-        if (delta.Kind == StreamPeerDeltaKind.OwnEntryChanged || delta.Entry is not { } entry)
-            return;
-        var alsoOffersLocalFormat = entry.HasStream(StreamId);
-        if (alsoOffersLocalFormat || !_mismatchedProducers.Add(delta.PeerId))
-            return;
-        guard.Activate();
-        StreamsLog.FormatMismatchDetected(Context.Logger, Name, delta.PeerId, mismatch.ProducerFormat, mismatch.ConsumerFormat);
-        ReportLoss(delta.PeerId, DatumLossCause.Undecodable,
-            $"The producer uses the format {mismatch.ProducerFormat}, and this consumer uses {mismatch.ConsumerFormat}.");
-    }
-
     /// <summary>
     /// Treats this node as a candidate while it produces the stream, if IncludeOwnNode is set. Otherwise, logs once that the local producer
     /// is ignored. This node needs separate handling because discovery reports only other nodes.
@@ -196,7 +179,7 @@ internal sealed partial class ConsumerDriver<T>
         if (_hasLoggedLocalProducer || isBroadcast)
             return;
         var localEntry = Context.Discovery.Driver.Local.Entry;
-        var isProduced = localEntry.HasStream(StreamId) || (_alias is { } alias && localEntry.HasStream(alias));
+        var isProduced = localEntry.HasStream(GetRequestedStreamId(localEntry));
         if (Options.IncludeOwnNode)
         {
             var kind = isProduced ? StreamPeerDeltaKind.AddedOrUpdated : StreamPeerDeltaKind.Removed;
@@ -214,7 +197,7 @@ internal sealed partial class ConsumerDriver<T>
     {
         var peer = Context.FindPeer(id); // null if the peer's entry is stale, in which case discovery will report its removal
         var isWithinRttLimit = id == Context.LocalId || Context.Discovery.Catalog.Get(id) is not null; // Get hides peers beyond the limit
-        var verdict = peer is null ? default : Rules.Evaluate(peer.Entry, peer.Rtt);
+        var verdict = peer is null || HasUnreadableFormat(peer.Entry) ? default : Rules.Evaluate(peer.Entry, peer.Rtt);
         var watchesRtt = verdict.DependsOnRtt || Context.MaxRtt is not null;
         if (watchesRtt)
             rttFeed.Subscribe(id);

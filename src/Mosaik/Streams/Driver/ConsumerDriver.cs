@@ -74,13 +74,6 @@ internal sealed partial class ConsumerDriver<T> : IConsumerWorker, IAsyncDisposa
     /// <summary>The stream's name in logs and errors.</summary>
     public string Name { get; }
 
-    /// <summary>
-    /// Returns the stream id to request from a producer. This is <see cref="StreamId"/>, unless the producer advertises only the stream's
-    /// alias, which is the id that Rust nodes derive from the message type.
-    /// </summary>
-    public StreamId GetRequestedStreamId(PeerEntry producer) =>
-        _alias is { } alias && !producer.Streams.Contains(StreamId) && producer.Streams.Contains(alias) ? alias : StreamId;
-
     public ConsumerOptions<T> Options { get; }
 
     public IDatumCodec<T> Codec { get; }

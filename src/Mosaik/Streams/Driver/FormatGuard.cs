@@ -13,6 +13,7 @@ namespace Mosaik.Streams.Driver;
 internal sealed class FormatGuard(StreamContext context, StreamId stream, FormatMismatch mismatch) : IReadinessComponent, IDisposable
 {
     private IDisposable? _findingsRegistration;
+    private volatile bool _isAdopted;
 
     public string Kind => "stream";
 
@@ -22,12 +23,18 @@ internal sealed class FormatGuard(StreamContext context, StreamId stream, Format
     public bool AffectsReadiness => context.IsFormatImplicit && mismatch.UsesNodeFormat;
 
     // Each format has its own stream id, and mismatch.Id is this stream's id in the other format.
-    private IEnumerable<PeerInfo> MismatchedProducers =>
-        context.Discovery.Catalog.PeersOf(mismatch.Id).Where(peer => peer.Id != context.LocalId && !peer.Entry.HasStream(stream));
+    private IEnumerable<PeerInfo> MismatchedProducers => _isAdopted && !MayBeUnreadableToReplicas
+        ? []
+        : context.Discovery.Catalog.PeersOf(mismatch.Id).Where(peer => peer.Id != context.LocalId && !peer.Entry.HasStream(stream));
+
+    // A node that also produces the stream is probably replacing those producers, whose release may not adopt its format in return.
+    private bool MayBeUnreadableToReplicas => AffectsReadiness && context.Discovery.Driver.Local.Entry.HasStream(stream);
 
     /// <summary>Registers the health checks. Called at the first mismatch, so that consumers without a mismatch add no overhead.</summary>
-    public void Activate()
+    /// <param name="isAdopted">Whether the consumer receives the other format too.</param>
+    public void Activate(bool isAdopted)
     {
+        _isAdopted = isAdopted;
         if (_findingsRegistration is not null)
             return;
         _findingsRegistration = context.Discovery.Driver.Node.Findings.Register(ReadFindings);

@@ -251,7 +251,7 @@ internal sealed partial class IncomingSubscription<T>
     private void RecordUndecodableEvent() => _context.RecordEvent(
         new NodeEvent(NodeEventKind.Undecodable, ProducerId) { Subject = _consumer.StreamId, SubjectName = _consumer.StreamId.Name ?? "" });
 
-    private string DescribeDecodeFailure(Exception? failure, ReadOnlySpan<byte> payload) => _consumer.Codec switch
+    private string DescribeDecodeFailure(Exception? failure, ReadOnlySpan<byte> payload) => (_consumer.FindAdoptedCodec(_requestedStreamId) ?? _consumer.Codec) switch
     {
         _ when failure is not null => $"the codec failed with {failure.GetType().Name}: {failure.Message}",
         PostcardDatumCodec<T> postcard =>

@@ -338,12 +338,13 @@ internal sealed partial class IncomingSubscription<T> : IAsyncDisposable
     /// </summary>
     private bool CheckLayoutCompatibility(ReadOnlySpan<byte> layoutBlock)
     {
-        (_codec, _layoutConflict) = (_defaultCodec, null);
-        if (_defaultCodec is not ILayoutSource { Layout: { } localLayout } || StreamLayout.Decode(layoutBlock) is not { } producerLayout)
+        _layoutConflict = null;
+        var codec = _codec = _consumer.FindAdoptedCodec(_requestedStreamId) ?? _defaultCodec;
+        if (codec is not ILayoutSource { Layout: { } localLayout } || StreamLayout.Decode(layoutBlock) is not { } producerLayout)
             return true;
         if (localLayout.FindConflict(producerLayout) is not { } conflict)
             return true;
-        if ((_defaultCodec as ILayoutFallback<T>)?.GetFallbackCodec(conflict) is { } fallback)
+        if ((codec as ILayoutFallback<T>)?.GetFallbackCodec(conflict) is { } fallback)
         {
             _codec = fallback;
             return true;

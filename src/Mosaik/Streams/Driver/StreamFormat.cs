@@ -13,7 +13,13 @@ namespace Mosaik.Streams.Driver;
 /// </param>
 internal readonly record struct StreamFormat<T>(StreamId Id, IDatumCodec<T>? Codec, FormatMismatch Mismatch)
 {
-    private const int FormatHashBytes = 8;
+    private const int FormatHashBytes = FormatMismatch.FormatHashBytes;
+
+    /// <summary>
+    /// Creates the codec for the <see cref="Mismatch"/> format when a producer first needs it. Its value is null if the type does not support
+    /// that format. The property is null if the consumer has chosen its format, or the type encodes itself.
+    /// </summary>
+    public Lazy<IDatumCodec<T>?>? OtherCodec { get; private init; }
 
     /// <summary>Resolves the format of a stream.</summary>
     /// <param name="stream">The stream id that the application specified.</param>
@@ -26,7 +32,22 @@ internal readonly record struct StreamFormat<T>(StreamId Id, IDatumCodec<T>? Cod
         var otherFormat = format.IsPostcard ? DatumFormat.Json() : DatumFormat.Postcard;
         var usesNodeFormat = explicitFormat is null && format == nodeFormat;
         var mismatch = new FormatMismatch(DeriveWireId(stream, otherFormat), otherFormat.Name, format.Name, usesNodeFormat);
-        return new(DeriveWireId(stream, format), format.IsPostcard ? null : format.GetCodec<T>(), mismatch);
+        return new(DeriveWireId(stream, format), format.IsPostcard ? null : format.GetCodec<T>(), mismatch)
+        {
+            OtherCodec = explicitFormat is null && !encodesItself ? new(() => TryGetCodec(format.IsPostcard ? JsonFormat.Adopted : otherFormat)) : null,
+        };
+    }
+
+    private static IDatumCodec<T>? TryGetCodec(DatumFormat format)
+    {
+        try
+        {
+            return format.IsPostcard ? StreamContext.GetCodecOrDefault<T>(null) : format.GetCodec<T>();
+        }
+        catch (NotSupportedException)
+        {
+            return null; // the consumer reports the producer as a mismatch
+        }
     }
 
     /// <summary>
@@ -49,4 +70,11 @@ internal readonly record struct StreamFormat<T>(StreamId Id, IDatumCodec<T>? Cod
 /// <param name="ProducerFormat">The name of the producer's format.</param>
 /// <param name="ConsumerFormat">The name of the consumer's format.</param>
 /// <param name="UsesNodeFormat">Whether the consumer's format is the node's default.</param>
-internal sealed record FormatMismatch(StreamId Id, string ProducerFormat, string ConsumerFormat, bool UsesNodeFormat);
+internal sealed record FormatMismatch(StreamId Id, string ProducerFormat, string ConsumerFormat, bool UsesNodeFormat)
+{
+    /// <summary>How many bytes at the end of a stream id the format replaces.</summary>
+    public const int FormatHashBytes = 8;
+
+    public static bool DifferOnlyInFormat(StreamId first, StreamId second) =>
+        first != second && first.AsSpan()[..^FormatHashBytes].SequenceEqual(second.AsSpan()[..^FormatHashBytes]);
+}

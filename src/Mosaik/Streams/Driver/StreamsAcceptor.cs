@@ -74,6 +74,9 @@ internal sealed class StreamsAcceptor(StreamContext context, NetworkStreams stre
             // If there is no refusal code, the peer left the catalog during the handshake.
             var code = refusal ?? CloseCode.UnknownPeer;
             RecordRefusal(inbound.RemoteId, code);
+            if (code == CloseCode.StreamNotFound && streams.FindStreamWithOtherFormat(requestedStreamId) is { } stream
+                && context.LogLimiter.ShouldLog($"{nameof(StreamsLog.ConsumerHasOtherFormat)} {stream}", out _))
+                StreamsLog.ConsumerHasOtherFormat(context.Logger, stream.Describe(), inbound.RemoteId);
             await link.CloseAsync(code).ConfigureAwait(false);
         }
     }

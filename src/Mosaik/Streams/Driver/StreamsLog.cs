@@ -112,6 +112,14 @@ internal static partial class StreamsLog
         "A stream's name is an empty string, which is treated as a distinct stream. Check for a missing configuration value.")]
     public static partial void EmptyName(ILogger logger);
 
+    [LoggerMessage(9475, LogLevel.Warning,
+        "Stream {Stream}: consumer {Peer:N} uses another format and cannot adopt this node's, so it receives no messages. "
+        + "Set the same Format on both nodes, or remove Format from the consumer's options.")]
+    public static partial void ConsumerHasOtherFormat(ILogger logger, string stream, PeerId peer);
+
+    [LoggerMessage(9476, LogLevel.Debug, "Stream {Stream}: the notification of producer {Peer:N} about its format has ended: {Reason}")]
+    public static partial void FormatMismatchSent(ILogger logger, string stream, PeerId peer, string reason);
+
     [LoggerMessage(3041, LogLevel.Warning,
         "Stream {Stream}: producer {Peer:N} uses the format {Theirs}, and this node uses {Ours}, so this node does not receive its messages. "
         + "Set the same Format on both nodes.", EventName = "OtherFormat")]

@@ -22,6 +22,8 @@ internal sealed class DefinitionDriver(GroupContext context, OpenGroupRegistrati
     private (long PeersVersion, int SiblingOpenCount, LocalProgress Progress, bool IsStarted)? _lastInputs; // Resolve skips unchanged inputs
     private (bool IsListed, GroupStateFlags Flags, ResolvedGroup Group)? _lastAnnouncement;
     private GroupSuspension? _clusterMismatch;
+    private List<DiscoveredGroup> _suspendedPeers = []; // already reported
+    private bool _hasFollowedWriters;
     private List<GroupDefinition>? _otherOptions; // the definition with each family of OptionVariants, while the member is empty
 
     /// <summary>The groups with the same name in the data directory, or null until the directory has been scanned.</summary>
@@ -42,7 +44,7 @@ internal sealed class DefinitionDriver(GroupContext context, OpenGroupRegistrati
     public static DiscoveredGroup? CreateInitialAnnouncement(GroupDefinition definition, GroupOptions options, bool isStored) => ApplyOptions(
         options,
         new DiscoveredGroup(definition.Id, definition.Safety, GroupStateFlags.None) { Description = definition.Description },
-        FlagIf(isStored, GroupStateFlags.Opening) | FlagIf(options.Role != GroupRole.Learner, GroupStateFlags.Voter));
+        FlagIf(isStored, GroupStateFlags.Opening) | FlagIf(options is { Role: not GroupRole.Learner, Follower: null }, GroupStateFlags.Voter));
 
     /// <summary>Returns how far the local member has come. A group without a quorum is bootstrapped once it has a Raft term.</summary>
     public static LocalProgress GetProgress(RaftCore core, GroupContext context)
@@ -81,6 +83,8 @@ internal sealed class DefinitionDriver(GroupContext context, OpenGroupRegistrati
         var flags = FlagIf(isBootstrapped, GroupStateFlags.Bootstrapped)
             | FlagIf(isStored && hasEntries, GroupStateFlags.Stored)
             | FlagIf(!context.RequiresQuorum || core.CanVote, GroupStateFlags.Voter);
+        if (!hasEntries && context.Options.Follower is not null)
+            flags = GroupStateFlags.None; // the guess of a reader that started first must not suspend writers with other settings
         var isListed = !context.IsSuspended; // whether the peer entry names this node as a member
         var announcement = (isListed, flags, Resolution);
         if (announcement == _lastAnnouncement)
@@ -123,7 +127,33 @@ internal sealed class DefinitionDriver(GroupContext context, OpenGroupRegistrati
         // serving it.
         if (Resolution.Conflict is { Peer: null } conflictingGroup) // the sibling is on this node's disk
             return ApplyOptions(context.Options, conflictingGroup, OnDisk | GroupStateFlags.Voter | GroupStateFlags.Suspended);
-        return (flags & OnDisk) == OnDisk ? ApplyOptions(context.Options, localGroup, flags | GroupStateFlags.Suspended) : null;
+        if ((flags & OnDisk) == OnDisk)
+            return ApplyOptions(context.Options, localGroup, flags | GroupStateFlags.Suspended);
+
+        // Without other flags, the announcement affects no decision. It lets the members of the existing group report the conflict too.
+        return Resolution.Conflict is null ? null : ApplyOptions(context.Options, localGroup, GroupStateFlags.Suspended);
+    }
+
+    private bool TryFollowWriters(LocalProgress progress)
+    {
+        if (progress == LocalProgress.HasEntries || context.Options.Follower is not { } follower)
+            return false;
+        var localGroups = context.NodeContext.Definitions.FindLocalSiblings(registration);
+        return WriterDefinitions.Choose(registration.Definition, Scan?.ConflictingGroups ?? [], [.. PeerGroups, .. localGroups]) is { } group
+            && follower.TryFollow(group);
+    }
+
+    private void ReportSuspendedPeers()
+    {
+        var suspended = PeerGroups.FindAll(group => group.Id != context.GroupId && group.Flags == GroupStateFlags.Suspended);
+        foreach (var group in suspended.Except(_suspendedPeers))
+        {
+            DefinitionsLog.PeerSuspendedByConflict(
+                context.Logger, context.GroupId, group.Peer.GetValueOrDefault(), ConflictText.DescribeSettings(group.Description, group.Safety),
+                ConflictText.DescribeSettings(registration.Definition.Description, context.Safety));
+        }
+
+        _suspendedPeers = suspended;
     }
 
     /// <summary>Whether a stored group of another family is unrelated to this group, because a peer runs both.</summary>
@@ -169,6 +199,10 @@ internal sealed class DefinitionDriver(GroupContext context, OpenGroupRegistrati
                 PeerGroups = [.. PeerGroups, .. peers.Find(registration.Definition with { Family = family }, includeInferred: false)];
         }
 
+        _hasFollowedWriters = _hasFollowedWriters || TryFollowWriters(progress);
+        if (_hasFollowedWriters)
+            return; // this group is closing
+
         // Other options on peers only keep a new group from starting empty. Groups that both exist may share their key on purpose.
         var isNew = isStarted && progress == LocalProgress.None
             && !PeerGroups.Exists(group => group.Id == context.GroupId && group.HasFlags(GroupStateFlags.Bootstrapped));
@@ -178,6 +212,8 @@ internal sealed class DefinitionDriver(GroupContext context, OpenGroupRegistrati
 
         var previous = Resolution;
         var current = _resolver.Resolve([.. (Scan?.ConflictingGroups ?? []).Where(stored => !RunsSideBySideOnPeer(stored))], peerGroups, progress);
+        if (current.Conflict is null && progress != LocalProgress.None)
+            ReportSuspendedPeers();
         if (current.Conflict == previous.Conflict)
             return;
         if (current.Conflict is not null)

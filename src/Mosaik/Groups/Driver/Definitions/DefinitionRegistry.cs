@@ -91,6 +91,16 @@ internal sealed class DefinitionRegistry(NetworkDiscovery discovery, TimeProvide
             return _byFamily.ContainsKey(family);
     }
 
+    /// <summary>Returns the announcements of this node's other open groups with the same name.</summary>
+    public List<DiscoveredGroup> FindLocalSiblings(OpenGroupRegistration registration)
+    {
+        lock (_lock)
+        {
+            return [.. (_byFamily.GetValueOrDefault(registration.Definition.Family) ?? []).Where(sibling => sibling != registration)
+                .Select(sibling => _announcements.GetValueOrDefault(sibling.Definition.Id).Group).OfType<DiscoveredGroup>()];
+        }
+    }
+
     /// <summary>Returns the <see cref="GroupDefinition.IdWithoutSafety"/> of each group that is open or was recently closed.</summary>
     public List<GroupId> GetOpenedIdsWithoutSafety()
     {
@@ -185,7 +195,7 @@ internal sealed class DefinitionRegistry(NetworkDiscovery discovery, TimeProvide
             family.Remove(registration);
             if (family.Count == 0)
                 _byFamily.Remove(registration.Definition.Family);
-            if (_previouslyOpenIds.TryAdd(registration.Id, registration.Definition.IdWithoutSafety))
+            if (!registration.FollowsWriters && _previouslyOpenIds.TryAdd(registration.Id, registration.Definition.IdWithoutSafety))
                 _previouslyOpenIdQueue.Enqueue(registration.Id);
             if (_previouslyOpenIdQueue.Count > MaxPreviouslyOpenIds)
                 _previouslyOpenIds.Remove(_previouslyOpenIdQueue.Dequeue());
@@ -244,11 +254,11 @@ internal sealed class DefinitionRegistry(NetworkDiscovery discovery, TimeProvide
                 || (_byConfiguredId.TryGetValue(id, out var configured) && configured != registration);
     }
 
-    /// <summary>Whether another open group has the id, or a recently closed group had it.</summary>
+    /// <summary>Whether another open group has the id, or a recently closed group had it. A reader's adopted settings do not count.</summary>
     internal bool WasOpenByOther(OpenGroupRegistration registration, GroupId id)
     {
         lock (_lock)
-            return _previouslyOpenIds.ContainsKey(id) || IsOpenByOther(registration, id);
+            return _previouslyOpenIds.ContainsKey(id) || (IsOpenByOther(registration, id) && _byCurrentId.GetValueOrDefault(id) is not { FollowsWriters: true });
     }
 
     private bool IsRegistered(OpenGroupRegistration registration) => _byConfiguredId.GetValueOrDefault(registration.Definition.Id) == registration;

@@ -14,6 +14,14 @@ internal static partial class DefinitionsLog
     [LoggerMessage(4201, LogLevel.Error, "Group {Group:N} is suspended on this node and accepts no calls: {Reason}.", EventName = "Conflict")]
     public static partial void SuspendedByConflict(ILogger logger, GroupId group, string reason);
 
+    [LoggerMessage(9473, LogLevel.Information, "Group {Group:N}: this reader has adopted the settings of the writers, {Settings}.")]
+    public static partial void AdoptedWriterSettings(ILogger logger, GroupId group, string settings);
+
+    [LoggerMessage(9474, LogLevel.Warning,
+        "Group {Group:N}: peer {Peer:N} cannot join, because its definition differs. It opens {Theirs}, and this node has {Ours}. "
+        + "Event 4201 on that peer says what to change.")]
+    public static partial void PeerSuspendedByConflict(ILogger logger, GroupId group, PeerId peer, string theirs, string ours);
+
     [LoggerMessage(4202, LogLevel.Warning, "Group {Group:N} is suspended on this node: {Reason}.")]
     public static partial void Rejoining(ILogger logger, GroupId group, string reason);
 

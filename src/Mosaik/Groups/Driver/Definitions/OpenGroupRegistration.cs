@@ -13,6 +13,9 @@ internal sealed class OpenGroupRegistration(DefinitionRegistry registry, GroupDe
     /// <summary>The group's driver, or null while the driver is being created.</summary>
     public GroupDriver? Driver { get; set; }
 
+    /// <inheritdoc cref="IWriterFollower.FollowsWriters"/>
+    public bool FollowsWriters => Driver?.Options.Follower is not null;
+
     /// <summary>
     /// The id that the group currently uses. It changes if the node joins a group with an id other than the definition's. Guarded by the
     /// registry's lock.

@@ -13,20 +13,26 @@ internal sealed class DivergenceHub<T>(TaskScheduler scheduler)
 
     private readonly Lock _lock = new();
     private readonly List<EventQueue<T>> _queues = [];
+    private DivergenceHub<T>? _successor;
     private bool _isCompleted;
 
     /// <summary>Subscribes immediately. <paramref name="convert"/> receives each report and the number of reports missed before it.</summary>
     public IAsyncEnumerable<TResult> ReadAsync<TResult>(Func<T, long, TResult> convert, CancellationToken cancellationToken)
     {
         var queue = new EventQueue<T>(MaxQueuedReports, scheduler);
+        Add(queue);
+        return DrainAsync(queue, convert, cancellationToken);
+    }
+
+    /// <summary>Moves the current and future subscribers to another hub.</summary>
+    public void MoveTo(DivergenceHub<T> successor)
+    {
         lock (_lock)
         {
-            _queues.Add(queue);
-            if (_isCompleted)
-                Complete();
+            _successor = successor;
+            _queues.ForEach(successor.Add);
+            _queues.Clear();
         }
-
-        return DrainAsync(queue, convert, cancellationToken);
     }
 
     public void Post(T report)
@@ -55,8 +61,29 @@ internal sealed class DivergenceHub<T>(TaskScheduler scheduler)
         }
         finally
         {
-            lock (_lock)
-                _queues.Remove(queue);
+            Remove(queue);
+        }
+    }
+
+    private void Add(EventQueue<T> queue)
+    {
+        lock (_lock)
+        {
+            if (_successor is not null)
+                _successor.Add(queue);
+            else if (_isCompleted)
+                queue.Complete();
+            else
+                _queues.Add(queue);
+        }
+    }
+
+    private void Remove(EventQueue<T> queue)
+    {
+        lock (_lock)
+        {
+            _queues.Remove(queue);
+            _successor?.Remove(queue);
         }
     }
 }

@@ -55,6 +55,8 @@ internal static class ConflictText
         var hint = HasOtherTypes(local, existing) ? " (if a type was renamed, give it a [WireName] with its earlier name)" : "";
         if (HasOtherTypes(local, existing) && UsesJson(local.Description) && !UsesJson(existing.Description))
             hint = " (if the data was written with the default format of AddMosaik, set Mosaik:Format to Postcard)";
+        else if (HasOtherTypes(local, existing) && UsesJson(existing.Description) && !UsesJson(local.Description))
+            hint = " (if the data was written with the default format of AddMosaikCluster, set Format to DatumFormat.Json())";
         var tenantHint = existing.HasFlags(GroupStateFlags.OtherSecret) ? TenantHint : "";
         fix ??= $"restore the earlier definition{hint}, use another name, {MigrateOrStartEmpty}{tenantHint}";
         return CreateConflict(DescribeDifference(local, existing), fix);
@@ -62,6 +64,10 @@ internal static class ConflictText
         GroupSuspension CreateConflict(string difference, string remedy) =>
             new(SuspensionKind.DefinitionConflict, $"it exists {location} {difference}", remedy);
     }
+
+    /// <summary>Describes the announced settings of a group. A null safety mode is Strict.</summary>
+    public static string DescribeSettings(string description, Safety? safety) =>
+        $"\"{WireNames.FormatForDisplay(description)}\" with the safety mode {safety?.SettingValue ?? "Strict"}";
 
     private static bool UsesJson(string description) =>
         description.EndsWith("format::json", StringComparison.Ordinal) || description.EndsWith("(json)", StringComparison.Ordinal);

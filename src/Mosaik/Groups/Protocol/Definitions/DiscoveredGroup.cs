@@ -24,6 +24,16 @@ internal sealed record DiscoveredGroup(GroupId Id, Safety? Safety, GroupStateFla
     /// <summary>Whether this is local data of another family, which the group being opened may have had under other options or another signature.</summary>
     public bool IsEarlierDefinition => HasFlags(GroupStateFlags.OtherOptions) || HasFlags(GroupStateFlags.OtherSignature);
 
+    /// <summary>Whether the group has had a leader, and the holder takes part in it.</summary>
+    public bool IsRunning => HasFlags(GroupStateFlags.Bootstrapped) && !HasFlags(GroupStateFlags.Suspended);
+
+    /// <summary>
+    /// Returns the safety mode with which a base id gives this group's id, or null if the group has another base id. A reader and the CLI
+    /// find the writers' settings in this way. <paramref name="assumedSafety"/> is tried for Strict, whose voters are not announced.
+    /// </summary>
+    public Safety? FindSafety(GroupId idWithoutSafety, Safety? assumedSafety = null) =>
+        (Safety ?? assumedSafety) is { } safety && GroupIdentity.WithSafety(idWithoutSafety, safety) == Id ? safety : null;
+
     public bool HasFlags(GroupStateFlags flags) => (Flags & flags) == flags;
 }
 

@@ -35,7 +35,7 @@ internal sealed record GroupDefinition(GroupId IdWithoutSafety, UniqueId Family,
     public static UniqueId GetGroupFamily(GroupId familyBaseId) => familyBaseId.Derive("group");
 
     /// <summary>Whether another group matches this definition in everything except, possibly, its safety mode.</summary>
-    public bool MatchesIgnoringSafety(DiscoveredGroup other) => other.Safety is { } safety && GroupIdentity.WithSafety(IdWithoutSafety, safety) == other.Id;
+    public bool MatchesIgnoringSafety(DiscoveredGroup other) => other.FindSafety(IdWithoutSafety) is not null;
 
     /// <summary>Removes the hexadecimal collection id, if there is one, from a label.</summary>
     public static string RemoveCollectionId(string label) =>

@@ -1,0 +1,13 @@
+using Mosaik.Groups.Protocol.Definitions;
+
+namespace Mosaik.Groups.Driver.Definitions;
+
+/// <summary>The owner of a group that may only be read, and whose settings the application has left open. Thread-safe.</summary>
+internal interface IWriterFollower
+{
+    /// <summary>Whether the owner would move to the writers' group. Its own group is then no evidence that the application wants these settings.</summary>
+    bool FollowsWriters { get; }
+
+    /// <summary>Joins the writers' group and leaves the own one. Returns false if their settings cannot be adopted.</summary>
+    bool TryFollow(DiscoveredGroup group);
+}
