@@ -76,7 +76,7 @@ public sealed class LocalNetworkSearchTests
     }
 
     [Theory]
-    [InlineData(1, 0), InlineData(2, 0), InlineData(3, 7), InlineData(4, 8)]
+    [InlineData(1, 0), InlineData(2, 0), InlineData(3, 7), InlineData(4, 8), InlineData(5, 20)]
     public void Nodes_that_start_together_bootstrap_one_group_even_if_they_answer_late(ulong seed, int stallSeconds)
     {
         using var world = new DiscoveryWorld(seed);

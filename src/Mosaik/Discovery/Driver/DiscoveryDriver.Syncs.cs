@@ -102,7 +102,7 @@ internal sealed partial class DiscoveryDriver
             fault is { Peer: not null, Kind: not ContactFaultKind.NameNotResolved } && (fault.Peer == peer || fault.Target == address));
         Seeds.OnCatalogReceived(peer);
         InitialSync.OnCatalogReceived(peer);
-        FirstRound.OnSyncFinished(peer);
+        FirstRound.OnSyncFinished(peer, hasFailed: false);
     }
 
     /// <summary>
@@ -224,7 +224,7 @@ internal sealed partial class DiscoveryDriver
         else if (peerError is not null)
             ReportUnresponsivePeer(peer);
         if (peerError is not null || outcome == SyncOutcome.DifferentNetwork)
-            FirstRound.OnSyncFinished(peer);
+            FirstRound.OnSyncFinished(peer, hasFailed: peerError is not null);
         if (error is not (OperationCanceledException or NetworkClosedException))
             _metrics.OnSync(outcome is SyncOutcome.Succeeded or SyncOutcome.Deferred);
 

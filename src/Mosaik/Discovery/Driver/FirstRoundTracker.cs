@@ -13,7 +13,7 @@ internal sealed class FirstRoundTracker
 
     private readonly Lock _lock = new();
     private readonly List<string> _runningSearches = [];
-    private readonly SortedDictionary<PeerId, bool> _isAwaitedByPeer = [];
+    private readonly SortedDictionary<PeerId, PeerState> _peers = [];
 
     /// <summary>The name of a search that has not finished its first round, or null.</summary>
     /// <remarks>A search reports its peers before it finishes, so read this property before <see cref="GetAwaitedPeers"/>.</remarks>
@@ -26,11 +26,11 @@ internal sealed class FirstRoundTracker
         }
     }
 
-    /// <summary>Returns the peers that a search has found, and with which no catalog exchange has succeeded or failed.</summary>
+    /// <summary>Returns the peers that a search has found, and that may yet answer.</summary>
     public List<PeerId> GetAwaitedPeers()
     {
         lock (_lock)
-            return [.. _isAwaitedByPeer.Where(static peer => peer.Value).Select(static peer => peer.Key)];
+            return [.. _peers.Where(static peer => peer.Value != PeerState.Settled).Select(static peer => peer.Key)];
     }
 
     /// <summary>Registers a search. This must happen while the node starts, before the application can open a group.</summary>
@@ -51,18 +51,30 @@ internal sealed class FirstRoundTracker
     {
         lock (_lock)
         {
-            if (_isAwaitedByPeer.Count < MaxFoundPeers)
-                _isAwaitedByPeer.TryAdd(peer, value: true);
+            if (_peers.TryGetValue(peer, out var state))
+                _peers[peer] = state == PeerState.Settled ? state : PeerState.FoundAgain;
+            else if (_peers.Count < MaxFoundPeers)
+                _peers[peer] = PeerState.Found;
         }
     }
 
-    /// <summary>Records the success or failure of a catalog exchange. The peer is not awaited again, even if a search reports it again.</summary>
-    public void OnSyncFinished(PeerId peer)
+    /// <summary>
+    /// Records the end of a catalog exchange, after which the peer is not awaited again. A failure does not count if a search has found the
+    /// peer again meanwhile, because the peer is then running, and probably only too busy to answer in time.
+    /// </summary>
+    public void OnSyncFinished(PeerId peer, bool hasFailed)
     {
         lock (_lock)
         {
-            if (_isAwaitedByPeer.ContainsKey(peer))
-                _isAwaitedByPeer[peer] = false;
+            if (_peers.TryGetValue(peer, out var state))
+                _peers[peer] = hasFailed && state == PeerState.FoundAgain ? PeerState.Found : PeerState.Settled;
         }
+    }
+
+    private enum PeerState
+    {
+        Found,
+        FoundAgain,
+        Settled,
     }
 }

@@ -34,7 +34,6 @@ internal sealed partial class MachineSearch(DiscoveryDriver discovery, Rendezvou
         // The first round runs before the application can open a group, so that the group waits for the catalogs of the listed nodes.
         var peers = Search(isFirstRound: true);
         discovery.InitialSync.ExpectFoundPeers(peers);
-        peers.ForEach(discovery.FirstRound.OnPeerFound);
         await DialAsync(peers).ConfigureAwait(false);
     }
 
@@ -71,6 +70,7 @@ internal sealed partial class MachineSearch(DiscoveryDriver discovery, Rendezvou
 
     private async ValueTask DialAsync(List<PeerId> peers)
     {
+        peers.ForEach(discovery.FirstRound.OnPeerFound);
         foreach (var peer in peers)
             await discovery.RedialAsync(peer).ConfigureAwait(false); // a listed node may be stopping, so a failure deserves no warning
     }
