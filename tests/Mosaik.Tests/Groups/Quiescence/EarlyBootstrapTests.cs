@@ -59,7 +59,9 @@ public sealed class EarlyBootstrapTests : IDisposable
         _world.Partition(nodes[..1], nodes[2..]);
         await nodes[2].SyncWithAsync(nodes[1].Local.Address);
         await nodes[0].SyncWithAsync(nodes[1].Local.Address);
-        Assert.InRange(await SecondsUntilOnlineAsync(nodes[0]), 5, 5.6);
+
+        // The member is awaited at least until a dial has timed out, and at most for the discovery timeout and one election timeout.
+        Assert.InRange(await SecondsUntilOnlineAsync(nodes[0]), 10, 32.6);
     });
 
     [Theory]
