@@ -87,12 +87,12 @@ public sealed partial class FormatTests : IDisposable
     });
 
     [Theory, InlineData(false), InlineData(true)]
-    public void A_consumer_reports_a_producer_with_another_format_and_reads_nothing(bool isProducerJson) => _world.Run(async () =>
+    public void A_consumer_with_its_own_format_reports_a_producer_with_another_one_and_reads_nothing(bool isProducerJson) => _world.Run(async () =>
     {
         var (json, postcard) = await StartAsync(DatumFormat.Json(), DatumFormat.Postcard);
         var (from, to) = isProducerJson ? (json, postcard) : (postcard, json);
         var losses = new List<DatumLoss>();
-        await using var consumer = to.Streams.Consume("prices", new ConsumerOptions<int> { OnLoss = losses.Add });
+        await using var consumer = to.Streams.Consume("prices", new ConsumerOptions<int> { OnLoss = losses.Add, Format = to.Groups.Context.DefaultFormat });
         await using var producer = from.Streams.Produce<int>("prices");
         await _world.DelayAsync(60);
         Assert.Empty(producer.Consumers);
