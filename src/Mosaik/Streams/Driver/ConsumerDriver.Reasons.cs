@@ -36,7 +36,7 @@ internal sealed partial class ConsumerDriver<T>
 
     private IEnumerable<(PeerId Id, string Text)> FindOtherFormats() => Options.Mismatch is not { } mismatch
         ? []
-        : Context.Discovery.Catalog.PeersOf(mismatch.Id).Where(peer => !peer.Entry.HasStream(StreamId))
+        : Context.Discovery.Catalog.PeersOf(mismatch.Id).Where(peer => !peer.Entry.HasStream(GetRequestedStreamId(peer.Entry)))
             .Select(peer => (peer.Id, $"uses the format {mismatch.ProducerFormat}, and this consumer uses {mismatch.ConsumerFormat}"));
 
     private IEnumerable<string> DescribeMissingProducers()
@@ -50,7 +50,7 @@ internal sealed partial class ConsumerDriver<T>
             yield return $"Producer {id:N} {text}.";
         if (problems.Count > MaxDescribedProducers)
             yield return $"{problems.Count - MaxDescribedProducers} more producers are not connected.";
-        if (problems.Count == 0 && !Context.Discovery.Catalog.PeersOf(StreamId).Any())
+        if (problems.Count == 0 && !Context.Discovery.Catalog.PeersOf(StreamId).Concat(Context.Discovery.Catalog.PeersOf(AdoptableId ?? StreamId)).Any())
             yield return "No known peer produces the stream.";
         if (Options is { IncludeOwnNode: false, ReceiveHooks: null } && Context.Discovery.Driver.Local.Entry.HasStream(StreamId))
             yield return "To receive from the producer on this node, set IncludeOwnNode.";
