@@ -65,7 +65,7 @@ internal sealed class BestProducersWorld(ulong seed, RunOptions options) : NodeW
         await UntilAsync(() => Connected is [{ Index: < NearCount }, { Index: < NearCount }], 90, "BP-3", "two near producers are connected");
         await DelayAsync(FailoverLimit);
         var channels = _consumer.Producers;
-        await DelayAsync(TimeSpan.FromMinutes(2));
+        await DelayAsync(TimeSpan.FromMinutes(8)); // a switch needs eight pings, which take up to four minutes
         if (!channels.SequenceEqual(_consumer.Producers))
             Fail("BP-2", $"the consumer has switched under jitter, and is {Describe()}");
     }
