@@ -61,7 +61,7 @@ internal sealed class NodeSettings(SettingsSection section)
     /// <summary>The URL of the store that receives the continuous backup. See docs/operations/backup.md.</summary>
     public string? Backup { get; } = section.GetValue<string?>(nameof(Backup), SettingText.Read, null);
 
-    /// <summary>The URL of the backup from which a cluster without data is restored. See docs/operations/backup.md#restoring-a-cluster.</summary>
+    /// <summary>The URL of the backup from which a cluster without data is restored. See docs/operations/restore.md#restoring-a-cluster.</summary>
     public string? RestoreFrom { get; } = section.GetValue<string?>(nameof(RestoreFrom), SettingText.Read, null);
 
     /// <summary>A random secret of at least 32 characters that encrypts the backup. By default, the backup is not encrypted.</summary>
