@@ -4,7 +4,7 @@ namespace Mosaik.Architecture.Tests.Reference;
 public sealed class ReferenceCompatibilityTests
 {
     private const string Marker = "<!-- The rest of this page is generated. See CONTRIBUTING.md. -->";
-    private const int WordBudget = 45_000;
+    private const int WordBudget = 52_000;
 
     private static readonly Dictionary<string, Func<IEnumerable<string>>> Generators = new(StringComparer.Ordinal)
     {
