@@ -18,7 +18,7 @@ internal sealed class BookCounter : IStateMachine<CounterCommand, Unit, long>, I
 {
     public long State { get; set; } // the library takes snapshots of this property
 
-    public UniqueId Signature => UniqueId.From("counter v1"); // a new signature creates a new, empty group
+    public UniqueId Signature => UniqueId.From("counter v1"); // a new signature needs a migration
 
     public void Apply(CounterCommand command, in ApplyContext context) => State += command switch
     {

@@ -126,7 +126,7 @@ internal sealed class BestProducersCore(int count, TimeSpan probeInterval)
 
     private IEnumerable<Candidate> WithRole(Role role) => _candidates.Values.Where(candidate => candidate.Role == role);
 
-    /// <summary>Keeps the consumer from returning again and again to a producer that answers probes but keeps failing.</summary>
+    /// <summary>Keeps the consumer from returning repeatedly to a producer that answers probes but keeps failing.</summary>
     private void Penalize(PeerId id, TimeSpan now)
     {
         foreach (var (peer, penalty) in _penalties)

@@ -14,7 +14,7 @@ namespace Mosaik.Streams.Protocol;
 /// are full, so slower subscriptions can fall behind. A lagging or stalled subscription is disconnected; with Skip, it misses messages.</para>
 /// <para>A subscription whose filter rarely matches always has free space. If it counted as the fastest, a sender in a tight loop would overrun
 /// consumers that read at full speed. Senders therefore wait for the busier subscriptions, but only within a delay budget. The subscriptions
-/// that exhaust the budget are <i>slow</i>, and do not hold up the filtered subscriptions until they have caught up.</para>
+/// that exhaust the budget are <i>slow</i>, and do not block the filtered subscriptions until they have caught up.</para>
 /// <para>Call order per subscription: <see cref="Add"/>; then any number of <see cref="Publish"/>, <see cref="OnConsumerProgress"/>, and
 /// <see cref="Backlog.TakeBatch"/> followed by <see cref="OnBatchWritten"/>; then <see cref="Remove"/>. The caller serializes all calls and
 /// queues the waiting sends. A send goes to all subscriptions, unless it names its recipients.</para>

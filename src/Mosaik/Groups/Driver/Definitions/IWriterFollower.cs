@@ -8,6 +8,6 @@ internal interface IWriterFollower
     /// <summary>Whether the owner would move to the writers' group. Its own group is then no evidence that the application wants these settings.</summary>
     bool FollowsWriters { get; }
 
-    /// <summary>Joins the writers' group and leaves the own one. Returns false if their settings cannot be adopted.</summary>
+    /// <summary>Joins the writers' group and leaves its current group. Returns false if their settings cannot be adopted.</summary>
     bool TryFollow(DiscoveredGroup group);
 }

@@ -22,7 +22,7 @@ internal sealed class WriteRequest
     /// </summary>
     public LogIndex? TruncateFrom { get; private set; }
 
-    /// <summary>Set if this request discards writes for good. The storage must then keep a copy of the log before it changes the log.</summary>
+    /// <summary>Set if this request discards writes permanently. The storage must then keep a copy of the log before it changes the log.</summary>
     public LostEntries? Lost { get; private set; }
 
     public IReadOnlyList<LogEntry> Entries => _entries;
