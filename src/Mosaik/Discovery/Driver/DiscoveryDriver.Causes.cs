@@ -28,6 +28,8 @@ internal sealed partial class DiscoveryDriver
     {
         if (Node.Termination.IsCancellationRequested)
             return ["The node has stopped."];
-        return IsolationCause is { } cause ? [cause] : GetLikelyCauses(Readiness.GetContext(), isWaitingForPeers: true);
+
+        // A seed node has no peers to look for. If it has rejected a caller for its clock, that clock is the cause.
+        return IsolationCause is { } cause ? [ClockSkew.DescribeRecentSkew() ?? cause] : GetLikelyCauses(Readiness.GetContext(), isWaitingForPeers: true);
     }
 }
