@@ -28,7 +28,8 @@ internal sealed class AzureBackupStore : BackupStore
         using var stream = ObjectContent.OpenStream(content);
         try
         {
-            await GetBlob(name).UploadAsync(stream, overwrite: false, cancellationToken).ConfigureAwait(false);
+            var response = await GetBlob(name).UploadAsync(stream, overwrite: false, cancellationToken).ConfigureAwait(false);
+            IsVersioned = !string.IsNullOrEmpty(response.Value.VersionId);
             return true;
         }
         catch (RequestFailedException error) when (error.ErrorCode is "BlobAlreadyExists" or "ConditionNotMet")
@@ -62,6 +63,9 @@ internal sealed class AzureBackupStore : BackupStore
     }
 
     public override Task DeleteAsync(string name, CancellationToken cancellationToken) => GetBlob(name).DeleteIfExistsAsync(cancellationToken: cancellationToken);
+
+    public override string DescribeError(Exception error) =>
+        error is RequestFailedException { Status: not 0 } failure ? DescribeResponse(failure.Status, failure.ErrorCode) : base.DescribeError(error);
 
     public override void Dispose()
     {

@@ -1,5 +1,6 @@
 using System.Net;
 using System.Runtime.CompilerServices;
+using System.Security.Cryptography;
 using Amazon;
 using Amazon.Runtime;
 using Amazon.S3;
@@ -31,9 +32,14 @@ internal sealed class S3BackupStore : BackupStore
         await ThrowIfBucketMissingAsync(cancellationToken).ConfigureAwait(false);
         using var stream = ObjectContent.OpenStream(content);
         var request = new PutObjectRequest { BucketName = _bucket, Key = _url.Prefix + name, InputStream = stream, IfNoneMatch = "*", UseChunkEncoding = false };
+
+        // Object Lock requires a checksum header. The SDK adds one only for AWS's default endpoints, and all other servers know this one.
+        if (_url.Endpoint is not null)
+            request.MD5Digest = Convert.ToBase64String(MD5.HashData(content.Span));
         try
         {
-            await _client.Value.PutObjectAsync(request, cancellationToken).ConfigureAwait(false);
+            var response = await _client.Value.PutObjectAsync(request, cancellationToken).ConfigureAwait(false);
+            IsVersioned = response.VersionId is not (null or "" or "null");
             return true;
         }
         catch (AmazonS3Exception error) when (error.StatusCode == HttpStatusCode.PreconditionFailed)
@@ -71,6 +77,14 @@ internal sealed class S3BackupStore : BackupStore
 
     public override Task DeleteAsync(string name, CancellationToken cancellationToken) =>
         _client.Value.DeleteObjectAsync(_bucket, _url.Prefix + name, cancellationToken);
+
+    public override string DescribeError(Exception error) => error switch
+    {
+        AmazonServiceException { StatusCode: HttpStatusCode.NotImplemented } failure =>
+            $"{DescribeResponse((int)failure.StatusCode, failure.ErrorCode)}; choose a store that supports conditional writes (If-None-Match)",
+        AmazonServiceException { StatusCode: not 0 } failure => DescribeResponse((int)failure.StatusCode, failure.ErrorCode),
+        _ => base.DescribeError(error),
+    };
 
     public override void Dispose()
     {

@@ -22,7 +22,7 @@ public enum Allowances
     /// <summary>The node may run without a way to find peers, and does not warn about that.</summary>
     NoPeers = 8,
 
-    /// <summary>The data directory may be on a temporary file system, such as overlayfs or tmpfs.</summary>
+    /// <summary>The data directory and the backup may be on a temporary file system, such as overlayfs or tmpfs, and the backup may be in the data directory.</summary>
     TemporaryDirectory = 16,
 
     /// <summary>The data directory may be on a network file system, such as NFS or SMB.</summary>

@@ -1,3 +1,4 @@
+using Mosaik.Backups.Protocol;
 using Mosaik.Diagnostics;
 using Mosaik.Discovery;
 using Mosaik.Groups;
@@ -17,6 +18,7 @@ internal sealed class ClusterRequirements(NetworkOptions options, bool isHosted,
 {
     private readonly string _prefix = isHosted ? "Mosaik:" : $"{nameof(NetworkOptions)}.";
     private readonly string? _fileSystem = isDevelopment || options.DataDirectory is null ? null : FindFileSystem(options.DataDirectory);
+    private readonly (string Text, bool HasBackup)? _backupRisk = isDevelopment ? null : FindBackupRisk(options);
 
     /// <summary>Returns the allowance that is required to put the data directory on this file system.</summary>
     public static Allowances GetRequiredAllowance(string? fileSystem) => fileSystem switch
@@ -54,6 +56,7 @@ internal sealed class ClusterRequirements(NetworkOptions options, bool isHosted,
         return options with
         {
             ExpectsClusterId = !isDevelopment,
+            AdjustBackup = backup => options.AdjustBackup(backup with { RequiresMountProof = !isDevelopment, DestinationRisk = _backupRisk?.Text }),
             Policy = options.Policy with
             {
                 IsStrict = true, // rejects risky configurations instead of warning about them
@@ -88,6 +91,33 @@ internal sealed class ClusterRequirements(NetworkOptions options, bool isHosted,
             $"To accept a risk deliberately, add the name in brackets to {_prefix}Allow"
                 + (isHosted && !isDevelopment ? ". To run one local node without settings, set DOTNET_ENVIRONMENT=Development" : ""),
         ]));
+    }
+
+    /// <summary>Returns why the backup directory will not last, and whether it already holds a backup.</summary>
+    private static (string Text, bool HasBackup)? FindBackupRisk(NetworkOptions options)
+    {
+        if (options.Allow.HasFlag(Allowances.TemporaryDirectory) || options.BackupDirectory is not { } path)
+            return null;
+        var hasBackup = File.Exists(Path.Combine(path, BackupNames.OwnerObject));
+        if (options.DataDirectory is { } dataDirectory && IsInside(path, dataDirectory))
+            return ($"'{path}' is inside DataDirectory, so it would be lost with the data", hasBackup);
+        return FindFileSystem(path) is var fileSystem && GetRequiredAllowance(fileSystem) == Allowances.TemporaryDirectory
+            ? ($"'{path}' is on {fileSystem}, which does not outlive the container or a reboot", hasBackup)
+            : null;
+    }
+
+    private static bool IsInside(string path, string directory)
+    {
+        var relativePath = Path.GetRelativePath(ResolveLinks(new DirectoryInfo(directory)), ResolveLinks(new DirectoryInfo(path)));
+        return !Path.IsPathRooted(relativePath) && relativePath.Split(Path.DirectorySeparatorChar)[0] != "..";
+    }
+
+    private static string ResolveLinks(DirectoryInfo directory)
+    {
+        if (directory.Parent is not { } parent)
+            return directory.FullName;
+        var resolved = new DirectoryInfo(Path.Combine(ResolveLinks(parent), directory.Name));
+        return resolved.Exists && resolved.ResolveLinkTarget(returnFinalTarget: true) is DirectoryInfo target ? ResolveLinks(target) : resolved.FullName;
     }
 
     private static string? FindFileSystem(string path)
@@ -125,6 +155,9 @@ internal sealed class ClusterRequirements(NetworkOptions options, bool isHosted,
                 "Backup names a remote store in Development, so test data could enter the production backup. Move the setting to appsettings.Production.json");
         }
 
+        // A deployment that already has its backup there keeps starting, and reports the risk in its status.
+        if (_backupRisk is (var backupRisk, HasBackup: false))
+            yield return (Allowances.TemporaryDirectory, $"Backup {backupRisk}. Choose a separate volume that all replicas share, or an object store");
         if (options.Replicas is null)
             yield return (Allowances.NoQuorum, "Replicas is missing, so a network partition could lose writes. Set the number of voters: usually 3, or 1 for a single process");
 

@@ -27,6 +27,12 @@ public sealed partial record NetworkOptions
     public TimeSpan BackupRetention { get; init; } = TimeSpan.FromDays(7);
 
     /// <summary>
+    /// How often each group uploads its new writes, from 1 second (the default) to 1 minute. A longer interval needs fewer requests, but the
+    /// loss of all replicas then loses more writes. All replicas need the same value.
+    /// </summary>
+    public TimeSpan BackupInterval { get; init; } = UploadCore.MinInterval;
+
+    /// <summary>
     /// A random secret of at least 32 characters that encrypts the backup. A restore needs the same key. Null (the default) stores the
     /// backup unencrypted.
     /// </summary>
@@ -38,8 +44,11 @@ public sealed partial record NetworkOptions
     /// </summary>
     public string? PreviousBackupKey { get; init; }
 
-    /// <summary>Replaces the store, the limits or the retention period in tests and in the simulation.</summary>
+    /// <summary>Adds the checks of the safe defaults. Tests and the simulation replace the store, the limits or the retention period.</summary>
     internal Func<BackupSettings, BackupSettings> AdjustBackup { get; init; } = static settings => settings;
+
+    /// <summary>The path of <see cref="Backup"/>, or null if the destination is not a directory.</summary>
+    internal string? BackupDirectory => ParseLocation(Backup, nameof(Backup))?.Url is { IsFile: true } url ? url.LocalPath : null;
 
     /// <summary>Validates the backup options. Returns null if the node neither writes nor restores a backup.</summary>
     internal BackupSettings? ParseBackupSettings()
@@ -52,11 +61,16 @@ public sealed partial record NetworkOptions
         // A number without a unit means seconds in the configuration, so "30" must not delete a month of restore points.
         if (BackupRetention < TimeSpan.FromHours(1))
             throw CreateOptionException(nameof(BackupRetention), "must be at least 1 hour; write 30 days as 30d");
+        if (BackupInterval < UploadCore.MinInterval || BackupInterval > TimeSpan.FromMinutes(1))
+            throw CreateOptionException(nameof(BackupInterval), "must be between 1 second and 1 minute, such as 10s");
         ValidateBackupKey(BackupKey, nameof(BackupKey));
         ValidateBackupKey(PreviousBackupKey, nameof(PreviousBackupKey));
         if (backup is null && source is null)
             return null;
-        return AdjustBackup(new BackupSettings(backup, source, new ObjectCodec(BackupKey, PreviousBackupKey), BackupRetention, new BackupLimits()));
+        return AdjustBackup(new BackupSettings(backup, source, new ObjectCodec(BackupKey, PreviousBackupKey), BackupRetention, new BackupLimits())
+        {
+            Interval = BackupInterval,
+        });
     }
 
     private static void ValidateBackupKey(string? key, string property)

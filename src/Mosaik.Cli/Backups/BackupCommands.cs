@@ -15,6 +15,15 @@ internal static class BackupCommands
 {
     private static readonly Argument<string> Url =
         GroupCommands.CreateNonEmptyArgument("URL", "The value of Mosaik:Backup, such as file:///backups/shop or s3://bucket/shop.");
+
+    private static readonly Option<string> Group = new("--group") { HelpName = "NAME", Description = "Reads only the group with this name. Default: all groups." };
+
+    private static readonly Option<string> Since = new("--since")
+    {
+        HelpName = "TIME",
+        Description = "Reads only what a restore to this time or later needs, such as 2026-12-27T10:00Z. Default: the whole backup.",
+    };
+
     public static readonly SecretOption Key = new("--backup-key", "MOSAIK_BACKUP_KEY", SettingText.Read, "The value of Mosaik:BackupKey. Default: none.");
 
     public static readonly SecretOption PreviousKey = new(
@@ -31,7 +40,7 @@ internal static class BackupCommands
 
     private static Command Create(string name, string description, bool verifiesData)
     {
-        var command = new Command(name, description) { Url, NodeOptions.Json };
+        var command = new Command(name, description) { Url, Group, Since, NodeOptions.Json };
         Key.AddTo(command);
         PreviousKey.AddTo(command);
         command.SetAction((parseResult, cancellation) =>
@@ -42,6 +51,8 @@ internal static class BackupCommands
     private static async Task RunAsync(ParseResult parseResult, bool verifiesData, CancellationToken cancellation)
     {
         var groups = await ReadAsync(parseResult, verifiesData, cancellation);
+        if (groups.Count == 0 && parseResult.GetValue(Group) is not null)
+            throw new ToolException("the URL holds no backup of that group; omit --group to list the names");
         if (groups.Count == 0)
             throw new ToolException("the URL holds no backup; check the path, and check that the cluster has written data");
         ClusterCommands.PrintTable(parseResult, ["group", "type", "from", "to", "bytes"], [.. groups.SelectMany(CreateRows)]);
@@ -63,8 +74,8 @@ internal static class BackupCommands
             if (location.Time is not null)
                 throw new UsageException("the URL must not have a time");
             using var client = BackupClient.Open(location, Key.ReadValue(parseResult), PreviousKey.ReadValue(parseResult));
-            var reader = new BackupReader(client);
-            return await (verifiesData ? reader.VerifyAsync(cancellation) : reader.ListAsync(cancellation));
+            DateTimeOffset? since = parseResult.GetValue(Since) is { } text ? BackupLocation.ParseTime(text) : null;
+            return await new BackupReader(client).DescribeAllAsync(new BackupQuery(verifiesData, parseResult.GetValue(Group), since), cancellation);
         }
         catch (FormatException error)
         {

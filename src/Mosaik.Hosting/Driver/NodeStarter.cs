@@ -176,6 +176,7 @@ internal sealed class NodeStarter(IServiceProvider provider, NodeRegistration re
         {
             Discovery = options.Discovery with { Tags = [.. settings.Tags] },
             Groups = options.Groups with { ElectionTimeout = settings.ElectionTimeout },
+            BackupInterval = settings.BackupInterval ?? options.BackupInterval,
             BackupRetention = settings.BackupRetention ?? options.BackupRetention,
             ShutdownTimeout = settings.ShutdownTimeout ?? options.ShutdownTimeout,
             CongestionControl = settings.CongestionControl ?? options.CongestionControl,

@@ -15,7 +15,7 @@ internal sealed class NodeSettings(SettingsSection section)
     [
         "Network", "Secret", "Listen", "Peers", "Key", "PreviousKey", "Replicas", "Zone", "Format", "Reach", "Mdns", "DhtNodes",
         "Relays", "RelayToken", "RelayOnly", "ClusterId", "MemoryQuota", "DiskQuota",
-        "Backup", "RestoreFrom", "BackupRetention", "BackupKey", "PreviousBackupKey",
+        "Backup", "RestoreFrom", "BackupRetention", "BackupInterval", "BackupKey", "PreviousBackupKey",
         "PortMapping", "PortGuessing", "Tags", "ShutdownTimeout", "ElectionTimeout", "MaxDatagramSize", "CongestionControl", "DataDirectory", "Name",
         "Groups", "Collections", "Locks", "Networks", "Allow",
     ];
@@ -69,6 +69,9 @@ internal sealed class NodeSettings(SettingsSection section)
 
     /// <summary>The old backup key, which decrypts objects that were written before a key rotation.</summary>
     public string? PreviousBackupKey { get; } = section.GetValue<string?>(nameof(PreviousBackupKey), SettingText.Read, null);
+
+    /// <summary>How often each group uploads its new writes to the backup, from <c>1s</c> to <c>1m</c>. Default: <c>1s</c>.</summary>
+    public TimeSpan? BackupInterval { get; } = section.GetValue(nameof(BackupInterval), static text => (TimeSpan?)DurationText.Parse(text), null);
 
     /// <summary>How far back the backup can be restored, at least <c>1h</c>. The latest state never expires. Default: <c>7d</c>.</summary>
     public TimeSpan? BackupRetention { get; } = section.GetValue(nameof(BackupRetention), static text => (TimeSpan?)DurationText.Parse(text), null);

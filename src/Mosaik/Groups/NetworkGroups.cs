@@ -447,6 +447,8 @@ public sealed partial class NetworkGroups
         adapter.Deduplication = options.RepeatableCalls ? new DeduplicationTable(options.DeduplicationCapacity, context.Loop) : null;
         context.ClockSampler = options.AgreesOnTime ? new ClockSampler(context, adapter.BuiltIn?.ClockRewindHandler) : null;
         adapter.Time = context.ClockSampler?.Time;
+        if (Context.BackupPort is not null && context.RequiresQuorum)
+            context.ClockSampler ??= new ClockSampler(context, onRewindRequired: null); // the backup dates its entries by the voters' clocks
         context.ChangeFeed = options.WatchCapacity > 0 ? new ChangeFeed(context, appliesWholeLog: sync is LogReplaySync) : null;
 
         // The driver runs Raft on the group's event loop, and calls the application's state machine through the adapter.

@@ -198,7 +198,7 @@ public sealed class FaultDrillTests
         {
             File.Delete(store);
             Directory.CreateDirectory(store);
-            return Task.CompletedTask;
+            return File.WriteAllTextAsync(Path.Combine(store, "mosaik-backup"), "");
         });
     }
 

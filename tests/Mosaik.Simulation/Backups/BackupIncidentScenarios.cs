@@ -11,9 +11,10 @@ internal static class BackupIncidentScenarios
     private const string Reported = "a failing backup is reported";
 
     public static IWorld World { get; } = new BackupWorldKind(
-        "backup-incidents", "the store fails during a stop or loses objects, and restores are interrupted or repeated",
+        "backup-incidents", "the store fails during a stop or loses objects, clocks are wrong, and restores are interrupted or repeated",
         StopDuringOutageAsync, LoseChunkAsync, DamageOwnerAsync, RestoreCopyTwiceAsync, RestoreIntoGapAsync, CrashDuringRestoreAsync,
-        MistypeDestinationAsync, RejectSnapshotsAsync);
+        MistypeDestinationAsync, RejectSnapshotsAsync, IgnoreConditionsAsync, ClockScenarios.MisdateWritesAsync, ClockScenarios.JumpPastRetentionAsync,
+        ClockScenarios.ExpireWhileIdleAsync, MergeScenarios.MergeDuringRestoreAsync, MergeScenarios.DamageMergedObjectAsync);
 
     private static async Task StopDuringOutageAsync(BackupWorld world)
     {
@@ -124,7 +125,17 @@ internal static class BackupIncidentScenarios
         await world.EventuallyAsync(() => !cluster[0].Reports("backup-snapshot"), Reported, "the finding clears");
     }
 
-    private static async Task<List<BackupPod>> DeployAndBackUpAsync(BackupWorld world, int replicas)
+    private static async Task IgnoreConditionsAsync(BackupWorld world)
+    {
+        world.Store.IgnoresConditions = true;
+        var cluster = await world.DeployAsync();
+        await world.WriteAsync(cluster, interval: 3);
+        world.Require(cluster.Exists(static pod => pod.Reports("backup-lag")), Reported, "a store without conditional writes is accepted");
+        world.Store.IgnoresConditions = false;
+        await world.ExpectBackedUpAsync(cluster);
+    }
+
+    public static async Task<List<BackupPod>> DeployAndBackUpAsync(BackupWorld world, int replicas)
     {
         world.Settings = world.Settings with { Replicas = replicas };
         var cluster = await world.DeployAsync();

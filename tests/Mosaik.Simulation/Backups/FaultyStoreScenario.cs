@@ -20,6 +20,7 @@ internal static class FaultyStoreScenario
             MaxLogObjectBytes = random.Pick(24, 200),
             MaxBufferedBytes = random.Pick(400, 100_000),
             ReservedBytesPerGroup = 256,
+            MergePeriod = TimeSpan.FromSeconds(random.Pick(2, 5)),
             SnapshotThresholdBytes = random.Pick(4, 20) * LogChain.RequestCostBytes,
         };
         var cluster = await world.DeployAsync();

@@ -24,6 +24,8 @@ internal sealed class SimulatedStore(TimeProvider time, RandomSource random) : B
 
     public bool RejectsDeletions { get; set; }
 
+    public bool IgnoresConditions { get; set; }
+
     public int Writes { get; private set; }
 
     public int Deletions { get; private set; }
@@ -35,7 +37,7 @@ internal sealed class SimulatedStore(TimeProvider time, RandomSource random) : B
     {
         Writes++;
         var bytes = content.ToArray();
-        return RunAsync(name, () => Objects.TryAdd(name, bytes));
+        return RunAsync(name, () => Objects.TryAdd(name, bytes) || IgnoresConditions);
     }
 
     public override async Task<byte[]?> ReadAsync(string name, CancellationToken cancellationToken)

@@ -17,6 +17,7 @@ internal sealed class BackupAudit(GroupBackup group, BackupReader reader)
 
     private volatile Sample? _overdueSample;
     private Sample? _nextSample;
+    private BackupEpoch? _verifiedEpoch; // the epoch in which the last complete check has found its sample
     private bool _isCheckRunning, _hasStartedReadTest;
 
     /// <summary>The commit time of the sampled write that is missing from the store, or null if none is missing. Thread-safe.</summary>
@@ -81,7 +82,8 @@ internal sealed class BackupAudit(GroupBackup group, BackupReader reader)
     {
         do
         {
-            await reader.Client.DelayAsync(_overdueSample is null ? CheckDelay : RetryDelay, group.StopToken).ConfigureAwait(false);
+            var delay = _overdueSample is null ? CheckDelay + group.NodeBackup.Settings.ExtraLag : RetryDelay;
+            await reader.Client.DelayAsync(delay, group.StopToken).ConfigureAwait(false);
             var isFromCurrentLog = group.History?.Id == sample.History.Id;
             var isMissing = isFromCurrentLog && !await IsBackedUpAsync(sample).ConfigureAwait(false);
             _overdueSample = isMissing ? sample : null;
@@ -98,12 +100,19 @@ internal sealed class BackupAudit(GroupBackup group, BackupReader reader)
     {
         try
         {
+            // One request usually suffices, because a linked object states that all earlier entries were restorable.
+            if (_verifiedEpoch is { } known && known.Record.History.Id == sample.History.Id
+                && await reader.ListLogsAsync(known.Name, afterIndex: ulong.MaxValue, group.StopToken).ConfigureAwait(false) is [{ IsLinked: true } newest]
+                && newest.LastIndex >= sample.Index)
+                return true;
+
             // The backup has one section (epoch) per Raft log. It consists of snapshots and a gapless chain of the log entries after them.
             var contents = await reader.ReadIndexAsync(group.GroupDirectory, group.StopToken).ConfigureAwait(false);
             if (contents.FindEpoch(sample.History) is not { } epoch)
                 return false;
             var epochEnd = await reader.FindEpochEndAsync(contents, epoch.Name, group.StopToken).ConfigureAwait(false);
-            return epochEnd is { } end && end.Chain.EndIndex >= sample.Index;
+            _verifiedEpoch = epochEnd is { } end && end.Chain.EndIndex >= sample.Index ? epoch : null;
+            return _verifiedEpoch is not null;
         }
         catch (BackupException error)
         {

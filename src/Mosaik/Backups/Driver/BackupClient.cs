@@ -40,6 +40,16 @@ internal sealed record BackupClient(BackupStore Store, ObjectCodec Codec, TimePr
     public Task CreateIfAbsentAsync(string name, ReadOnlyMemory<byte> body, CancellationToken cancellationToken) =>
         SendAsync(name, body, Store.TryCreateAsync, cancellationToken);
 
+    /// <summary>Tests whether the store refuses to create an object that exists. Some S3-compatible servers ignore the condition.</summary>
+    public async Task<bool> SupportsConditionalWritesAsync(CancellationToken cancellationToken)
+    {
+        await CreateProbeAsync().ConfigureAwait(false);
+        return !await CreateProbeAsync().ConfigureAwait(false);
+
+        Task<bool> CreateProbeAsync() => RunWithRetriesAsync(
+            deadline => Store.TryCreateAsync(BackupNames.ProbeObject, new byte[1], deadline.Token), RequestTimeout, stallTimeout: null, cancellationToken);
+    }
+
     /// <summary>Reads an object. The body is null if the object is missing or damaged.</summary>
     public async Task<(bool Exists, ObjectBody? Body)> ReadAsync(string name, CancellationToken cancellationToken)
     {
@@ -126,9 +136,8 @@ internal sealed record BackupClient(BackupStore Store, ObjectCodec Codec, TimePr
                 {
                     cancellationToken.ThrowIfCancellationRequested();
 
-                    // The store's own message may contain a signed URL, so only the inner exception carries that message.
-                    var reason = deadline.IsExpired ? "the backup store does not respond" : $"the backup store fails with {error.GetType().Name}";
-                    var failure = new BackupException(BackupProblem.Unreachable, reason, error);
+                    var reason = deadline.IsExpired ? "the backup store does not respond" : $"the backup store fails with {Store.DescribeError(error)}";
+                    var failure = error as BackupException ?? new BackupException(BackupProblem.Unreachable, reason, error);
                     if (attempt >= MinAttemptsBeforeFailing && (ShouldRetry is null || !ShouldRetry(failure)))
                         throw failure;
                 }

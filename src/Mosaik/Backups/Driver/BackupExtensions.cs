@@ -11,6 +11,14 @@ internal static class BackupExtensions
         public NodeBackup? Backup => (NodeBackup?)node.BackupPort;
     }
 
+    extension(GroupBackup backup)
+    {
+        /// <summary>The Unix time in milliseconds on which the group's voters agree. A test's application clock does not affect it. Thread-safe.</summary>
+        public long UnixTimeMs => backup.Context is { ClockSampler: { } sampler, NodeContext.Policy.ApplicationTime: null }
+            ? sampler.Time.QuorumTimeMs
+            : backup.NodeBackup.UnixTimeMs;
+    }
+
     extension(GroupDriver group)
     {
         /// <summary>The group's backup, or null if the node has none or the group is excluded.</summary>

@@ -8,12 +8,12 @@ namespace Mosaik.Backups.Driver;
 internal sealed partial class BackupReader
 {
     /// <summary>Lists the restore points of all groups. The method reads only names and metadata, so it does not detect damaged data.</summary>
-    public Task<List<BackedUpGroup>> ListAsync(CancellationToken cancellationToken) => DescribeAllAsync(verifyData: false, cancellationToken);
+    public Task<List<BackedUpGroup>> ListAsync(CancellationToken cancellationToken) => DescribeAllAsync(new BackupQuery(VerifiesData: false), cancellationToken);
 
     /// <summary>Reads and checks every object that a restore point needs, and lists the points that are intact.</summary>
-    public Task<List<BackedUpGroup>> VerifyAsync(CancellationToken cancellationToken) => DescribeAllAsync(verifyData: true, cancellationToken);
+    public Task<List<BackedUpGroup>> VerifyAsync(CancellationToken cancellationToken) => DescribeAllAsync(new BackupQuery(VerifiesData: true), cancellationToken);
 
-    private async Task<List<BackedUpGroup>> DescribeAllAsync(bool verifyData, CancellationToken cancellationToken)
+    public async Task<List<BackedUpGroup>> DescribeAllAsync(BackupQuery query, CancellationToken cancellationToken)
     {
         List<BackedUpGroup> groups = [];
         var names = await client.ListAsync(BackupNames.IndexRootPrefix, cancellationToken).ConfigureAwait(false);
@@ -22,19 +22,20 @@ internal sealed partial class BackupReader
         if (await ReadOwnerAsync(cancellationToken).ConfigureAwait(false) is null && names.Count > 0)
             throw BackupException.Damaged(DescribeDamage(BackupNames.OwnerObject, exists: false), lastUsableTime: null);
 
-        // The names have the form index/GROUP-DIRECTORY/EPOCH/OBJECT.
-        var directories = names.Select(static name => name.Split('/')).Where(static parts => parts.Length > 3).Select(static parts => parts[1]);
-        foreach (var directory in directories.Distinct(StringComparer.Ordinal))
+        foreach (var directory in BackupIndex.ParseAll(names).Select(static index => index.GroupDirectory))
         {
             // Retry once, because a concurrent upload or deletion can look like corruption.
-            var group = await DescribeAsync(directory, verifyData, cancellationToken).ConfigureAwait(false);
-            groups.Add(group.Problems.Count == 0 ? group : await DescribeAsync(directory, verifyData, cancellationToken).ConfigureAwait(false));
+            var group = await DescribeAsync(directory, query, cancellationToken).ConfigureAwait(false);
+            if (group is { Problems.Count: > 0 })
+                group = await DescribeAsync(directory, query, cancellationToken).ConfigureAwait(false);
+            if (group is not null)
+                groups.Add(group);
         }
 
         return [.. groups.OrderBy(static group => group.Name, StringComparer.Ordinal)];
     }
 
-    private async Task<BackedUpGroup> DescribeAsync(string directory, bool verifyData, CancellationToken cancellationToken)
+    private async Task<BackedUpGroup?> DescribeAsync(string directory, BackupQuery query, CancellationToken cancellationToken)
     {
         // ReadIndexAsync throws for damage that affects a restore to maxTime. Avoid that here, so that the checks below report the damage.
         const long BeforeAllSnapshots = -1;
@@ -42,13 +43,16 @@ internal sealed partial class BackupReader
         var group = backupIndex.Epochs is [.., var latestEpoch]
             ? new BackedUpGroup(directory, latestEpoch.Record.Name, latestEpoch.Record.Label)
             : new BackedUpGroup(directory, directory, "");
+        if (query.Group is { } name && name != group.Name)
+            return null;
 
         // Check a restore of the latest state first, and then each snapshot with its log.
         await RunCheckAsync(() => PlanAsync(directory, maxTime: long.MaxValue, cancellationToken)).ConfigureAwait(false);
-        foreach (var epoch in backupIndex.Snapshots.GroupBy(static snapshot => snapshot.Epoch))
+        var skippedCount = backupIndex.Snapshots.TakeWhile(snapshot => snapshot.Time <= query.Since?.ToUnixTimeMilliseconds()).Count() - 1;
+        foreach (var epoch in backupIndex.Snapshots.Skip(skippedCount).GroupBy(static snapshot => snapshot.Epoch))
         {
-            var logs = await ListLogsAsync(epoch.Key, afterIndex: 0, cancellationToken).ConfigureAwait(false);
-            group.Bytes += logs.Sum(static log => log.Bytes);
+            var logs = await ListLogsAsync(epoch.Key, afterIndex: epoch.First().Index, cancellationToken).ConfigureAwait(false);
+            group.Bytes += logs.Sum(static log => log.Bytes) + await MeasureSnapshotsAsync(epoch.Key, cancellationToken).ConfigureAwait(false);
             var previousEndIndex = 0UL;
             foreach (var snapshot in epoch)
             {
@@ -58,10 +62,18 @@ internal sealed partial class BackupReader
                 previousEndIndex = 0; // stays 0 if the check fails, so that the next snapshot starts a new range
                 var problem = await RunCheckAsync(async () =>
                 {
+                    // The names suffice for a log that reaches the next snapshot, so a listing needs no request per snapshot.
+                    if (!query.VerifiesData && backupIndex.FindNextInEpoch(snapshot) is { } next && backupIndex.Epochs.Exists(e => e.Name == epoch.Key)
+                        && new LogChain(snapshot, logs, next) is var chain && chain.EndIndex >= next.Index)
+                    {
+                        endTime = DateTimeOffset.FromUnixTimeMilliseconds(chain.EndTime);
+                        previousEndIndex = chain.EndIndex;
+                        return;
+                    }
+
                     var (point, endIndex, missingLogError) =
                         await PlanFromSnapshotAsync(backupIndex, snapshot, logs, cancellationToken).ConfigureAwait(false);
-                    group.Bytes += point.Snapshot?.Manifest.TotalBytes ?? 0;
-                    if (verifyData)
+                    if (query.VerifiesData)
                         await ReadAllAsync(point, cancellationToken).ConfigureAwait(false);
                     if (missingLogError is not null)
                         throw missingLogError;
@@ -89,6 +101,13 @@ internal sealed partial class BackupReader
                 return error;
             }
         }
+    }
+
+    private async Task<long> MeasureSnapshotsAsync(EpochName epoch, CancellationToken cancellationToken)
+    {
+        var sizes = await client.ListAsync(
+            epoch.ChunkPrefix, parse: static item => Tuple.Create(item.Bytes), isLast: static (_, _) => false, cancellationToken).ConfigureAwait(false);
+        return sizes.Sum(static size => size.Item1);
     }
 
     /// <summary>

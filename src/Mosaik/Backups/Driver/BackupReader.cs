@@ -17,7 +17,7 @@ namespace Mosaik.Backups.Driver;
 /// </remarks>
 internal sealed partial class BackupReader(BackupClient client)
 {
-    private const int MaxParallelReads = 4;
+    public const int MaxParallelRequests = 4;
 
     // Uploads lag behind commits, so a restore may lack the last 2 s. A group whose first write is that recent may be restored empty.
     private const long MaxLagMs = 2000;
@@ -54,6 +54,7 @@ internal sealed partial class BackupReader(BackupClient client)
             epoch.LogPrefix, parse: static item => LogObjectName.Parse(item.Name, item.Bytes),
             isLast: (log, _) => log.LastIndex <= afterIndex, cancellationToken).ConfigureAwait(false);
         logs.Reverse(); // the store lists the newest object first
+        logs.RemoveAll(MergeRules.FindCovered(logs).ContainsKey); // the sources of a merged object are about to be deleted
         return logs;
     }
 
@@ -95,12 +96,14 @@ internal sealed partial class BackupReader(BackupClient client)
             yield return chunk.ConvertAll(static item => item.Entry);
         var nextIndex = (point.Snapshot?.Name.Index ?? 0) + 1;
         var term = point.Snapshot?.Manifest.Term; // of the entry before nextIndex
-        var objects = point.Logs.Select(log => (log, log.Format(point.Epoch.Name)));
-        await foreach (var (log, exists, body) in ReadAheadAsync(objects, cancellationToken).ConfigureAwait(false))
+        var objects = point.Logs.Where(log => log.LastIndex >= nextIndex).Select(log => (log, log.Format(point.Epoch.Name)));
+        await foreach (var planned in ReadAheadAsync(objects, cancellationToken).ConfigureAwait(false))
         {
+            if (planned.Item.LastIndex < nextIndex)
+                continue; // a merged object has supplied these entries
+            var (log, exists, body) = planned.Exists ? planned : await ReadMergedAsync(point.Epoch.Name, planned.Item, cancellationToken).ConfigureAwait(false);
             var name = log.Format(point.Epoch.Name);
-            var expectedCount = log.LastIndex - log.FirstIndex + 1;
-            if (body is null || ObjectBodyBuffer.ReadEntries(body.Bytes.Span) is not { } storedItems || (ulong)storedItems.Count != expectedCount)
+            if (body is null || log.ReadEntries(body) is not { } storedItems)
                 throw BackupException.Damaged(DescribeDamage(name, exists), point.Index.GetUsableTimeBefore(log.FirstTime));
 
             // Compare the term of the preceding entry, as Raft does. A cluster on copied disks may have written other entries to this epoch.
@@ -108,7 +111,9 @@ internal sealed partial class BackupReader(BackupClient client)
             var precedingTerm = overlap == 0 ? ObjectBodyBuffer.ReadPreviousTerm(body.Bytes.Span) : storedItems[overlap - 1].Entry.Term;
             if (term != precedingTerm)
                 throw BackupException.Damaged($"the backup object {name} continues another log", point.Index.GetUsableTimeBefore(log.FirstTime));
-            List<LogEntry> entries = [.. storedItems.Skip(overlap).TakeWhile(item => item.Time <= point.Time).Select(static item => item.Entry)];
+            var plannedCount = (int)(Math.Min(log.LastIndex, point.Logs[^1].LastIndex) - nextIndex + 1);
+            var items = storedItems.Skip(overlap).Take(plannedCount).TakeWhile(item => log.LastIndex <= point.MinIndex || item.Time <= point.Time);
+            List<LogEntry> entries = [.. items.Select(static item => item.Entry)];
             nextIndex += (ulong)entries.Count;
             term = storedItems[^1].Entry.Term;
             yield return entries;
@@ -151,6 +156,17 @@ internal sealed partial class BackupReader(BackupClient client)
 
     private static string DescribeDamage(string name, bool exists) => $"the backup object {name} is {(exists ? "damaged" : "missing")}";
 
+    /// <summary>Reads the object into which a running cluster has merged a log object since the restore was planned, if there is one.</summary>
+    private async Task<(LogObjectName Item, bool Exists, ObjectBody? Body)> ReadMergedAsync(
+        EpochName epoch, LogObjectName source, CancellationToken cancellationToken)
+    {
+        var logs = await ListLogsAsync(epoch, source.FirstIndex - 1, cancellationToken).ConfigureAwait(false);
+        if (logs.Find(log => MergeRules.Covers(log, source)) is not { } merged)
+            return (source, false, null);
+        var (exists, body) = await client.ReadAsync(merged.Format(epoch), cancellationToken).ConfigureAwait(false);
+        return (merged, exists, body);
+    }
+
     private async Task<SnapshotManifest?> ReadManifestAsync(SnapshotName snapshot, CancellationToken cancellationToken)
     {
         var (_, body) = await client.ReadAsync(snapshot.ManifestName, cancellationToken).ConfigureAwait(false);
@@ -190,15 +206,22 @@ internal sealed partial class BackupReader(BackupClient client)
         var lastWriteTime = 0L;
         if (index.Epochs is [.., var latestEpoch])
             lastWriteTime = await FindLastWriteTimeAsync(index, latestEpoch, cancellationToken).ConfigureAwait(false);
-        if (index.FindBaseSnapshot(maxTime) is not { } snapshot)
-            return PlanEmptyStart(index, maxTime) with { LastWriteTime = lastWriteTime };
-        await CheckForLostSnapshotAsync(index, snapshot, maxTime, cancellationToken).ConfigureAwait(false);
+        if (index.FindBaseSnapshot(maxTime) is not { } candidate)
+            return PlanEmptyStart(index, maxTime) with { LastWriteTime = lastWriteTime, TimeWarning = index.FindTimeWarning(maxTime) };
+        await CheckForLostSnapshotAsync(index, candidate, maxTime, cancellationToken).ConfigureAwait(false);
+
+        // A wrong clock may have dated the candidate, so the search for a requested time starts at least one snapshot earlier.
+        var snapshots = index.Snapshots.Where(s => s.Epoch == candidate.Epoch).ToList();
+        snapshots = maxTime == long.MaxValue ? [candidate] : [.. snapshots.Skip(snapshots.TakeWhile(s => s.Time <= maxTime).Count() - 2)];
+        var storedLogs = await ListLogsAsync(candidate.Epoch, snapshots[0].Index, cancellationToken).ConfigureAwait(false);
+        var timeline = new BackupTimeline(snapshots, storedLogs.Where(log => log.LastIndex > snapshots[0].Index), maxTime);
+        var snapshot = snapshots.FindLast(s => timeline.Includes(s.Index, s.Time)) ?? candidate;
 
         // Follow the log as far as it is gapless. Whatever is missing beyond that point matters only if a later time was requested.
-        var storedLogs = await ListLogsAsync(snapshot.Epoch, snapshot.Index, cancellationToken).ConfigureAwait(false);
         var (point, endIndex, missingLogError) = await PlanFromSnapshotAsync(index, snapshot, storedLogs, cancellationToken).ConfigureAwait(false);
         await CheckForSecondWriterAsync(index, point.Epoch, cancellationToken).ConfigureAwait(false);
-        var wantsLaterTime = maxTime > point.Time;
+        var snapshotTime = snapshot.Index > timeline.MinIndex ? snapshot.Time : 0;
+        var wantsLaterTime = maxTime > snapshotTime && point.Logs.All(log => log.LastIndex <= timeline.MinIndex || maxTime > log.LastTime);
         if (missingLogError is not null && wantsLaterTime)
             throw missingLogError;
 
@@ -207,9 +230,17 @@ internal sealed partial class BackupReader(BackupClient client)
         var precedesGap = wantsLaterTime && endIndex < expectedEndIndex;
 
         // Cut the log off at maxTime.
-        LogObjectName[] requiredLogs = [.. point.Logs.TakeWhile(log => log.FirstTime <= maxTime)];
+        LogObjectName[] requiredLogs = [.. point.Logs.TakeWhile(log => timeline.Includes(log.LastIndex, log.FirstTime))];
         var endTime = requiredLogs.Select(static log => log.LastTime).Append(snapshot.Time).Max();
-        return point with { Time = Math.Min(maxTime, endTime), Logs = requiredLogs, PrecedesGap = precedesGap, LastWriteTime = lastWriteTime };
+        return point with
+        {
+            Time = Math.Min(maxTime, endTime),
+            MinIndex = timeline.MinIndex,
+            Logs = requiredLogs,
+            PrecedesGap = precedesGap,
+            LastWriteTime = lastWriteTime,
+            TimeWarning = timeline.FindWarning() ?? index.FindTimeWarning(maxTime),
+        };
     }
 
     /// <summary>Throws if a later epoch has lost its snapshot, so that a restore does not silently use the older snapshot given here.</summary>
@@ -287,10 +318,11 @@ internal sealed partial class BackupReader(BackupClient client)
         }
     }
 
-    private async IAsyncEnumerable<(T Item, bool Exists, ObjectBody? Body)> ReadAheadAsync<T>(
+    /// <summary>Reads several objects at a time, and returns them in order.</summary>
+    public async IAsyncEnumerable<(T Item, bool Exists, ObjectBody? Body)> ReadAheadAsync<T>(
         IEnumerable<(T Item, string Name)> objects, [EnumeratorCancellation] CancellationToken cancellationToken)
     {
-        foreach (var batch in objects.Chunk(MaxParallelReads))
+        foreach (var batch in objects.Chunk(MaxParallelRequests))
         {
             var results = await Task.WhenAll(batch.Select(item => client.ReadAsync(item.Name, cancellationToken))).ConfigureAwait(false);
             for (var i = 0; i < batch.Length; i++)

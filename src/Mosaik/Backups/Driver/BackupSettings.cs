@@ -5,6 +5,18 @@ namespace Mosaik.Backups.Driver;
 /// <summary>The validated backup options of a node.</summary>
 internal sealed record BackupSettings(BackupLocation? Backup, BackupLocation? RestoreFrom, ObjectCodec Codec, TimeSpan Retention, BackupLimits Limits)
 {
+    /// <inheritdoc cref="UploadCore.Interval"/>
+    public TimeSpan Interval { get; init; } = UploadCore.MinInterval;
+
+    /// <inheritdoc cref="GroupBackupStatus.ExtraLag"/>
+    public TimeSpan ExtraLag => Interval - UploadCore.MinInterval;
+
+    /// <inheritdoc cref="DirectoryBackupStore.RequiresMountProof"/>
+    public bool RequiresMountProof { get; init; }
+
+    /// <summary>Why the destination will not last, as a sentence fragment, or null.</summary>
+    public string? DestinationRisk { get; init; }
+
     /// <summary>Replaces the stores in tests and in the simulation.</summary>
     public Func<Uri, BackupStore>? StoreFactory { get; init; }
 }

@@ -10,6 +10,12 @@ internal abstract class BackupStore : IDisposable
     /// <summary>The size above which <see cref="ReadAsync"/> must throw instead of allocating memory.</summary>
     public const int MaxObjectBytes = 256 << 20;
 
+    /// <summary>Whether a write has shown that the store keeps the versions of deleted objects.</summary>
+    public bool IsVersioned { get; protected set; }
+
+    /// <summary>Describes a failed request for the status. The exception's message is omitted, because it may contain a signed URL.</summary>
+    public virtual string DescribeError(Exception error) => error.GetType().Name;
+
     /// <summary>Creates an object atomically. Returns false, and changes nothing, if the name exists.</summary>
     public abstract Task<bool> TryCreateAsync(string name, ReadOnlyMemory<byte> content, CancellationToken cancellationToken);
 
@@ -29,6 +35,10 @@ internal abstract class BackupStore : IDisposable
     public abstract Task DeleteAsync(string name, CancellationToken cancellationToken);
 
     public abstract void Dispose();
+
+    /// <summary>Describes a server's response. The code is untrusted, so it is shown only if it is a short identifier.</summary>
+    protected static string DescribeResponse(int status, string? code) =>
+        FormattableString.Invariant($"HTTP {status}") + (code is { Length: > 0 and <= 64 } && code.All(char.IsAsciiLetterOrDigit) ? $" ({code})" : "");
 }
 
 /// <summary>An object in a listing. The name includes the prefix that was listed.</summary>

@@ -1,4 +1,5 @@
 using System.Runtime.CompilerServices;
+using Mosaik.Backups.Protocol;
 using Mosaik.FileSystem.Driver;
 using Mosaik.Storage.Driver;
 
@@ -10,6 +11,7 @@ namespace Mosaik.Backups.Driver;
 /// </summary>
 internal sealed class DirectoryBackupStore(string path, TaskScheduler scheduler) : BackupStore
 {
+    private const string MarkerFile = "mosaik-backup", StagingDirectory = "tmp";
     private const int MaxPendingRequests = 1024;
 
     private static readonly TimeSpan MaxTemporaryFileAge = TimeSpan.FromDays(1);
@@ -22,6 +24,9 @@ internal sealed class DirectoryBackupStore(string path, TaskScheduler scheduler)
     private int _pendingRequestCount;
     private bool _hasRemovedAbandonedFiles;
 
+    /// <summary>Whether requests fail while the directory looks like a mount point without its volume.</summary>
+    public bool RequiresMountProof { get; set; }
+
     public override Task<bool> TryCreateAsync(string name, ReadOnlyMemory<byte> content, CancellationToken cancellationToken) => RunAsync(
         () =>
         {
@@ -29,6 +34,7 @@ internal sealed class DirectoryBackupStore(string path, TaskScheduler scheduler)
             // The first lock excludes other threads, and the directory's lock file excludes other processes.
             lock (_createLock)
             {
+                _ = new SystemDisk(GetPath(StagingDirectory)); // a root with only the lock file would look like an unused mount point
                 using var directoryLock = new SystemDisk(_root).TryLock() ?? throw new IOException($"Another process is creating an object in '{_root}'.");
                 return !File.Exists(GetPath(name)) && Write(name, content.Span);
             }
@@ -98,6 +104,21 @@ internal sealed class DirectoryBackupStore(string path, TaskScheduler scheduler)
         }
     }
 
+    /// <summary>
+    /// An unused mount point has no subdirectory, whereas a backup has several. A new volume looks the same, so the operator must mark it.
+    /// The mount table cannot decide this, because a container also mounts a host directory whose own volume is missing.
+    /// </summary>
+    private void ThrowIfUnmounted()
+    {
+        var directory = Directory.Exists(_root) ? _root : Path.GetDirectoryName(_root) ?? _root;
+        var marker = Path.Combine(directory, MarkerFile);
+        if (!File.Exists(marker) && !Directory.EnumerateDirectories(directory).Any())
+        {
+            throw new BackupException(BackupProblem.Unreachable,
+                $"'{directory}' looks like a mount point without its volume; mount the backup volume, or create the empty file '{marker}' if the volume is new");
+        }
+    }
+
     private string GetPath(string name) => Path.GetFullPath(Path.Combine(_root, name));
 
     private StoredObject[] ListDirectory(string prefix) =>
@@ -111,7 +132,7 @@ internal sealed class DirectoryBackupStore(string path, TaskScheduler scheduler)
     /// <summary>Writes atomically by renaming a temporary file. Always returns true, because the callers need a result.</summary>
     private bool Write(string name, ReadOnlySpan<byte> content)
     {
-        var staging = new SystemDisk(GetPath("tmp")); // a SystemDisk opens one directory, and creates it if it is missing
+        var staging = new SystemDisk(GetPath(StagingDirectory)); // a SystemDisk opens one directory, and creates it if it is missing
         var temporaryName = Path.GetRandomFileName();
         try
         {
@@ -155,6 +176,8 @@ internal sealed class DirectoryBackupStore(string path, TaskScheduler scheduler)
                 cancellationToken.ThrowIfCancellationRequested();
                 if (Path.GetDirectoryName(_root) is { } parent && !Directory.Exists(parent))
                     throw new DirectoryNotFoundException($"The directory '{parent}' does not exist. Create it, or mount the backup volume there.");
+                if (RequiresMountProof)
+                    ThrowIfUnmounted();
                 result = request();
             }).ConfigureAwait(false);
             return result;

@@ -27,7 +27,7 @@ internal sealed class EpochWriter(GroupBackup group, BackupReader reader)
         if (index.CanStartEpoch(history, group.IsStateless))
         {
             var restoreDigest = group.NodeBackup.Settings.RestoreFrom?.Digest ?? UniqueId.Zero;
-            var record = new EpochRecord(history, group.NodeBackup.UnixTimeMs, group.Name, group.Context.Definition.Description, restoreDigest);
+            var record = new EpochRecord(history, group.UnixTimeMs, group.Name, group.Context.Definition.Description, restoreDigest);
             var epochNumber = index.EpochNumbers.LastOrDefault(0UL) + 1;
             var recordName = BackupNames.GetEpochRecordName(group.GroupDirectory, epochNumber);
 
@@ -44,10 +44,10 @@ internal sealed class EpochWriter(GroupBackup group, BackupReader reader)
     }
 
     /// <summary>Deletes everything before the snapshot that is needed to restore the start of the retention period.</summary>
-    public async Task ApplyRetentionAsync(BackupIndex index, CancellationToken stopToken)
+    public async Task ApplyRetentionAsync(BackupIndex index, long retentionTime, CancellationToken stopToken)
     {
-        var cutoffTime = group.NodeBackup.UnixTimeMs - (long)group.NodeBackup.Settings.Retention.TotalMilliseconds;
-        var oldestToKeep = index.FindBaseSnapshot(cutoffTime);
+        var cutoffTime = retentionTime - (long)group.NodeBackup.Settings.Retention.TotalMilliseconds;
+        var oldestToKeep = index.FindOldestToKeep(cutoffTime, group.UnixTimeMs);
         if (oldestToKeep is not null && (oldestToKeep.Epoch, oldestToKeep.Index) != (index.Snapshots[0].Epoch, index.Snapshots[0].Index))
         {
             // Before deleting, write a marker that makes all readers treat everything before this snapshot as expired.
@@ -79,7 +79,13 @@ internal sealed class EpochWriter(GroupBackup group, BackupReader reader)
             throw new BackupException(BackupProblem.Unreachable, "this node does not know its cluster id yet");
         if (owner is null)
         {
-            var newOwner = new BackupOwner(UniqueId.Random(node.Random), network, group.NodeBackup.UnixTimeMs, ids);
+            var newOwner = new BackupOwner(UniqueId.Random(node.Random), network, group.UnixTimeMs, ids);
+            if (!await _metadataClient.SupportsConditionalWritesAsync(stopToken).ConfigureAwait(false))
+            {
+                throw new BackupException(BackupProblem.Mismatch,
+                    "the store ignores conditional writes (If-None-Match), so two clusters could overwrite each other's backup; choose another store");
+            }
+
             await _metadataClient.CreateIfAbsentAsync(BackupNames.OwnerObject, newOwner.Encode(), stopToken).ConfigureAwait(false);
             owner = await reader.ReadOwnerAsync(stopToken).ConfigureAwait(false);
         }

@@ -5,6 +5,7 @@ using Mosaik.Groups.Driver;
 using Mosaik.Groups.Driver.Ports;
 using Mosaik.Networking;
 using Mosaik.Networking.Driver;
+using Mosaik.Storage.Driver;
 using Mosaik.Waiting;
 
 namespace Mosaik.Backups.Driver;
@@ -20,6 +21,7 @@ internal sealed class NodeBackup : INodeBackup
     private static readonly TimeSpan MetricInterval = TimeSpan.FromSeconds(1);
 
     private readonly NetworkGroups _groups;
+    private volatile ClosedGroupAudit? _closedGroups;
     private long _bufferedBytes;
 
     /// <exception cref="MosaikConfigurationException">A URL cannot be used.</exception>
@@ -28,6 +30,8 @@ internal sealed class NodeBackup : INodeBackup
         (_groups, Settings) = (groups, settings);
         WarningLimiter = new LogLimiter(Context.TimeProvider, TimeSpan.FromMinutes(1));
         Destination = OpenStore(settings.Backup, nameof(settings.Backup));
+        if (Destination?.Client.Store is DirectoryBackupStore directory)
+            directory.RequiresMountProof = settings.RequiresMountProof;
         Source = OpenStore(settings.RestoreFrom, nameof(settings.RestoreFrom));
     }
 
@@ -66,6 +70,9 @@ internal sealed class NodeBackup : INodeBackup
     public async Task MonitorAsync(FindingSources findings, CancellationToken stopToken)
     {
         using var registration = findings.Register(GetFindings);
+        if (Destination is not null && Context.DataDirectory is { } dataDirectory)
+            _closedGroups = new ClosedGroupAudit(Context, dataDirectory, Destination.Client);
+        var audit = _closedGroups?.RunAsync(stopToken) ?? Task.CompletedTask;
         GuardedGauge lagGauge = Context.Meter.CreateGauge<long>("mosaik.groups.backup.lag", "ms", "Age of the oldest committed write that the backup lacks.");
         var stopSignal = new Signal(Context.Scheduler, Context.TimeProvider);
         using var stopRegistration = stopToken.Register(stopSignal.Set);
@@ -77,16 +84,20 @@ internal sealed class NodeBackup : INodeBackup
             foreach (var driver in _groups.Drivers.Where(static driver => driver.Backup is not null))
                 lagGauge.Record((long)(GetGroupStatus(driver).Lag?.TotalMilliseconds ?? 0), driver.Context.Metrics.Labels);
         }
+
+        await audit.ConfigureAwait(false);
     }
 
     /// <summary>Returns the current backup and restore problems of all groups.</summary>
     public IEnumerable<Finding> GetFindings()
     {
         var drivers = _groups.Drivers;
+        var nodeFindings = BackupFindings.CreateForDestination(Settings.DestinationRisk, Destination?.Client.Store.IsVersioned ?? false)
+            .Concat(BackupFindings.CreateForClosedGroups(_closedGroups?.MissingGroups ?? [], _closedGroups?.Error));
         return BackupFindings.Create(
             GetStatus(drivers).Groups,
             blockedGroups: drivers.Select(static driver => (GetName(driver), FindBlockedReason(driver))),
-            deviatingGroups: drivers.Select(driver => (GetName(driver), FindDeviationReason(driver))));
+            deviatingGroups: drivers.Select(driver => (GetName(driver), FindDeviationReason(driver)))).Concat(nodeFindings);
     }
 
     public void Dispose()
@@ -97,9 +108,9 @@ internal sealed class NodeBackup : INodeBackup
 
     private static string GetName(GroupDriver driver) => driver.Statistics.Name ?? $"{driver.GroupId:S}";
 
-    private static GroupBackupStatus GetGroupStatus(GroupDriver driver)
+    private GroupBackupStatus GetGroupStatus(GroupDriver driver)
     {
-        var status = new GroupBackupStatus(driver.GroupId, GetName(driver));
+        var status = new GroupBackupStatus(driver.GroupId, GetName(driver)) { ExtraLag = Settings.ExtraLag };
         return driver.Backup?.PopulateStatus(status) ?? status with { ExclusionReason = GroupBackup.GetExclusionReason(driver.Context) };
     }
 

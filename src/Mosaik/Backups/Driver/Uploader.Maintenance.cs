@@ -4,10 +4,11 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Backups.Driver;
 
-// While a Raft leader uploads its backup to an object store (the destination), this part has two periodic tasks:
+// While a Raft leader uploads its backup to an object store (the destination), this part has three periodic tasks:
 // - The check verifies that the destination still has what was uploaded. An operator may have deleted objects, or a restored copy of the
 //   cluster may be writing to the same place.
 // - The retention deletes expired objects.
+// - The merge replaces many small objects with one.
 // A group starts a new log, called a history, at each bootstrap, restore or recovery. The backup of one history is an epoch. An epoch
 // consists of snapshots (a manifest and chunks) and log objects (batches of entries).
 internal sealed partial class Uploader
@@ -28,20 +29,33 @@ internal sealed partial class Uploader
         var reader = new BackupReader(_reader.Client with { ShouldRetry = null }); // gives up after three failures; the loop retries later
         var checkedIndex = 0UL;
         var nextRetentionAt = TimeSpan.Zero;
+        var nextMergeAt = TimeSpan.Zero;
+        var limits = NodeBackup.Settings.Limits;
+        var merger = new LogMerger(
+            reader, epoch, limits, (merged, count) => WithLockedCore(core => core.OnMerged(merged, count)), log => OnDamagedLog(log.Format(epoch)));
         while (true)
         {
             await reader.Client.DelayAsync(TimeMath.Min(CheckInterval, retentionInterval), stopToken).ConfigureAwait(false);
+            _wakeSignal.Set(); // a snapshot also becomes due while the group is idle
             var restorableIndex = WithLockedCore(static core => core.RestorableIndex); // the last log index that the destination should have, or 0
+            var retentionTime = WithLockedCore(core => core.GetRetentionTime(Now, _groupBackup.UnixTimeMs));
             var isRetentionDue = Now >= nextRetentionAt;
             var needsCheck = restorableIndex != checkedIndex || isRetentionDue || _lastMaintenanceError is not null;
             if (_isClosed || !needsCheck)
                 continue;
             try
             {
-                await CheckDestinationAsync(reader, epoch, restorableIndex, isRetentionDue, stopToken).ConfigureAwait(false);
+                var listing = await CheckDestinationAsync(reader, epoch, restorableIndex, isRetentionDue, retentionTime, stopToken).ConfigureAwait(false);
                 checkedIndex = restorableIndex;
                 if (isRetentionDue)
                     nextRetentionAt = Now + retentionInterval;
+                if (Now >= nextMergeAt)
+                {
+                    var startedAt = Now;
+                    await merger.RunPassAsync(listing, stopToken).ConfigureAwait(false);
+                    nextMergeAt = startedAt + limits.MergePeriod;
+                }
+
                 RepeatedMaintenanceError = _lastMaintenanceError = null;
             }
             catch (BackupException error)
@@ -53,8 +67,15 @@ internal sealed partial class Uploader
         }
     }
 
-    private async Task CheckDestinationAsync(
-        BackupReader reader, EpochName expectedEpoch, ulong restorableIndex, bool isRetentionDue, CancellationToken stopToken)
+    private void OnDamagedLog(string name)
+    {
+        _groupBackup.LogFailure(new BackupException(BackupProblem.Damaged, $"the backup object {name} is damaged, so a new snapshot is uploaded"));
+        _lastSnapshot.Layout = null;
+        _wakeSignal.Set();
+    }
+
+    private async Task<BackupIndex> CheckDestinationAsync(
+        BackupReader reader, EpochName expectedEpoch, ulong restorableIndex, bool isRetentionDue, long retentionTime, CancellationToken stopToken)
     {
         // List the destination, and find the epoch of this history. If that epoch is gone, ClaimAsync starts a new one.
         var writer = new EpochWriter(_groupBackup, reader);
@@ -92,7 +113,8 @@ internal sealed partial class Uploader
 
         await reader.CheckForSecondWriterAsync(listing, epoch, stopToken).ConfigureAwait(false);
         if (isRetentionDue)
-            await writer.ApplyRetentionAsync(listing, stopToken).ConfigureAwait(false);
+            await writer.ApplyRetentionAsync(listing, retentionTime, stopToken).ConfigureAwait(false);
+        return listing;
     }
 
     /// <summary>

@@ -55,7 +55,10 @@ internal sealed partial class Uploader
         Term = raft.Term;
         _reader = new BackupReader(client with { ShouldRetry = ReportAndShouldRetry });
         _wakeSignal = new Signal(client.Scheduler, client.Time);
-        _core = new UploadCore(group.NodeBackup.Settings.Limits, group.Components.Machine, raft.Committed.Index.Value, Now, group.NodeBackup.UnixTimeMs);
+        _core = new UploadCore(group.NodeBackup.Settings.Limits, group.Components.Machine, raft.Committed.Index.Value, Now, group.UnixTimeMs)
+        {
+            Interval = group.NodeBackup.Settings.Interval,
+        };
         Completion = client.Scheduler.Start(RunAsync);
     }
 
@@ -96,7 +99,7 @@ internal sealed partial class Uploader
             if (_isClosed)
                 return;
             var previousState = (_core.NextDeadline, _core.IsLinked);
-            _core.BufferEntries(_groupBackup.Components.Log, firstIndex, lastIndex, Now, NodeBackup.UnixTimeMs);
+            _core.BufferEntries(_groupBackup.Components.Log, firstIndex, lastIndex, Now, _groupBackup.UnixTimeMs);
             EnforceBudget();
             mustWake = previousState != (_core.NextDeadline, _core.IsLinked);
             changedBytes = _core.BytesSinceSnapshot;
@@ -238,8 +241,8 @@ internal sealed partial class Uploader
         // Retention can delete only what precedes a snapshot, so a group with few writes also needs a snapshot from time to time.
         const int SnapshotsPerRetentionPeriod = 4;
         var maxAgeMs = NodeBackup.Settings.Retention.TotalMilliseconds / SnapshotsPerRetentionPeriod;
-        return core.HasLogAfterSnapshot
-            && (_lastSnapshot.Layout != _groupBackup.Layout || NodeBackup.UnixTimeMs - _lastSnapshot.Time > maxAgeMs);
+        var ageMs = core.GetTimestamp(Now, _groupBackup.UnixTimeMs) - _lastSnapshot.Time; // negative if a wrong clock has dated the snapshot
+        return core.HasLogAfterSnapshot && (_lastSnapshot.Layout != _groupBackup.Layout || ageMs > maxAgeMs || ageMs < -BackupClock.ToleranceMs);
     }
 
     private void BeginSnapshot(EpochName epoch, TaskSet backgroundTasks, CancellationToken stopToken)
@@ -249,7 +252,7 @@ internal sealed partial class Uploader
 
         // The manifest records where the backup ended before this snapshot, so that a reader can detect lost log entries.
         var (previousRestorableIndex, time) =
-            WithLockedCore(core => (core.RestorableIndex, core.BeginSnapshot(commitPosition.Index.Value, Now, NodeBackup.UnixTimeMs)));
+            WithLockedCore(core => (core.RestorableIndex, core.BeginSnapshot(commitPosition.Index.Value, Now, _groupBackup.UnixTimeMs)));
         var manifest = new SnapshotManifest(
             commitPosition.Term, FeatureLevel: config?.Level ?? 1, IsSealed: config?.IsSealed ?? false,
             ContainsLogEntries: _groupBackup.Components.Sync?.SnapshotStore is null, _groupBackup.Layout, previousRestorableIndex);

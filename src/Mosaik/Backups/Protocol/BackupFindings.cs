@@ -15,7 +15,7 @@ internal static class BackupFindings
     public static IEnumerable<Finding> Create(
         IReadOnlyList<GroupBackupStatus> groups, IEnumerable<(string, string?)> blockedGroups, IEnumerable<(string, string?)> deviatingGroups)
     {
-        var laggingGroups = groups.Where(static group => group.Lag > MaxHealthyLag && !group.IsConflict).ToList();
+        var laggingGroups = groups.Where(static group => group.Lag - group.ExtraLag > MaxHealthyLag && !group.IsConflict).ToList();
         var lagErrors = laggingGroups.Select(static group => (group.Name, (string?)(group.Error ?? "the store accepts the uploads too slowly")));
         if (FormatReasons(lagErrors) is { } lagReasons)
         {
@@ -70,6 +70,43 @@ internal static class BackupFindings
             yield return new Finding(
                 "restore-skipped", FindingLevel.Notice, "Mosaik:RestoreFrom was not applied to some groups.", deviationReasons,
                 "These groups do not have the state that the setting names.", "Remove the setting. To roll a running cluster back, use 'mosaik backup restore'.");
+        }
+    }
+
+    /// <summary>Reports the stored groups that are neither open nor in the backup, or the <paramref name="error"/> that hides them.</summary>
+    public static IEnumerable<Finding> CreateForClosedGroups(IEnumerable<string> missingGroups, string? error)
+    {
+        const string Reason = "no replica has opened them since Mosaik:Backup was set";
+        if (FormatReasons(missingGroups.Select(static name => (name, (string?)Reason))) is { } reasons)
+        {
+            yield return new Finding(
+                "backup-missing", FindingLevel.Degraded, "Some stored groups are not backed up.", reasons, "These groups start empty after a restore.",
+                "Open each group once on all replicas. If its data is obsolete, delete the directory that 'mosaik group list' shows.");
+        }
+        else if (error is not null)
+        {
+            yield return new Finding(
+                "backup-missing", FindingLevel.Notice, "Some stored groups may not be backed up.", $"They cannot be checked, because {error}.",
+                "A group that the backup lacks starts empty after a restore.", "Check the data directory and Mosaik:Backup.");
+        }
+    }
+
+    /// <summary>Reports a destination that will not last because of <paramref name="risk"/>, or that keeps deleted objects.</summary>
+    public static IEnumerable<Finding> CreateForDestination(string? risk, bool isVersioned)
+    {
+        if (risk is not null)
+        {
+            yield return new Finding(
+                "backup-temporary", FindingLevel.Degraded, "The backup destination will not last.", $"Mosaik:Backup {risk}.",
+                "The backup can be lost together with the data.", "Move the backup to a separate volume that all replicas share, or to an object store.");
+        }
+
+        if (isVersioned)
+        {
+            yield return new Finding(
+                "backup-versioning", FindingLevel.Notice, "The backup destination has versioning.", "The store keeps the objects that the backup deletes.",
+                "Without a lifecycle rule, the store grows without bound, and listings become slow.",
+                "Make sure that a lifecycle rule removes noncurrent versions and expired delete markers.");
         }
     }
 

@@ -69,6 +69,10 @@ internal sealed class BackupIndex
     /// <summary>The snapshots, ordered by epoch and log index.</summary>
     public IReadOnlyList<SnapshotName> Snapshots => _snapshots;
 
+    /// <summary>Parses the ordered listing of all groups, whose names have the form index/GROUP-DIRECTORY/EPOCH/OBJECT.</summary>
+    public static IEnumerable<BackupIndex> ParseAll(IEnumerable<string> names) => names.Where(static name => name.AsSpan().Count('/') >= 3)
+        .GroupBy(static name => name.Split('/')[1], StringComparer.Ordinal).Select(static group => new BackupIndex(group.Key, group));
+
     public void AddEpoch(ulong number, EpochRecord record)
     {
         var name = new EpochName(GroupDirectory, number, BackupNames.Abbreviate(record.History.Id));
@@ -82,6 +86,20 @@ internal sealed class BackupIndex
 
     /// <summary>Returns the snapshot from which a restore to the given time starts.</summary>
     public SnapshotName? FindBaseSnapshot(long time) => _snapshots.FindLast(snapshot => snapshot.Time <= time);
+
+    /// <summary>
+    /// Returns the snapshot before which everything has expired, or null. A snapshot that a wrong clock has dated in the past does not expire
+    /// its predecessors, and one that is dated after <paramref name="now"/> does not keep them.
+    /// </summary>
+    public SnapshotName? FindOldestToKeep(long cutoffTime, long now) => _snapshots.Where(snapshot => snapshot.Time <= now + BackupClock.ToleranceMs)
+        .TakeWhile(snapshot => snapshot.Time <= cutoffTime).LastOrDefault();
+
+    /// <summary>Returns a warning if the first snapshot after a time is dated later than one of its successors, or null.</summary>
+    public string? FindTimeWarning(long time) =>
+        _snapshots.SkipWhile(snapshot => snapshot.Time <= time).ToList() is [var next, .. var successors]
+        && successors.Exists(snapshot => snapshot.Time < next.Time - BackupClock.ToleranceMs)
+            ? BackupTimeline.DescribeWrongClock(next.Time)
+            : null;
 
     public SnapshotName? FindNextInEpoch(SnapshotName snapshot) =>
         _snapshots.ElementAtOrDefault(_snapshots.IndexOf(snapshot) + 1) is { } next && next.Epoch == snapshot.Epoch ? next : null;

@@ -1,4 +1,5 @@
 using System.Globalization;
+using Mosaik.Groups;
 using Mosaik.Primitives;
 
 namespace Mosaik.Backups.Protocol;
@@ -19,6 +20,9 @@ internal static class BackupNames
 {
     // The top-level names. The owner object identifies the cluster that writes to the store, and clusters/ lists that cluster's later ids.
     public const string OwnerObject = "owner", ClustersPrefix = "clusters/", IndexRootPrefix = "index/", NamesPrefix = "names/";
+
+    /// <summary>The object with which the first writer tests the store's conditional writes.</summary>
+    public const string ProbeObject = "probe";
 
     /// <summary>The end of the year 9999, which is the latest time that .NET can represent.</summary>
     public const ulong MaxTime = 253_402_300_799_999;
@@ -116,6 +120,10 @@ internal sealed record LogObjectName(ulong FirstIndex, ulong LastIndex, long Fir
             return null;
         return new LogObjectName(firstIndex, ~invertedLastIndex, firstTime, lastTime, linkedFlag == "1", bytes);
     }
+
+    /// <summary>Parses the object's body, or returns null if it does not have as many entries as the name states.</summary>
+    public List<(LogEntry Entry, long Time)>? ReadEntries(ObjectBody body) =>
+        ObjectBodyBuffer.ReadEntries(body.Bytes.Span) is [_, ..] entries && (ulong)entries.Count == LastIndex - FirstIndex + 1 ? entries : null;
 
     /// <summary>Returns the name. The last index is inverted to list the newest object first, and its high digits form a directory.</summary>
     public string Format(EpochName epoch) => string.Create(

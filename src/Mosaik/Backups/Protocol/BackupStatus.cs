@@ -11,6 +11,9 @@ internal sealed record GroupBackupStatus(GroupId Id, string Name)
     /// <summary>The age of the oldest write that the store lacks. Null if another node uploads the group and is not known to be behind.</summary>
     public TimeSpan? Lag { get; init; }
 
+    /// <summary>The part of <see cref="Lag"/> that the operator has accepted by raising <c>BackupInterval</c>.</summary>
+    public TimeSpan ExtraLag { get; init; }
+
     public DateTimeOffset? LastUploadAt { get; init; }
 
     /// <summary>Why the group's writes cannot be uploaded, or null.</summary>
@@ -43,3 +46,9 @@ internal sealed record BackedUpGroup(string GroupDirectory, string Name, string 
 
     public long Bytes { get; set; }
 }
+
+/// <summary>The part of a backup that a listing describes.</summary>
+/// <param name="VerifiesData">Whether every object is downloaded and checked.</param>
+/// <param name="Group">The name of the only group, or null for all groups.</param>
+/// <param name="Since">The earliest restore point of interest, or null for all restore points.</param>
+internal sealed record BackupQuery(bool VerifiesData, string? Group = null, DateTimeOffset? Since = null);

@@ -27,6 +27,12 @@ internal sealed record RestorePoint(BackupIndex Index, BackupEpoch Epoch, long T
     /// <summary>Whether the entries after this point were never uploaded, and may include writes before the requested time.</summary>
     public bool PrecedesGap { get; init; }
 
+    /// <summary>The log index up to which all entries belong to the point, even if a wrong clock has dated them after <see cref="Time"/>.</summary>
+    public ulong MinIndex { get; init; }
+
+    /// <summary>Why the stored timestamps around the requested time are suspect, as a sentence fragment, or null.</summary>
+    public string? TimeWarning { get; init; }
+
     /// <summary>The time of the newest entry in the last epoch, in Unix milliseconds, or 0.</summary>
     public long LastWriteTime { get; init; }
 

@@ -21,9 +21,10 @@ namespace Mosaik.Backups.Protocol;
 /// <param name="startUnixTimeMs">The current time in Unix milliseconds.</param>
 internal sealed class UploadCore(BackupLimits limits, IRaftMachine machine, ulong commitIndex, TimeSpan startedAt, long startUnixTimeMs)
 {
-    private static readonly TimeSpan UploadInterval = TimeSpan.FromSeconds(1);
+    public static readonly TimeSpan MinInterval = TimeSpan.FromSeconds(1);
 
     private readonly List<LogBatch> _batches = [];
+    private readonly BackupClock _clock = new(startedAt, startUnixTimeMs);
     private readonly long _startUnixTimeMs = startUnixTimeMs;
 
     // This leader is responsible for all entries after index Start, and has uploaded them up to index Uploaded. Null while buffering is
@@ -31,12 +32,15 @@ internal sealed class UploadCore(BackupLimits limits, IRaftMachine machine, ulon
     private (ulong Start, ulong Uploaded)? _range = (commitIndex, commitIndex);
     private TimeSpan? _unlinkedSince = startedAt;
     private LogBatch? _inFlightBatch;
-    private TimeSpan _nextUploadAt;
+    private TimeSpan? _lastUploadAt;
     private ulong _resumedSnapshotIndex; // the snapshot that was already in the store
     private ulong _lastBegunSnapshotIndex;
     private ulong _lastBufferedIndex = commitIndex;
     private long _lastCommitUnixMs = startUnixTimeMs;
     private long _logReplayCostBytes, _snapshotBytes;
+
+    /// <summary>The pause between two uploads of small log objects.</summary>
+    public TimeSpan Interval { get; init; } = MinInterval;
 
     /// <summary>The highest log index up to which the backup is known to be complete, or 0.</summary>
     public ulong RestorableIndex { get; private set; }
@@ -59,12 +63,14 @@ internal sealed class UploadCore(BackupLimits limits, IRaftMachine machine, ulon
         _unlinkedSince ?? _inFlightBatch?.FirstWriteAt ?? _batches.Find(static batch => batch.FirstWriteAt is not null)?.FirstWriteAt;
 
     /// <summary>
-    /// When the next log object is due. A batch with only keep-alives is not worth uploading until it fills half of the group's reserved memory.
+    /// When the next log object is due. A batch with only keep-alives is not worth uploading until it fills half of the group's reserved memory,
+    /// or a snapshot follows it, before which the missing batch would look like a gap.
     /// </summary>
     public TimeSpan NextDeadline => _batches switch
     {
         { Count: > 1 } => TimeSpan.Zero, // the first batch is complete, so it is due now
-        [var batch] when batch.FirstWriteAt is not null || batch.Body.Length >= limits.ReservedBytesPerGroup / 2 => _nextUploadAt,
+        [var batch] when batch.Body.Length >= limits.ReservedBytesPerGroup / 2 => (_lastUploadAt + MinInterval) ?? TimeSpan.Zero,
+        [var batch] when batch.FirstWriteAt is not null || batch.FirstIndex <= _lastBegunSnapshotIndex => (_lastUploadAt + Interval) ?? TimeSpan.Zero,
         _ => TimeSpan.MaxValue,
     };
 
@@ -77,10 +83,20 @@ internal sealed class UploadCore(BackupLimits limits, IRaftMachine machine, ulon
         && ConfigEntry.TryRead(entry, voterCount: 0, out var config)
         && config is { Change: ConfigChangeKind.Activate or ConfigChangeKind.Seal };
 
+    /// <summary>Returns the time of a commit. The time decreases only after a clock jump, so that a wrong time does not affect later commits.</summary>
+    public long GetTimestamp(TimeSpan now, long unixTimeMs)
+    {
+        var time = _clock.GetTimestamp(now, unixTimeMs);
+        return time < _lastCommitUnixMs - BackupClock.ToleranceMs ? time : Math.Max(_lastCommitUnixMs, time);
+    }
+
+    /// <inheritdoc cref="BackupClock.GetRetentionTime"/>
+    public long GetRetentionTime(TimeSpan now, long unixTimeMs) => _clock.GetRetentionTime(now, unixTimeMs);
+
     /// <summary>Buffers newly committed entries.</summary>
     public void BufferEntries(ILogStore log, ulong firstIndex, ulong lastIndex, TimeSpan now, long unixTimeMs)
     {
-        _lastCommitUnixMs = Math.Max(_lastCommitUnixMs, unixTimeMs);
+        _lastCommitUnixMs = GetTimestamp(now, unixTimeMs);
         _lastBufferedIndex = lastIndex;
         CopyEntries(log, firstIndex, lastIndex, _batches, now, _lastCommitUnixMs);
     }
@@ -106,6 +122,7 @@ internal sealed class UploadCore(BackupLimits limits, IRaftMachine machine, ulon
             // The store ends before the range starts, and the local log has the entries in between. Upload those entries first.
             List<LogBatch> missingBatches = [];
             CopyEntries(log, chain.EndIndex + 1, range.Start, missingBatches, _unlinkedSince ?? now, _startUnixTimeMs);
+            missingBatches.ForEach(static batch => batch.HasLateTimestamps = batch.FirstWriteAt is not null);
             _batches.InsertRange(0, missingBatches);
             _range = (chain.EndIndex, chain.EndIndex);
         }
@@ -126,7 +143,7 @@ internal sealed class UploadCore(BackupLimits limits, IRaftMachine machine, ulon
         _lastBegunSnapshotIndex = index;
 
         // Date the snapshot at its last commit, not at the present. This leader may be isolated, and a new leader may have committed more since.
-        return index == _lastBufferedIndex ? _lastCommitUnixMs : Math.Max(_lastCommitUnixMs, unixTimeMs);
+        return index == _lastBufferedIndex ? _lastCommitUnixMs : GetTimestamp(now, unixTimeMs);
     }
 
     public void CompleteSnapshot(ulong index, long bytes)
@@ -148,11 +165,12 @@ internal sealed class UploadCore(BackupLimits limits, IRaftMachine machine, ulon
         var batch = _inFlightBatch = _batches[0];
         _batches.RemoveAt(0);
         if (_batches.Count == 0)
-            _nextUploadAt = now + UploadInterval;
+            _lastUploadAt = now;
 
         // The snapshot that Resume found may come from a leader that has already replaced this one. The store may have a gap before that
-        // snapshot, so only the batches after the snapshot are marked as linked.
-        var isLinked = IsLinked && batch.FirstIndex > _resumedSnapshotIndex;
+        // snapshot, so only the batches after the snapshot are marked as linked. Writes with the time of a failover are not marked either,
+        // which keeps them from being merged: a restore to an earlier time must report that it ends before them.
+        var isLinked = IsLinked && batch.FirstIndex > _resumedSnapshotIndex && !batch.HasLateTimestamps;
         var name = new LogObjectName(batch.FirstIndex, batch.LastIndex, batch.FirstCommitUnixMs, batch.LastCommitUnixMs, isLinked, batch.Body.Length);
         return (name, batch.Body.WrittenMemory);
     }
@@ -167,6 +185,13 @@ internal sealed class UploadCore(BackupLimits limits, IRaftMachine machine, ulon
         _inFlightBatch = null;
         Release(batch);
         UpdateLink();
+    }
+
+    /// <summary>Records that one log object has replaced several, so that a restore needs fewer requests.</summary>
+    public void OnMerged(LogObjectName merged, int sourceCount)
+    {
+        if (HasLogAfterSnapshot && merged.FirstIndex > Math.Max(_resumedSnapshotIndex, _lastBegunSnapshotIndex))
+            _logReplayCostBytes = Math.Max(LogChain.RequestCostBytes, _logReplayCostBytes - ((sourceCount - 1L) * LogChain.RequestCostBytes));
     }
 
     private void UpdateLink()
@@ -185,7 +210,8 @@ internal sealed class UploadCore(BackupLimits limits, IRaftMachine machine, ulon
             BytesSinceSnapshot += entry.Bytes.Length;
             if (_range is null)
                 continue;
-            if (batches is not [.., var batch] || batch.Body.Length + entry.Bytes.Length > limits.MaxLogObjectBytes)
+            if (batches is not [.., var batch] || batch.Body.Length + entry.Bytes.Length > limits.MaxLogObjectBytes
+                || unixTimeMs < batch.LastCommitUnixMs) // readers find a backward jump only between two objects
             {
                 // A new batch starts with the term of the entry that precedes the batch.
                 batch = new LogBatch(index, unixTimeMs);
@@ -224,5 +250,7 @@ internal sealed class UploadCore(BackupLimits limits, IRaftMachine machine, ulon
         public long LastCommitUnixMs { get; set; }
 
         public TimeSpan? FirstWriteAt { get; set; }
+
+        public bool HasLateTimestamps { get; set; }
     }
 }

@@ -55,7 +55,7 @@ internal sealed record BondExtension(ulong Capabilities, GroupRole? Role, Incarn
     /// <summary>The sender supports the quorum rules for a voter set that is temporarily smaller than its configured size.</summary>
     public const ulong ReducedVoterSets = 128;
 
-    /// <summary>The sender answers requests for its wall-clock time. Only groups that timestamp their commands set this bit.</summary>
+    /// <summary>The sender answers requests for its wall-clock time. Only groups that timestamp their commands or have a backup set this bit.</summary>
     public const ulong ReportsClock = 256;
 
     /// <summary>The sender understands the messages that compare the members' states.</summary>

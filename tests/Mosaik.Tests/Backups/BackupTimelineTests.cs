@@ -1,0 +1,38 @@
+using Mosaik.Backups.Protocol;
+
+namespace Mosaik.Tests.Backups;
+
+/// <summary>Each number is the time of one log object in seconds. Repeated numbers are what earlier releases store after a clock jump.</summary>
+public sealed class BackupTimelineTests
+{
+    [Theory]
+    [InlineData(new[] { 100, 101, 3700, 3701 }, 200, 2, false)] // an idle hour
+    [InlineData(new[] { 100, 3701, 102, 103, 104 }, 103, 4, true)] // the clock was ahead
+    [InlineData(new[] { 100, 3701, 102, 103, 104 }, 101, 1, true)]
+    [InlineData(new[] { 100, 3701, 102, 103, 104 }, 4000, 5, false)]
+    [InlineData(new[] { 99, 100, 3701, 102 }, 99, 1, false)]
+    [InlineData(new[] { 100, 101, 102, 3, 4, 105 }, 101, 2, true)] // the clock was behind
+    [InlineData(new[] { 100, 101, 102, 3, 4, 105, 106 }, 105, 6, false)]
+    [InlineData(new[] { 100, 3701, 3702, 3702, 3702, 3702 }, 200, 1, true)]
+    [InlineData(new[] { 99, 100, 3701, 3702, 3702, 3702, 3702 }, 99, 1, false)]
+    [InlineData(new[] { 100, 100, 100, 100, 105 }, 101, 4, true)]
+    [InlineData(new[] { 100, 100, 100, 100 }, 101, 4, true)]
+    public void A_time_is_found_among_wrong_timestamps(int[] times, int requested, int restoredCount, bool isSuspect)
+    {
+        var logs = CreateLogs(times);
+        var timeline = new BackupTimeline([], logs, requested * 1000L);
+        Assert.Equal(logs[..restoredCount], logs.FindAll(log => timeline.Includes(log.LastIndex, log.FirstTime)));
+        Assert.Equal(isSuspect, timeline.FindWarning() is not null);
+    }
+
+    [Fact]
+    public void A_merge_hides_neither_a_jump_nor_a_stall_nor_a_gap_nor_a_snapshot()
+    {
+        var logs = CreateLogs([10, 11, 1, 2, 2, 3, 4, 5, 6, 7, 8, 301, 302]);
+        logs.RemoveAt(6);
+        Assert.All(MergeRules.Split(logs, snapshotIndexes: [9], new BackupLimits()), static sequence => Assert.Equal(2, sequence.Count));
+    }
+
+    private static List<LogObjectName> CreateLogs(int[] times) =>
+        [.. times.Select(static (time, i) => new LogObjectName((ulong)i + 1, (ulong)i + 1, time * 1000L, time * 1000L, IsLinked: true, Bytes: 1))];
+}
