@@ -26,6 +26,13 @@ public sealed class BackupTimelineTests
     }
 
     [Fact]
+    public void A_time_before_writes_that_a_new_leader_has_dated_is_suspect()
+    {
+        var logs = CreateLogs([100, 160]);
+        Assert.Contains("failover", new BackupTimeline([], [logs[0], logs[1] with { IsLinked = false }], 130_000).FindWarning(), StringComparison.Ordinal);
+    }
+
+    [Fact]
     public void A_merge_hides_neither_a_jump_nor_a_stall_nor_a_gap_nor_a_snapshot()
     {
         var logs = CreateLogs([10, 11, 1, 2, 2, 3, 4, 5, 6, 7, 8, 301, 302]);

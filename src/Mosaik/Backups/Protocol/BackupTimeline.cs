@@ -65,6 +65,10 @@ internal sealed class BackupTimeline
         if (_objects.Exists(item => item.FirstIndex > firstLater.LastIndex && item.FirstTime < laterTime - BackupClock.ToleranceMs))
             return DescribeWrongClock(laterTime);
 
+        // A new leader does not know when the writes that its predecessor left behind were committed, and uploads them as unlinked.
+        if (firstLater is { IsLinked: false, Bytes: > 0 } && _objects[_lastIncluded] is { IsLinked: true } last && firstLater.FirstIndex == last.LastIndex + 1)
+            return $"some writes after {BackupLocation.FormatTime(last.LastTime)} have the time of a failover, {BackupLocation.FormatTime(laterTime)}, so the state may lack them";
+
         // Stalled timestamps follow a jump. If the clock was ahead, that jump is presumably the largest pause before them.
         var pause = laterTime - GetLastIncludedTime(_lastIncluded);
         for (var i = Math.Max(0, _lastIncluded - MinStalledObjects); i < _objects.Count; i++)
