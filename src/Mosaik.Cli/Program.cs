@@ -49,7 +49,7 @@ internal static class Program
         catch (UsageException usageError)
         {
             var command = string.Join(' ', ["mosaik", .. commandPath]);
-            await stderr.WriteLineAsync(UntrustedText.SanitizeLine($"{command}: {usageError.Message.TrimEnd('.')} (see '{command} --help')"));
+            await stderr.WriteLineAsync(FormatError(parseResult, $"{command}: {usageError.Message.TrimEnd('.')} (see '{command} --help')"));
             return ExitCode.Usage;
         }
         catch (IOException error) when (SystemConsole.Current.IsOutputClosedError(error))
@@ -58,9 +58,18 @@ internal static class Program
         }
         catch (Exception error) when (error is ToolException or MosaikException or IOException or UnauthorizedAccessException)
         {
-            await stderr.WriteLineAsync(UntrustedText.SanitizeLine($"mosaik: {error.Message}"));
+            await stderr.WriteLineAsync(FormatError(parseResult, $"mosaik: {error.Message}"));
             return ExitCode.Failure;
         }
+    }
+
+    /// <summary>Makes a message safe for a terminal, and shortens the long arguments that it quotes.</summary>
+    private static string FormatError(ParseResult parseResult, string message)
+    {
+        const int MaxQuotedLength = 500;
+        foreach (var token in parseResult.Tokens.Where(static token => token.Value.Length > MaxQuotedLength))
+            message = message.Replace(token.Value, SettingText.Visible(token.Value), StringComparison.Ordinal);
+        return UntrustedText.SanitizeLine(message);
     }
 
     private static async Task<int> Main(string[] args)

@@ -16,8 +16,10 @@ internal sealed record DhtOptions
     /// <summary>Whether the string has the form <c>host:port</c>, with a DNS name or an IPv4 address.</summary>
     public static bool IsHostAndPort(string? text)
     {
+        const int MaxHostLength = 255;
         var colon = text?.LastIndexOf(':') ?? -1;
-        return colon > 0 && ushort.TryParse(text.AsSpan(colon + 1), NumberStyles.None, CultureInfo.InvariantCulture, out var port) && port > 0
+        return colon is > 0 and <= MaxHostLength
+            && ushort.TryParse(text.AsSpan(colon + 1), NumberStyles.None, CultureInfo.InvariantCulture, out var port) && port > 0
             && Uri.CheckHostName(text![..colon]) is UriHostNameType.Dns or UriHostNameType.IPv4; // not null: it contains a colon
     }
 

@@ -1,4 +1,5 @@
 using System.Text;
+using Microsoft.IdentityModel.Tokens;
 using Mosaik.Discovery;
 using Mosaik.Primitives;
 
@@ -24,6 +25,8 @@ public static class Jwt
     public static Ticket TicketOf(string token)
     {
         ArgumentNullException.ThrowIfNull(token);
+        if (token.Length > TokenValidationParameters.DefaultMaximumTokenSizeInBytes)
+            throw new FormatException($"A JSON Web Token must have at most {TokenValidationParameters.DefaultMaximumTokenSizeInBytes} characters.");
         var bytes = Encoding.UTF8.GetBytes(token.Trim());
         return SignedToken.TryRead(bytes, out _)
             ? new Ticket(Class, bytes)

@@ -14,14 +14,14 @@ public sealed partial record NetworkOptions
     /// <c>s3://bucket/shop</c>. All replicas need the same value. A cluster without data does not start if this destination holds a backup,
     /// unless <see cref="RestoreFrom"/> is set. Null (the default) disables the backup.
     /// </summary>
-    public string? Backup { get; init; }
+    public string? Backup { get; init => field = SettingText.NullIfEmpty(value); }
 
     /// <summary>
     /// The URL of the backup from which a group is restored if no replica has its data. Append a time, as in
     /// <c>s3://bucket/shop@2026-12-27T10:00Z</c>, for a point-in-time restore. The option never replaces existing data. Null (the default)
     /// restores nothing.
     /// </summary>
-    public string? RestoreFrom { get; init; }
+    public string? RestoreFrom { get; init => field = SettingText.NullIfEmpty(value); }
 
     /// <summary>How far back the backup can be restored. The default is 7 days, and the minimum is 1 hour. The latest state never expires.</summary>
     public TimeSpan BackupRetention { get; init; } = TimeSpan.FromDays(7);

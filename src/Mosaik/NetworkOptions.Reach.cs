@@ -76,7 +76,7 @@ public sealed partial record NetworkOptions
         foreach (var node in DhtNodes)
         {
             if (!DhtOptions.IsHostAndPort(node))
-                throw CreateOptionException(nameof(DhtNodes), $"contains \"{node}\", which is not host:port with a name or an IPv4 address");
+                throw CreateOptionException(nameof(DhtNodes), $"contains \"{SettingText.Visible(node ?? "")}\", which is not host:port with a name or an IPv4 address");
         }
 
         if (!Enum.IsDefined(DhtScheme))

@@ -66,21 +66,21 @@ public sealed partial record NetworkOptions
     /// deployment. The node then reports ready only as part of that cluster, and bootstraps a new group only if it already holds the data
     /// of an existing group. With null (the default), nodes that find no cluster create a new, empty cluster.
     /// </summary>
-    public string? ClusterId { get; init; }
+    public string? ClusterId { get; init => field = SettingText.NullIfEmpty(value); }
 
     /// <summary>
     /// The memory that the node's collections, tables, work queues and caches may use: a percentage of the heap limit such as <c>50%</c>, a
     /// size such as <c>512MiB</c>, or <c>off</c>. Null (the default) means 62%, or a lower percentage if the heap limit is below 253 MiB.
     /// The maximum is 85%. At the quota, writes that add data throw <see cref="QuotaExceededException"/>.
     /// </summary>
-    public string? MemoryQuota { get; init; }
+    public string? MemoryQuota { get; init => field = SettingText.NullIfEmpty(value); }
 
     /// <summary>
     /// The disk space that the data directory may use: a percentage of the available space, a size such as <c>2GiB</c>, or <c>off</c>. Null
     /// (the default) means all available space. Data is charged against the quota at five times its size, because log compaction can
     /// temporarily need that much space.
     /// </summary>
-    public string? DiskQuota { get; init; }
+    public string? DiskQuota { get; init => field = SettingText.NullIfEmpty(value); }
 
     /// <summary>
     /// The serialization format for the application's collections, caches, streams, broadcasts and groups, unless their
@@ -328,14 +328,14 @@ public sealed partial record NetworkOptions
     /// </exception>
     public static IPEndPoint ParseBindAddress(string text)
     {
-        text = SettingText.Trim(text);
+        text = SettingText.TrimBounded(text, SettingText.MaxScalarLength);
 
         // IPEndPoint.TryParse would read a bare number as an address: 7001 would be 0.0.27.89.
         if (ushort.TryParse(text, NumberStyles.None, CultureInfo.InvariantCulture, out _))
-            throw new FormatException($"\"{text}\" is a port without an address; write 0.0.0.0:{text}, or [::]:{text} for IPv6 too");
+            throw new FormatException($"\"{SettingText.Visible(text)}\" is a port without an address; write 0.0.0.0:{text}, or [::]:{text} for IPv6 too");
         return IPEndPoint.TryParse(text, out var endPoint)
             ? endPoint
-            : throw new FormatException($"\"{text}\" is not an IP address with a port, such as 0.0.0.0:7001");
+            : throw new FormatException($"\"{SettingText.Visible(text)}\" is not an IP address with a port, such as 0.0.0.0:7001");
     }
 
     /// <summary>Validates all options.</summary>
@@ -393,7 +393,8 @@ public sealed partial record NetworkOptions
                 if (url is null || !RelayUrl.IsCanonical(url))
                 {
                     throw CreateOptionException(
-                        nameof(Relay), $"contains \"{url}\", which is not a relay URL such as https://relay.example.org or http://10.0.0.1:3340");
+                        nameof(Relay),
+                        $"contains \"{SettingText.Visible(url ?? "")}\", which is not a relay URL such as https://relay.example.org or http://10.0.0.1:3340");
                 }
             }
         }

@@ -17,7 +17,7 @@ internal static class BenchStreamsCommand
     private static readonly TimeSpan ResultTimeout = TimeSpan.FromSeconds(20);
     private static readonly StreamId Stream = "mosaik-bench";
 
-    private static readonly Option<int?> Size = StreamOptions.CreateIntegerOption<int>(
+    private static readonly Option<int?> Size = StreamOptions.CreateSizeOption<int>(
         "--size", "The size of each message in bytes. Default: 64.", BenchMessage.MinLength, 16 * 1024 * 1024);
 
     private static readonly Option<int?> Rate = StreamOptions.CreateIntegerOption<int>(

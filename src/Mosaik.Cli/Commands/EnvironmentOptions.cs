@@ -157,7 +157,7 @@ internal static partial class EnvironmentOptions
         "info" => [],
         "debug" => ["-v"],
         "trace" => ["-v", "-v"],
-        _ => throw new FormatException($"the value must be info, debug or trace, not '{text}'"),
+        _ => throw new FormatException($"the value must be info, debug or trace, not '{SettingText.Visible(text)}'"),
     };
 
     /// <summary>An environment variable that sets an option. <c>ToArguments</c> throws <see cref="FormatException"/> for an invalid value.</summary>

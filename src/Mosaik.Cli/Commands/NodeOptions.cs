@@ -344,12 +344,15 @@ internal static class NodeOptions
 
     private static TimeSpan? ParseDuration(ArgumentResult result)
     {
-        var text = result.Tokens[0].Value; // the option requires one value
-        if (DurationText.TryParse(text, out var duration))
-            return duration;
-        result.AddError(
-            $"{((OptionResult)result.Parent!).IdentifierToken} must be a duration such as 20s or 500ms, not '{text}'");
-        return null;
+        try
+        {
+            return DurationText.Parse(result.Tokens[0].Value); // the option requires one value
+        }
+        catch (FormatException error)
+        {
+            result.AddError($"{((OptionResult)result.Parent!).IdentifierToken} {error.Message}");
+            return null;
+        }
     }
 
     internal static IPEndPoint[] ParseEndPoints(ArgumentResult result)

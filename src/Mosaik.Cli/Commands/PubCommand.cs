@@ -33,9 +33,9 @@ internal static class PubCommand
     private static readonly Option<int?> Buffer = StreamOptions.CreateIntegerOption<int>(
         "--buffer", "How many lines a subscriber may fall behind before --lagging applies. Default: 1024.", min: 1);
 
-    private static readonly Option<long?> BufferBytes = StreamOptions.CreateIntegerOption<long>(
+    private static readonly Option<long?> BufferBytes = StreamOptions.CreateSizeOption<long>(
         "--buffer-bytes",
-        "How many bytes a subscriber may fall behind before --lagging applies. Default: 67108864 (64 MiB).", min: 1);
+        "How many bytes a subscriber may fall behind before --lagging applies. Default: 64MiB.", min: 1, long.MaxValue);
 
     private static readonly Option<int?> MaxSubscribers = StreamOptions.CreateIntegerOption<int>(
         "--max-subscribers",

@@ -81,8 +81,8 @@ internal static class RelayCommand
         "--max-per-address", Defaults.MaxConnectionsPerAddress, 1, int.MaxValue,
         "The maximum number of connections from one IP address.");
 
-    private static readonly Option<int?> MaxRate = CreateIntegerOption(
-        "--max-rate", null, 64 * 1024, int.MaxValue, "The maximum number of bytes per second that each node may send.");
+    private static readonly Option<int?> MaxRate = StreamOptions.CreateSizeOption(
+        "--max-rate", "The maximum number of bytes per second that each node may send. Default: unlimited.", 64 * 1024, int.MaxValue);
 
     public static Command Create()
     {

@@ -51,6 +51,22 @@ internal static class StreamOptions
         return option;
     }
 
+    /// <summary>Creates an option for a number of bytes with an optional unit, whose value is null if it is omitted.</summary>
+    public static Option<T?> CreateSizeOption<T>(string name, string description, T min, T max)
+        where T : struct, IBinaryInteger<T> => new(name)
+        {
+            HelpName = "SIZE",
+            Description = description,
+            CustomParser = result =>
+            {
+                var text = result.Tokens[0].Value; // the option requires one value
+                if (SizeText.Parse(text) is { } bytes && bytes >= long.CreateChecked(min) && bytes <= long.CreateChecked(max))
+                    return T.CreateChecked(bytes);
+                result.AddError(string.Create(CultureInfo.InvariantCulture, $"{name} must be a size from {min} to {max} bytes, such as 64KiB, not '{text}'"));
+                return null;
+            },
+        };
+
     /// <summary>Returns the peer filter for <see cref="PeerTags"/>, or null if no tag is given.</summary>
     public static Func<PeerInfo, bool>? CreatePeerFilter(ParseResult parseResult)
     {

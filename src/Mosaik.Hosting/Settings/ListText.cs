@@ -12,16 +12,16 @@ internal static class ListText
     /// <example><c>ID1@host1:1,host2:2,ID2@host3:3</c> lists two peers. The first peer has two addresses.</example>
     public static IEnumerable<string> SplitPeers(string text)
     {
-        var peers = new List<string>();
+        var peers = new List<List<string>>();
         foreach (var part in Split(text))
         {
-            if (IsAdditionalAddress(part) && peers.Count > 0 && !PeerSetting.HasDnsPrefix(peers[^1]))
-                peers[^1] += "," + part;
+            if (IsAdditionalAddress(part) && peers.Count > 0 && !PeerSetting.HasDnsPrefix(peers[^1][0]))
+                peers[^1].Add(part);
             else
-                peers.Add(part);
+                peers.Add([part]);
         }
 
-        return peers;
+        return peers.Select(static parts => string.Join(',', parts));
     }
 
     private static bool IsAdditionalAddress(string part) =>

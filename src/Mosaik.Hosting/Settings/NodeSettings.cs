@@ -151,7 +151,7 @@ internal sealed class NodeSettings(SettingsSection section)
 
     /// <summary>The size of the largest datagram, in bytes. Default: 1452.</summary>
     public int? MaxDatagramSize { get; } =
-        section.GetValue(nameof(MaxDatagramSize), static text => (int?)int.Parse(text, CultureInfo.InvariantCulture), null);
+        section.GetValue(nameof(MaxDatagramSize), ReadDatagramSize, null);
 
     /// <summary>Reads and checks the section.</summary>
     /// <exception cref="MosaikConfigurationException">A setting is invalid. The message names the key and the problem.</exception>
@@ -191,6 +191,9 @@ internal sealed class NodeSettings(SettingsSection section)
 
     private static string ReadPeer(string text) =>
         PeerSetting.Validate(text) is { } problem ? throw new FormatException(problem) : text;
+
+    private static int? ReadDatagramSize(string text) =>
+        int.CreateSaturating(SizeText.Parse(text) ?? throw new FormatException("the value must be a number of bytes, such as 1200"));
 
     private static int? ReadReplicas(string text) => int.TryParse(text, NumberStyles.None, CultureInfo.InvariantCulture, out var count) && count > 0
         ? count

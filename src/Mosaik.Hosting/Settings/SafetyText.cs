@@ -18,10 +18,10 @@ internal static class SafetyText
             ("majority", [var voterText, var memberText]) when ParseCount(voterText) is { } voters && ParseCount(memberText) is { } members =>
                 members >= voters
                     ? Safety.Majority(voters, members)
-                    : throw new FormatException($"\"{text}\" has fewer members than voters; the format is Majority:VOTERS:MEMBERS"),
+                    : throw new FormatException($"\"{SettingText.Visible(text)}\" has fewer members than voters; the format is Majority:VOTERS:MEMBERS"),
             ("strict", [var ids]) when ListText.Split(ids).Any() => Safety.Strict(ListText.Split(ids).Select(ParseVoterId)),
             _ => throw new FormatException(
-                $"\"{text}\" is not a safety mode. Use Available, Majority:VOTERS (such as Majority:3), "
+                $"\"{SettingText.Visible(text)}\" is not a safety mode. Use Available, Majority:VOTERS (such as Majority:3), "
                 + "Majority:VOTERS:MEMBERS or Strict:ID,ID"),
         };
     }

@@ -1,5 +1,6 @@
 using System.Text.RegularExpressions;
 using Microsoft.Extensions.Configuration;
+using Mosaik.Primitives;
 
 namespace Mosaik.Hosting.Settings;
 
@@ -52,7 +53,7 @@ internal static partial class SettingsLinter
     {
         null when !entry.Exists() && NormalizeKey(entry.Key) is "KEY" or "SECRET" or "REPLICAS" or "PEERS" or "DATADIRECTORY" or "SAFETY" =>
             "is null, so the default applies. Give it a value, or remove it",
-        null => null,
+        null or { Length: > SettingText.MaxLength } => null, // reading the setting reports its length
         var text when PlaceholderRegex().IsMatch(text) => "contains a placeholder such as ${NAME} that nothing has expanded, and is used literally. Supply the value",
         var text when CommentRegex().IsMatch(text) => "ends with what looks like a # comment, which is part of the value. Move the comment to its own line",
         var text when text.Any(static c => c is '\e' or '\u00a0' or '\u202f') =>

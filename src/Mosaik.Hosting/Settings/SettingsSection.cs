@@ -10,6 +10,10 @@ namespace Mosaik.Hosting.Settings;
 /// </summary>
 internal readonly struct SettingsSection(IConfiguration? configuration, string path)
 {
+    // An empty value usually comes from an undefined variable. Without one of these settings, the node would silently run without
+    // authentication, encryption, a quorum or its data.
+    private static readonly string[] EssentialNames = ["Network", "Key", "Secret", "BackupKey", "DataDirectory", "Replicas", "Safety"];
+
     private readonly IConfigurationSection? _section = configuration?.GetSection(path);
 
     public SettingsSection(IConfigurationSection section)
@@ -17,15 +21,17 @@ internal readonly struct SettingsSection(IConfiguration? configuration, string p
 
     public SettingsSection GetSection(string name) => _section is null ? new(null, $"{path}:{name}") : new(_section.GetSection(name));
 
-    /// <summary>Returns a trimmed value, or null if it is not set.</summary>
+    /// <summary>Returns a trimmed value, or null if it is not set or empty.</summary>
     public string? GetString(string name)
     {
         if (_section?.GetSection(name) is not { } setting)
             return null;
-        if (setting.Value is null && setting.GetChildren().Any())
+        if (string.IsNullOrEmpty(setting.Value) && setting.GetChildren().Any())
             throw CreateException(name, "is a list or an object, but must be a single value");
-        var text = setting.Value is { } value ? SettingText.Trim(value) : null;
-        return text is "" ? throw CreateException(name, "is empty; remove it or give a value") : text;
+        var text = setting.Value is { } value ? Trim(name, value) : null;
+        return text is "" && EssentialNames.Contains(name) && (name != "BackupKey" || GetString("Backup") is not null)
+            ? throw CreateException(name, "is empty, and its default could expose or lose data. Give it a value, or remove it to use the default")
+            : SettingText.NullIfEmpty(text);
     }
 
     /// <summary>Returns a parsed value, or the default if the setting is absent.</summary>
@@ -44,12 +50,12 @@ internal readonly struct SettingsSection(IConfiguration? configuration, string p
         if (_section?.GetSection(name) is not { } setting)
             return [];
         var list = new List<T>();
-        foreach (var text in (split ?? ListText.Split)(setting.Value ?? ""))
+        foreach (var text in (split ?? ListText.Split)(Trim(name, setting.Value ?? "")))
             list.Add(ParseValue(name, text, parse));
         foreach (var item in setting.GetChildren())
         {
             var itemName = $"{name}:{item.Key}";
-            if (SettingText.Trim(item.Value ?? throw CreateException(itemName, "must be a string")) is { Length: > 0 } text)
+            if (Trim(itemName, item.Value ?? throw CreateException(itemName, "must be a string")) is { Length: > 0 } text)
                 list.Add(ParseValue(itemName, text, parse));
         }
 
@@ -60,13 +66,15 @@ internal readonly struct SettingsSection(IConfiguration? configuration, string p
     public void RejectUnknownKeys(params string[] knownKeys)
     {
         foreach (var name in GetUnknownKeys(knownKeys))
-            throw CreateException(name, $"is not a known setting. Valid settings: {string.Join(", ", knownKeys)}");
+            throw CreateException(SettingText.Visible(name), $"is not a known setting. Valid settings: {string.Join(", ", knownKeys)}");
     }
 
     public IEnumerable<string> GetUnknownKeys(IEnumerable<string> knownKeys) =>
         _section?.GetChildren().Select(static s => s.Key).Except(knownKeys, StringComparer.OrdinalIgnoreCase) ?? [];
 
     public MosaikConfigurationException CreateException(string name, string problem) => new($"{path}:{name}", problem);
+
+    private string Trim(string name, string text) => ParseValue(name, text, static value => SettingText.TrimBounded(value));
 
     private T ParseValue<T>(string name, string text, Func<string, T> parse)
     {

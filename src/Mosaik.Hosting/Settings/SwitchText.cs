@@ -9,6 +9,6 @@ internal static class SwitchText
     {
         "true" or "yes" or "on" or "1" => true,
         "false" or "no" or "off" or "0" => false,
-        _ => throw new FormatException($"\"{text}\" is neither true nor false"),
+        _ => throw new FormatException($"\"{SettingText.Visible(text)}\" is neither true nor false"),
     };
 }

@@ -63,7 +63,9 @@ internal static class RelayServerValidator
         var id = new byte[RelayFrame.IdLength];
         return peer is { Length: 2 * RelayFrame.IdLength } && Convert.FromHexString(peer, id, out _, out _) == System.Buffers.OperationStatus.Done
             ? RelayId.FromBytes(id)
-            : throw CreateOptionException(nameof(RelayServerOptions.AllowedPeers), $"contains \"{peer}\", which is not a node id. A node id has 64 hexadecimal digits");
+            : throw CreateOptionException(
+                nameof(RelayServerOptions.AllowedPeers),
+                $"contains \"{(peer?.Length > 120 ? peer[..120] + "…" : peer)}\", which is not a node id. A node id has 64 hexadecimal digits");
     }
 
     private static RelayServerException CreateOptionException(string option, string problem) => new($"{option} {problem}.");

@@ -1,6 +1,7 @@
 using System.Diagnostics.CodeAnalysis;
 using System.Globalization;
 using System.Runtime.InteropServices;
+using Mosaik.Primitives;
 
 namespace Mosaik.Groups;
 
@@ -48,7 +49,7 @@ public readonly record struct GroupCheckpoint
     public static bool TryParse([NotNullWhen(true)] string? token, out GroupCheckpoint checkpoint)
     {
         checkpoint = default;
-        var numbers = token?.Trim().Split('-', 5).Select(ParseHex).ToArray();
+        var numbers = token?.Length > SettingText.MaxScalarLength ? null : token?.Trim().Split('-', 5).Select(ParseHex).ToArray();
         if (numbers is not [{ } index, { } term, { } logId, { } digest] || (index == 0 && (term | logId | digest) != 0))
             return false;
         checkpoint = new GroupCheckpoint(new LogCursor(new Term(term), new LogIndex(index)), logId, digest);

@@ -1,6 +1,7 @@
 using System.Diagnostics.CodeAnalysis;
 using System.Globalization;
 using System.Runtime.InteropServices;
+using Mosaik.Primitives;
 
 namespace Mosaik.Collections;
 
@@ -124,7 +125,7 @@ public readonly record struct TableCheckpoint
     public static bool TryParse([NotNullWhen(true)] string? token, out TableCheckpoint checkpoint)
     {
         checkpoint = default;
-        var numbers = token?.Trim().Split('-', 4).Select(ParseHex).ToArray();
+        var numbers = token?.Length > SettingText.MaxScalarLength ? null : token?.Trim().Split('-', 4).Select(ParseHex).ToArray();
         if (numbers is not [{ } epoch, { } tableRevision, { } deliveredRevision]
             || deliveredRevision > tableRevision) // also valid for packed numbers, because the format flag makes tableRevision the larger
             return false;

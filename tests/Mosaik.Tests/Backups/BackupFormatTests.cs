@@ -140,7 +140,7 @@ public sealed class BackupFormatTests : IDisposable
 
     [Theory]
     [InlineData("backups/shop", null, null, 168, "Backup cannot be used")]
-    [InlineData("file://backups/shop", null, null, 168, "three slashes")]
+    [InlineData("file:///backups/c#/shop", null, null, 168, "must not contain #")]
     [InlineData("ftp://127.0.0.1/shop", null, null, 168, "must start with file://")]
     [InlineData("s3://bucket/shop@2026-12-27T10:00Z", null, null, 168, "must not contain a time")]
     [InlineData(null, "s3://bucket/shop@2026-12-27T10:00", null, 168, "time zone")]

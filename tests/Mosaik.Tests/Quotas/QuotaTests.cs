@@ -188,7 +188,7 @@ public sealed class QuotaTests : IDisposable
     [InlineData("512")]
     [InlineData("0%")]
     [InlineData("101%")]
-    [InlineData("1.5GiB")]
+    [InlineData("1,5GiB")]
     [InlineData("99999999999GiB")]
     public void An_invalid_quota_is_rejected(string quota) => _world.Run(() => Assert.ThrowsAsync<MosaikConfigurationException>(() => StartAsync(quota)));
 

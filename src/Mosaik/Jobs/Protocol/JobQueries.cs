@@ -1,6 +1,7 @@
 using System.Buffers.Text;
 using System.Globalization;
 using System.Text;
+using Mosaik.Primitives;
 
 namespace Mosaik.Jobs.Protocol;
 
@@ -119,7 +120,7 @@ internal static class JobQueries
 
         public static SortKey Parse(string continuationToken)
         {
-            if (continuationToken.Split('.') is [var timeText, var numberText, var encodedName]
+            if (continuationToken.Length <= SettingText.MaxLength && continuationToken.Split('.', 4) is [var timeText, var numberText, var encodedName]
                 && long.TryParse(timeText, CultureInfo.InvariantCulture, out var time)
                 && long.TryParse(numberText, CultureInfo.InvariantCulture, out var number)
                 && Base64Url.IsValid(encodedName))

@@ -59,6 +59,9 @@ public sealed partial class EndpointAddress
     /// <summary>Parses the id, and splits the rest of the string into trimmed addresses.</summary>
     private static bool TrySplitId(string text, out PeerId id, out string[] parts, [NotNullWhen(false)] out string? problem)
     {
+        (id, parts, problem) = (default, [], SettingText.CheckLength(text));
+        if (problem is not null)
+            return false;
         var atSignIndex = text.IndexOf('@', StringComparison.Ordinal);
         var idText = SettingText.Trim(atSignIndex < 0 ? text : text[..atSignIndex]);
         parts = atSignIndex < 0 ? [] : [.. text[(atSignIndex + 1)..].Split(',').Select(SettingText.Trim)];
@@ -67,10 +70,8 @@ public sealed partial class EndpointAddress
         if (!PeerId.TryParse(idText.ToLowerInvariant(), null, out id))
             problem = $"'{SettingText.Visible(idText)}' is not a peer id, which must be the 64 hexadecimal digits of an Ed25519 public key";
         else if (parts.Length > 0 && Array.TrueForAll(parts, IsWildcard))
-            problem = $"'{parts[0]}' is a wildcard address, which can be bound but not connected to. Use the IP "
+            problem = $"'{SettingText.Visible(parts[0])}' is a wildcard address, which can be bound but not connected to. Use the IP "
                 + "address or name of the peer's host";
-        else
-            problem = null;
         return problem is null;
     }
 

@@ -27,13 +27,16 @@ internal static class PeerSetting
     /// <summary>Returns an error message, or null if the string is valid.</summary>
     public static string? Validate(string text)
     {
+        if (SettingText.CheckLength(text) is { } lengthProblem)
+            return lengthProblem;
         if (HasDnsPrefix(text))
             return ParseDnsHost(text) is null ? $"'{SettingText.Visible(text)}' is not dns:HOST:PORT" : null;
         if (EndpointAddress.IsResolvable(text, out var problem))
             return null;
         var hosts = Array.ConvertAll(text.Split(','), SettingText.Trim);
         return Array.Exists(hosts, host => ParseHost(host) is null) ? problem
-            : $"{problem}. To connect to any node at that address without knowing its id, write {DnsPrefix}{string.Join($",{DnsPrefix}", hosts)}";
+            : $"{problem}. To connect to any node at that address without knowing its id, write "
+                + SettingText.EscapeAndTruncate(DnsPrefix + string.Join($",{DnsPrefix}", hosts), minLengthBeforeTruncation: 500);
     }
 
     private static DnsEndPoint? ParseHost(string text)

@@ -27,7 +27,7 @@ internal static class RelayUrl
     public static bool IsCanonical(ReadOnlySpan<char> url)
     {
         var isHttps = url.StartsWith("https://");
-        if (!isHttps && !url.StartsWith("http://"))
+        if (url.Length > SettingText.MaxLength || (!isHttps && !url.StartsWith("http://")))
             return false;
         url = url[(isHttps ? "https://" : "http://").Length..];
         var slash = url.IndexOf('/');
@@ -37,6 +37,8 @@ internal static class RelayUrl
     /// <summary>Normalizes a URL, for example by adding its trailing slash. Returns null if it has no canonical form.</summary>
     public static string? Canonicalize(string url)
     {
+        if (url.Length > SettingText.MaxLength)
+            return null;
         if (IsCanonical(url))
             return url;
         return Uri.TryCreate(url, UriKind.Absolute, out var parsed) && IsCanonical(parsed.AbsoluteUri) ? parsed.AbsoluteUri : null;

@@ -34,7 +34,7 @@ public abstract record TransportAddress
     /// <exception cref="FormatException">The string is neither a relay URL nor an IP address with a port.</exception>
     public static TransportAddress Parse(string text) => TryParse(text, out var address)
         ? address
-        : throw new FormatException($"\"{text}\" is neither a canonical relay URL nor an address with a port.");
+        : throw new FormatException($"\"{SettingText.Visible(text)}\" is neither a canonical relay URL nor an address with a port.");
 
     /// <summary>Tries to parse a relay URL or an IP address with a port.</summary>
     /// <param name="text">The string.</param>
@@ -45,6 +45,8 @@ public abstract record TransportAddress
         ArgumentNullException.ThrowIfNull(text);
 
         address = null;
+        if (text.Length > SettingText.MaxLength)
+            return false;
         if (RelayUrl.IsCanonical(text))
             address = new Relay(text);
         else if (IPEndPoint.TryParse(text, out var endPoint) && endPoint.Port != 0) // a missing port parses as 0

@@ -17,6 +17,12 @@ namespace Mosaik.Primitives;
 [EditorBrowsable(EditorBrowsableState.Never)]
 public static class SettingText
 {
+    /// <summary>The most characters that a setting, a URL or an address may have. Linux has the same limit for an environment variable.</summary>
+    internal const int MaxLength = 128 * 1024;
+
+    /// <summary>The most characters that a duration, a size, a time or a checkpoint token may have.</summary>
+    internal const int MaxScalarLength = 256;
+
     /// <summary>A hexadecimal string with this many digits is assumed to be intended as a 64-digit key.</summary>
     private const int MinKeyLikeDigits = 60, MaxKeyLikeDigits = 68;
 
@@ -71,6 +77,17 @@ public static class SettingText
         ArgumentNullException.ThrowIfNull(text);
         return TrimInvisible(text).ToString();
     }
+
+    /// <summary>Like <see cref="Trim"/>, but first checks the length, so that a parser never sees unbounded input.</summary>
+    /// <exception cref="FormatException">The text is too long.</exception>
+    internal static string TrimBounded(string text, int maxLength = MaxLength) =>
+        CheckLength(text, maxLength) is { } problem ? throw new FormatException(problem) : Trim(text);
+
+    /// <summary>Returns the error message for a text that is too long, or null.</summary>
+    internal static string? CheckLength(string text, int maxLength = MaxLength) =>
+        text?.Length > maxLength ? $"the value must have at most {maxLength} characters, but has {text.Length}" : null;
+
+    internal static string? NullIfEmpty(string? text) => TrimInvisible(text).IsEmpty ? null : text;
 
     private static ReadOnlySpan<char> TrimInvisible(ReadOnlySpan<char> text)
     {

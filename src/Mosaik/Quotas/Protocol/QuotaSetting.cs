@@ -1,38 +1,30 @@
-using System.Globalization;
+using Mosaik.Primitives;
 
 namespace Mosaik.Quotas.Protocol;
 
 /// <summary>A configured quota: either a size or a percentage of the capacity. Both values are null if the quota is disabled.</summary>
-internal sealed record QuotaSetting(long? Bytes, int? Percent)
+internal sealed record QuotaSetting(long? Bytes, decimal? Percent)
 {
-    public const string FormatRequirement = "must be a percentage such as 50%, an integer with the unit MiB or GiB such as 512MiB, or off";
+    public const string FormatRequirement = "must be a percentage from 1% to 100%, a size of at least 1MB such as 512MiB, 1.5Gi or 2GB, or off";
+
+    // A smaller number is a percentage or a size whose unit was forgotten, and would stop all writes.
+    private const long MinBytes = 1_000_000;
 
     public bool IsOff => Bytes is null && Percent is null;
 
-    /// <summary>Returns null if the text is null or invalid. Kubernetes' units Mi and Gi are accepted too.</summary>
-    public static QuotaSetting? Parse(string? text)
+    /// <summary>Returns null if the text is null or invalid.</summary>
+    public static QuotaSetting? Parse(string? text) => text switch
     {
-        var setting = text?.Trim().ToUpperInvariant() ?? "";
-        if (setting == "OFF")
-            return new(null, null);
-        var digitCount = setting.AsSpan().IndexOfAnyExceptInRange('0', '9');
-
-        // The limit of 7 digits rules out an overflow.
-        if (digitCount is < 1 or > 7 || int.Parse(setting.AsSpan(0, digitCount), CultureInfo.InvariantCulture) is not (> 0 and var number))
-            return null;
-        return setting[digitCount..].TrimStart() switch
-        {
-            "%" when number <= 100 => new(null, number),
-            "MI" or "MIB" => new((long)number << 20, null),
-            "GI" or "GIB" => new((long)number << 30, null),
-            _ => null,
-        };
-    }
+        null => null,
+        _ when text.AsSpan().Trim().Equals("off", StringComparison.OrdinalIgnoreCase) => new(null, null),
+        _ when SizeText.Split(text) is ( >= 1 and <= 100 and var percent, "%") => new(null, percent),
+        _ => SizeText.Parse(text) is >= MinBytes and var bytes ? new(Math.Min(bytes, Usage.Unlimited), null) : null,
+    };
 
     /// <summary>
     /// Returns the quota in bytes, capped at <paramref name="maxPercent"/> of the memory or disk capacity. If <paramref name="capacity"/> is
     /// null (unknown, as in a simulation), only <see cref="Bytes"/> applies.
     /// </summary>
     public long GetLimitBytes(long? capacity, int maxPercent) => IsOff ? Usage.Unlimited
-        : Math.Min(Bytes ?? Usage.Unlimited, (capacity / 100 * Math.Min(Percent ?? maxPercent, maxPercent)) ?? Usage.Unlimited);
+        : Math.Min(Bytes ?? Usage.Unlimited, (long?)(capacity / 100 * Math.Min(Percent ?? maxPercent, maxPercent)) ?? Usage.Unlimited);
 }
