@@ -42,7 +42,7 @@ public sealed class SettingsTests
     [InlineData("Groups:counter:Safety=Strict:shop-1", "Mosaik:Groups:counter:Safety cannot be read: voter 1 of Strict is not a peer id")]
     [InlineData("Groups:counter:Stored=true", "Mosaik:Groups:counter:Stored is true, so Mosaik:DataDirectory must be set")]
     [InlineData("DataDirectory=\"/data\"", "Mosaik:DataDirectory cannot be read: The path is enclosed in quotation marks")]
-    [InlineData("Groups:counter:Size=3", "Mosaik:Groups:counter:Size is not a known setting. Valid settings: Key, Format, Safety")]
+    [InlineData("Groups:counter:Size=3", "Mosaik:Groups:counter:Size is not a known setting. Valid settings: Key, IgnoreLateWrites, Format, Safety")]
     public async Task An_invalid_setting_fails_the_start_and_is_named(string setting, string problem)
     {
         using var host = Hosts.Build(
