@@ -142,6 +142,7 @@ internal static class ReadinessRule
         StorageException => Stopped("a newer version of Mosaik has written its directory. Run that version"),
         IRestoreFailure restore => Stopped($"it cannot be restored, because {restore.Message}"),
         GroupDivergedException => StoppedUntilRestart("its history was replaced, and its state machine cannot be reset without a restart"),
+        SessionFailedException => StoppedUntilRestart("its client session has failed. See log event 4003"),
         OutOfMemoryException => StoppedUntilRestart("the process ran out of memory"),
         MosaikDecodeException => Stopped("it cannot decode its data, probably because a type has changed. See log event 4003"),
         _ => Stopped($"it failed with {failure.GetType().Name}. See log event 4003"),

@@ -1,5 +1,6 @@
 using Mosaik.Groups;
 using Mosaik.Groups.Driver;
+using Mosaik.Groups.Protocol.Readiness;
 using Mosaik.Primitives;
 using Mosaik.Waiting;
 using static Mosaik.Primitives.TimeMath;
@@ -14,6 +15,7 @@ namespace Mosaik.Services.Driver.Sessions;
 internal abstract class SessionDriver<TCommand, TResult>(GroupsContext context)
 {
     private volatile bool _isClosed;
+    private Task _sendTask = Task.CompletedTask;
 
     public GroupsContext Context => context;
 
@@ -68,7 +70,7 @@ internal abstract class SessionDriver<TCommand, TResult>(GroupsContext context)
     /// <summary>Handles timeouts and notifies callers. Returns the deadline for the next call to this method.</summary>
     protected virtual TimeSpan Advance() => TimeSpan.MaxValue;
 
-    /// <summary>Takes the next batch, executes it and handles its reply. An exception closes the session.</summary>
+    /// <summary>Takes the next batch, executes it and handles its reply. An exception closes the session and fails the liveness check.</summary>
     protected abstract ValueTask SendAsync();
 
     /// <summary>
@@ -93,7 +95,22 @@ internal abstract class SessionDriver<TCommand, TResult>(GroupsContext context)
 
     private async Task RunAsync()
     {
-        var sendTask = Task.CompletedTask;
+        try
+        {
+            await RunUntilClosedAsync().ConfigureAwait(false);
+        }
+        catch (Exception error)
+        {
+            await FailAsync(error).ConfigureAwait(false);
+        }
+
+        await _sendTask.ConfigureAwait(false);
+        lock (SyncRoot)
+            OnClosed();
+    }
+
+    private async Task RunUntilClosedAsync()
+    {
         while (!IsClosed)
         {
             // If the wait below completed synchronously, the work that BeginHandOff deferred has not run yet. Move it to the thread pool.
@@ -115,17 +132,13 @@ internal abstract class SessionDriver<TCommand, TResult>(GroupsContext context)
                 // Sending wakes other work, such as the group's event loop. To save a thread switch, that work is deferred, and runs on this
                 // thread as soon as this loop waits.
                 using var handOff = ContinuationChain.BeginHandOff();
-                sendTask = SendBatchAsync();
+                _sendTask = SendBatchAsync();
             }
 
             // ClampDelay shortens the wait only if a test controls the clock, which can then jump at any moment.
             var timeout = nextDeadline == TimeSpan.MaxValue ? Timeout.InfiniteTimeSpan : Max(nextDeadline - context.Now, TimeSpan.Zero);
             await WakeSignal.WaitAsync(context.Policy.ClampDelay(timeout)).ConfigureAwait(false);
         }
-
-        await sendTask.ConfigureAwait(false);
-        lock (SyncRoot)
-            OnClosed();
     }
 
     private async Task SendBatchAsync()
@@ -139,8 +152,17 @@ internal abstract class SessionDriver<TCommand, TResult>(GroupsContext context)
         }
         catch (Exception error)
         {
-            Close(error is GroupTerminatedException or ObjectDisposedException ? Group.Failure : error);
+            await FailAsync(error).ConfigureAwait(false);
         }
+    }
+
+    /// <summary>Closes the session, and stops its group on this node. The health checks and the status look only at groups.</summary>
+    private async Task FailAsync(Exception error)
+    {
+        var hasGroupStopped = error is GroupTerminatedException or ObjectDisposedException;
+        Close(hasGroupStopped ? Group.Failure : error);
+        if (!hasGroupStopped && Group.State != GroupState.Diverged) // a diverged group reports itself, and its data must stay readable
+            await Group.Loop.PostAsync(() => throw new SessionFailedException(error)).ConfigureAwait(false);
     }
 
     private async Task WatchGroupStatusAsync()
