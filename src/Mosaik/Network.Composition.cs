@@ -262,7 +262,7 @@ public sealed partial class Network
         context.Storage = _dataDirectory is null ? null : new NodeStorage(context, _dataDirectory);
         var subsystem = new GroupsSubsystem(Local, context);
         _groups = subsystem.Groups;
-        context.BackupPort = _options.ParseBackupSettings() is { } backup ? new NodeBackup(_groups, backup) : null;
+        context.BackupPort = _options.ParseBackupSettings() is { } backup ? new NodeBackup(_groups, backup) { CreateAdjuster = Tables.Driver.QueueRestore.Create } : null;
         var services = new ServiceRegistry(_groups);
         _collections = new NetworkCollections(services, Streams, CreateLogger("Collections"));
         _groups.BeforeLeaving = services.PrepareToLeaveAsync;

@@ -74,12 +74,12 @@ internal sealed partial class BackupReader(BackupClient client)
         var maxTime = time?.ToUnixTimeMilliseconds() ?? long.MaxValue;
         try
         {
-            return await PlanAsync(directory, maxTime, cancellationToken).ConfigureAwait(false);
+            return await PlanAsync(directory, maxTime, cancellationToken).ConfigureAwait(false) is { } point ? point with { RequestedTime = time } : null;
         }
         catch (BackupException error) when (error.Problem == BackupProblem.Damaged)
         {
             // Retry once. Planning needs several requests, so a concurrent upload or deletion can look like corruption.
-            return await PlanAsync(directory, maxTime, cancellationToken).ConfigureAwait(false);
+            return await PlanAsync(directory, maxTime, cancellationToken).ConfigureAwait(false) is { } point ? point with { RequestedTime = time } : null;
         }
     }
 

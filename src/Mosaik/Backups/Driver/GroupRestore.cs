@@ -109,6 +109,8 @@ internal sealed class GroupRestore(GroupBackup groupBackup, RestorePlanner plann
         var context = groupBackup.Context;
         var history = point.CreateHistory(state.LastTerm, UniqueId.Random(context.Random), context.TimeProvider.GetUtcNow());
         history = groupBackup.Rollback.Complete(history); // unchanged unless this restore is a rollback
+        if (state.IsCopy)
+            history = history with { CopiedAt = history.StartedAt };
         gate.StartRestored(history, state.AppliedPosition, state.Log, state.RecoveryEntry, context.Now, effects);
         _loadResult = null;
         IsLoading = false;
@@ -152,6 +154,12 @@ internal sealed class GroupRestore(GroupBackup groupBackup, RestorePlanner plann
     {
         try
         {
+            var owner = await reader.ReadOwnerAsync(groupBackup.StopToken).ConfigureAwait(false);
+            state.IsCopy = owner is not null && owner.Network != (UniqueId)groupBackup.Context.NetworkId;
+            var adjuster = groupBackup.NodeBackup.CreateAdjuster?.Invoke(groupBackup, reader);
+            if (adjuster is not null)
+                (point, state.LastIndex) = await adjuster.ChoosePointAsync(point).ConfigureAwait(false);
+
             List<byte[]> stateChunks = [];
             await foreach (var chunk in reader.ReadStateChunksAsync(point, groupBackup.StopToken).ConfigureAwait(false))
                 stateChunks.AddRange(chunk);
@@ -161,6 +169,12 @@ internal sealed class GroupRestore(GroupBackup groupBackup, RestorePlanner plann
                 await RunOnLoopAsync(() => state.Load(name, manifest, stateChunks)).ConfigureAwait(false);
             await foreach (var entries in reader.ReadEntriesAsync(point, groupBackup.StopToken).ConfigureAwait(false))
                 await RunOnLoopAsync(() => state.Apply(entries)).ConfigureAwait(false);
+            if (adjuster is not null)
+            {
+                await adjuster.ReadMissingDataAsync().ConfigureAwait(false);
+                await RunOnLoopAsync(() => state.RaiseFeatureLevel(adjuster.Apply(state.IsCopy))).ConfigureAwait(false);
+            }
+
             await RunOnLoopAsync(() => _loadResult = (state, point)).ConfigureAwait(false);
         }
         catch (Exception error) when (!groupBackup.StopToken.IsCancellationRequested)

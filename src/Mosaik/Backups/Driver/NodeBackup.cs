@@ -43,6 +43,9 @@ internal sealed class NodeBackup : INodeBackup
     /// <summary>The store to restore from (the <c>RestoreFrom</c> setting), or null. It is only read.</summary>
     public BackupReader? Source { get; }
 
+    /// <summary>Creates the adjuster for one restore, or returns null if the group's data type needs none.</summary>
+    public Func<GroupBackup, BackupReader, IRestoreAdjuster?>? CreateAdjuster { get; init; }
+
     public LogLimiter WarningLimiter { get; }
 
     public long UnixTimeMs => Context.TimeProvider.GetUtcNow().ToUnixTimeMilliseconds();

@@ -18,6 +18,9 @@ internal sealed record RestorePoint(BackupIndex Index, BackupEpoch Epoch, long T
     // Starting a second later skips a million revisions, which writes that are missing from the backup may have used.
     private const long StartTimeMarginMs = 1000;
 
+    /// <summary>The time for which the point was chosen, or null for the latest state.</summary>
+    public DateTimeOffset? RequestedTime { get; init; }
+
     /// <summary>The snapshot, or null if the point precedes the group's first write.</summary>
     public (SnapshotName Name, SnapshotManifest Manifest)? Snapshot { get; init; }
 

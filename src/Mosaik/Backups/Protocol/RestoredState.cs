@@ -26,6 +26,12 @@ internal sealed class RestoredState(IRaftMachine machine, ISnapshotStore? snapsh
     /// <summary>The entries that the Raft core still has to apply.</summary>
     public List<LogEntry> Log { get; } = [];
 
+    /// <summary>The index after which <see cref="Apply"/> ignores entries. The state machine must support snapshots.</summary>
+    public ulong LastIndex { get; set; } = ulong.MaxValue;
+
+    /// <summary>Whether a network with another name has written the backup.</summary>
+    public bool IsCopy { get; set; }
+
     public Term LastTerm => Log is [.., var last] ? last.Term : AppliedPosition.Term;
 
     /// <summary>The Raft configuration entry that makes the restoring member the only voter. It also holds the two settings that are kept.</summary>
@@ -56,7 +62,7 @@ internal sealed class RestoredState(IRaftMachine machine, ISnapshotStore? snapsh
     public void Apply(List<LogEntry> entries)
     {
         var term = AppliedPosition.Term;
-        foreach (var entry in entries)
+        foreach (var entry in entries.Take(int.CreateSaturating(LastIndex - AppliedPosition.Index.Value)))
         {
             var isCommand = entry.Bytes.Span is [(byte)EntryKind.Command, ..];
             if (!isCommand || entry.Term != term || _batch.Count == MaxBatchSize)
@@ -73,6 +79,8 @@ internal sealed class RestoredState(IRaftMachine machine, ISnapshotStore? snapsh
 
         ApplyBatch(term);
     }
+
+    public void RaiseFeatureLevel(int level) => SetFeatureLevelAndSeal(Math.Max(level, RecoveryEntry.Level), RecoveryEntry.IsSealed);
 
     private void ApplyBatch(Term term)
     {

@@ -42,6 +42,8 @@ internal sealed partial class JobDriver
     private IEnumerable<Finding> GetFindings()
     {
         var queue = $"the work queue {(Options.Secret is null ? Name : $"{Group.Id:S}")}";
+        foreach (var finding in GetRestoreFindings(queue))
+            yield return finding;
         var (overdueCount, conflictingCount) = Schedules.ProblemCounts;
         var hungCount = Read(_ => _session.Workers.Cast<JobWorker>().Sum(static worker => worker.AbandonedAttempts.Count));
         if (hungCount > 0)

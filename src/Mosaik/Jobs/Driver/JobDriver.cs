@@ -138,7 +138,16 @@ internal sealed partial class JobDriver : SessionDriver<JobCommand, Unit>, IAsyn
             command = _session.TakeCommand(Context.Now);
         foreach (var expiration in command.Expirations) // processes whose lease has run out; their jobs are delivered again
             LogExpiration(expiration.Session);
-        await Group.ExecuteAsync(command, RetryUntilAppliedOptions).ConfigureAwait(false);
+        try
+        {
+            await Group.ExecuteAsync(command, RetryUntilAppliedOptions).ConfigureAwait(false);
+        }
+        catch (GroupOfflineException error) when (error.Reason == OfflineReason.UpgradePending && command.Extension is not null)
+        {
+            // A restore or recovery has returned the queue to a lower feature level. The command has no reply, so its requests fail, and
+            // the next command has the format of the restored level.
+        }
+
         lock (SyncRoot)
             _session.OnExecuted(Context.Now);
     }
@@ -269,6 +278,11 @@ internal sealed partial class JobDriver : SessionDriver<JobCommand, Unit>, IAsyn
         // Like Load, but frees each piece of the snapshot once it is read.
         public void Consume(Queue<ReadOnlyMemory<byte>> pieces) => driver.InstallReplica(new QueueReplicaCore().Load(pieces));
 
-        public void Reset() => driver.InstallReplica(new QueueReplicaCore());
+        public void Reset()
+        {
+            lock (driver.SyncRoot)
+                driver._session.OnHistoryDiscarded();
+            driver.InstallReplica(new QueueReplicaCore());
+        }
     }
 }

@@ -66,6 +66,8 @@ internal sealed class JobScheduler(JobDriver driver)
             // Payload factories may read the node's data, and a release that never becomes ready must not change any schedule.
             if (!driver.Group.IsOnline || !_core.HasWork(schedules) || driver.DescribeUnusableComponent() is not null)
                 return _nextPlanAt;
+            if (driver.IsPausedCopy)
+                return _nextPlanAt;
             var input = new ScheduleInput(driver.QuorumUnixTimeMs, now, driver.Group.IsLeader, GetConnectedMemberHashes());
             foreach (var change in _core.Plan(schedules, input))
             {

@@ -27,6 +27,7 @@ internal sealed partial class JobSessionCore
     private readonly SessionSettings _settings;
     private readonly LeaseTracker _leases;
     private readonly RequestQueue _requests;
+    private HashSet<long> _discardedFencingTokens = [];
     private JobCommand? _inFlightCommand;
     private ulong _lastCommandNumber;
     private long _lastRenewalTicks, _wallClockMs;
@@ -112,6 +113,13 @@ internal sealed partial class JobSessionCore
             TrackLease(process.Session, now);
     }
 
+    /// <summary>
+    /// Records that the queue's log is being replaced. A restored queue may have the current attempts too, but the restore may have discarded
+    /// what their handlers wrote. These jobs are therefore returned to the queue, whatever their results are.
+    /// </summary>
+    public void OnHistoryDiscarded() =>
+        _discardedFencingTokens = [.. _attemptFencingTokens, .. _attemptsToSettle.Select(static attempt => attempt.Assignment.FencingToken)];
+
     public void Submit(JobRequest request, TimeSpan now) => _requests.Add(request, now);
 
     /// <summary>
@@ -151,6 +159,7 @@ internal sealed partial class JobSessionCore
     /// <summary>Rebuilds the in-flight command for a retry. Requests that have since failed or been canceled are replaced with no-ops.</summary>
     public JobCommand RebuildCommand() => _inFlightCommand! with // called only while in flight
     {
+        Settlements = Array.ConvertAll(_inFlightCommand.Settlements, ReturnIfDiscarded),
         Jobs = _requests.BuildJobs(),
         Operations = _requests.BuildOperations(),
         Extension = _inFlightCommand.Extension is { } extension ? extension with { Controls = _requests.BuildControls() } : null,
@@ -192,12 +201,16 @@ internal sealed partial class JobSessionCore
         .Where(process => GetExpirationTime(process) <= now)
         .Select(static process => new LeaseExpiration(process.Session, process.Heartbeat.RenewalTicks))];
 
+    private Settlement ReturnIfDiscarded(Settlement settlement) =>
+        _discardedFencingTokens.Contains(settlement.Token) ? new(settlement.Token, Outcome.Returned, DelayMs: 0, Error: "") : settlement;
+
     private Settlement[] BuildSettlements()
     {
         var settlements = _attemptsToSettle.Take(JobLimits.MaxBatchItems).Select(static attempt => attempt.Settlement.GetValueOrDefault()).ToArray();
         var errorBytes = 0L;
         foreach (ref var settlement in settlements.AsSpan())
         {
+            settlement = ReturnIfDiscarded(settlement);
             if (Replica.FeatureLevel == 1 && settlement.Outcome == Outcome.Discarded)
                 settlement = settlement with { Outcome = Outcome.DeadLetter }; // level 1 cannot discard a failed job
             if (settlement is { Outcome: not Outcome.DeadLetter, Error.Length: > MaxRetryErrorLength })

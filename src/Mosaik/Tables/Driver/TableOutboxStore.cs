@@ -101,14 +101,25 @@ internal sealed class TableOutboxStore(TableDriver driver, CollectionInstance in
     }
 
     // Unlike the group's id, IdWithoutSafety does not depend on the quorum settings, such as the number of replicas.
-    private static string GetAddress(JobDriver queue) => OutboxForwarder.FormatAddress(queue, queue.Group.Definition.IdWithoutSafety);
+    public static string GetAddress(JobDriver queue) => OutboxForwarder.FormatAddress(queue, queue.Group.Definition.IdWithoutSafety);
 
     private async Task RunUntilClosedAsync(OutboxForwarder forwarder)
     {
         using var stopSource = new CancellationTokenSource();
-        var forwarderTask = forwarder.RunAsync(stopSource.Token);
+        var forwarderTask = RunInEachHistoryAsync(forwarder, stopSource.Token);
         await instance.Group.Completion.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing); // the group reports its own failure
         stopSource.Cancel();
         await forwarderTask.ConfigureAwait(false);
+    }
+
+    // A restore cancels the requests in flight. A retried batch could enqueue a job of a discarded transaction, and a retried
+    // acknowledgement could delete a job that the restored queue lacks.
+    private async Task RunInEachHistoryAsync(OutboxForwarder forwarder, CancellationToken stopToken)
+    {
+        while (!stopToken.IsCancellationRequested)
+        {
+            using var historyEnd = CancellationTokenSource.CreateLinkedTokenSource(stopToken, driver.HistoryDiscarded);
+            await forwarder.RunAsync(historyEnd.Token).ConfigureAwait(false);
+        }
     }
 }

@@ -54,6 +54,11 @@ internal sealed record GroupHistory(UniqueId Id, UniqueId Origin, long CreatedAt
     public ImmutableArray<(ulong After, ulong Before)> SkippedRanges { get; init; } = [];
 
     /// <summary>
+    /// When this history or a predecessor was restored from the backup of a network with another name, in Unix milliseconds; otherwise 0.
+    /// </summary>
+    public long CopiedAt { get; init; }
+
+    /// <summary>
     /// The id of an older, conflicting history, or null. While it is set, this history is fenced: its members reject all calls.
     /// </summary>
     public UniqueId? FencedBy { get; init; }
@@ -90,6 +95,7 @@ internal sealed record GroupHistory(UniqueId Id, UniqueId Origin, long CreatedAt
             FirstWriteAt = predecessor?.FirstWriteAt ?? MaxTime,
             RecoveryTerm = term,
             SkippedRanges = predecessor?.SkippedRanges ?? [],
+            CopiedAt = predecessor?.CopiedAt ?? 0,
 
             // Inherit at most half of the limit, which leaves room for the ids that are superseded later.
             SupersededIds = [.. (predecessor?.SupersededIds ?? []).TakeLast(MaxSuperseded / 2), predecessor?.Id ?? NoId],
@@ -109,6 +115,7 @@ internal sealed record GroupHistory(UniqueId Id, UniqueId Origin, long CreatedAt
             FencedBy = reader.ReadBool() ? reader.ReadId() : default(UniqueId?),
             IsUnconfirmedRestore = reader.ReadBool(),
             SkippedRanges = reader.IsAtEnd ? [] : [.. reader.ReadList(MaxSkippedRanges, static (ref r) => (r.ReadUInt64(), r.ReadUInt64()))],
+            CopiedAt = reader.IsAtEnd ? 0 : (long)reader.ReadUInt64(MaxTime),
         };
         return reader.Require(history.Id != NoId) ? history : null;
     }
@@ -128,7 +135,7 @@ internal sealed record GroupHistory(UniqueId Id, UniqueId Origin, long CreatedAt
         writer.WriteBool(FencedBy is not null);
         writer.WriteRaw(FencedBy?.ToByteArray());
         writer.WriteBool(IsUnconfirmedRestore);
-        if (!SkippedRanges.IsEmpty) // an optional trailing field
+        if (!SkippedRanges.IsEmpty || CopiedAt > 0) // the remaining fields are optional
             writer.WriteCount(SkippedRanges.Length);
         foreach (var (after, before) in SkippedRanges)
         {
@@ -136,6 +143,8 @@ internal sealed record GroupHistory(UniqueId Id, UniqueId Origin, long CreatedAt
             writer.WriteUInt64(before);
         }
 
+        if (CopiedAt > 0)
+            writer.WriteUInt64((ulong)CopiedAt);
         return writer.ToArrayAndDispose();
     }
 
@@ -197,6 +206,8 @@ internal sealed record GroupHistory(UniqueId Id, UniqueId Origin, long CreatedAt
         var merged = younger.IsUnconfirmedRestore ? older : older.ConfirmAndSupersede(younger.SupersededIds);
         if (younger.SkippedRanges.Length > merged.SkippedRanges.Length) // earlier releases omit the skipped ranges when they forward a history
             merged = merged with { SkippedRanges = younger.SkippedRanges };
+        if (younger.CopiedAt > merged.CopiedAt)
+            merged = merged with { CopiedAt = younger.CopiedAt };
         return younger.FencedBy is { } fencingId ? merged.WithFence(fencingId) : merged;
     }
 

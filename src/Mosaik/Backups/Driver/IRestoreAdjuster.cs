@@ -1,0 +1,20 @@
+using Mosaik.Backups.Protocol;
+
+namespace Mosaik.Backups.Driver;
+
+/// <summary>
+/// Makes a restored group agree with the rest of the application. One instance serves one restore, which calls the methods in this order.
+/// Only the restoring member adjusts the state. The other members receive the result in a snapshot, so no feature level is needed.
+/// </summary>
+internal interface IRestoreAdjuster
+{
+    /// <summary>Returns the point to load, which may precede the planned point, and the index of the last entry to apply.</summary>
+    Task<(RestorePoint Point, ulong LastIndex)> ChoosePointAsync(RestorePoint plannedPoint);
+
+    /// <summary>Downloads what the loaded state lacks.</summary>
+    Task ReadMissingDataAsync();
+
+    /// <summary>Changes the loaded state, and returns the feature level that the result needs. Runs on the group's event loop.</summary>
+    /// <param name="isCopy">Whether a network with another name has written the backup.</param>
+    int Apply(bool isCopy);
+}

@@ -1,0 +1,145 @@
+using Mosaik.Backups.Driver;
+using Mosaik.Backups.Protocol;
+using Mosaik.Jobs.Driver;
+using Mosaik.Jobs.Driver.Outbox;
+using Mosaik.Jobs.Protocol;
+using Mosaik.Jobs.Protocol.Outbox;
+using Mosaik.Postcard;
+using Mosaik.Tables.Protocol;
+
+namespace Mosaik.Tables.Driver;
+
+/// <summary>
+/// Makes a restored work queue agree with the tables whose outboxes feed it (docs/protocol/outbox.md#restoring). Groups upload independently,
+/// so their backups end at different moments. The queue adapts and the tables do not, so the groups can be restored in any order.
+/// </summary>
+/// <remarks>This class only downloads. <see cref="QueueLogTail"/> decides what to drop, and <see cref="OutboxLedger"/> what to add.</remarks>
+internal sealed class QueueRestore(GroupBackup group, BackupReader reader, QueueInstance instance) : IRestoreAdjuster
+{
+    private readonly List<Source> _sources = [];
+    private readonly List<(OutboxReceipt Receipt, OutboxRow[] Rows)> _missingBatches = [];
+    private long _ledgersStartAt;
+
+    private JobDriver Queue => instance.Driver;
+
+    private long NormalLagMs => (long)(group.NodeBackup.Settings.Interval + UploadCore.MinInterval).TotalMilliseconds;
+
+    public static IRestoreAdjuster? Create(GroupBackup group, BackupReader reader) =>
+        group.Context.Options.OwningService is QueueInstance instance ? new QueueRestore(group, reader, instance) : null;
+
+    public async Task<(RestorePoint Point, ulong LastIndex)> ChoosePointAsync(RestorePoint plannedPoint)
+    {
+        var tables = await reader.ListGroupsOfTypeAsync(TableKind.Instance.Name, group.StopToken).ConfigureAwait(false);
+        Queue.ReportRestoreMismatch(null);
+        _ledgersStartAt = plannedPoint.Time - (2 * QueueLogTail.MaxTruncationMs);
+        foreach (var batch in tables.Chunk(BackupReader.MaxParallelRequests))
+        {
+            var reads = batch.Select(table => ReadSourceAsync(table.Directory, table.Name, plannedPoint.RequestedTime));
+            _sources.AddRange((await Task.WhenAll(reads).ConfigureAwait(false)).OfType<Source>());
+        }
+
+        // If a running cluster loads the end of its backup, as in a recovery, a surviving table may be ahead of its own backup.
+        var mayTablesBeAhead = group.IsRollingBack && plannedPoint.RequestedTime is null;
+        if (_sources.Count == 0 || mayTablesBeAhead || plannedPoint.Snapshot is null)
+            return (plannedPoint, ulong.MaxValue);
+        var tail = new QueueLogTail(NormalLagMs);
+        var segments = await ReadTailAsync(plannedPoint, tail).ConfigureAwait(false);
+        if (_sources.Min(source => tail.FindFirstDiscarded(source.Point.Index.GroupDirectory, source.Ledger)) is not var (index, time))
+            return (plannedPoint, ulong.MaxValue);
+        if (plannedPoint.Time - time > 2 * NormalLagMs)
+            Queue.ReportRestoreMismatch($"the backup of a table ends early, so the queue has returned to {BackupLocation.FormatTime(time)} too");
+        return (segments.First(segment => segment.Snapshot?.Name.Index < index), index - 1);
+    }
+
+    public async Task ReadMissingDataAsync()
+    {
+        foreach (var source in _sources)
+        {
+            if (source.Ledger.Cursor is { } cursor)
+                await TryReadAsync(source.Name, () => ReadMissingBatchesAsync(source, Queue.Read(replica => replica.Receipts.Find(cursor.OutboxId)))).ConfigureAwait(false);
+        }
+    }
+
+    public int Apply(bool isCopy) => Queue.AdjustRestoredReplica(_missingBatches, isCopy);
+
+    private async Task ReadMissingBatchesAsync(Source source, OutboxReceipt? receipt)
+    {
+        var (name, point, ledger) = source;
+        while (ledger.FindMissingBatches(receipt) is null && point.Snapshot?.Name.Time >= _ledgersStartAt && ledger.Bytes <= Queue.Options.MaxBytes
+            && await reader.FindPreviousSegmentAsync(point, group.StopToken).ConfigureAwait(false) is { } previous)
+        {
+            ledger.Prepend(await ReadLedgerAsync(previous).ConfigureAwait(false));
+            point = previous;
+        }
+
+        if (ledger.FindMissingBatches(receipt) is { } batches)
+            _missingBatches.AddRange(batches);
+        else
+            Queue.ReportRestoreMismatch($"the backups of the queue and of the table \"{name}\" are too far apart");
+    }
+
+    /// <summary>Reads the end of the queue's log, and returns its segments, newest first.</summary>
+    private async Task<List<RestorePoint>> ReadTailAsync(RestorePoint point, QueueLogTail tail)
+    {
+        List<RestorePoint> segments = [];
+        await ReadSegmentAsync(point, ulong.MaxValue).ConfigureAwait(false);
+
+        // A snapshot that was taken after a table's last upload may already contain jobs that the table has lost.
+        await TryReadAsync(group.Name, async () =>
+        {
+            while (segments[^1].Snapshot is var (snapshot, _) && snapshot.Time >= point.Time - QueueLogTail.MaxTruncationMs
+                && await reader.FindPreviousSegmentAsync(segments[^1], group.StopToken).ConfigureAwait(false) is { } previous && previous.Epoch == point.Epoch)
+                await ReadSegmentAsync(previous, snapshot.Index).ConfigureAwait(false);
+        }).ConfigureAwait(false);
+        return segments;
+
+        async Task ReadSegmentAsync(RestorePoint segment, ulong lastIndex)
+        {
+            segments.Add(segment);
+            await foreach (var (index, time, bytes) in reader.ReadCommandsAsync(segment, group.StopToken).ConfigureAwait(false))
+            {
+                if (index > lastIndex || !JobCommandCodec.Instance.TryDecode(bytes.Span, out var command))
+                    break; // loading reports a command that this release cannot decode
+                tail.AddCommand(index, time);
+                foreach (var batch in (command.Extension?.Controls ?? []).Select(static control => control.Batch).OfType<OutboxBatch>())
+                    tail.AddBatch(batch, OutboxOrigin.FindTable(batch) is { } table ? BackupNames.GetGroupDirectory(table) : null);
+            }
+        }
+    }
+
+    private async Task<Source?> ReadSourceAsync(string directory, string name, DateTimeOffset? time)
+    {
+        Source? source = null;
+        await TryReadAsync(name, async () =>
+        {
+            if (await reader.FindRestorePointAsync(directory, time, group.StopToken).ConfigureAwait(false) is { } point)
+                source = new Source(name, point, await ReadLedgerAsync(point).ConfigureAwait(false));
+        }).ConfigureAwait(false);
+        return source;
+    }
+
+    private async Task<OutboxLedger> ReadLedgerAsync(RestorePoint point)
+    {
+        var ledger = new OutboxLedger(TableOutboxStore.GetAddress(Queue), _ledgersStartAt);
+        if (point.Snapshot?.Manifest.FeatureLevel >= TableOutbox.RequiredFeatureLevel)
+            await reader.ReadStateChunksAsync(point, group.StopToken).AllAsync(chunks => chunks.TrueForAll(ledger.TryLoad), group.StopToken).ConfigureAwait(false);
+        await foreach (var (_, time, command) in reader.ReadCommandsAsync(point, group.StopToken).ConfigureAwait(false))
+            ledger.Apply(command.Span, time);
+        return ledger;
+    }
+
+    // Damage outside the queue's own restore point must not prevent its restore.
+    private async Task TryReadAsync(string name, Func<Task> read)
+    {
+        try
+        {
+            await read().ConfigureAwait(false);
+        }
+        catch (Exception error) when (error is BackupException { IsTransient: false } or PostcardDecodeException)
+        {
+            Queue.ReportRestoreMismatch($"the backup of \"{name}\" could not be compared ({error.Message})");
+        }
+    }
+
+    private sealed record Source(string Name, RestorePoint Point, OutboxLedger Ledger);
+}
