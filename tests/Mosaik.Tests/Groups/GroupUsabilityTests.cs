@@ -108,8 +108,9 @@ public sealed class GroupUsabilityTests : IDisposable
         Assert.Contains("running for 00:00:05 on a Decrement (7 commands", Assert.Single(log.Lines).Text, StringComparison.Ordinal);
         watch.End();
         time.Advance(TimeSpan.FromMinutes(1));
+        watch.IsBuiltIn = true;
         watch.Begin(typeof(CounterCommand.Increment), 1);
         time.Advance(TimeSpan.FromSeconds(5));
-        Assert.Equal(2, log.Lines.Count);
+        Assert.Equal([4044, 4489], log.Lines.Select(static line => line.Id));
     }
 }

@@ -25,6 +25,9 @@ internal sealed class ApplyWatchdog(TimeProvider time, ILogger logger, GroupId g
     /// <summary>The type of the state machine. It is set when the group is joined.</summary>
     public Type? StateMachineType { get; set; }
 
+    /// <summary>Whether the state machine is part of Mosaik, so that the application has no Apply method to correct.</summary>
+    public bool IsBuiltIn { get; set; }
+
     /// <summary>The type of the first command of a batch that has been running for longer than <see cref="WarningThreshold"/>, or null.</summary>
     public Type? BlockedCommandType
     {
@@ -83,6 +86,9 @@ internal sealed class ApplyWatchdog(TimeProvider time, ILogger logger, GroupId g
             (commandType, count) = (_commandType.Name, _commandCount);
         }
 
-        GroupsLog.ApplyIsBlocked(logger, group, commandType, count, WarningThreshold);
+        if (IsBuiltIn)
+            GroupsLog.BuiltInApplyIsSlow(logger, group, count, WarningThreshold);
+        else
+            GroupsLog.ApplyIsBlocked(logger, group, commandType, count, WarningThreshold);
     }
 }

@@ -187,6 +187,11 @@ internal static partial class GroupsLog
         + "group, because that deadlocks.", EventName = "ApplyBlocks")]
     public static partial void ApplyIsBlocked(ILogger logger, GroupId group, string command, int count, TimeSpan time);
 
+    [LoggerMessage(4489, LogLevel.Warning,
+        "Group {Group:N}: applying {Count} commands has taken more than {Time}, which stalls the group on this node. "
+        + "The process is probably short of CPU or memory. Check its limits and its garbage collection pauses.")]
+    public static partial void BuiltInApplyIsSlow(ILogger logger, GroupId group, int count, TimeSpan time);
+
     [LoggerMessage(4045, LogLevel.Warning,
         "Group {Group:N}: the state machine failed to save a snapshot. Until a snapshot succeeds, new or lagging "
         + "members must get one from another member.", EventName = "SaveFailed")]

@@ -147,6 +147,7 @@ internal class StateMachineAdapter<TCommand, TQuery, TResult> : IRaftMachine
         _usage.Loop = context.Loop;
         context.HasExactStateHash = _builtIn is not null || ApplicationHashes.IsExact(Machine);
         context.ApplyWatchdog.StateMachineType = MachineType;
+        context.ApplyWatchdog.IsBuiltIn = BuiltIn is not null;
         if (_usage.HasState)
             context.PrepareStateMachine = ResetForReuse;
     }

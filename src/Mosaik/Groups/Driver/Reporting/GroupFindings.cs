@@ -18,6 +18,13 @@ internal static class GroupFindings
         var (status, name) = (group.Status.Current, group.Statistics.SharedName);
         if (status.State == GroupState.Terminated || status.Suspension is not null)
             return null;
+        if (group.Context.ApplyWatchdog is { IsBuiltIn: true, BlockedCommandType: not null })
+        {
+            return Create(
+                "apply-blocked", $"The state machine of {name} is stalled.", "Applying a batch of commands has taken more than 5 s.",
+                "Give the reporting nodes more CPU or memory, and check their garbage collection pauses.");
+        }
+
         if (group.Context.ApplyWatchdog.BlockedCommandType is { } command)
         {
             return Create(
