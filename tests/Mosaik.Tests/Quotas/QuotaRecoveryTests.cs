@@ -91,6 +91,50 @@ public sealed class QuotaRecoveryTests : IDisposable
         Assert.Equal([-1, 0], table.Select(static row => row.Key));
     });
 
+    [Theory]
+    [InlineData("memory", 5000 << 10, 1 << 30), InlineData("disk", 1 << 30, 10 << 20)]
+    public void Data_above_a_default_quota_at_the_start_is_reported_and_grows_until_the_resource_is_short(string resource, long heap, long volume) =>
+        _world.Run(async () =>
+        {
+            var node = await StartAsync(0, new() { Replicas = 1, MemoryQuota = "off", DiskQuota = "off" });
+            await FillAsync(TableOf(node));
+            await node.DisposeAsync();
+
+            _disks[0].Capacity = volume;
+            var table = await RestartAsync();
+            Assert.Contains(resource, Assert.Single(GetFindings()), StringComparison.Ordinal);
+            Assert.InRange(await GrowAsync(), 110, 220);
+
+            // Once the data fits, the quota applies, and a restart at the quota does not relax it.
+            await table.ClearAsync();
+            await WaitAsync(70);
+            var count = await GrowAsync();
+            Assert.InRange(count, 50, 99);
+            await node.DisposeAsync();
+            table = await RestartAsync();
+            Assert.Empty(GetFindings());
+
+            async Task<Table<int, string>> RestartAsync()
+            {
+                var rows = TableOf(node = await StartAsync(0, new() { Replicas = 1, ResourceProbe = new VolumeProbe(_disks[0], heap) }));
+                await WaitAsync(20);
+                return rows;
+            }
+
+            async Task<int> GrowAsync()
+            {
+                await Assert.ThrowsAsync<QuotaExceededException>(async () =>
+                {
+                    for (; table.Count < 300; await WaitAsync(1))
+                        await table.SetAsync(table.Count, Value);
+                });
+                return table.Count;
+            }
+
+            IEnumerable<string> GetFindings() =>
+                node.Local.Findings.GetFindings().Where(static finding => finding.Code == "quota-relaxed").Select(static finding => finding.Summary);
+        }, TimeSpan.FromMinutes(20));
+
     private static Table<int, string> TableOf(Network node) => node.Collections.Table<int, string>("rows");
 
     private async Task FillAsync(Table<int, string> table)
@@ -111,13 +155,16 @@ public sealed class QuotaRecoveryTests : IDisposable
         Disk = new DiskOverrides { Disk = _disks[index].Root, Limits = new() { SnapshotAfterBytes = 512 << 10, Segments = new(64 << 10, 128 << 10) } },
     });
 
-    private sealed class VolumeProbe(FakeDisk disk) : IResourceProbe
+    private sealed class VolumeProbe(FakeDisk disk, long heapLimit = 1 << 30) : IResourceProbe
     {
-        public long HeapLimit => 1 << 30;
+        public long HeapLimit => heapLimit;
 
         public HeapSample ReadHeap() => new(0, 0, 0);
 
-        public void CollectGarbage() => throw new NotSupportedException();
+        public void CollectGarbage()
+        {
+            // This heap has no garbage.
+        }
 
         public (long Free, long Files) ReadDisk(string directory) => (disk.Capacity - disk.Used, disk.Used);
     }

@@ -62,6 +62,7 @@ internal sealed class BudgetMonitor(GroupsContext context, NetworkGroups groups)
 
     private async Task RunAsync(CancellationToken stopToken)
     {
+        using var findings = context.Discovery.Driver.Node.Findings.Register(GetFindings);
         var delayTimer = new Signal(context.Scheduler, context.TimeProvider);
         try
         {
@@ -111,6 +112,18 @@ internal sealed class BudgetMonitor(GroupsContext context, NetworkGroups groups)
         {
             return true; // Logging would fail too. The next check reports the heap usage.
         }
+    }
+
+    private IEnumerable<Finding> GetFindings()
+    {
+        if (Budget.RelaxedMemory is { } memory)
+            yield return Describe("memory", $"The data uses {memory}.", "raise the memory limit of the process");
+        if (Budget.RelaxedDisk is { } disk)
+            yield return Describe("disk", $"The files use {Usage.FormatBytes(Budget.FileBytes)}, but log compaction may need {disk}.", "enlarge the volume");
+
+        static Finding Describe(string resource, string cause, string fix) => new(
+            "quota-relaxed", FindingLevel.Degraded, $"The data exceeded the default {resource} quota when the node started.", cause,
+            $"Writes continue until the {resource} is nearly full, so the node has no safety margin.", $"Remove data, or {fix}.");
     }
 
     /// <summary>Limits the log tails (old Raft entries that are kept for lagging members) and the cache of decoded values.</summary>

@@ -13,7 +13,18 @@ internal sealed partial class GroupQuota
     // members. n is capped at this value, because a smaller fraction would reject ordinary bursts.
     private const int MaxAssumedWriters = 4;
 
-    public void Release(long bytes) => Budget.AddInFlight(-bytes);
+    private long _inFlightBytes;
+
+    /// <summary>The work queue whose job handler is running in the current async flow, or null. Handlers may use the reserves.</summary>
+    public static AsyncLocal<object?> HandlerQueue { get; } = new();
+
+    public long GetFreeBytes(QuotaReserve reserve) => FindTightestQuota(reserve).FreeBytes;
+
+    public void Release(long bytes)
+    {
+        Interlocked.Add(ref _inFlightBytes, -bytes);
+        Budget.AddInFlight(-bytes);
+    }
 
     /// <summary>Submits a write if it fits within the quotas, and reserves the capacity until the write completes.</summary>
     /// <param name="bytes">An upper bound on the number of bytes that the write adds to the state.</param>
@@ -23,11 +34,13 @@ internal sealed partial class GroupQuota
     /// Computes the exact number of bytes added. Called only if the upper bound does not fit, so that removals and overwrites are still
     /// admitted.
     /// </param>
+    /// <param name="getReserve">Called only if the write does not fit. By default, job handlers get the full reserve, and other callers none.</param>
     /// <exception cref="QuotaExceededException">The write would exceed a quota.</exception>
     [AsyncMethodBuilder(typeof(PoolingAsyncValueTaskMethodBuilder<>))]
-    public async ValueTask<T> AdmitAsync<TState, T>(long bytes, TState state, Func<TState, ValueTask<T>> submit, Func<TState, long>? getGrowth = null)
+    public async ValueTask<T> AdmitAsync<TState, T>(
+        long bytes, TState state, Func<TState, ValueTask<T>> submit, Func<TState, long>? getGrowth = null, Func<TState, QuotaReserve>? getReserve = null)
     {
-        bytes = Reserve(bytes, state, getGrowth);
+        bytes = Reserve(bytes, state, getGrowth, getReserve);
         try
         {
             return await submit(state).ConfigureAwait(false);
@@ -43,14 +56,13 @@ internal sealed partial class GroupQuota
     /// to pass to <see cref="Release"/> afterwards.
     /// </summary>
     /// <exception cref="QuotaExceededException">The write would exceed a quota.</exception>
-    public long Reserve<TState>(long bytes, TState state, Func<TState, long>? getGrowth)
+    public long Reserve<TState>(long bytes, TState state, Func<TState, long>? getGrowth, Func<TState, QuotaReserve>? getReserve = null)
     {
-        if (TryReserve(bytes))
+        if (TryReserve(bytes, QuotaReserve.None))
             return bytes;
-        if (getGrowth is null)
-            throw ReportQuotaExceeded(bytes);
-        var exactBytes = Math.Max(0, getGrowth(state));
-        return TryReserve(exactBytes) ? exactBytes : throw ReportQuotaExceeded(exactBytes);
+        var exactBytes = getGrowth is null ? bytes : Math.Max(0, getGrowth(state));
+        var reserve = getReserve?.Invoke(state) ?? (HandlerQueue.Value is null ? QuotaReserve.None : QuotaReserve.Full);
+        return TryReserve(exactBytes, reserve) ? exactBytes : throw ReportQuotaExceeded(exactBytes);
     }
 
     /// <summary>
@@ -60,22 +72,23 @@ internal sealed partial class GroupQuota
     /// <exception cref="QuotaExceededException">A state of that size would exceed a quota.</exception>
     public void ThrowIfStateExceedsQuota(long stateBytes) => Release(Reserve(Math.Max(0, stateBytes - Size.Memory), this, getGrowth: null));
 
-    private bool TryReserve(long bytes)
+    private bool TryReserve(long bytes, QuotaReserve reserve)
     {
+        var isAlone = Interlocked.Add(ref _inFlightBytes, bytes) == bytes;
         var otherInFlightBytes = Budget.AddInFlight(bytes);
 
         // Assume that each member has as many bytes in flight as this node.
         var writerCount = Math.Min(_members.Length + 1, MaxAssumedWriters);
-        if (bytes == 0 || bytes + (otherInFlightBytes * writerCount) <= FindTightestQuota().FreeBytes)
+        if (bytes == 0 || bytes + (otherInFlightBytes * writerCount) <= FindTightestQuota(reserve, isAlone).FreeBytes)
             return true;
         Release(bytes);
         return false;
     }
 
     // Member is null if the tightest quota is this node's.
-    private (long FreeBytes, MemberUsage? Member, bool IsDisk) FindTightestQuota()
+    private (long FreeBytes, MemberUsage? Member, bool IsDisk) FindTightestQuota(QuotaReserve reserve, bool isAlone = false)
     {
-        var tightestQuota = GetFreeCapacity(member: null, Budget.Memory, Budget.Disk, growth: 0);
+        var tightestQuota = GetFreeCapacity(owner: null, Budget.Memory, Budget.Disk, growth: 0);
         foreach (var member in _members)
         {
             if (member is not { CanVote: true, Report: { } report })
@@ -90,18 +103,26 @@ internal sealed partial class GroupQuota
         }
 
         return tightestQuota;
-    }
 
-    private (long FreeBytes, MemberUsage? Member, bool IsDisk) GetFreeCapacity(MemberUsage? member, Usage memory, Usage disk, long growth)
-    {
-        // Each byte of state needs several bytes on disk, for snapshots and logs.
-        var diskCapacity = IsStoredOnDisk ? disk.FreeBytes / QuotaRules.DiskAmplification : long.MaxValue;
-        return (Math.Min(diskCapacity, memory.FreeBytes) - growth, member, IsDisk: diskCapacity < memory.FreeBytes);
+        (long FreeBytes, MemberUsage? Member, bool IsDisk) GetFreeCapacity(MemberUsage? owner, Usage memory, Usage disk, long growth)
+        {
+            // Each byte of state needs several bytes on disk, for snapshots and logs.
+            var diskCapacity = IsStoredOnDisk
+                ? (disk.FreeBytes / QuotaRules.DiskAmplification) + GetReserveBytes(disk.Limit / QuotaRules.DiskAmplification)
+                : long.MaxValue;
+            var memoryReserve = GetReserveBytes(memory.Limit);
+            if (owner is null && memoryReserve < Usage.Unlimited)
+                memoryReserve = Math.Min(memoryReserve, Budget.MaxReserveBytes);
+            var memoryCapacity = memory.FreeBytes + memoryReserve;
+            return (Math.Min(diskCapacity, memoryCapacity) - growth, owner, IsDisk: diskCapacity < memoryCapacity);
+        }
+
+        long GetReserveBytes(long limit) => QuotaRules.GetReserveBytes(reserve, limit, isAlone);
     }
 
     private QuotaExceededException ReportQuotaExceeded(long bytes)
     {
-        var (freeBytes, member, isDisk) = FindTightestQuota();
+        var (freeBytes, member, isDisk) = FindTightestQuota(QuotaReserve.None);
         var report = member?.Report ?? Budget.CreateReport([]);
         var (resource, usage, fix) = isDisk ? ("disk", report.Disk, UsageReport.DiskFix) : ("memory", report.Memory, report.MemoryFix);
 
@@ -111,7 +132,7 @@ internal sealed partial class GroupQuota
         var certainty = bytes <= freeBytes ? "with the writes in flight it could" : "it would";
         var error = new QuotaExceededException(
             $"A write of {Usage.FormatBytes(bytes)} to {context.GroupId:N} was refused, because {certainty} "
-            + $"exceed the {resource} quota of {node} ({usage} in use). Reads and removals continue. {fix}");
+            + $"exceed the {resource} quota of {node} ({usage} {(isDisk ? "used or reserved" : "in use")}). Reads and removals continue. {fix}");
         context.Metrics.RecordQuotaExceeded();
         Budget.RequestCheck?.Invoke(); // request a new measurement, because the last one may be outdated
         if (context.LogLimiter.ShouldLog(nameof(QuotasLog.Refused), out _))

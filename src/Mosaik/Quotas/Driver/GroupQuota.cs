@@ -30,6 +30,7 @@ internal sealed partial class GroupQuota(GroupContext context, NodeBudget budget
     private long _snapshotBytes; // the estimated size of a snapshot on disk
     private long _incomingBytes; // state that is still to be fetched from other members
     private long _removedBytes; // removed items that an unfinished snapshot keeps on the heap
+    private long _initialStateBytes, _initialSnapshotBytes; // the sizes before the first write, reduced by later removals
 
     private long _peakStateBytesDuringSnapshot;
     private volatile MemberUsage[] _members = [];
@@ -37,7 +38,7 @@ internal sealed partial class GroupQuota(GroupContext context, NodeBudget budget
     private volatile bool _isLoading = true;
     private MemberUsage? _leaderUsage;
     private PeerId? _leader;
-    private bool _isOnline, _isLearner;
+    private bool _isOnline, _isLearner, _hasSettled;
     private bool _hasFreedStateForSnapshot; // the state machine has discarded its data to free memory for an incoming snapshot
 
     public GroupSize Size => new(GroupSize.GetKey(context.GroupId), Volatile.Read(ref _stateBytes), Volatile.Read(ref _snapshotBytes));
@@ -75,6 +76,7 @@ internal sealed partial class GroupQuota(GroupContext context, NodeBudget budget
         // Estimate the snapshot size as the smaller of two upper bounds. stateBytes is too high when items are small, because it includes
         // heap overhead. diskBytes is too high when items have been overwritten, because it includes the log.
         RecordSizes(stateBytes, historyBytes, Math.Min(stateBytes, diskBytes));
+        _hasSettled = _hasSettled || core.Status.IsSettled;
     }
 
     public void Close()
@@ -108,7 +110,7 @@ internal sealed partial class GroupQuota(GroupContext context, NodeBudget budget
     {
         var otherGroupsMemory = Budget.State.Bytes - _stateBytes + Budget.IncomingState.Bytes - _incomingBytes;
         var requiredMemory = otherGroupsMemory + size.Memory;
-        if (size.Memory > Budget.MemoryQuota / 16 && !QuotaRules.Fits(requiredMemory, Budget.MemoryQuota))
+        if (size.Memory > Budget.MemoryQuota / 16 && !QuotaRules.Fits(requiredMemory, Budget.MemoryQuota) && requiredMemory > Budget.Memory.Limit)
             return Describe("memory", requiredMemory, Budget.MemoryQuota, "raise its memory limit or Mosaik:MemoryQuota");
 
         // A replica can operate if its disk fits two snapshots. The disk quota then prevents further growth.
@@ -165,5 +167,7 @@ internal sealed partial class GroupQuota(GroupContext context, NodeBudget budget
         Budget.State.Set(ref _stateBytes, stateBytes);
         Budget.History.Set(ref _historyBytes, historyBytes);
         Budget.Snapshots.Set(ref _snapshotBytes, snapshotBytes);
+        Budget.InitialState.Set(ref _initialStateBytes, _hasSettled ? Math.Min(_initialStateBytes, stateBytes) : stateBytes);
+        Budget.InitialSnapshots.Set(ref _initialSnapshotBytes, _hasSettled ? Math.Min(_initialSnapshotBytes, snapshotBytes) : snapshotBytes);
     }
 }

@@ -17,7 +17,10 @@ namespace Mosaik.Quotas.Driver;
 internal sealed class NodeBudget : INodeQuotas
 {
     private readonly QuotaSetting _diskSetting;
-    private long _inFlightBytes, _memoryLimit, _untrackedHeapBytes, _diskLimit, _fileBytes, _freeDiskBytes;
+    private readonly bool _hasDefaultMemoryQuota, _hasDefaultDiskQuota;
+    private readonly Lock _relaxationLock = new();
+    private long _inFlightBytes, _memoryLimit, _untrackedHeapBytes, _diskLimit, _fileBytes, _freeDiskBytes, _relaxedMemoryLimit;
+    private volatile bool _isMemoryRelaxed, _isDiskRelaxed;
 
     /// <summary>A null quota setting selects the default quota. The optional probe measures the heap and the disk.</summary>
     public NodeBudget(QuotaSetting? memory, QuotaSetting? disk, IResourceProbe? probe)
@@ -26,7 +29,8 @@ internal sealed class NodeBudget : INodeQuotas
         HasExplicitQuota = memory is { IsOff: false } || disk is { IsOff: false };
         var defaultMemoryQuota = memory is null && probe is not null ? QuotaRules.GetDefaultMemoryQuota(probe.HeapLimit) : Usage.Unlimited;
         MemoryQuota = memory?.GetLimitBytes(probe?.HeapLimit, QuotaRules.MaxHeapPercent) ?? defaultMemoryQuota;
-        _memoryLimit = MemoryQuota;
+        _memoryLimit = _relaxedMemoryLimit = MemoryQuota;
+        (_hasDefaultMemoryQuota, _hasDefaultDiskQuota) = (memory is null, disk is null);
         _diskSetting = disk ?? new(Bytes: null, Percent: 100);
         _diskLimit = _diskSetting.GetLimitBytes(capacity: null, maxPercent: 100);
         State = CreateCounter();
@@ -36,6 +40,8 @@ internal sealed class NodeBudget : INodeQuotas
         Snapshots = CreateCounter();
         IncomingState = CreateCounter();
         RemovedItems = CreateCounter();
+        InitialState = new(UpdateRelaxation);
+        InitialSnapshots = new(UpdateRelaxation);
 
         ByteCounter CreateCounter() => new(() => RequestCheck?.Invoke());
     }
@@ -78,12 +84,29 @@ internal sealed class NodeBudget : INodeQuotas
     /// <summary>The size of removed items that unfinished snapshots still reference.</summary>
     public ByteCounter RemovedItems { get; }
 
+    /// <summary>The part of <see cref="State"/> that the groups have loaded or fetched at their start, which no quota has admitted here.</summary>
+    public ByteCounter InitialState { get; }
+
+    /// <summary>The same part of <see cref="Snapshots"/>.</summary>
+    public ByteCounter InitialSnapshots { get; }
+
+    /// <summary>The usage of the default memory quota if that quota is relaxed (<see cref="QuotaRules.IsRelaxed"/>), and otherwise null.</summary>
+    public Usage? RelaxedMemory => _isMemoryRelaxed ? new(State.Bytes, MemoryQuota) : null;
+
+    /// <summary>The usage of the default disk quota if that quota is relaxed, and otherwise null.</summary>
+    public Usage? RelaxedDisk => _isDiskRelaxed ? EstimatePeakDiskUsage(Snapshots) : null;
+
     /// <summary>The usage that writes are checked against. Evictable data counts only up to the minimum that is reserved for it.</summary>
-    public Usage Memory => new(NonEvictableBytes + Math.Min(EvictableBytes, QuotaRules.GetMinSpareBytes(MemoryLimit)), MemoryLimit);
+    public Usage Memory => new(
+        NonEvictableBytes + Math.Min(EvictableBytes, QuotaRules.GetMinSpareBytes(MemoryLimit)),
+        _isMemoryRelaxed ? Volatile.Read(ref _relaxedMemoryLimit) : MemoryLimit);
+
+    /// <inheritdoc cref="QuotaRules.GetMaxReserveBytes"/>
+    public long MaxReserveBytes { get => Volatile.Read(ref field); private set => Volatile.Write(ref field, value); } = Usage.Unlimited;
 
     public long FileBytes => Volatile.Read(ref _fileBytes);
 
-    public Usage Disk => QuotaRules.EstimateDiskUsage(Volatile.Read(ref _diskLimit), Snapshots.Bytes, Volatile.Read(ref _fileBytes));
+    public Usage Disk => QuotaRules.EstimateDiskUsage(Volatile.Read(ref _diskLimit), Snapshots.Bytes, FileBytes, _isDiskRelaxed);
 
     /// <summary>All bytes on the heap that the quota covers.</summary>
     public long TrackedBytes => NonEvictableBytes + EvictableBytes;
@@ -125,6 +148,9 @@ internal sealed class NodeBudget : INodeQuotas
         var limit = MemoryQuota < Usage.Unlimited ? QuotaRules.GetMemoryLimit(MemoryQuota, heapLimit, untrackedBytes) : MemoryQuota;
         Volatile.Write(ref _untrackedHeapBytes, limit < MemoryQuota ? untrackedBytes : 0);
         Volatile.Write(ref _memoryLimit, limit);
+        Volatile.Write(ref _relaxedMemoryLimit, QuotaRules.GetMemoryLimit(heapLimit, heapLimit, untrackedBytes));
+        UpdateRelaxation();
+        MaxReserveBytes = QuotaRules.GetMaxReserveBytes(Memory.Limit, heapLimit, untrackedBytes);
     }
 
     /// <summary>
@@ -144,5 +170,19 @@ internal sealed class NodeBudget : INodeQuotas
         Volatile.Write(ref _freeDiskBytes, freeBytes);
         Volatile.Write(ref _fileBytes, fileBytes);
         Volatile.Write(ref _diskLimit, _diskSetting.GetLimitBytes(capacity: Math.Min(freeBytes, Usage.Unlimited) + fileBytes, maxPercent: 100));
+        UpdateRelaxation();
+    }
+
+    private Usage EstimatePeakDiskUsage(ByteCounter snapshots) => QuotaRules.EstimateDiskUsage(Volatile.Read(ref _diskLimit), snapshots.Bytes, fileBytes: 0);
+
+    private void UpdateRelaxation()
+    {
+        lock (_relaxationLock)
+        {
+            _isMemoryRelaxed = _hasDefaultMemoryQuota
+                && QuotaRules.IsRelaxed(_isMemoryRelaxed, new(InitialState.Bytes, MemoryQuota), new(State.Bytes, MemoryQuota));
+            _isDiskRelaxed = _hasDefaultDiskQuota
+                && QuotaRules.IsRelaxed(_isDiskRelaxed, EstimatePeakDiskUsage(InitialSnapshots), EstimatePeakDiskUsage(Snapshots));
+        }
     }
 }

@@ -59,8 +59,33 @@ internal static class QuotaRules
     /// Estimates the peak size of the data directory. The current file size is considered too, because the files may still contain removed
     /// data. A reserve is added so that removals can still be written to the log when the quota is reached.
     /// </summary>
-    public static Usage EstimateDiskUsage(long limit, long snapshotBytes, long fileBytes) =>
-        new(Math.Max(DiskAmplification * snapshotBytes, fileBytes + snapshotBytes) + Math.Min(DiskReserve, limit / 8), limit);
+    /// <remarks>A relaxed quota (<see cref="IsRelaxed"/>) reserves space only for the next snapshot.</remarks>
+    public static Usage EstimateDiskUsage(long limit, long snapshotBytes, long fileBytes, bool isRelaxed = false) =>
+        new(Math.Max((isRelaxed ? 2 : DiskAmplification) * snapshotBytes, fileBytes + snapshotBytes) + Math.Min(DiskReserve, limit / 8), limit);
+
+    /// <summary>
+    /// Returns by how much a write may exceed a limit. The full reserve is the tolerance of <see cref="Fits"/>. It leaves room after the
+    /// first quarter is used and the caches have claimed their minimum (<see cref="GetMinSpareBytes"/>).
+    /// </summary>
+    public static long GetReserveBytes(QuotaReserve reserve, long limit, bool isAlone) => (reserve, isAlone) switch
+    {
+        (QuotaReserve.None, _) => 0,
+        (QuotaReserve.UnlimitedIfAlone, true) => Usage.Unlimited,
+        (QuotaReserve.Full, _) or (QuotaReserve.FullIfAlone, true) => limit / 8,
+        _ => limit / 32,
+    };
+
+    /// <summary>Caps the reserve of a memory limit that is near <see cref="MaxHeapPercent"/>, so that handlers cannot exhaust the heap.</summary>
+    public static long GetMaxReserveBytes(long limit, long heapLimit, long untrackedHeapBytes) =>
+        Math.Max(limit / 16, (heapLimit / 100 * (MaxHeapPercent + 5)) - untrackedHeapBytes - limit);
+
+    /// <summary>
+    /// Returns whether a default quota is relaxed, so that it rejects writes only when the resource is really short. That is the case
+    /// if the data that the node found at its start exceeded the quota, as after an upgrade, until the usage falls below the warning level.
+    /// </summary>
+    /// <remarks>Concurrent writers overshoot a quota slightly. The tolerance keeps a restart from relaxing a quota that was enforced.</remarks>
+    public static bool IsRelaxed(bool wasRelaxed, Usage initialData, Usage allData) =>
+        wasRelaxed ? allData.Percent >= Usage.WarningPercent : -initialData.FreeBytes > initialData.Limit / 64;
 
     /// <summary>
     /// Returns whether data fits within a quota, with a tolerance of one eighth. The tolerance lets a new replica join members that have

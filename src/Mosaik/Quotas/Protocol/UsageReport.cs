@@ -21,7 +21,8 @@ internal sealed record UsageReport(Usage Memory, Usage Disk, long UntrackedHeapB
     public const int MaxGroups = 1024; // in a report for monitoring
 
     /// <summary>The advice for an operator when the disk quota is exhausted.</summary>
-    public const string DiskFix = "Remove data, or enlarge the volume and any Mosaik:DiskQuota.";
+    public const string DiskFix = "Remove data, or enlarge the volume and any Mosaik:DiskQuota. "
+        + "The files may be much smaller than this usage, which reserves up to five times the data for log compaction.";
 
     /// <summary>The advice for an operator when the memory quota is exhausted.</summary>
     public string MemoryFix => UntrackedHeapBytes == 0
