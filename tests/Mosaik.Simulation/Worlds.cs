@@ -34,7 +34,7 @@ internal static class Worlds
         new DisksWorldKind(), new SplitsWorldKind(), new CalmWorldKind(), new CacheWorldKind(), new BroadcastsWorldKind(),
             new JobsWorldKind(hasNodes: false), new JobsWorldKind(hasNodes: true), new ControlWorldKind(), new ClocksWorldKind(), new MigrationsWorldKind(),
         new QuicWorldKind(hasRelay: true), new DeploymentsWorldKind(), new ReleasesWorldKind(), new MergeRacesWorldKind(), new RivalBootstrapsWorldKind(),
-        new OutboxWorldKind(hasNodes: false), new OutboxWorldKind(hasNodes: true),
+        new OutboxWorldKind(hasNodes: false), new OutboxWorldKind(hasNodes: true), new BacklogWorld.Kind(), new CancellationWorld.Kind(),
         new DisastersWorldKind(), new DeploymentsWorldKind(stopsOnlyHolder: true), new HealthWorldKind(),
         FaultyStoreScenario.World, RestoreScenarios.World, RollbackScenarios.World, BackupIncidentScenarios.World,
         LevelScenarios.World, HistoryScenarios.World, ClusterIdScenarios.World, EvidenceScenarios.World, StartOrderScenarios.World,

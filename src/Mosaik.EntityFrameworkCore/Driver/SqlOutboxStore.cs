@@ -6,13 +6,14 @@ using Mosaik.Jobs.Driver;
 using Mosaik.Jobs.Driver.Outbox;
 using Mosaik.Jobs.Protocol.Outbox;
 using Mosaik.Primitives;
+using Mosaik.Waiting;
 using static Mosaik.EntityFrameworkCore.Driver.OutboxSchema;
 
 namespace Mosaik.EntityFrameworkCore.Driver;
 
 /// <summary>
 /// The SQL side of a transactional outbox. The application saves jobs as rows. A forwarder, which may run on every replica, reads a batch
-/// (<see cref="ReadAsync"/>), enqueues it in a work queue, and acknowledges it, which deletes the rows.
+/// (<see cref="ReadPageAsync"/>), enqueues it in a work queue, and acknowledges it, which deletes the rows.
 /// </summary>
 /// <remarks>
 /// <para>Each job row has an <i>address</i> that names its destination: the queue's name, a prefix of its id and a suffix of the cluster's id.
@@ -21,7 +22,7 @@ namespace Mosaik.EntityFrameworkCore.Driver;
 /// acknowledged batch. Acknowledging is a compare-and-swap on the cursor, so only one of several concurrent forwarders succeeds.</para>
 /// <para>Rows are EF Core property bags. <see cref="OutboxSchema"/> defines their column names, as in <c>row[Queue]</c>.</para>
 /// </remarks>
-internal sealed class SqlOutboxStore(IServiceProvider provider, Type contextType, GroupsContext groupsContext) : IOutboxStore
+internal sealed partial class SqlOutboxStore(IServiceProvider provider, Type contextType, GroupsContext groupsContext) : IOutboxStore
 {
     // The last hyphen of a cluster id and the 12 random digits after that hyphen.
     private const int ClusterSuffixLength = 13;
@@ -82,10 +83,14 @@ internal sealed class SqlOutboxStore(IServiceProvider provider, Type contextType
         .ToDictionaryAsync(static queue => queue.Key, static queue => queue.Oldest, StringComparer.Ordinal, cancellationToken));
 
     /// <summary>Reads the oldest jobs with the address <paramref name="queue"/>. Returns null if there are none or the cursor has moved.</summary>
-    public ValueTask<OutboxPage?> ReadAsync(string queue, int maxRows, CancellationToken cancellationToken) => RunInScopeAsync(async db =>
+    public ValueTask<OutboxPage?> ReadAsync(string queue, int maxRows, CancellationToken cancellationToken) =>
+        RunInScopeAsync(db => ReadPageAsync(db, queue, GetRows(db).Where(row => (string)row[Queue] == queue), maxRows, cancellationToken));
+
+    private async Task<OutboxPage?> ReadPageAsync(
+        DbContext db, string queue, IQueryable<Dictionary<string, object>> candidates, int maxRows, CancellationToken cancellationToken)
     {
         // Read the sizes first, so that the database does not send hundreds of large jobs of which only one fits into the batch.
-        var oldest = GetRows(db).Where(row => (string)row[Queue] == queue).OrderBy(row => (long)row[Position]);
+        var oldest = candidates.OrderBy(row => (long)row[Position]);
         var sizes = await oldest.Select(row => EF.Property<byte[]>(row, Job).Length).Take(maxRows)
             .ToListAsync(cancellationToken).ConfigureAwait(false);
         if (sizes.Count == 0)
@@ -100,7 +105,7 @@ internal sealed class SqlOutboxStore(IServiceProvider provider, Type contextType
             .Select(row => new OutboxRow(FromGuid((Guid)row[Id]), (long)row[CreatedAt], (byte[])row[Job]))
             .ToArrayAsync(cancellationToken).ConfigureAwait(false);
         return rows.Length == 0 ? null : new OutboxPage(queue, cursor, rows);
-    });
+    }
 
     /// <summary>Moves the cursor and deletes a forwarded batch, unless another forwarder has moved the cursor first.</summary>
     /// <returns>Normally false. True warns that the outbox or the queue was restored, recreated or copied.</returns>
@@ -173,10 +178,16 @@ internal sealed class SqlOutboxStore(IServiceProvider provider, Type contextType
 
     private DbContext ResolveContext(IServiceScope scope) => (DbContext)scope.ServiceProvider.GetRequiredService(contextType);
 
+    // Job control calls the store from application code, whose ambient transaction and tenant must not affect the operation.
     private async ValueTask<T> RunInScopeAsync<T>(Func<DbContext, Task<T>> operation)
     {
-        var scope = provider.CreateAsyncScope();
-        await using (scope.ConfigureAwait(false))
-            return await operation(ResolveContext(scope)).ConfigureAwait(false);
+        var result = default(T);
+        await groupsContext.Scheduler.StartApplicationCode(async () =>
+        {
+            var scope = provider.CreateAsyncScope();
+            await using (scope.ConfigureAwait(false))
+                result = await operation(ResolveContext(scope)).ConfigureAwait(false);
+        }).ConfigureAwait(false);
+        return result!; // the operation has completed
     }
 }

@@ -9,7 +9,7 @@ public sealed class JobStatus
     private readonly string? _error;
     private readonly long _time;
 
-    internal JobStatus(JobState state, string group, StoredJob job, string? node, string? error)
+    internal JobStatus(JobState state, string? group, StoredJob job, string? node, string? error)
     {
         State = state;
         ConsumerGroup = group;
@@ -35,10 +35,10 @@ public sealed class JobStatus
     /// <summary>Gets the state of the job.</summary>
     public JobState State { get; }
 
-    /// <summary>Gets the job's sequence number in the queue, or 0 in the state <see cref="JobState.Unknown"/>.</summary>
+    /// <summary>Gets the job's sequence number in the queue, or 0 in an outbox and in the state <see cref="JobState.Unknown"/>.</summary>
     public long Number { get; }
 
-    /// <summary>Gets the consumer group in which the job has this state, or null if the job has left the queue.</summary>
+    /// <summary>Gets the consumer group in which the job has this state, or null if the job is in an outbox or has left the queue.</summary>
     public string? ConsumerGroup { get; }
 
     /// <summary>Gets the job's <see cref="JobOptions.Id"/>, or null.</summary>
@@ -61,6 +61,8 @@ public sealed class JobStatus
 
     /// <summary>Gets the name of the node that runs the job, or null if the job is not running.</summary>
     public string? Node { get; }
+
+    internal bool IsInOutbox => Number == 0 && State <= JobState.Waiting;
 
     internal ReadOnlySpan<byte> Payload => new JobBody(_body).Payload;
 

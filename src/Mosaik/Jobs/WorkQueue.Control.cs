@@ -12,6 +12,7 @@ public sealed partial class WorkQueue<T>
     /// <summary>Reads the current status of a job. The read is linearizable, and costs one consensus round trip.</summary>
     /// <remarks>
     /// If consumer groups differ, the first of these states is reported: running, waiting, delayed, dead letter, discarded, canceled.
+    /// The call also reads the transactional outboxes that this node has opened. A job in an outbox is delayed or waiting.
     /// </remarks>
     /// <param name="id">The job's <see cref="JobOptions.Id"/>.</param>
     /// <param name="cancellationToken">Cancels the wait.</param>
@@ -33,6 +34,7 @@ public sealed partial class WorkQueue<T>
     /// <summary>
     /// Cancels a job in all consumer groups, so that no further attempt is assigned. A running handler is signaled through its token, and
     /// may still complete the job. A dead letter is deleted. If the result is true, the id can be enqueued again at once.
+    /// The call also cancels a job that is still in a transactional outbox, if this node has opened that outbox.
     /// </summary>
     /// <returns>False if the job is unknown, has finished or was already canceled.</returns>
     /// <inheritdoc cref="GetStatusAsync" path="/param|/exception"/>
@@ -65,16 +67,17 @@ public sealed partial class WorkQueue<T>
     /// <returns>False if the job has changed its state since it was read, or if the call does not apply to that state.</returns>
     /// <inheritdoc cref="GetStatusAsync" path="/exception"/>
     public async ValueTask<bool> CancelAsync(JobStatus job, CancellationToken cancellationToken = default) =>
-        IsStillQueued(ValidateSameQueue(job))
-        && await DriverOrThrow.RemoveAsync(job.State, job.ConsumerGroup, job.Number, cancellationToken).ConfigureAwait(false) > 0;
+        ValidateSameQueue(job) is { IsInOutbox: true, Id: { } id }
+            ? await CancelAsync(id, cancellationToken).ConfigureAwait(false)
+            : IsStillQueued(job) && await DriverOrThrow.RemoveAsync(job.State, job.ConsumerGroup, job.Number, cancellationToken).ConfigureAwait(false) > 0;
 
     /// <summary>Makes a delayed job due immediately, or runs a dead letter again with a new attempt count.</summary>
     /// <inheritdoc cref="CancelAsync(JobStatus, CancellationToken)" path="/param|/returns|/exception"/>
     public async ValueTask<bool> RequeueAsync(JobStatus job, CancellationToken cancellationToken = default) =>
-        ValidateSameQueue(job).State is JobState.Delayed or JobState.DeadLetter
+        ValidateSameQueue(job) is { State: JobState.Delayed or JobState.DeadLetter, IsInOutbox: false }
         && await DriverOrThrow.RequeueAsync(job.State, job.ConsumerGroup, job.Number, cancellationToken).ConfigureAwait(false) > 0;
 
-    /// <summary>Cancels all delayed, waiting or running jobs, or deletes all dead letters.</summary>
+    /// <summary>Cancels all delayed, waiting or running jobs, or deletes all dead letters. Jobs in an outbox are kept.</summary>
     /// <param name="state">The state of the jobs.</param>
     /// <param name="consumerGroup">The consumer group, or null for all groups.</param>
     /// <param name="cancellationToken">Cancels the wait. The call may still take effect.</param>

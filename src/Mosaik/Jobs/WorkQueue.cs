@@ -75,7 +75,8 @@ public sealed partial class WorkQueue<T> : IAsyncDisposable, IDisposable
             var reply = DriverOrThrow.Group.Quota.AdmitAsync(
                 bytes: Driver.Read(replica => replica.GetRequiredBytes(job, details.Type)),
                 state: (Driver, job, details, cancellationToken),
-                submit: static call => call.Driver.EnqueueAsync(call.job, call.details, call.cancellationToken));
+                submit: static call => call.Driver.EnqueueAsync(call.job, call.details, call.cancellationToken),
+                getReserve: static call => call.Driver.GetCallerReserve());
             return await reply.ConfigureAwait(false) == JobReply.Accepted;
         }
         catch (Exception error)
@@ -161,6 +162,10 @@ public sealed partial class WorkQueue<T> : IAsyncDisposable, IDisposable
             throw new DatumTooLargeException(job.Body.Length, (int)Math.Max(0, limit), nameof(WorkQueueOptions.MaxBytes));
         return job.Encode();
     }
+
+    /// <summary>Serializes the outbox row that cancels a job. The queue accepts it after <see cref="JobDriver.ActivateCancellationsAsync"/>.</summary>
+    [SuppressMessage("Performance", "CA1822", Justification = "it is the counterpart of EncodeOutboxJob")]
+    internal byte[] EncodeOutboxCancellation(string id) => PreparedJob.CreateCancellation(JobDriver.ValidateId(id)).Encode();
 
     private JobOptions? AddAmbientHeaders(JobOptions? options)
     {

@@ -120,5 +120,6 @@ public sealed partial class Table<TKey, TValue>
     /// <summary>Runs the waiting transactions in order, until one cannot join the chain. Returns the waiters that have joined.</summary>
     private List<ContentionManager.Waiter> AppendWaitersToChain(TransactionChain chain, ContentionManager.Waiter headWaiter) =>
         _driver.Contention.GetChainCandidates(headWaiter)
-            .TakeWhile(waiter => waiter.Attempt(chain.GetPendingState()) is { } proposal && chain.TryAdd(proposal)).ToList();
+            .TakeWhile(waiter => waiter.Attempt(chain.GetPendingState()) is { } proposal && !_driver.Outbox.NeedsActivation(proposal) && chain.TryAdd(proposal))
+            .ToList();
 }

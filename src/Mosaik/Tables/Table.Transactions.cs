@@ -65,7 +65,7 @@ public sealed partial class Table<TKey, TValue>
                 {
                     var hasJobs = proposal.HasJobs();
                     if (hasJobs) // the group must enable the outbox feature before its first use
-                        await _driver.Writer.ActivateOutboxAsync(cancellationToken).ConfigureAwait(false);
+                        await _driver.Outbox.ActivateAsync(proposal, cancellationToken).ConfigureAwait(false);
                     if (await CommitAttemptAsync(proposal, historyDiscarded).ConfigureAwait(false) is { } revision)
                     {
                         error?.Throw(); // the reads were valid, so stale data did not cause the function's exception

@@ -289,7 +289,8 @@ public sealed partial class Table<TKey, TValue> : CollectionReader, IReadOnlyCol
             state: (Table: this, proposal, chain, timeout, historyDiscarded, cancellationToken),
             submit: static call =>
                 call.Table._driver.Writer.SubmitAsync(call.proposal, call.chain, call.timeout, call.historyDiscarded, call.cancellationToken),
-            getGrowth: static call => TableCore.EstimateGrowth(call.proposal, call.Table.Instance.PublishedState.Items));
+            getGrowth: static call => TableCore.EstimateGrowth(call.proposal, call.Table.Instance.PublishedState.Items),
+            getReserve: static call => call.Table._driver.Outbox.GetReserve(call.proposal));
     }
 
     // Commits a single write. It is unconditional if the expected revision is null.

@@ -98,6 +98,20 @@ public sealed class TableTransaction<TKey, TValue>
     }
 
     /// <summary>
+    /// Cancels the job with an id if the transaction commits, in order with the jobs that this table's transactions enqueue. The
+    /// cancellation reaches the queue shortly after the commit, even if the queue is full. A job that has started by then may still complete.
+    /// </summary>
+    /// <remarks>The first use activates feature level 3 in the table and in the queue, after which older versions of Mosaik cannot open them.</remarks>
+    /// <typeparam name="T">The type of the job's payload.</typeparam>
+    /// <param name="queue">A work queue that is open on the same node.</param>
+    /// <param name="id">The job's <see cref="JobOptions.Id"/>. An unknown or finished job is ignored.</param>
+    public void Cancel<T>(WorkQueue<T> queue, string id)
+    {
+        ArgumentNullException.ThrowIfNull(queue);
+        AddWrite(_outbox.CreateCancellation(queue, id));
+    }
+
+    /// <summary>
     /// Finishes the attempt and returns the read conditions and writes to commit. If the function has thrown, the writes are dropped, and
     /// only the reads are validated.
     /// </summary>

@@ -44,6 +44,26 @@ public sealed class SqlOutboxTests : IDisposable
     });
 
     [Fact]
+    public void Job_control_sees_the_rows_that_wait_for_a_full_queue() => Run(async db =>
+    {
+        var small = _node.Jobs.WorkQueue<int>("small", new() { MaxBytes = 4096 });
+        await small.When.Online();
+        for (var i = 0; i < 300; i++)
+            db.Enqueue(small, i, i < 298 ? null : new() { Id = $"{i}" });
+        await SaveAsync(db);
+        Assert.Equal(JobState.Waiting, (await small.GetStatusAsync("298"))?.State);
+        Assert.True(await small.CancelAsync("298"));
+        _ = small.ProcessAsync(HandleAsync, new() { Concurrency = 1 });
+        Assert.Equal(JobState.Completed, (await small.WaitAsync("299"))?.State);
+        Assert.Equal(Enumerable.Range(0, 298).Append(299), _handled);
+
+        // An unreadable outbox fails only the calls of the queues that use it.
+        db.Database.ExecuteSqlRaw("DROP TABLE MosaikOutbox");
+        await Assert.ThrowsAnyAsync<System.Data.Common.DbException>(async () => await small.CancelAsync("other"));
+        Assert.False(await _mails.CancelAsync("other"));
+    });
+
+    [Fact]
     public void A_forwarder_that_fails_after_any_step_neither_loses_nor_repeats_a_job() => Run(async db =>
     {
         foreach (var fatal in Enum.GetValues<Step>())

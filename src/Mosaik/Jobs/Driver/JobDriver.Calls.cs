@@ -1,6 +1,8 @@
 using Mosaik.Groups;
 using Mosaik.Groups.Protocol.Calls;
 using Mosaik.Jobs.Protocol;
+using Mosaik.Quotas.Driver;
+using Mosaik.Quotas.Protocol;
 using Mosaik.Waiting;
 
 namespace Mosaik.Jobs.Driver;
@@ -12,16 +14,18 @@ internal sealed partial class JobDriver
 {
     private Completion? _lastCall;
 
-    /// <summary>
-    /// The queue whose job handler is running in the current async flow. Handlers may exceed a queue's size limit slightly, so that a full queue
-    /// still drains if its jobs enqueue further jobs.
-    /// </summary>
-    public static AsyncLocal<JobDriver?> CurrentHandlerQueue { get; } = new();
+    /// <summary>Returns how far the caller may exceed the node's quotas to enqueue a job.</summary>
+    public QuotaReserve GetCallerReserve() => GroupQuota.HandlerQueue.Value switch
+    {
+        null => QuotaReserve.None,
+        var queue when queue == this => QuotaReserve.Full,
+        _ => Read(static replica => replica.GetReserve()),
+    };
 
     public ValueTask<int> EnqueueAsync(NewJob job, JobDetails details, CancellationToken cancellationToken)
     {
         var origin = JobOrigin.Publisher;
-        if (CurrentHandlerQueue.Value is { } queue)
+        if (GroupQuota.HandlerQueue.Value is { } queue)
             origin = queue == this ? JobOrigin.OwnHandler : JobOrigin.HandlerOfOtherQueue;
         return SubmitAsync(new Call(Context.Scheduler, cancellationToken) { Job = job, Details = details, Origin = origin }, cancellationToken);
     }

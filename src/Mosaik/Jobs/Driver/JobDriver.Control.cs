@@ -1,7 +1,6 @@
 using Mosaik.Jobs.Protocol;
 using Mosaik.Jobs.Protocol.Outbox;
 using Mosaik.Networking;
-using Mosaik.Quotas.Driver;
 using Mosaik.Waiting;
 
 namespace Mosaik.Jobs.Driver;
@@ -37,21 +36,37 @@ internal sealed partial class JobDriver
         ValidateId(id);
         while (true)
         {
+            // Jobs move from an outbox to the queue, so reading in that order misses none.
+            var (rows, outboxError) = await SearchOutboxesAsync(id, cancellationToken).ConfigureAwait(false);
             await ActivateFeatureLevelAndCatchUpAsync(cancellationToken).ConfigureAwait(false);
+            RowSummary? pendingJob;
             lock (SyncRoot)
             {
                 // An unloaded replica has dropped its jobs to free memory, so retry until a snapshot has replaced it.
-                if (!_session.Replica.IsUnloaded)
-                    return FindStatus(id);
+                if (_session.Replica.IsUnloaded)
+                    continue;
+                pendingJob = rows.Count == 0 ? null : _session.Replica.FindPendingJob(rows.Select(static item => item.Row));
+                if (pendingJob is null)
+                {
+                    var status = FindStatus(id);
+                    if (status is not { State: <= JobState.Running })
+                        outboxError?.Throw(); // the unreadable outbox may have a job with this id
+                    return status;
+                }
             }
+
+            var lane = rows.Find(item => item.Row == pendingJob).Lane;
+            if (await lane.ReadStatusAsync(this, pendingJob.Id, cancellationToken).ConfigureAwait(false) is { } pendingStatus)
+                return pendingStatus;
         }
     }
 
     /// <summary>Waits until the job has reached a final state. Returns null if the queue does not know the id.</summary>
     public async ValueTask<JobStatus?> WaitAsync(string id, CancellationToken cancellationToken)
     {
-        ValidateId(id);
-        await ActivateFeatureLevelAndCatchUpAsync(cancellationToken).ConfigureAwait(false);
+        // An outbox reports no changes, so poll until the job has left it.
+        for (var pauseMs = 5; await GetStatusAsync(id, cancellationToken).ConfigureAwait(false) is { IsInOutbox: true }; pauseMs = Math.Min(2 * pauseMs, 5000))
+            await new Signal(Context.Scheduler, Context.TimeProvider).WaitAsync(TimeSpan.FromMilliseconds(pauseMs), cancellationToken).ConfigureAwait(false);
         Completion<JobStatus?>? waiter;
         lock (SyncRoot)
         {
@@ -64,8 +79,16 @@ internal sealed partial class JobDriver
         return await waiter.WaitAsync(cancellationToken).ConfigureAwait(false);
     }
 
-    public ValueTask<int> CancelAsync(string id, CancellationToken cancellationToken) =>
-        ExecuteControlAsync(new(ControlVerb.Cancel) { Id = ValidateId(id) }, cancellationToken);
+    public async ValueTask<int> CancelAsync(string id, CancellationToken cancellationToken)
+    {
+        var count = 0;
+        var (rows, outboxError) = await SearchOutboxesAsync(ValidateId(id), cancellationToken).ConfigureAwait(false);
+        foreach (var rowIds in rows.GroupBy(static item => item.Lane, static item => item.Row.Id))
+            count += await rowIds.Key.CancelAsync(this, id, rowIds, cancellationToken).ConfigureAwait(false);
+        count += await ExecuteControlAsync(new(ControlVerb.Cancel) { Id = id }, cancellationToken).ConfigureAwait(false);
+        outboxError?.Throw(); // the unreadable outbox may have a job with this id
+        return count;
+    }
 
     public ValueTask<int> RequeueAsync(JobState state, string? group, long jobNumber, CancellationToken cancellationToken) => state switch
     {
@@ -96,27 +119,7 @@ internal sealed partial class JobDriver
         await ExecuteControlAsync(new(ControlVerb.LimitConcurrency) { Number = limit ?? 0 }, cancellationToken).ConfigureAwait(false);
     }
 
-    /// <summary>
-    /// Enqueues a batch of jobs from a transactional outbox. Returns a receipt, which names the last batch accepted from that outbox.
-    /// </summary>
-    public async ValueTask<OutboxReceipt?> ForwardAsync(OutboxBatch batch, bool outboxUsesNodeQuota, CancellationToken cancellationToken)
-    {
-        // The jobs count against the node's storage quota once per consumer group. They are exempt if the outbox shares that quota and the
-        // queue has no waiting jobs, because an outbox that has filled the quota can free space only by forwarding.
-        var chargedCopies = Read(replica =>
-        {
-            var isExempt = outboxUsesNodeQuota && replica.Groups.All(static group => group.WaitingCount == 0);
-            return isExempt ? 0 : Math.Max(1L, replica.Groups.Count);
-        });
-        var bytes = chargedCopies * batch.Jobs.Sum(static job => JobLimits.OverheadBytes + job.Job.Length);
-        var request = new JobControl(ControlVerb.Forward) { Batch = batch };
-
-        // Group is the queue's Raft group here. AdmitAsync runs the callback only if the bytes fit into the quota.
-        await Group.Quota.AdmitAsync(bytes, request, control => ExecuteControlAsync(control, cancellationToken)).ConfigureAwait(false);
-        return Read(replica => replica.Receipts.Find(batch.OutboxId));
-    }
-
-    private static string ValidateId(string id) => JobOptions.ValidateText(id, nameof(id)) ?? throw new ArgumentNullException(nameof(id));
+    public static string ValidateId(string id) => JobOptions.ValidateText(id, nameof(id)) ?? throw new ArgumentNullException(nameof(id));
 
     // The empty name selects the placeholder group, which has the jobs that were enqueued before any consumer group existed.
     private static string? ValidateGroup(string? consumerGroup)

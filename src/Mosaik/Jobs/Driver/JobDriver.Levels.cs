@@ -5,7 +5,7 @@ using Mosaik.Waiting;
 
 namespace Mosaik.Jobs.Driver;
 
-// A feature level is a version of the work queue's command format. A queue starts at level 1. Once level 2 (JobLimits.MaxFeatureLevel) is
+// A feature level is a version of the work queue's command format. A queue starts at level 1. Once level 2 (JobLimits.ControlLevel) is
 // active, the library can no longer be downgraded. That level is therefore activated only when a call first needs it.
 //
 // _session batches this node's calls into Raft commands. Calls that need level 2 are kept out of it until the activation ends, so that a
@@ -21,12 +21,16 @@ internal sealed partial class JobDriver
     public async ValueTask ActivateFeatureLevelAndCatchUpAsync(CancellationToken cancellationToken) =>
         await ExecuteControlAsync(JobControl.Barrier, cancellationToken).ConfigureAwait(false); // a barrier is a no-op of level 2
 
+    /// <summary>Activates the feature level at which the queue accepts cancellations from an outbox.</summary>
+    public ValueTask ActivateCancellationsAsync(CancellationToken cancellationToken) =>
+        Group.ActivateFeatureLevelAsync(JobLimits.CancellationLevel, cancellationToken);
+
     /// <summary>Defers a call that must wait for the activation of level 2, and returns whether it did. Runs under the lock.</summary>
     private bool TryDeferUntilFeatureLevel(Call call)
     {
         if (_activation is null)
         {
-            if (!call.RequiresLevelTwo || Group.When.Status.Current.Core.ActiveLevel >= JobLimits.MaxFeatureLevel)
+            if (!call.RequiresLevelTwo || Group.When.Status.Current.Core.ActiveLevel >= JobLimits.ControlLevel)
                 return false;
             var activation = _activation = new PendingLevelActivation([], new(StringComparer.Ordinal));
             _ = Context.Scheduler.Start(() => SubmitDeferredAsync(activation)); // the task reports its errors through the calls
@@ -49,7 +53,7 @@ internal sealed partial class JobDriver
         Exception? activationError = null;
         try
         {
-            await Group.ActivateFeatureLevelAsync(JobLimits.MaxFeatureLevel).ConfigureAwait(false);
+            await Group.ActivateFeatureLevelAsync(JobLimits.ControlLevel).ConfigureAwait(false);
         }
         catch (Exception error)
         {

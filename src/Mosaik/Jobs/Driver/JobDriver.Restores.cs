@@ -52,7 +52,7 @@ internal sealed partial class JobDriver
             yield return new(
                 "copy-paused", FindingLevel.Notice, $"The copy of {queue} is paused.", "The queue was restored from the backup of a network with another name.",
                 "Its jobs and schedules do not run, and neither do the jobs from outboxes.",
-                "Remove unwanted jobs with 'mosaik jobs purge', and then run 'mosaik jobs resume'.");
+                "Remove unwanted jobs with 'mosaik jobs remove', and then run 'mosaik jobs resume'.");
         }
 
         if (_restoreMismatch is not null)

@@ -2,6 +2,7 @@ using System.Diagnostics.CodeAnalysis;
 using Mosaik.Groups;
 using Mosaik.Jobs.Driver.Outbox;
 using Mosaik.Jobs.Protocol;
+using Mosaik.Quotas.Driver;
 using Mosaik.Waiting;
 
 namespace Mosaik.Jobs.Driver;
@@ -24,7 +25,7 @@ internal sealed class JobExecution(JobDriver driver, LocalAttempt attempt, JobWo
     // Allows a declined job to be redelivered for about an hour, which is longer than a rolling update takes.
     private const int MaxDeclines = 72;
 
-    private static readonly TimeSpan AbandonDelay = TimeSpan.FromSeconds(5), BackpressureDelay = TimeSpan.FromSeconds(5);
+    private static readonly TimeSpan AbandonDelay = TimeSpan.FromSeconds(5), BackpressureDelay = TimeSpan.FromMilliseconds(JobLimits.BackpressureDelayMs);
 
     private readonly CancellationTokenSource _cancellation = new();
     private (string? Type, string Message)? _failure; // for telemetry only
@@ -101,7 +102,7 @@ internal sealed class JobExecution(JobDriver driver, LocalAttempt attempt, JobWo
     {
         var result = new AttemptResult(Outcome.Returned); // remains the result if the handler is canceled
         var startedAt = driver.Context.Now;
-        JobDriver.CurrentHandlerQueue.Value = driver; // lets the handler enqueue jobs into the queue's reserved capacity
+        GroupQuota.HandlerQueue.Value = driver; // lets the handler use the reserves of the queues and quotas
         var span = driver.Telemetry.StartProcess(attempt.Assignment);
         try
         {

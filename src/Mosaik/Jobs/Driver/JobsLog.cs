@@ -69,6 +69,9 @@ internal static partial class JobsLog
         + "or set IsStored to false to accept that.")]
     public static partial void NotStored(ILogger logger, string queue);
 
+    [LoggerMessage(9149, LogLevel.Debug, "Work queue {Queue}: an outbox could not be searched for a job.")]
+    public static partial void OutboxNotSearched(ILogger logger, Exception error, string queue);
+
     [LoggerMessage(9150, LogLevel.Warning, "The outbox of {Outbox} could not forward its jobs. The jobs stay in the outbox, and forwarding is retried.")]
     public static partial void ForwardingFailed(ILogger logger, Exception error, string outbox);
 

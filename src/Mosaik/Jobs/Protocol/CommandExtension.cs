@@ -14,6 +14,11 @@ internal sealed record CommandExtension(JobOrigin Origin, JobDetails[] Details, 
     /// </summary>
     public static ReadOnlySpan<byte> Marker => [0x80, 0x00];
 
+    /// <summary>The prefix of level 3 commands, which have the same fields. Older decoders reject it for the same reason.</summary>
+    public static ReadOnlySpan<byte> LevelThreeMarker => [0x81, 0x00];
+
+    public int GetFeatureLevel() => Controls.Length == 0 ? JobLimits.ControlLevel : Controls.Max(static control => control.GetFeatureLevel());
+
     public bool IsValid(int jobCount)
     {
         if (Origin > JobOrigin.OwnHandler) // not a defined value

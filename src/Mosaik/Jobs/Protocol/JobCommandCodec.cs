@@ -7,7 +7,7 @@ using PolyType;
 namespace Mosaik.Jobs.Protocol;
 
 /// <summary>
-/// Serializes commands in the Postcard format. A marker prefix identifies the commands of feature level (state machine version) 2. Decoding
+/// Serializes commands in the Postcard format. A marker prefix identifies the commands of feature level (state machine version) 2 or 3. Decoding
 /// also validates the command's limits, so that the leader rejects a command that the state machine could not apply.
 /// </summary>
 internal sealed class JobCommandCodec : IDatumCodec<JobCommand>
@@ -17,7 +17,8 @@ internal sealed class JobCommandCodec : IDatumCodec<JobCommand>
 
     public static JobCommandCodec Instance { get; } = new();
 
-    public static int GetFeatureLevel(ReadOnlySpan<byte> command) => command.StartsWith(CommandExtension.Marker) ? 2 : 1;
+    public static int GetFeatureLevel(ReadOnlySpan<byte> command) =>
+        command.StartsWith(CommandExtension.Marker) ? 2 : command.StartsWith(CommandExtension.LevelThreeMarker) ? 3 : 1;
 
     public void Encode(JobCommand datum, IBufferWriter<byte> writer)
     {
@@ -27,7 +28,7 @@ internal sealed class JobCommandCodec : IDatumCodec<JobCommand>
             return;
         }
 
-        writer.Write(CommandExtension.Marker);
+        writer.Write(datum.Extension.GetFeatureLevel() == 2 ? CommandExtension.Marker : CommandExtension.LevelThreeMarker);
         _levelTwoCodec.Encode(new ExtendedCommand(datum, datum.Extension), writer);
     }
 
@@ -39,7 +40,7 @@ internal sealed class JobCommandCodec : IDatumCodec<JobCommand>
         if (!_levelTwoCodec.TryDecode(payload[CommandExtension.Marker.Length..], out var extendedCommand))
             return false;
         datum = extendedCommand.Command with { Extension = extendedCommand.Extension };
-        return datum.IsValid();
+        return datum.IsValid() && extendedCommand.Extension.GetFeatureLevel() == GetFeatureLevel(payload);
     }
 }
 

@@ -33,6 +33,10 @@ internal sealed record JobControl(ControlVerb Verb)
         return Batch is null || IsValidBatch(Batch);
     }
 
+    public int GetFeatureLevel() => Array.Exists(Batch?.Jobs ?? [], static row => PreparedJob.IsCancellation(row.Job))
+        ? JobLimits.CancellationLevel
+        : JobLimits.ControlLevel;
+
     /// <summary>Returns the approximate size of the variable-length fields, which counts toward the size limit of a Raft command.</summary>
     public int CountBytes() => Id.Length + (Batch?.Jobs.Sum(static job => job.Job.Length) ?? 0)
         + (int)(Schedule?.Value?.CountBytes() ?? 0) + (Schedule?.Job?.Body.Length ?? 0);

@@ -3,7 +3,8 @@ namespace Mosaik.Jobs.Protocol;
 /// <summary>The limits of a work queue. They affect the state machine's behavior, so all members must use the same values.</summary>
 internal static class JobLimits
 {
-    public const int MaxFeatureLevel = 2; // the newest version of the state machine's command set
+    public const int MaxFeatureLevel = 3; // the newest version of the state machine's command set
+    public const int ControlLevel = 2, CancellationLevel = 3; // the levels that job control and the cancellations in outboxes need
     public const int MaxPayloadBytes = 1024 * 1024;
     public const int MaxNameLength = 64;
 
@@ -25,6 +26,9 @@ internal static class JobLimits
 
     /// <summary>The fixed overhead in bytes that each job and each deduplication id adds to the queue's size.</summary>
     public const int OverheadBytes = 128;
+
+    /// <summary>How long a job is postponed at most after a full queue or a quota has refused its handler.</summary>
+    public const long BackpressureDelayMs = 5000;
 
     public const long MaxLeaseMs = TimeSpan.MillisecondsPerDay;
     public const long MaxDelayMs = 3650 * TimeSpan.MillisecondsPerDay;

@@ -21,13 +21,20 @@ internal class JobRequest : SessionRequest
     /// <summary>An administrative request that feature level 2 has added, such as canceling a job or pausing a consumer group.</summary>
     public JobControl? Control { get; init; }
 
+    /// <summary>Controls that the command of the <see cref="Job"/> applies before it assigns jobs. The origin must be OwnHandler.</summary>
+    public JobControl[]? FollowUps { get; init; }
+
+    /// <summary>The number of jobs that the <see cref="FollowUps"/> have canceled.</summary>
+    public int CanceledCount { get; set; }
+
     public bool IsJob => Operation is null && Control is null;
 
     /// <summary>
     /// Whether the request requires feature level 2. A job that merely has a type name does not, because at level 1 no consumer group
     /// filters jobs by type.
     /// </summary>
-    public bool RequiresLevelTwo => IsJob ? Details.IfExists != JobConflict.Ignore || JobBody.HasCustomHeaders(Job.Body) : Control is not null;
+    public bool RequiresLevelTwo =>
+        IsJob ? Details.IfExists != JobConflict.Ignore || FollowUps is not null || JobBody.HasCustomHeaders(Job.Body) : Control is not null;
 
     /// <summary>A result code from <see cref="JobReply"/>, or the number of affected jobs. Null while the request is pending.</summary>
     public int? Result { get; private set; }

@@ -45,6 +45,8 @@ internal sealed partial class JobSessionCore
     /// <summary>The name under which other members and operators see this process.</summary>
     public string NodeName { get => field ?? _settings.Node; set; }
 
+    public AdmissionSettings Admission => _settings.Admission;
+
     public JobEffects Effects { get; } = new();
 
     /// <summary>Whether a local worker's subscription cannot be sent until feature level 2 (the newer command format) is active.</summary>

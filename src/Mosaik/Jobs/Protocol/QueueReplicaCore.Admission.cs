@@ -1,3 +1,5 @@
+using Mosaik.Quotas.Protocol;
+
 namespace Mosaik.Jobs.Protocol;
 
 // Admits new jobs to the replicated state of a work queue. Enqueue ignores duplicates, checks the size limit of the queue and the quota of
@@ -18,6 +20,18 @@ internal sealed partial class QueueReplicaCore
 
     /// <summary>The types of the jobs that had no subscriber. Snapshots omit this diagnostic value, so replicas may disagree on it.</summary>
     public List<string> DroppedTypes { get; } = [];
+
+    /// <summary>
+    /// Returns how far a handler may exceed the node's quotas to enqueue here. A queue with a backlog gets the least, so that an early stage
+    /// of a pipeline cannot use up the space that the later stages need. Jobs that backpressure has postponed count as a backlog.
+    /// </summary>
+    public QuotaReserve GetReserve()
+    {
+        if (_jobBytes == 0)
+            return QuotaReserve.UnlimitedIfAlone;
+        var hasBacklog = RunningJobs.Any() || _groups.Exists(group => group.WaitingCount > 0 || group.NextDueAt <= Time + JobLimits.BackpressureDelayMs);
+        return hasBacklog ? QuotaReserve.Quarter : QuotaReserve.FullIfAlone;
+    }
 
     public long GetRequiredBytes(NewJob job, string? type = null)
     {
@@ -85,7 +99,7 @@ internal sealed partial class QueueReplicaCore
         // Deduplicate by the application's job id. An id is reusable if its job was canceled.
         var id = JobBody.ToStringOrNull(new JobBody(job.Body).Id);
         var existingEntry = _ids.Find(id);
-        if (existingEntry is { IsReusable: false } && KeepsExistingJob(details.IfExists, existingEntry))
+        if (KeepsExistingJob(details.IfExists, existingEntry))
             return JobReply.Ignored;
 
         // Ignore a run of a recurring job if it is not due yet or was enqueued already. Also ignore it if the schedule is now in
@@ -96,16 +110,7 @@ internal sealed partial class QueueReplicaCore
                 || _storedSchedules.ContainsKey(scheduledRun.Name)))
             return JobReply.Ignored;
 
-        // The queue grows by the new copies, minus the copies that they replace.
-        var growth = GetRequiredBytes(job, details.Type) - JobIds.GetSize(existingEntry?.Id);
-        var exceedsQuota = false;
-        foreach (var group in _groups)
-        {
-            var replacedBytes = existingEntry is null ? 0 : group.Find(existingEntry.Number)?.CountBytes() ?? 0;
-            growth -= replacedBytes;
-            exceedsQuota |= group.Policy.Subscription.Includes(details.Type)
-                && ExceedsQuota(group, JobLimits.OverheadBytes + job.Body.Length - replacedBytes, origin, admission);
-        }
+        var (growth, exceedsQuota) = MeasureGrowth(job.Body.Length, id, details.Type, origin, admission);
 
         // Once a job does not fit, reject the remaining jobs of the command too, so that a smaller job cannot overtake it.
         isFull = isFull || (!exceedsQuota && Bytes + growth > admission.MaxBytes);
@@ -116,6 +121,28 @@ internal sealed partial class QueueReplicaCore
 
         Store(job, details, id, existingEntry, admission);
         return JobReply.Accepted;
+    }
+
+    /// <summary>
+    /// Returns by how much a job grows the queue, which is its copies minus those that they replace, and whether the job exceeds the quota
+    /// of a consumer group that first receives <paramref name="precedingBytes"/>.
+    /// </summary>
+    private (long Growth, bool ExceedsQuota) MeasureGrowth(
+        int bodyBytes, string? id, string? type, JobOrigin origin, AdmissionSettings admission, long precedingBytes = 0)
+    {
+        var existingEntry = _ids.Find(id);
+        long copyBytes = JobLimits.OverheadBytes + bodyBytes;
+        var growth = (CountJobCopies(type) * copyBytes) + (existingEntry is null ? JobIds.GetSize(id) : 0);
+        var exceedsQuota = false;
+        foreach (var group in _groups)
+        {
+            var replacedBytes = existingEntry is null ? 0 : group.Find(existingEntry.Number)?.CountBytes() ?? 0;
+            growth -= replacedBytes;
+            exceedsQuota |= group.Policy.Subscription.Includes(type)
+                && ExceedsQuota(group, precedingBytes + copyBytes - replacedBytes, origin, admission);
+        }
+
+        return (growth, exceedsQuota);
     }
 
     private void Store(NewJob job, JobDetails details, string? id, IdEntry? existingEntry, AdmissionSettings admission)
@@ -156,8 +183,8 @@ internal sealed partial class QueueReplicaCore
     private bool ExceedsQuota(ConsumerGroupState group, long growth, JobOrigin origin, AdmissionSettings admission) =>
         growth > 0 && group.Bytes + growth > JobLimits.GetLimitWithReserve(GetQuota(group, admission.MaxBytes), origin, growth);
 
-    private bool KeepsExistingJob(JobConflict ifExists, IdEntry entry) =>
-        ifExists == JobConflict.Ignore || (ifExists == JobConflict.ReplaceIfFinished && HasUnfinishedCopy(entry));
+    private bool KeepsExistingJob(JobConflict ifExists, IdEntry? entry) => entry is { IsReusable: false }
+        && (ifExists == JobConflict.Ignore || (ifExists == JobConflict.ReplaceIfFinished && HasUnfinishedCopy(entry)));
 
     private bool HasUnfinishedCopy(IdEntry entry) => entry.CopyCount > _groups.Count(group => group.DeadLetters.ContainsKey(entry.Number));
 

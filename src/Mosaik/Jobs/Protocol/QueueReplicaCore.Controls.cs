@@ -51,11 +51,8 @@ internal sealed partial class QueueReplicaCore
     {
         switch (control.Verb)
         {
-            case ControlVerb.Cancel when _ids.Find(control.Id) is { } entry:
-                var canceledCount = Withdraw(entry, WithdrawalReason.Canceled);
-                if (canceledCount > 0)
-                    _ids.AllowReuse(entry.Id);
-                return canceledCount;
+            case ControlVerb.Cancel:
+                return Cancel(control.Id);
             case ControlVerb.Remove:
                 return SelectGroups(control.Group).Sum(group => RemoveJobs(group, control.State, control.Number));
             case ControlVerb.RunNow:
@@ -66,15 +63,21 @@ internal sealed partial class QueueReplicaCore
                 ConcurrencyLimit = int.CreateSaturating(control.Number);
                 return JobReply.Accepted;
             case ControlVerb.Forward when control.Batch is { } batch:
-                // Enqueues jobs from an outbox. The time that a job has waited there counts toward its delay. A negative result is a rejection.
-                Receipts.Accept(batch, row => PreparedJob.Decode(row.Job) is { } job
-                    && EnqueuePreparedJob(job with { DelayMs = Math.Max(0, job.DelayMs - row.WaitedMs) }, admission) >= 0);
+                Receipts.Accept(batch, row => TryApplyOutboxRow(row, admission));
                 return JobReply.Accepted;
             case ControlVerb.ChangeSchedule when control.Schedule is { } change:
                 return ChangeSchedule(change, admission);
             default:
                 return JobReply.Ignored;
         }
+    }
+
+    private int Cancel(string id)
+    {
+        var canceledCount = _ids.Find(id) is { } entry ? Withdraw(entry, WithdrawalReason.Canceled) : 0;
+        if (canceledCount > 0)
+            _ids.AllowReuse(id);
+        return canceledCount;
     }
 
     /// <summary>

@@ -24,7 +24,9 @@ internal sealed partial class QueueReplicaCore
             var id = JobBody.ToStringOrNull(new JobBody(job.Body).Id);
             var existingEntry = _ids.Find(id);
             var delayMs = job.DelayMs == 0 ? 0 : Math.Max(0, row.CreatedAt + job.DelayMs - Time);
-            if (existingEntry is not { IsReusable: false } || !KeepsExistingJob(job.Details.IfExists, existingEntry))
+            if (job.IsCancellation())
+                Cancel(id ?? "");
+            else if (!KeepsExistingJob(job.Details.IfExists, existingEntry))
                 Store(new NewJob(job.Body, delayMs, ScheduleOccurrence: null), job.Details, id, existingEntry, admission);
         }
 

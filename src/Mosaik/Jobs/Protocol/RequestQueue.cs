@@ -29,6 +29,7 @@ internal sealed class RequestQueue(long maxQueueBytes, TimeSpan requestTimeout, 
     public static readonly QueueOperation NoOpOperation = new(Verb.Remove, Name: "", Number: -1, Definition: "");
 
     private int _currentBufferIndex;
+    private (JobRequest Request, JobControl Control)[] _followUps = []; // those of the current batch, which then has no other controls
 
     public bool HasJobs => Array.Exists(JobBuffers, static buffer => buffer.Requests.WaitingCount > 0);
 
@@ -77,7 +78,7 @@ internal sealed class RequestQueue(long maxQueueBytes, TimeSpan requestTimeout, 
             if (CurrentBuffer.Origin == JobOrigin.Publisher)
                 MoveControlsToBatch();
             if (CurrentBuffer.GetNextSendTime(replica) <= now)
-                return CurrentBuffer.FillBatch(replica);
+                return FillBatch(replica);
             if (Controls.BatchCount > 0)
                 break;
         }
@@ -89,7 +90,9 @@ internal sealed class RequestQueue(long maxQueueBytes, TimeSpan requestTimeout, 
 
     public QueueOperation[] BuildOperations() => Operations.BuildBatch(static request => request.Operation ?? NoOpOperation, NoOpOperation);
 
-    public JobControl[] BuildControls() => Controls.BuildBatch(static request => request.Control ?? JobControl.Barrier, JobControl.Barrier);
+    public JobControl[] BuildControls() => _followUps.Length > 0
+        ? Array.ConvertAll(_followUps, static item => item.Request.IsCompleted ? JobControl.Barrier : item.Control)
+        : Controls.BuildBatch(static request => request.Control ?? JobControl.Barrier, JobControl.Barrier);
 
     /// <summary>Builds the fields that version 2 adds to the command.</summary>
     public CommandExtension BuildExtension(Subscription[]? subscriptions) =>
@@ -99,6 +102,13 @@ internal sealed class RequestQueue(long maxQueueBytes, TimeSpan requestTimeout, 
     public void OnResults(ReadOnlyMemory<int> results, TimeSpan now)
     {
         var (jobCount, operationCount) = (CurrentBuffer.Requests.BatchCount, Operations.BatchCount);
+        for (var i = 0; i < _followUps.Length; i++)
+        {
+            if (_followUps[i] is (var owner, { Verb: ControlVerb.Cancel }))
+                owner.CanceledCount += Math.Max(0, GetResult(jobCount + operationCount + i));
+        }
+
+        _followUps = [];
         CurrentBuffer.OnResults(GetResult, now);
         Operations.CompleteBatch((request, i) => request.TryComplete(GetResult(jobCount + i), completedRequests));
         Controls.CompleteBatch((request, i) => request.TryComplete(GetResult(jobCount + operationCount + i), completedRequests));
@@ -121,6 +131,18 @@ internal sealed class RequestQueue(long maxQueueBytes, TimeSpan requestTimeout, 
             requests.PostponeTimeouts(timeoutsStartAt);
             return requests.ExpireRequests(now);
         }
+    }
+
+    private long FillBatch(QueueReplicaCore replica)
+    {
+        var limit = CurrentBuffer.FillBatch(replica);
+        if (CurrentBuffer.Origin == JobOrigin.OwnHandler)
+        {
+            _followUps = [.. CurrentBuffer.Requests.BuildBatch<JobRequest?>(static request => request, noOp: null).OfType<JobRequest>()
+                .SelectMany(static request => request.FollowUps ?? [], static (request, control) => (request, control))];
+        }
+
+        return limit;
     }
 
     private void MoveControlsToBatch()

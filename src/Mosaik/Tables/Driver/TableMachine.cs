@@ -53,7 +53,11 @@ internal sealed class TableMachine(UniqueId signature, TableDriver driver)
 
     public bool HasOutboxJobs => driver.HasOutboxJobs;
 
-    public void Start() => driver.Start();
+    public void Start()
+    {
+        driver.Start();
+        _ = driver.Outbox.RegisterUntilClosedAsync(); // never fails
+    }
 
     public Task PrepareToLeaveAsync() => driver.RemoveEphemeralRowsAsync();
 

@@ -16,7 +16,7 @@ namespace Mosaik.Tables.Driver;
 /// grouped by the address (name and id) of their work queue. The forwarder reads a page of rows, enqueues the jobs, and acknowledges the rows,
 /// which deletes them. The forwarder starts with the first job, so a table without jobs runs no polling timer.
 /// </summary>
-internal sealed class TableOutboxStore(TableDriver driver, CollectionInstance instance, ServiceRegistry services, ILogger logger) : IOutboxStore
+internal sealed partial class TableOutboxStore(TableDriver driver, CollectionInstance instance, ServiceRegistry services, ILogger logger) : IOutboxStore
 {
     private static readonly CallOptions IdempotentRetry = new() { Retry = RetryPolicy.Idempotent };
 

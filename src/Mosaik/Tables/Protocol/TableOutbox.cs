@@ -62,6 +62,8 @@ internal sealed class TableOutbox
 
     public bool WasRestoreDetected(OutboxAck ack) => _cursorsAtDetectedRestore.TryGetValue(ack.Queue, out var cursor) && cursor == ack.ExpectedCursor;
 
+    public (OutboxCursor Cursor, ImmutableList<OutboxRow> Rows)? Find(string queue) => _queues.TryGetValue(queue, out var state) ? state : null;
+
     public OutboxPage? Read(string queue, int maxRows) =>
         _queues.TryGetValue(queue, out var state) && !state.Rows.IsEmpty ? new(queue, state.Cursor, [.. state.Rows.Take(maxRows)]) : null;
 
@@ -70,11 +72,11 @@ internal sealed class TableOutbox
         if (!_queues.TryGetValue(ack.Queue, out var state) || state.Cursor != ack.ExpectedCursor)
             return;
 
-        // The acknowledged rows are the oldest rows unless the table was restored, so the search normally ends early.
+        // The acknowledged rows are the oldest rows unless they have overtaken blocked rows, so the search normally ends early.
         var ids = ack.Ids.ToHashSet();
-        var deletedRows = state.Rows.Where(row => ids.Contains(row.Id)).Take(ids.Count).ToList();
-        _queues[ack.Queue] = (state.Cursor with { Token = ack.Token }, state.Rows.RemoveRange(deletedRows));
-        HeapBytes -= deletedRows.Sum(EstimateHeapBytes);
+        var deletedRows = state.Rows.Index().Where(row => ids.Contains(row.Item.Id)).Take(ids.Count).Reverse().ToList();
+        _queues[ack.Queue] = (state.Cursor with { Token = ack.Token }, deletedRows.Aggregate(state.Rows, static (rows, row) => rows.RemoveAt(row.Index)));
+        HeapBytes -= deletedRows.Sum(static row => EstimateHeapBytes(row.Item));
         if (ack.IndicatesRestore(deletedRows.Count))
             _cursorsAtDetectedRestore[ack.Queue] = ack.ExpectedCursor;
     }

@@ -31,6 +31,18 @@ internal interface IOutboxStore
     /// <returns>Null if there are no rows, or if another forwarder moved the cursor during the read.</returns>
     ValueTask<OutboxPage?> ReadAsync(string queue, int maxRows, CancellationToken cancellationToken);
 
+    /// <summary>Returns the addresses under which the outbox may have rows for a queue.</summary>
+    IEnumerable<string> GetAddresses(JobDriver queue);
+
+    /// <summary>Waits until reads show all transactions that were committed before this call.</summary>
+    ValueTask CatchUpAsync(TimeSpan timeout, CancellationToken cancellationToken);
+
+    /// <summary>Lists the ids of the oldest rows for the address <paramref name="queue"/>, oldest first.</summary>
+    ValueTask<List<UInt128>> ListAsync(string queue, int maxRows, CancellationToken cancellationToken);
+
+    /// <summary>Reads the cursor and at least the oldest of the given rows, oldest first. Returns null only if none of those rows exists.</summary>
+    ValueTask<OutboxPage?> ReadAsync(string queue, HashSet<UInt128> ids, CancellationToken cancellationToken);
+
     /// <summary>Deletes the forwarded rows.</summary>
     /// <returns>True if the acknowledgement took effect but did not match the outbox, which reveals a restore of the outbox or the queue.</returns>
     ValueTask<bool> AcknowledgeAsync(OutboxAck ack, CancellationToken cancellationToken);

@@ -22,6 +22,7 @@ internal sealed class OutboxForwarder(IOutboxStore store, ServiceRegistry servic
 {
     private readonly GroupsContext _context = services.Groups.Context;
     private readonly Signal _signal = new(services.Groups.Context.Scheduler, services.Groups.Context.TimeProvider);
+    private readonly NodeOutboxes _outboxes = NodeOutboxes.Of(services.Groups.Context).Add(store);
     private readonly Lock _lock = new();
     private readonly ForwarderCore _core = new(store.PollInterval, services.Groups.Context.Now);
 
@@ -60,6 +61,7 @@ internal sealed class OutboxForwarder(IOutboxStore store, ServiceRegistry servic
             await _signal.WaitAsync(TimeMath.Max(_core.NextPollAt - _context.Now, TimeSpan.Zero), CancellationToken.None).ConfigureAwait(false);
         }
 
+        _outboxes.Remove(store);
         await Task.WhenAll(tasks).ConfigureAwait(false);
     }
 
@@ -68,6 +70,8 @@ internal sealed class OutboxForwarder(IOutboxStore store, ServiceRegistry servic
         try
         {
             var oldestRowTimes = await store.GetOldestRowTimesAsync(stopToken).ConfigureAwait(false);
+            if (oldestRowTimes.Count == 0)
+                _outboxes.ForgetRows(store); // another forwarder may have drained a backlog
             lock (_lock)
                 _core.OnPolled(oldestRowTimes, _context.Now, _context.TimeProvider.GetUtcNow().ToUnixTimeMilliseconds());
         }
@@ -85,12 +89,12 @@ internal sealed class OutboxForwarder(IOutboxStore store, ServiceRegistry servic
         try
         {
             var queues = services.GetInstances<QueueInstance>().ConvertAll(static openQueue => openQueue.Driver);
-
-            // A retry starts with one job, because even a rejected batch is written to the queue's log.
-            var maxRows = lastFailure is null ? OutboxBatch.MaxJobs : 1;
-            failure = queues.Find(openQueue => store.IsAddressedTo(address, openQueue)) is { } queue
-                ? await ForwardAsync(queue, address, maxRows, stopToken).ConfigureAwait(false)
-                : store.ExplainUnknownAddress(address, queues);
+            if (queues.Find(openQueue => store.IsAddressedTo(address, openQueue)) is not { } queue)
+                failure = store.ExplainUnknownAddress(address, queues);
+            else if (await _outboxes.GetLane(store, address, _context).DrainAsync(queue, lastFailure is not null, stopToken).ConfigureAwait(false))
+                failure = null;
+            else
+                failure = "The queue is full, or a consumer group that subscribes to the oldest job has reached its quota.";
         }
         catch (Exception error)
         {
@@ -100,25 +104,6 @@ internal sealed class OutboxForwarder(IOutboxStore store, ServiceRegistry servic
         lock (_lock)
             _core.OnAttemptFinished(address, failure);
         _signal.Set();
-    }
-
-    /// <summary>Forwards batches. Returns null when no rows are left, and otherwise the reason why the rows have to wait.</summary>
-    private async Task<string?> ForwardAsync(JobDriver queue, string address, int maxRows, CancellationToken stopToken)
-    {
-        while (await store.ReadAsync(address, maxRows, stopToken).ConfigureAwait(false) is { } page)
-        {
-            // The random number identifies the batch. SharesQuota means that the rows already count against the storage quota of the node.
-            var batch = page.CreateBatch(_context.Random.NextUInt64(), queue.QuorumUnixTimeMs);
-            var receipt = await queue.ForwardAsync(batch, store.SharesQuota, stopToken).ConfigureAwait(false);
-            if (page.CreateAck(receipt) is not { } ack)
-                return "The queue is full, or a consumer group that subscribes to the oldest job has reached its quota.";
-            var isRestoreDetected = await store.AcknowledgeAsync(ack, stopToken).ConfigureAwait(false);
-            if (isRestoreDetected) // the outbox and the queue disagree about the last batch, as after restoring one from a backup
-                JobsLog.HistoriesDiffer(logger, store.Name, queue.Name);
-            maxRows = OutboxBatch.MaxJobs;
-        }
-
-        return null;
     }
 
     /// <summary>Describes a failure, and logs it unless it is a repeat. All nodes can read the text, so it omits the exception's message.</summary>

@@ -20,7 +20,7 @@ internal sealed class ForwarderCore(TimeSpan pollInterval, TimeSpan startedAt)
 
     public void OnRowsCommitted(string queue)
     {
-        // After a failure only polls cause retries, so that a busy application does not flood a full queue with batches.
+        // After a failure only polls cause retries, so that a busy application does not search a backlog after each commit.
         if (GetOrAdd(queue) is { FailureReason: null } destination)
             destination.IsDue = true;
     }

@@ -32,6 +32,10 @@ internal sealed record OutboxPage(string Queue, OutboxCursor Cursor, OutboxRow[]
         return count;
     }
 
+    /// <summary>Returns the same rows with other contents, to forward canceled jobs without their payloads.</summary>
+    public OutboxPage Replace(Func<PreparedJob, PreparedJob> replace) =>
+        this with { Rows = Array.ConvertAll(Rows, row => row with { Job = replace(row.DecodeJob()).Encode() }) };
+
     // The batch carries the previous token and a new one. The new token is made odd, because 0 means "no batch yet".
     // Each job carries the milliseconds that it has waited in the outbox, which are subtracted from its delay.
     public OutboxBatch CreateBatch(ulong random, long wallTime) => new(Cursor.OutboxId, Cursor.Token, random | 1,
@@ -51,7 +55,10 @@ internal sealed record OutboxPage(string Queue, OutboxCursor Cursor, OutboxRow[]
 }
 
 /// <summary>A committed job that waits in an outbox. <c>Id</c> is random, and <c>CreatedAt</c> is in Unix milliseconds.</summary>
-internal sealed record OutboxRow(UInt128 Id, long CreatedAt, byte[] Job);
+internal sealed record OutboxRow(UInt128 Id, long CreatedAt, byte[] Job)
+{
+    public PreparedJob DecodeJob() => PreparedJob.Decode(Job) ?? throw new InvalidDataException("A row of the outbox is malformed.");
+}
 
 /// <summary>The random id under which a queue knows an outbox, and the token of the last batch whose rows the outbox has deleted.</summary>
 [StructLayout(LayoutKind.Auto)]

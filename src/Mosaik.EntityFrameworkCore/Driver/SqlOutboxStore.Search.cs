@@ -1,0 +1,30 @@
+using Microsoft.EntityFrameworkCore;
+using Mosaik.Jobs.Driver;
+using Mosaik.Jobs.Protocol.Outbox;
+using static Mosaik.EntityFrameworkCore.Driver.OutboxSchema;
+
+namespace Mosaik.EntityFrameworkCore.Driver;
+
+// Lists and reads rows by their ids, for job control and for the rows that overtake a blocked row.
+internal sealed partial class SqlOutboxStore
+{
+    public IEnumerable<string> GetAddresses(JobDriver queue) =>
+        groupsContext.Cluster.GetLocalIds().Select(id => FormatAddress(queue, id)).Prepend(FormatAddress(queue, cluster: null));
+
+    public ValueTask CatchUpAsync(TimeSpan timeout, CancellationToken cancellationToken) => default;
+
+    public ValueTask<List<UInt128>> ListAsync(string queue, int maxRows, CancellationToken cancellationToken) => RunInScopeAsync(db => GetRows(db)
+        .Where(row => (string)row[Queue] == queue).OrderBy(row => (long)row[Position]).Take(maxRows)
+        .Select(row => FromGuid((Guid)row[Id])).ToListAsync(cancellationToken));
+
+    public ValueTask<OutboxPage?> ReadAsync(string queue, HashSet<UInt128> ids, CancellationToken cancellationToken) => RunInScopeAsync(async db =>
+    {
+        var guids = ids.Order().Select(ToGuid).ToList();
+        var rows = GetRows(db).Where(row => (string)row[Queue] == queue && guids.Contains((Guid)row[Id]));
+        OutboxPage? page;
+        do
+            page = await ReadPageAsync(db, queue, rows, ids.Count, cancellationToken).ConfigureAwait(false);
+        while (page is null && await rows.AnyAsync(cancellationToken).ConfigureAwait(false)); // another forwarder has moved the cursor
+        return page;
+    });
+}
