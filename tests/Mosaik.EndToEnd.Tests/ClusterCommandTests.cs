@@ -119,6 +119,8 @@ public sealed class ClusterCommandTests : IAsyncDisposable
         await RunAsync(2, "time zone", "backup", "restore", "orders", "--to", "2026-12-27T10:00");
         await RunAsync(1, "nothing was changed", "backup", "restore", "--all", "--yes", "--to", time);
         await RunAsync(1, "precedes its first backup", "backup", "restore", "cards", "--yes", "--to", $"{early:O}", "--collection-secret", "s");
+        await RunAsync(2, "neither a group nor --to", "backup", "restore", "--undo", "--to", time);
+        await RunAsync(1, "no restore is interrupted", "backup", "restore", "--undo", "--yes");
         await reader.SetAsync("x", 0);
         await cards.ClearAsync();
 

@@ -55,7 +55,7 @@ internal static class BackupCommands
             throw new ToolException("the URL holds no backup of that group; omit --group to list the names");
         if (groups.Count == 0)
             throw new ToolException("the URL holds no backup; check the path, and check that the cluster has written data");
-        ClusterCommands.PrintTable(parseResult, ["group", "type", "from", "to", "bytes"], [.. groups.SelectMany(CreateRows)]);
+        ClusterCommands.PrintTable(parseResult, ["group", "type", "from", "to", "bytes", "directory"], [.. groups.SelectMany(CreateRows)]);
         var stderr = parseResult.InvocationConfiguration.Error;
         foreach (var line in groups.SelectMany(static group => group.Problems.Select(problem => $"{group.Name}: {problem.Message}")))
             await stderr.WriteLineAsync(UntrustedText.SanitizeLine(line));
@@ -91,6 +91,6 @@ internal static class BackupCommands
     {
         var periods = group.Ranges.Select(static range => (FormatTime(range.From), FormatTime(range.To))).DefaultIfEmpty(("-", "-"));
         foreach (var (start, end) in periods)
-            yield return [UntrustedText.SanitizeLine(group.Name), GroupCommands.FormatForDisplay(group.Label), start, end, $"{group.Bytes}"];
+            yield return [UntrustedText.SanitizeLine(group.Name), GroupCommands.FormatForDisplay(group.Label), start, end, $"{group.Bytes}", UntrustedText.SanitizeLine(group.GroupDirectory)];
     }
 }

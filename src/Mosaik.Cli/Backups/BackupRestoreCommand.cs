@@ -11,13 +11,10 @@ namespace Mosaik.Cli.Backups;
 
 /// <summary>
 /// <c>mosaik backup restore</c>: returns running Raft groups to a point in time. The command asks each leader for a plan, has the operator
-/// confirm the plans, tells the leaders to load their backups, and waits until all members have copied the restored data.
+/// confirm the plans, and lets <see cref="ClusterRestore"/> execute them.
 /// </summary>
 internal static class BackupRestoreCommand
 {
-    // Groups are restored concurrently, so that the application sees a mix of old and restored groups only briefly.
-    private const int MaxConcurrentRestores = 8;
-
     private static readonly TimeSpan DefaultCopyTimeout = TimeSpan.FromHours(1);
 
     private static readonly Argument<string?> GroupArgument = new("GROUP")
@@ -28,11 +25,12 @@ internal static class BackupRestoreCommand
 
     private static readonly Option<bool> AllOption = new("--all") { Description = "Restores all groups of the network instead of one group." };
 
+    private static readonly Option<bool> UndoOption = new("--undo") { Description = "Returns all groups of an interrupted restore to their state before that restore." };
+
     private static readonly Option<string> TargetTimeOption = new("--to")
     {
-        Description = "The time to return to, with its time zone, such as 2026-12-27T10:00Z.",
+        Description = "The time to return to, with its time zone, such as 2026-12-27T10:00Z. Required, except with --undo.",
         HelpName = "TIME",
-        Required = true,
         CustomParser = static result => NodeOptions.ParseValue(result, result.Tokens[0].Value, static text => BackupCommands.FormatTime(BackupLocation.ParseTime(text))),
     };
 
@@ -42,9 +40,18 @@ internal static class BackupRestoreCommand
             "restore", "Returns one group of a running cluster, or all groups, to a point in time. Later writes are discarded.", RunAsync, GroupArgument);
         command.Options.Add(TargetTimeOption);
         command.Options.Add(AllOption);
+        command.Options.Add(UndoOption);
         command.Validators.Add(static result =>
         {
-            if (result.GetValue(AllOption) == (result.GetValue(GroupArgument) is not null))
+            var hasTime = result.GetResult(TargetTimeOption) is not null;
+            if (result.GetValue(UndoOption))
+            {
+                if (hasTime || result.GetValue(GroupArgument) is not null)
+                    result.AddError("--undo applies to the whole interrupted restore, so pass neither a group nor --to");
+            }
+            else if (!hasTime)
+                result.AddError("Option '--to' is required.");
+            else if (result.GetValue(AllOption) == (result.GetValue(GroupArgument) is not null))
                 result.AddError("pass either the name of a group or --all");
         });
         return command;
@@ -53,62 +60,31 @@ internal static class BackupRestoreCommand
     private static async Task<int> RunAsync(ClusterSession session, CancellationToken cancellation)
     {
         var parseResult = session.Context.ParseResult;
-        var time = BackupLocation.ParseTime(parseResult.GetRequiredValue(TargetTimeOption));
-        List<RestoreStep> steps = [];
-        foreach (var members in await session.QueryMembersAsync(parseResult.GetValue(GroupArgument), cancellation))
-            steps.Add(await PlanAsync(session, members, time, cancellation));
-        var rows = steps.ConvertAll(static step => (string[])[step.Member.DisplayName, $"{step.Member.Group:S}", step.ActionText]);
-        ClusterCommands.PrintTable(parseResult, ["group", "id", "action"], rows);
-
-        // A group whose plan has an exclusion reason is skipped. A group without a plan fails the whole command.
-        var leaders = steps.Where(static step => step.Plan is { ExclusionReason: null }).Select(static step => step.Member).ToList();
-        if (leaders.Count == 0 || steps.Exists(static step => step.Plan is null))
-            throw new ToolException($"{(leaders.Count == 0 ? "no" : "not every")} group can be restored, so nothing was changed");
-        await ClusterCommands.ConfirmAsync(parseResult, ListRisks(time, leaders.Count), cancellation);
-
         var stderr = parseResult.InvocationConfiguration.Error;
-        var restoredCount = 0;
-        foreach (var batch in leaders.Chunk(MaxConcurrentRestores))
+        DateTimeOffset? time = parseResult.GetValue(TargetTimeOption) is { } text ? BackupLocation.ParseTime(text) : null;
+        var restore = new ClusterRestore(session.Client, token => session.QueryMembersAsync(group: null, token))
         {
-            var results = await Task.WhenAll(batch.Select(leader =>
-                ClusterCommands.TrySendRequestAsync(session.Context, leader, () => session.Client.RestoreAsync(leader, time, cancellation))));
-            restoredCount += results.Count(static hasSucceeded => hasSucceeded);
-        }
-
-        if (restoredCount < leaders.Count)
-            throw new ToolException($"{restoredCount} of {Phrases.FormatCount(leaders.Count, "group")} restored; correct the cause, and run the command again");
-        await stderr.WriteLineAsync("the backup is loaded; waiting until all members have copied the data");
-        var timeout = parseResult.GetValue(ClusterCommands.Wait) ?? DefaultCopyTimeout;
-        if (!await session.WaitUntilAsync(leaders.ConvertAll(static leader => leader.Group), members => members.All(HasRestoredData), timeout, cancellation))
-            throw new ToolException("the backup was loaded, but not every member has copied the data yet; run 'mosaik status'");
-        await stderr.WriteLineAsync($"restored {Phrases.FormatCount(restoredCount, "group")} to {BackupCommands.FormatTime(time)}");
-        foreach (var leader in leaders)
+            FindBlocker = session.FindBlocker,
+            OnProgress = stderr.WriteLine,
+        };
+        var groups = await session.QueryMembersAsync(parseResult.GetValue(GroupArgument), cancellation);
+        var plan = await restore.PlanAsync(groups, time, parseResult.GetValue(AllOption), cancellation);
+        ClusterCommands.PrintTable(parseResult, ["group", "id", "action"],
+        [
+            .. plan.Steps.Select(static step => (string[])[step.Member.DisplayName, $"{step.Member.Group:S}", step.Text]),
+            .. plan.UnopenedGroups.Select(static group => (string[])[group, "-", "none: it is in the backup, but this release has not opened it"]),
+        ]);
+        if (plan.Refusal is null)
+            await ClusterCommands.ConfirmAsync(parseResult, ListRisks(plan), cancellation);
+        if (await restore.RunAsync(plan, parseResult.GetValue(ClusterCommands.Wait) ?? DefaultCopyTimeout, cancellation) is { } failure)
+            throw new ToolException(failure);
+        var count = Phrases.FormatCount(plan.Selected.Count, "group");
+        await stderr.WriteLineAsync(time is { } target ? $"restored {count} to {BackupCommands.FormatTime(target)}" : $"undid the restore of {count}");
+        foreach (var leader in time is null ? [] : plan.Selected.Select(static step => step.Member))
             await stderr.WriteLineAsync($"to undo the restore of {leader.DisplayName}, restore that group to {await DescribeUndoTimeAsync(session.Client, leader, cancellation)}");
+        if (time is not null && plan.HasBarrier)
+            await stderr.WriteLineAsync("to undo the whole restore, pass --all with the earliest of these times");
         return ExitCode.Success;
-
-        // A restore gives the group's log a new identity (history id), so a member has the data once its id supersedes the leader's old id.
-        bool HasRestoredData(MemberReport member) => member.HasFlag(MemberReportFlags.HasLeader) && !member.HasFlag(MemberReportFlags.IsSuspended)
-            && leaders.Exists(leaderBeforeRestore => leaderBeforeRestore.Group == member.Group && member.Supersedes(leaderBeforeRestore.HistoryId));
-    }
-
-    private static async Task<RestoreStep> PlanAsync(ClusterSession session, MemberReport[] members, DateTimeOffset time, CancellationToken cancellation)
-    {
-        // A deposed leader may still claim to lead, so choose the leader with the newest log.
-        if (members.Where(static member => member.HasFlag(MemberReportFlags.IsLeader)).MaxBy(static member => member.LastLogPosition) is not { } leader)
-            return new RestoreStep(members[0], Plan: null, "it has no leader, or its leader runs a version without continuous backup");
-        if (leader.HasFlag(MemberReportFlags.NeedsTicket))
-            return new RestoreStep(leader, Plan: null, "it admits only nodes with a ticket, so use Mosaik:RestoreFrom");
-        if (leader.DisconnectedVoters is [var missingVoter, ..])
-            return new RestoreStep(leader, Plan: null, $"its voter {session.GetNodeName(missingVoter.PeerId)} is not connected");
-        if (session.FindBlocker(leader) is { } blockingReason)
-            return new RestoreStep(leader, Plan: null, blockingReason);
-        var (plan, rejectionReason) = await session.Client.PlanRestoreAsync(leader, time, cancellation);
-
-        // Time 0 means that the group's first backup is later than the target. With --all, such a group must become empty. For a named
-        // group, such a time is almost always a mistake.
-        return plan is { Time: 0, ExclusionReason: null } && !session.Context.ParseResult.GetValue(AllOption)
-            ? new RestoreStep(leader, Plan: null, "the time precedes its first backup; check the time zone, and see 'mosaik backup list'")
-            : new RestoreStep(leader, plan, rejectionReason);
     }
 
     private static async Task<string> DescribeUndoTimeAsync(ClusterClient client, MemberReport leader, CancellationToken cancellation)
@@ -127,22 +103,19 @@ internal static class BackupRestoreCommand
         }
     }
 
-    private static IEnumerable<string> ListRisks(DateTimeOffset time, int groupCount)
+    private static IEnumerable<string> ListRisks(ClusterRestorePlan plan)
     {
-        yield return $"All writes to {Phrases.FormatCount(groupCount, "group")} after {BackupCommands.FormatTime(time)} will be discarded, including writes that are acknowledged during the restore.";
+        if (plan.Time is not { } time)
+            yield break;
+        yield return $"All writes to {Phrases.FormatCount(plan.Selected.Count, "group")} after {BackupCommands.FormatTime(time)} will be discarded, including writes that are acknowledged during the restore.";
         yield return "A restored work queue runs the jobs again that it had not completed at that time.";
-        yield return "Each group is unavailable while its members copy the restored data. Do not restart or deploy replicas before the command has finished.";
-    }
-
-    /// <summary>The result of planning one group's restore: either the leader's plan, or the reason why there is no plan.</summary>
-    private sealed record RestoreStep(MemberReport Member, ClusterReply.RestorePlan? Plan, string? RejectionReason)
-    {
-        public string ActionText => Plan switch
-        {
-            null => $"impossible: {RejectionReason}",
-            { ExclusionReason: { } reason } => $"none: {reason}",
-            { Time: 0 } => "remove all data, because its first backup is later",
-            _ => $"restore the state of {BackupLocation.FormatTime(Plan.Time)}",
-        };
+        if (!plan.IsAll)
+            yield return "A table and the work queues of its outbox agree only if they are restored together, with --all.";
+        yield return plan.HasBarrier
+            ? "All these groups are unavailable until the last one is restored. If the command is interrupted, run it again, or pass --undo."
+            : "Each group is unavailable while its members copy the restored data.";
+        if (plan is { HasBarrier: false, Selected.Count: > 1 })
+            yield return "A member runs an earlier version, so restored groups serve beside old ones, which can lose jobs. Finish the upgrade, or stop the traffic and the workers first.";
+        yield return "Do not restart or deploy replicas before the command has finished.";
     }
 }

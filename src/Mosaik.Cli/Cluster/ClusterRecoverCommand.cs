@@ -11,33 +11,53 @@ namespace Mosaik.Cli.Cluster;
 /// </summary>
 internal static class ClusterRecoverCommand
 {
-    public static Command Create() => ClusterCommands.Create(
-        "recover", "Makes a running survivor the only voter of each group that has permanently lost its quorum. Acknowledged writes may be lost.", RunAsync);
+    private const int MaxConcurrentComparisons = 8;
+
+    private static readonly Option<bool> IgnoreBackupOption = new("--ignore-backup")
+    {
+        Description = "Keeps the survivor's copy even if the continuous backup is newer or cannot be read.",
+    };
+
+    public static Command Create()
+    {
+        var command = ClusterCommands.Create(
+            "recover", "Makes a running survivor the only voter of each group that has permanently lost its quorum. Acknowledged writes may be lost.", RunAsync);
+        command.Options.Add(IgnoreBackupOption);
+        return command;
+    }
 
     private static async Task<int> RunAsync(ClusterSession session, CancellationToken cancellation)
     {
         var context = session.Context;
-        var recoveries = await PlanAsync(session, cancellation);
+        List<GroupRecovery> recoveries = [];
+        foreach (var batch in (await PlanAsync(session, cancellation)).Chunk(MaxConcurrentComparisons))
+            recoveries.AddRange(await Task.WhenAll(batch.Select(recovery => CompareWithBackupAsync(session, recovery, cancellation))));
         var rows = recoveries.ConvertAll(recovery => FormatRow(session, recovery));
-        ClusterCommands.PrintTable(context.ParseResult, ["group", "id", "survivor", "disk", "last", "committed", "action"], rows);
+        ClusterCommands.PrintTable(context.ParseResult, ["group", "id", "survivor", "disk", "last", "committed", "backup", "action"], rows);
         var recoverableGroups = recoveries.FindAll(static recovery => recovery.Blocker is null);
         var lostQuorumCount = recoveries.Count(static recovery => recovery.Plan.Verdict != RecoveryVerdict.HasQuorum);
         if (recoverableGroups.Count == 0 && lostQuorumCount == 0)
             throw new ToolException("every group has a reachable quorum, so nothing was changed");
         if (recoverableGroups.Count == 0)
             throw new ToolException("no group can be recovered, so nothing was changed");
+
+        // The backup's refusal concerns the whole cluster: an idle group must not be taken from voters that are still running.
+        if (recoveries.Exists(static recovery => recovery.BackupRefusal is not null))
+            throw new ToolException("the backup may have writes that the survivors lack, so nothing was changed; correct the cause, or pass --ignore-backup to lose those writes");
         await ClusterCommands.ConfirmAsync(context.ParseResult, ListRisks(session, recoverableGroups), cancellation);
 
         // Plan again, because missing voters may have come back while the confirmation prompt was open.
         var currentPlans = await PlanAsync(session, cancellation);
         var recoveredGroups = new List<GroupId>();
-        foreach (var survivor in recoverableGroups.Select(static recovery => recovery.Member))
+        foreach (var (survivor, usesBackup) in recoverableGroups.Select(static recovery => (recovery.Member, recovery.UsesBackup)))
         {
             var isUnchanged = currentPlans.Exists(recovery => recovery.Blocker is null && IsSameMemberAndLog(recovery.Member, survivor));
 
             // The callback returns the reason for a failure, which TrySendRequestAsync prints.
             var isRecovered = await ClusterCommands.TrySendRequestAsync(context, survivor, async () =>
-                isUnchanged ? await session.Client.RecoverAsync(survivor, cancellation) : "its members have changed in the meantime");
+                !isUnchanged ? "its members have changed in the meantime"
+                : usesBackup ? await session.Client.RecoverFromBackupAsync(survivor, cancellation)
+                : await session.Client.RecoverAsync(survivor, cancellation));
             if (isRecovered)
                 recoveredGroups.Add(survivor.Group);
         }
@@ -65,6 +85,14 @@ internal static class ClusterRecoverCommand
            select new GroupRecovery(plan.Survivor ?? members[0], plan, DescribeBlocker(plan.Verdict) ?? session.FindBlocker(members[0])),
     ];
 
+    private static async Task<GroupRecovery> CompareWithBackupAsync(ClusterSession session, GroupRecovery recovery, CancellationToken cancellation)
+    {
+        if (recovery.Blocker is not null || !recovery.Member.HasFlag(MemberReportFlags.SupportsHolds) || session.Context.ParseResult.GetValue(IgnoreBackupOption))
+            return recovery;
+        var (backup, refusal) = await session.Client.PlanRecoveryAsync(recovery.Member, cancellation);
+        return recovery with { Backup = backup, BackupRefusal = refusal };
+    }
+
     private static string? DescribeBlocker(RecoveryVerdict verdict) => verdict switch
     {
         RecoveryVerdict.HasQuorum => "a quorum is reachable",
@@ -79,11 +107,14 @@ internal static class ClusterRecoverCommand
     private static string[] FormatRow(ClusterSession session, GroupRecovery recovery)
     {
         string[] groupCells = [recovery.Member.DisplayName, $"{recovery.Member.Group:S}"];
-        var action = recovery.Blocker is { } blocker ? $"none: {blocker}" : "recover";
+        var action = (recovery.Blocker ?? recovery.BackupRefusal) is { } blocker ? $"none: {blocker}"
+            : recovery.UsesBackup ? $"recover from the backup, which is newer{(recovery.Backup?.Note is { } note ? $"; {note}" : "")}"
+            : "recover";
+        var backup = recovery.Backup is { LastIndex: { IsZero: false } index } ? $"{index}" : "-";
         if (recovery.Plan.Survivor is not { } survivor)
-            return [.. groupCells, "-", "-", "-", "-", action];
+            return [.. groupCells, "-", "-", "-", "-", backup, action];
         var disk = survivor.HasFlag(MemberReportFlags.IsStored) ? "yes" : "no";
-        return [.. groupCells, session.GetNodeName(survivor.Node), disk, $"{survivor.LastLogPosition.Index}", $"{survivor.CommitIndex}", action];
+        return [.. groupCells, session.GetNodeName(survivor.Node), disk, $"{survivor.LastLogPosition.Index}", $"{survivor.CommitIndex}", backup, action];
     }
 
     private static IEnumerable<string> ListRisks(ClusterSession session, List<GroupRecovery> recoveries)
@@ -92,6 +123,8 @@ internal static class ClusterRecoverCommand
             .Select(voter => session.GetNodeName(voter.PeerId)).ToList();
         var voterList = missingVoters.Count > 0 ? $" ({Phrases.FormatList(missingVoters)})" : "";
         yield return $"Acknowledged writes that reached only the missing voters{voterList} will be lost. Their jobs may run again.";
+        if (recoveries.Exists(static recovery => recovery.Backup is null))
+            yield return "Not every survivor was compared with the continuous backup. If there is a backup, check with 'mosaik backup list' that it is not newer.";
         yield return "If the missing voters are still running behind a network partition, stop them first: their writes are discarded when it heals.";
         if (recoveries.Exists(static recovery => recovery.Member.CommitIndex < recovery.Member.LastLogPosition.Index))
             yield return "The entries after COMMITTED will be applied, even if their callers received an error.";
@@ -104,5 +137,13 @@ internal static class ClusterRecoverCommand
     }
 
     /// <summary>The recovery plan for one group. <c>Member</c> is the member to promote, or an arbitrary member if none qualifies.</summary>
-    private sealed record GroupRecovery(MemberReport Member, RecoveryPlan Plan, string? Blocker);
+    private sealed record GroupRecovery(MemberReport Member, RecoveryPlan Plan, string? Blocker)
+    {
+        /// <summary>The survivor's comparison with the backup, or null if there was none.</summary>
+        public ClusterReply.RestorePlan? Backup { get; init; }
+
+        public string? BackupRefusal { get; init; }
+
+        public bool UsesBackup => Backup is { Time: > 0 };
+    }
 }

@@ -61,7 +61,7 @@ internal static class BackupIncidentScenarios
             await world.StopAsync(copy, crashes: false);
         }
 
-        await world.WriteAsync(original, interval: 15);
+        await world.WriteAsync(original, count: 1, interval: 75); // the original fences itself after this write
         await world.StopAsync(original, crashes: false);
         await world.ExpectRefusalAsync("two clusters", NeverMixed);
     }
@@ -71,14 +71,13 @@ internal static class BackupIncidentScenarios
         world.Limits = new BackupLimits { MaxLogObjectBytes = 64, MaxBufferedBytes = 600, ReservedBytesPerGroup = 256 };
         var cluster = await DeployAndBackUpAsync(world, replicas: 1);
         world.Store.IsDown = static _ => true;
-        var state = await world.WriteAsync(cluster, count: 60, interval: 0.15);
+        await world.WriteAsync(cluster, count: 60, interval: 0.15);
         world.SetRestoreFrom(MainUrl, world.Time.GetUtcNow());
         await world.WriteAsync(cluster);
         world.Store.IsDown = static _ => false;
         await world.ExpectBackedUpAsync(cluster);
         await world.StopAsync(cluster, crashes: false);
-        cluster = await world.DeployAsync();
-        world.Require(cluster[0].Read().Count < state.Count && cluster[0].Reports("restore-skipped"), Reported, "the restore of an earlier state is not reported");
+        await world.ExpectRefusalAsync("has a gap at that time; choose", Reported);
     }
 
     private static async Task CrashDuringRestoreAsync(BackupWorld world)

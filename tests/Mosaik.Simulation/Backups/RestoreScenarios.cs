@@ -115,7 +115,7 @@ internal static class RestoreScenarios
         world.SetRestoreFrom(MainUrl);
         var copy = await world.RestoreAsync(state, Complete);
         await world.WriteAsync(copy);
-        state = await world.WriteAsync(original, interval: 15);
+        state = await world.WriteAsync(original, count: 1, interval: 75); // the original fences itself after this write
         await world.EventuallyAsync(() => original[0].Reports("backup-conflict"), NeverMixed, "the original reports the conflict");
         await world.StopAsync([.. original, .. copy], crashes: false);
         await world.ExpectRefusalAsync("two clusters", NeverMixed);

@@ -1,4 +1,5 @@
 using System.Text.Json;
+using Mosaik.Backups.Protocol;
 using Mosaik.Diagnostics;
 using Mosaik.Groups;
 using Mosaik.Monitoring;
@@ -197,6 +198,26 @@ public sealed class DrillTests
     {
         Expect(Shop with { Groups = [WithoutThird] }, Level.Degraded, "stock has 2 of 3 voters.", "web-3 is running, but has not opened stock.", Weak, "check that the deployed version opens stock");
         Expect(Shop with { Nodes = [Node(1), Node(2)], Groups = [WithoutThird] }, Level.Degraded, "stock has 2 of 3 voters.", "web-3 has left the network.", Weak, "Start the missing replica");
+    }
+
+    [Fact]
+    public void A_running_restore_is_one_notice_and_hides_no_other_fault()
+    {
+        var loading = new SuspensionView(Web[3], "stock", new SuspendedGroup(Stock.Id, SuspensionCause.Restoring, "it loads"));
+        var overview = Shop with
+        {
+            Groups = [WithoutThird with { Leader = null, Voters = [Web[3]], PresentVoterCount = 0, LeaderlessSince = Now.AddMinutes(-5) }],
+            Suspensions = [loading],
+            Nodes = [Node(1), Node(2), Node(3) with { Findings = [RestoreFindings.Running("3 of 9 objects are loaded.")] }],
+        };
+        var health = HealthAnalyzer.Analyze(overview);
+        Assert.Empty(health.Problems);
+        Assert.Single(health.Notices, static notice => notice.Code == "restore-running");
+
+        var interrupted = overview with { Nodes = [Node(1), Node(2), Node(3) with { Findings = [RestoreFindings.Interrupted(1)] }] };
+        Assert.Equal("restore-interrupted", Assert.Single(HealthAnalyzer.Analyze(interrupted).Problems).Code);
+        var fullDisk = new SuspensionView(Web[2], "stock", loading.Data with { Cause = SuspensionCause.Rejoining });
+        Assert.Equal(Level.Unhealthy, HealthAnalyzer.Analyze(overview with { Suspensions = [loading, fullDisk] }).Problems[0].Level);
     }
 
     [Fact]

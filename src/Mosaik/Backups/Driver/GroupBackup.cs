@@ -24,6 +24,7 @@ internal sealed class GroupBackup : IGroupBackup
     private readonly CancellationTokenSource _stopSource = new();
     private readonly TaskSet _tasks;
     private readonly BackupAudit? _audit;
+    private readonly ReplacementWatch? _replacementWatch;
     private volatile Uploader? _uploader, _previousUploader;
     private bool _hasFinalFlushStarted;
 
@@ -35,6 +36,7 @@ internal sealed class GroupBackup : IGroupBackup
         StopToken = _stopSource.Token;
         _tasks = new TaskSet(context.Scheduler);
         _audit = nodeBackup.Destination is { } destination ? new BackupAudit(this, destination) : null;
+        _replacementWatch = nodeBackup.Destination is null ? null : new ReplacementWatch(this, nodeBackup.Destination);
         Restore = new GroupRestore(this, new RestorePlanner(this));
         Rollback = new GroupRollback(this);
     }
@@ -112,6 +114,9 @@ internal sealed class GroupBackup : IGroupBackup
 
     public void CompleteRestoreIfLoaded(HistoryGate gate, RaftEffects effects) => Restore.CompleteIfLoaded(gate, effects);
 
+    public bool? CheckReplaced(RaftCore raft, GroupHistory history) =>
+        _replacementWatch is null || IsStateless ? false : History is null ? null : _replacementWatch.Advance(history, raft.Term, raft.Committed);
+
     public void Attach(RaftCore raft)
     {
         _uploader?.Close();
@@ -124,6 +129,7 @@ internal sealed class GroupBackup : IGroupBackup
 
     public void EndStep(RaftCore raft, HistoryGate gate)
     {
+        Restore.EndStep(raft);
         if (NodeBackup.Destination is not { } destination || !raft.CanVote)
             return;
         HasLeader = raft.Leader is not null;
@@ -246,6 +252,10 @@ internal sealed class GroupBackup : IGroupBackup
     {
         var localLog = gate.Claim; // describes the local log
         if (localLog.History is not { } history)
+            return null;
+
+        // Until a restore releases its groups, the backup ends with the state before the restore. An undo or a total loss returns to that state.
+        if (history.Hold is { IsUnused: true })
             return null;
 
         // A newly bootstrapped history without writes may still lose against a concurrent bootstrap, so it must not occupy the store yet.

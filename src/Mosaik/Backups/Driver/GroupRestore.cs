@@ -21,14 +21,19 @@ namespace Mosaik.Backups.Driver;
 /// </remarks>
 internal sealed class GroupRestore(GroupBackup groupBackup, RestorePlanner planner)
 {
-    private static readonly TimeSpan LookupInterval = TimeSpan.FromSeconds(2);
+    private static readonly TimeSpan LookupInterval = TimeSpan.FromSeconds(2), RejoinTime = TimeSpan.FromSeconds(15);
     private static readonly BackupLookupResult PendingDecision = new(ShouldRestore: false, "this node is checking whether it has a backup");
+    private static readonly BackupLookupResult AwaitsOtherGroups = new(ShouldRestore: false, "its restore starts when the other groups of this node can be restored too");
 
     // Null: there is no restore point, so the group may start empty. Otherwise ShouldRestore selects between restoring and waiting.
     private BackupLookupResult? _decision = PendingDecision;
     private TimeSpan _nextLookupAt; // MaxValue while a lookup runs, and after a lookup has succeeded
     private (RestoredState State, RestorePoint Point)? _loadResult;
     private ExceptionDispatchInfo? _failure;
+    private BackupOwner? _predecessor;
+    private volatile string? _waitReason;
+    private volatile int _loadedObjects, _totalObjects;
+    private long _loadedAtTicks; // 0 unless the other voters still have to copy the loaded state
 
     /// <inheritdoc cref="IGroupBackup.IsLoading"/>
     public bool IsLoading { get; private set; }
@@ -37,7 +42,32 @@ internal sealed class GroupRestore(GroupBackup groupBackup, RestorePlanner plann
     public string? DeviationReason { get; private set; }
 
     /// <summary>Why the group can neither be restored nor start empty, or null.</summary>
-    public string? BlockedReason => _decision is { ShouldRestore: false } decision && decision != PendingDecision ? decision.Reason : null;
+    public string? BlockedReason => _decision is { ShouldRestore: false } decision && decision != PendingDecision && _waitReason is null ? decision.Reason : null;
+
+    /// <summary>Why the download is being retried, or null.</summary>
+    public string? DownloadError { get; private set; }
+
+    /// <summary>Whether the group can be restored or may start empty.</summary>
+    public bool HasPlan => _decision is not { ShouldRestore: false };
+
+    /// <summary>Describes what this member's restore is doing, or returns null if none is running. Thread-safe.</summary>
+    public string? DescribeProgress(RaftStatus status)
+    {
+        if (IsLoading)
+            return FormattableString.Invariant($"{_loadedObjects} of {_totalObjects} objects are loaded");
+
+        // If the other voters stay away, the status must report them as missing.
+        var isMajorityCopying = status.Leader is null && 2 * status.VotingMemberCount > status.TargetVoterCount;
+        if (Volatile.Read(ref _loadedAtTicks) is > 0 and var loadedAt)
+            return isMajorityCopying || groupBackup.Context.Now.Ticks < loadedAt + RejoinTime.Ticks ? "the other members are copying the data" : null;
+        return status is { AwaitsBackup: true, Leader: null } ? _waitReason : null;
+    }
+
+    public void EndStep(RaftCore raft)
+    {
+        if (_loadedAtTicks > 0 && (raft.IsVoterSetComplete || (raft.IsOnline && groupBackup.Context.Now.Ticks > _loadedAtTicks + RejoinTime.Ticks)))
+            Volatile.Write(ref _loadedAtTicks, 0);
+    }
 
     /// <summary>Discards the result of the lookup when the local member restarts, because the backup may have changed in the meantime.</summary>
     public void Reset() => (_decision, _nextLookupAt) = (PendingDecision, TimeSpan.Zero);
@@ -51,6 +81,13 @@ internal sealed class GroupRestore(GroupBackup groupBackup, RestorePlanner plann
             groupBackup.StartBackgroundTask(LookUpAsync);
         }
 
+        if (!HasPlan || groupBackup.NodeBackup.Source is null)
+            return _decision;
+        if (!groupBackup.NodeBackup.Restores.MayStart())
+            return AwaitsOtherGroups;
+        if (_predecessor is not null)
+            groupBackup.Context.NodeContext.Cluster.AddRestoredIds(_predecessor.ClusterIds);
+        _predecessor = null;
         return _decision;
     }
 
@@ -67,6 +104,8 @@ internal sealed class GroupRestore(GroupBackup groupBackup, RestorePlanner plann
                 if (_decision is { ShouldRestore: true } && plan?.Source is var (reader, point))
                     Start(reader, point);
             }).ConfigureAwait(false);
+            if (plan?.Source?.Reader is { } source)
+                await groupBackup.NodeBackup.Restores.RecordUnopenedAsync(source, groupBackup.StopToken).ConfigureAwait(false);
         });
     }
 
@@ -77,6 +116,8 @@ internal sealed class GroupRestore(GroupBackup groupBackup, RestorePlanner plann
         var voters = new VoterSet([new GroupMember(context.LocalId, context.Incarnation)], components.Settings.DesiredVoters);
         var state = new RestoredState(components.Machine, components.Sync?.SnapshotStore, voters, components.Settings.MaxLevel);
         IsLoading = true;
+        _loadedObjects = 0;
+        _totalObjects = (point.Snapshot?.Manifest.ChunkCount ?? 0) + point.Logs.Count;
         context.Layouts?.AddBackupLayout(point.Snapshot?.Manifest.Layout); // registers the schema with which the backup was serialized
 
         // A rollback gives up on an unreachable store if the other voters are still serving. Any other restore keeps retrying.
@@ -90,6 +131,8 @@ internal sealed class GroupRestore(GroupBackup groupBackup, RestorePlanner plann
     /// <exception cref="BackupException">The point cannot be restored. The exception stops the group.</exception>
     public void CompleteIfLoaded(HistoryGate gate, RaftEffects effects)
     {
+        if (_loadResult is not null && !groupBackup.Rollback.Accepts(_loadResult.Value.State))
+            (_loadResult, _failure) = (null, ExceptionDispatchInfo.Capture(new BackupException(BackupProblem.Mismatch, RestorePlanCore.ExceedsQuota)));
         if (_failure is not null && groupBackup.Rollback.AbandonsOnDownloadFailure)
         {
             groupBackup.Rollback.Abandon(_failure.SourceException);
@@ -108,10 +151,13 @@ internal sealed class GroupRestore(GroupBackup groupBackup, RestorePlanner plann
             return;
         var context = groupBackup.Context;
         var history = point.CreateHistory(state.LastTerm, UniqueId.Random(context.Random), context.TimeProvider.GetUtcNow());
+        var servesAlone = groupBackup.Rollback.IsRecovery;
         history = groupBackup.Rollback.Complete(history); // unchanged unless this restore is a rollback
         if (state.IsCopy)
             history = history with { CopiedAt = history.StartedAt };
-        gate.StartRestored(history, state.AppliedPosition, state.Log, state.RecoveryEntry, context.Now, effects);
+        gate.StartRestored(history, state.AppliedPosition, state.Log, state.RecoveryEntry, context.Now, effects, servesAlone);
+        Volatile.Write(ref _loadedAtTicks, servesAlone ? 0 : context.Now.Ticks);
+        DownloadError = null;
         _loadResult = null;
         IsLoading = false;
         BackupLog.Restored(context.Logger, context.GroupId, DateTimeOffset.FromUnixTimeMilliseconds(point.Time));
@@ -137,14 +183,16 @@ internal sealed class GroupRestore(GroupBackup groupBackup, RestorePlanner plann
 
         await groupBackup.Context.Loop.PostAsync(() =>
         {
-            blockedReason ??= groupBackup.Context.Layouts?.FindBackupConflict(plan?.Source?.Point.Snapshot?.Manifest.Layout);
+            _waitReason = plan?.WaitReason;
+            _predecessor = plan?.Predecessor;
+            blockedReason ??= _waitReason ?? groupBackup.Context.Layouts?.FindBackupConflict(plan?.Source?.Point.Snapshot?.Manifest.Layout);
             _decision = blockedReason is not null
                 ? new BackupLookupResult(ShouldRestore: false, blockedReason)
                 : plan?.Source is null ? null : BackupLookupResult.Restore; // without a restore point, the group starts empty
             _nextLookupAt = blockedReason is null ? TimeSpan.MaxValue : groupBackup.Context.Now + LookupInterval;
 
             // A node that only joins a running group also finds a point, but does not load it and so has no deviation to report.
-            var isPointUnused = plan?.Source is not null && !IsLoading;
+            var isPointUnused = _waitReason is not null || (plan?.Source is not null && !IsLoading);
             DeviationReason = isPointUnused ? null : plan?.DeviationReason;
         }).ConfigureAwait(false);
         return plan;
@@ -162,13 +210,13 @@ internal sealed class GroupRestore(GroupBackup groupBackup, RestorePlanner plann
 
             List<byte[]> stateChunks = [];
             await foreach (var chunk in reader.ReadStateChunksAsync(point, groupBackup.StopToken).ConfigureAwait(false))
-                stateChunks.AddRange(chunk);
+                stateChunks.AddRange(CountProgress(chunk));
 
             // A state machine without snapshot support stores log entries as its snapshot. Those are applied with the other entries below.
             if (point.Snapshot is (var name, { ContainsLogEntries: false } manifest))
                 await RunOnLoopAsync(() => state.Load(name, manifest, stateChunks)).ConfigureAwait(false);
             await foreach (var entries in reader.ReadEntriesAsync(point, groupBackup.StopToken).ConfigureAwait(false))
-                await RunOnLoopAsync(() => state.Apply(entries)).ConfigureAwait(false);
+                await RunOnLoopAsync(() => state.Apply(CountProgress(entries))).ConfigureAwait(false);
             if (adjuster is not null)
             {
                 await adjuster.ReadMissingDataAsync().ConfigureAwait(false);
@@ -202,8 +250,16 @@ internal sealed class GroupRestore(GroupBackup groupBackup, RestorePlanner plann
             throw new OperationCanceledException();
     }
 
+    private T CountProgress<T>(T loadedObject)
+    {
+        _loadedObjects++;
+        DownloadError = null;
+        return loadedObject;
+    }
+
     private bool LogAndRetry(BackupException error)
     {
+        DownloadError = $"the download is retried, because {error.Message}";
         groupBackup.LogFailure(error);
         return true;
     }

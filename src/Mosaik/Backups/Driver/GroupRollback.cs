@@ -20,6 +20,8 @@ namespace Mosaik.Backups.Driver;
 /// <param name="group">Coordinates the group's backup.</param>
 internal sealed partial class GroupRollback(GroupBackup group)
 {
+    private static readonly TimeSpan PollInterval = TimeSpan.FromMilliseconds(500), UploadTimeout = TimeSpan.FromSeconds(90);
+
     private Request? _request;
     private bool _awaitsQuorum;
 
@@ -31,6 +33,8 @@ internal sealed partial class GroupRollback(GroupBackup group)
 
     public bool IsActive => _request is not null;
 
+    public bool IsRecovery => _request is { Plan.IsRecovery: true };
+
     /// <summary>The restore time that undoes this node's last rollback, in Unix milliseconds, or 0. Thread-safe.</summary>
     public long UndoTime { get => Volatile.Read(ref field); private set => Volatile.Write(ref field, value); }
 
@@ -39,42 +43,69 @@ internal sealed partial class GroupRollback(GroupBackup group)
     /// </summary>
     public bool AbandonsOnDownloadFailure => _request is { OthersHaveQuorum: true };
 
-    /// <summary>Finds the point that restores the group to a time. Changes nothing.</summary>
+    /// <summary>Finds the point that restores the group to a time, or without a time, to the end of its backup. Changes nothing.</summary>
     /// <exception cref="BackupException">The group cannot be restored to that time.</exception>
-    public async Task<RollbackPlan> PlanAsync(RaftStatus status, DateTimeOffset time, CancellationToken cancellationToken)
+    public async Task<RollbackPlan> PlanAsync(RaftStatus status, DateTimeOffset? time, CancellationToken cancellationToken)
     {
         // Some groups are skipped instead of failing the restore.
         if (IsExcluded || group.IsStateless)
             return new RollbackPlan(Point: null, "it coordinates the running processes or holds their keys");
-        if (status.IsSealed)
+        if (status.IsSealed && time is not null)
             return new RollbackPlan(Point: null, "a migration has made it read-only");
         if (status.History is { AwaitsFirstWrite: true, RecoveryTerm.IsZero: true }) // RecoveryTerm is zero after a bootstrap
             return new RollbackPlan(Point: null, "it has never been written");
 
-        var reader = GetReader();
-        var upload = group.PopulateStatus(new GroupBackupStatus(default, "")); // the id and the name are not needed
-        var age = group.Context.TimeProvider.GetUtcNow() - time;
+        // A history that still waits at the barrier has no backup of its own.
+        var isUnused = status.History?.Hold is { IsUnused: true };
+        var (reader, upload) = (GetReader(), GetUploadStatus());
+        var age = (DateTimeOffset.FromUnixTimeMilliseconds(group.UnixTimeMs + 1) - time) ?? TimeSpan.Zero;
         Require(age >= TimeSpan.Zero, "the time is in the future; check its time zone");
-        Require(group.Components.Machine.CanReset, "its state machine needs a factory or IResettable to be restored while it runs");
-        var hasReachedTime = upload is { Error: null, Lag: { } lag } && lag <= age;
+        var hasReachedTime = isUnused || (upload is { Error: null, Lag: { } lag } && lag <= age);
         Require(hasReachedTime, upload.ExclusionReason ?? upload.Error ?? "the backup has not reached that time yet; try again");
 
-        var point = await reader.FindRestorePointAsync(group.GroupDirectory, time, cancellationToken).ConfigureAwait(false);
-
-        var isHistoryBackedUp = status.History is { } history && point?.Index.FindEpoch(history) is not null;
+        var facts = await RestoreSurvey.ObserveAsync(group, reader, time, isRunning: true, cancellationToken).ConfigureAwait(false);
+        var isHistoryBackedUp = facts.Point is { } point && status.History is { } history && (isUnused || point.Index.FindEpoch(history) is not null);
         Require(isHistoryBackedUp, "the backup does not contain its current history yet; try again");
-        var restoresEmptyState = point?.Snapshot is null;
-        Require(!restoresEmptyState || !IsMigrationTarget, "the time precedes its migration; choose a later time, or use Mosaik:RestoreFrom");
+        return CreatePlan(facts, RestorePlanCore.Decide(facts)) with { IsUndo = time is null };
+    }
 
-        // A mistyped year must not restore every group to its empty initial state. The store's owner record says when the backup started.
-        if (restoresEmptyState && await reader.ReadOwnerAsync(cancellationToken).ConfigureAwait(false) is { } owner)
+    /// <summary>Compares the backup with this survivor of a lost quorum. The plan has a point only if the backup is newer. Changes nothing.</summary>
+    /// <exception cref="BackupException">The backup cannot be read, or is newer and cannot be loaded.</exception>
+    public async Task<RollbackPlan> PlanRecoveryAsync(RaftStatus status, CancellationToken cancellationToken)
+    {
+        if (group.NodeBackup.Destination is not { } reader || group.IsStateless)
+            return new RollbackPlan(Point: null, ExclusionReason: null);
+        var facts = await RestoreSurvey.ObserveAsync(group, reader, time: null, isRunning: true, cancellationToken).ConfigureAwait(false);
+        if (facts.Point is not { Snapshot: var (snapshot, manifest) } point)
+            return new RollbackPlan(Point: null, ExclusionReason: null);
+
+        // Only the entries themselves have their terms. Committed entries cannot differ, so the snapshot's term suffices for those.
+        var end = new LogCursor(manifest.Term, new LogIndex(point.Logs is [.., var log] ? log.LastIndex : snapshot.Index));
+        if (end.Index > status.Committed.Index && await reader.ReadEntriesAsync(point, cancellationToken).LastOrDefaultAsync(cancellationToken).ConfigureAwait(false) is [.., var last])
+            end = new LogCursor(last.Term, end.Index);
+        facts = facts with { Survivor = new SurvivorFacts(status.History, status.LastLogEntry, end), Writer = WriterActivity.Unknown };
+        var watch = new WriterWatchCore(group.NodeBackup.Settings.Interval);
+        RestoreDecision decision;
+        while ((decision = RestorePlanCore.Decide(facts)).Action == RestoreAction.Wait)
         {
-            var start = BackupLocation.FormatTime(owner.CreatedAt);
-            Require(time.ToUnixTimeMilliseconds() >= owner.CreatedAt, $"the time precedes the start of the backup at {start}; choose a later time");
+            await reader.Client.DelayAsync(PollInterval, cancellationToken).ConfigureAwait(false);
+            facts = facts with { Writer = await RestoreSurvey.ObserveWriterAsync(group, watch, reader, point.Index, cancellationToken).ConfigureAwait(false) };
         }
 
-        var conflict = group.Context.Layouts?.FindBackupConflict(point?.Snapshot?.Manifest.Layout); // compares the serialization schemas
-        return conflict is null ? new RollbackPlan(point, null) : throw new BackupException(BackupProblem.Mismatch, conflict);
+        return CreatePlan(facts, decision) with { IsRecovery = true, LastIndex = end.Index };
+    }
+
+    /// <summary>Waits until the backup has every write of a held history, so that the restore can be undone without a loss.</summary>
+    /// <exception cref="BackupException">The store does not accept the writes.</exception>
+    public async Task WaitForUploadAsync(CancellationToken cancellationToken)
+    {
+        var deadline = group.Context.Now + UploadTimeout;
+        while (!await group.Context.Loop.InvokeAsync(() => group.Raft is { } raft && raft.Committed == raft.LogPosition && GetUploadStatus().Lag == TimeSpan.Zero).ConfigureAwait(false))
+        {
+            var error = GetUploadStatus().Error;
+            Require(error is null && group.Context.Now < deadline, error ?? "its last writes have not reached the backup; try again");
+            await GetReader().Client.DelayAsync(PollInterval, cancellationToken).ConfigureAwait(false);
+        }
     }
 
     /// <summary>Reads and checks every object of a point.</summary>
@@ -82,10 +113,11 @@ internal sealed partial class GroupRollback(GroupBackup group)
     public Task VerifyAsync(RestorePoint point, CancellationToken cancellationToken) => GetReader().ReadAllAsync(point, cancellationToken);
 
     /// <summary>Discards the leader's copy. The result is null when the restored history has started, and otherwise the reason for the failure.</summary>
-    public Completion<string?> Start(RestorePoint point, HistoryGate gate, RaftCore core, RaftEffects effects)
+    public Completion<string?> Start(RollbackPlan plan, RestorePoint point, long maxStateBytes, HistoryGate gate, RaftCore core, RaftEffects effects)
     {
         // With three or more voters, the others still form a majority without this node.
-        _request = new Request(point, core.LogPosition, OthersHaveQuorum: core.Voters.Count > 2, new Completion<string?>(group.Context.Scheduler));
+        var othersHaveQuorum = core.Voters.Count > 2 && !plan.IsRecovery;
+        _request = new Request(plan, point, maxStateBytes, gate.Claim.History, core.LogPosition, othersHaveQuorum, new Completion<string?>(group.Context.Scheduler));
         LogStarted(group.Context.Logger, group.Context.GroupId, DateTimeOffset.FromUnixTimeMilliseconds(point.Time));
         gate.Discard(group.Context.Now, effects);
         return _request.Result;
@@ -101,6 +133,10 @@ internal sealed partial class GroupRollback(GroupBackup group)
             group.Restore.Start(GetReader(), request.Point);
     }
 
+    /// <summary>Whether a loaded state may replace the group's history. The other voters would set their data aside, and then refuse a larger state.</summary>
+    public bool Accepts(RestoredState state) => _request is not { OthersHaveQuorum: true } request
+        || (group.Components.Machine.StateBytes ?? 0) + state.Log.Sum(static entry => (long)entry.Bytes.Length) <= request.MaxStateBytes;
+
     /// <summary>
     /// Ends an active rollback. Marks the restored history as confirmed by an operator, because only then does it replace the history that
     /// the other voters still serve.
@@ -113,6 +149,18 @@ internal sealed partial class GroupRollback(GroupBackup group)
         _awaitsQuorum = true;
         UndoTime = 0;
         request.Result.TrySetResult(null);
+
+        // The replaced history is not in the backup if it has never left the barrier.
+        if (request.History is { } replaced)
+        {
+            restoredHistory = (restoredHistory with { SupersededIds = [replaced.Id] }).ConfirmAndSupersede([.. restoredHistory.SupersededIds, .. replaced.SupersededIds]) with
+            {
+                RecoveryTerm = new[] { restoredHistory.RecoveryTerm, RaftCore.GetRecoveryTerm(request.LastLogPosition.Term) }.Max(),
+                Hold = replaced.ActiveHold is { State: not HoldState.Replaced } hold
+                    ? hold with { State = request.Plan.IsUndo || request.Plan.IsRecovery ? HoldState.Reverted : HoldState.Restored }
+                    : null,
+            };
+        }
 
         // A restored log uses its start time in microseconds as its first index, which must exceed the old log's last index. The current
         // time may be too early if a previous restore used a clock that was ahead. So convert the last index to a time, and add a second.
@@ -129,7 +177,7 @@ internal sealed partial class GroupRollback(GroupBackup group)
         if (!_awaitsQuorum)
             return;
         _awaitsQuorum = false;
-        UndoTime = group.NodeBackup.UnixTimeMs - 1; // strictly before anything that the restored history uploads
+        UndoTime = group.UnixTimeMs - 1; // strictly before anything that the restored history uploads
     }
 
     public void Abandon(Exception cause)
@@ -151,13 +199,37 @@ internal sealed partial class GroupRollback(GroupBackup group)
     [LoggerMessage(9241, LogLevel.Warning, "Group {Group:N}: the restore has failed, so this node copies the current data from the other members again.")]
     private static partial void LogAbandoned(ILogger logger, Exception cause, GroupId group);
 
+    private RollbackPlan CreatePlan(RestoreFacts facts, RestoreDecision decision)
+    {
+        if (decision.Action == RestoreAction.KeepSurvivor)
+            return new RollbackPlan(Point: null, ExclusionReason: null);
+        Require(group.Components.Machine.CanReset, "its state machine needs a factory or IResettable to be restored while it runs; use Mosaik:RestoreFrom");
+        var refusal = decision.Action == RestoreAction.Refuse
+            ? decision.Reason
+            : group.Context.Layouts?.FindBackupConflict(facts.Point?.Snapshot?.Manifest.Layout); // compares the serialization schemas
+        return refusal is null ? new RollbackPlan(facts.Point, null) { Note = decision.Reason } : throw new BackupException(BackupProblem.Mismatch, refusal);
+    }
+
+    private GroupBackupStatus GetUploadStatus() => group.PopulateStatus(new GroupBackupStatus(default, "")); // the id and the name are not needed
+
     private BackupReader GetReader() => group.NodeBackup.Destination ?? throw new BackupException(BackupProblem.Mismatch, RollbackPlan.NotConfiguredMessage);
 
-    private sealed record Request(RestorePoint Point, LogCursor LastLogPosition, bool OthersHaveQuorum, Completion<string?> Result);
+    private sealed record Request(
+        RollbackPlan Plan, RestorePoint Point, long MaxStateBytes, GroupHistory? History, LogCursor LastLogPosition, bool OthersHaveQuorum, Completion<string?> Result);
 }
 
 /// <summary>Either the point to restore, or the reason why the group is skipped.</summary>
 internal sealed record RollbackPlan(RestorePoint? Point, string? ExclusionReason)
 {
     public const string NotConfiguredMessage = "Mosaik:Backup is not set on its leader";
+
+    /// <summary>What the operator must know about the point, or null.</summary>
+    public string? Note { get; init; }
+
+    /// <summary>For a recovery, the last entry in the backup.</summary>
+    public LogIndex LastIndex { get; init; }
+
+    public bool IsUndo { get; init; }
+
+    public bool IsRecovery { get; init; }
 }

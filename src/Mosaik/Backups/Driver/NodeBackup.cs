@@ -28,6 +28,7 @@ internal sealed class NodeBackup : INodeBackup
     public NodeBackup(NetworkGroups groups, BackupSettings settings)
     {
         (_groups, Settings) = (groups, settings);
+        Restores = new NodeRestores(groups);
         WarningLimiter = new LogLimiter(Context.TimeProvider, TimeSpan.FromMinutes(1));
         Destination = OpenStore(settings.Backup, nameof(settings.Backup));
         if (Destination?.Client.Store is DirectoryBackupStore directory)
@@ -45,6 +46,8 @@ internal sealed class NodeBackup : INodeBackup
 
     /// <summary>Creates the adjuster for one restore, or returns null if the group's data type needs none.</summary>
     public Func<GroupBackup, BackupReader, IRestoreAdjuster?>? CreateAdjuster { get; init; }
+
+    public NodeRestores Restores { get; }
 
     public LogLimiter WarningLimiter { get; }
 
@@ -100,7 +103,7 @@ internal sealed class NodeBackup : INodeBackup
         return BackupFindings.Create(
             GetStatus(drivers).Groups,
             blockedGroups: drivers.Select(static driver => (GetName(driver), FindBlockedReason(driver))),
-            deviatingGroups: drivers.Select(driver => (GetName(driver), FindDeviationReason(driver)))).Concat(nodeFindings);
+            deviatingGroups: drivers.Select(driver => (GetName(driver), FindDeviationReason(driver)))).Concat(nodeFindings).Concat(Restores.GetFindings());
     }
 
     public void Dispose()
@@ -109,7 +112,7 @@ internal sealed class NodeBackup : INodeBackup
         Source?.Client.Dispose();
     }
 
-    private static string GetName(GroupDriver driver) => driver.Statistics.Name ?? $"{driver.GroupId:S}";
+    public static string GetName(GroupDriver driver) => driver.Statistics.Name ?? $"{driver.GroupId:S}";
 
     private GroupBackupStatus GetGroupStatus(GroupDriver driver)
     {
@@ -119,7 +122,7 @@ internal sealed class NodeBackup : INodeBackup
 
     /// <summary>Returns why a group can neither be restored nor start empty, or null.</summary>
     private static string? FindBlockedReason(GroupDriver driver) =>
-        driver.Status.Current.Core is { AwaitsBackup: true, Leader: null } ? driver.Backup?.Restore.BlockedReason : null;
+        driver.Status.Current.Core is { AwaitsBackup: true, Leader: null } ? driver.Backup?.Restore.BlockedReason : driver.Backup?.Restore.DownloadError;
 
     /// <summary>Returns why a group's state differs from the state that <c>RestoreFrom</c> requests, or null.</summary>
     private string? FindDeviationReason(GroupDriver driver)

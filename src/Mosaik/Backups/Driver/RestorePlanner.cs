@@ -19,6 +19,8 @@ internal sealed class RestorePlanner(GroupBackup groupBackup)
     // The directories that hold groups with other names, so that a blocked group reads each once. The store's listing bounds the size.
     private readonly ConcurrentDictionary<string, bool> _unrelatedDirectories = new(StringComparer.Ordinal);
 
+    private readonly WriterWatchCore _writerWatch = new(groupBackup.NodeBackup.Settings.Interval);
+
     /// <summary>Returns the point to restore, or a plan without a point if the group may start empty.</summary>
     /// <exception cref="BackupException">The group must not start, or the store has failed.</exception>
     public async Task<RestorePlan> PlanAsync(CancellationToken stopToken)
@@ -41,7 +43,7 @@ internal sealed class RestorePlanner(GroupBackup groupBackup)
                 var prefix = BackupNames.GetIndexPrefix(groupBackup.GroupDirectory);
                 var alternative = IsAnotherCluster(owner) ? "choose an empty destination" : $"delete the objects below {prefix}";
                 throw CreateMismatchException("Mosaik:Backup holds a backup that this cluster has not restored; "
-                    + $"set Mosaik:RestoreFrom to that URL, or {alternative} to start empty");
+                    + $"if the cluster that wrote it is running, connect this node to it; otherwise set Mosaik:RestoreFrom to that URL, or {alternative} to start empty");
             }
 
             await ThrowIfDefinitionChangedAsync(destination, stopToken).ConfigureAwait(false);
@@ -51,8 +53,7 @@ internal sealed class RestorePlanner(GroupBackup groupBackup)
         // Case 2: this restore was applied before. Repeating it would lose all later writes, so restore the destination's latest state.
         if (destination is not null && owner is not null && index?.HasAppliedRestore(restoreFrom) == true)
         {
-            AdoptCluster(owner);
-            var latestPlan = await CreatePlanAsync(destination, time: null, stopToken).ConfigureAwait(false);
+            var latestPlan = await CreatePlanAsync(destination, time: null, owner, stopToken).ConfigureAwait(false);
             if (restoreFrom.Digest == groupBackup.NodeBackup.Settings.Backup?.Digest)
                 return latestPlan; // both settings are equal, so this is the requested state
             return latestPlan with { DeviationReason = "the setting had been applied before, so the latest state in Mosaik:Backup was restored instead" };
@@ -61,19 +62,11 @@ internal sealed class RestorePlanner(GroupBackup groupBackup)
         // Case 3: restore from the source.
         var sourceOwner = await source.ReadOwnerAsync(stopToken).ConfigureAwait(false)
             ?? throw CreateMismatchException("Mosaik:RestoreFrom holds no backup; correct the URL, or remove the setting to start empty");
-        if (owner is not null && sourceOwner.Id == owner.Id)
-            AdoptCluster(owner); // the source and the destination hold the same backup
-        else if (HasGroupData(index) || IsAnotherCluster(owner))
+        var isSameBackup = sourceOwner.Id == owner?.Id;
+        if (!isSameBackup && (HasGroupData(index) || IsAnotherCluster(owner)))
             throw CreateMismatchException(
                 "Mosaik:Backup holds another backup than Mosaik:RestoreFrom; choose an empty destination, or restore from that destination");
-        var plan = await CreatePlanAsync(source, restoreFrom.Time, stopToken).ConfigureAwait(false);
-
-        // A mistyped year must not restore every group to the empty state before its first write.
-        var precedesBackup = restoreFrom.Time is { } time && time.ToUnixTimeMilliseconds() < sourceOwner.CreatedAt;
-        if (!precedesBackup || plan.Source?.Point.Snapshot is not null)
-            return plan;
-        var start = BackupLocation.FormatTime(sourceOwner.CreatedAt);
-        throw CreateMismatchException($"the time in Mosaik:RestoreFrom precedes the start of the backup at {start}; choose a later time");
+        return await CreatePlanAsync(source, restoreFrom.Time, isSameBackup ? owner : null, stopToken).ConfigureAwait(false);
     }
 
     private static BackupException CreateMismatchException(string reason) => new(BackupProblem.Mismatch, reason);
@@ -85,28 +78,26 @@ internal sealed class RestorePlanner(GroupBackup groupBackup)
     private bool IsAnotherCluster(BackupOwner? owner) =>
         owner is not null && !owner.Matches((UniqueId)groupBackup.Context.NetworkId, groupBackup.Context.NodeContext.Cluster.GetKnownIds());
 
-    /// <summary>Adopts the ids of the cluster that wrote the backup, so that this cluster may write to the same destination.</summary>
-    private void AdoptCluster(BackupOwner owner)
+    // The predecessor is the cluster that wrote the backup, if this cluster is going to write to the same destination.
+    private async Task<RestorePlan> CreatePlanAsync(BackupReader reader, DateTimeOffset? time, BackupOwner? predecessor, CancellationToken stopToken)
     {
-        if (groupBackup.Context.NodeContext.ClusterId is { } configuredId && !owner.ClusterIds.Contains(configuredId))
+        var context = groupBackup.Context;
+        if (context.NodeContext.ClusterId is { } configuredId && predecessor?.ClusterIds.Contains(configuredId) == false)
             throw CreateMismatchException("Mosaik:Backup belongs to another cluster than Mosaik:ClusterId; correct the id, or give this cluster its own destination");
-        groupBackup.Context.NodeContext.Cluster.AddRestoredIds(owner.ClusterIds);
-    }
+        var facts = await RestoreSurvey.ObserveAsync(groupBackup, reader, time, isRunning: false, stopToken).ConfigureAwait(false);
+        if (facts.Point is null)
+            await ThrowIfDefinitionChangedAsync(reader, stopToken).ConfigureAwait(false);
+        else if (predecessor is not null)
+            facts = facts with { Writer = await RestoreSurvey.ObserveWriterAsync(groupBackup, _writerWatch, reader, facts.Point.Index, stopToken).ConfigureAwait(false) };
 
-    private async Task<RestorePlan> CreatePlanAsync(BackupReader reader, DateTimeOffset? time, CancellationToken stopToken)
-    {
-        if (await reader.FindRestorePointAsync(groupBackup.GroupDirectory, time, stopToken).ConfigureAwait(false) is { } point)
+        var plan = RestorePlanCore.Decide(facts) switch
         {
-            if (point.Snapshot is null && groupBackup.Context.Migrator is not null)
-                throw CreateMismatchException("the time in Mosaik:RestoreFrom precedes its migration; choose a later time, or restore with the earlier release");
-            var gapNote = point.PrecedesGap ? $"the backup has a gap, so the state of {BackupLocation.FormatTime(point.Time)} was restored" : null;
-            return new RestorePlan((reader, point), gapNote);
-        }
-
-        await ThrowIfDefinitionChangedAsync(reader, stopToken).ConfigureAwait(false);
-
-        // The reason is reported with a list of groups, to which "them" refers. A migration fills the group from its restored source.
-        return new RestorePlan(null, groupBackup.Context.Migrator is not null ? null : "the backup contains no write to them, so they started empty");
+            (RestoreAction.Refuse, { } reason) => throw CreateMismatchException(reason),
+            (RestoreAction.Wait, var reason) => new RestorePlan(Source: null, DeviationReason: null) { WaitReason = reason },
+            (_, var reason) when facts.Point is { } point => new RestorePlan((reader, point), reason),
+            (_, var reason) => new RestorePlan(Source: null, context.Migrator is null ? reason : null), // a migration fills the group from its restored source
+        };
+        return plan with { Predecessor = predecessor };
     }
 
     /// <summary>
@@ -207,4 +198,11 @@ internal sealed class RestorePlanner(GroupBackup groupBackup)
 /// <summary>How a group without data starts.</summary>
 /// <param name="Source">The point to restore and its store, or null to start empty.</param>
 /// <param name="DeviationReason">Why the restored state differs from the state that <c>RestoreFrom</c> requests, or null.</param>
-internal sealed record RestorePlan((BackupReader Reader, RestorePoint Point)? Source, string? DeviationReason);
+internal sealed record RestorePlan((BackupReader Reader, RestorePoint Point)? Source, string? DeviationReason)
+{
+    /// <summary>Why the plan is not complete yet, or null.</summary>
+    public string? WaitReason { get; init; }
+
+    /// <summary>The cluster whose ids this cluster adopts when the restore starts, so that it may write to the same destination.</summary>
+    public BackupOwner? Predecessor { get; init; }
+}

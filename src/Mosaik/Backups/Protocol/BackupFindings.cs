@@ -111,7 +111,7 @@ internal static class BackupFindings
     }
 
     // Returns one sentence per reason, in the form '"orders", "stock": REASON.', or null if no group has a reason.
-    private static string? FormatReasons(IEnumerable<(string Name, string? Reason)> groups)
+    public static string? FormatReasons(IEnumerable<(string Name, string? Reason)> groups)
     {
         var sentences = groups.Where(static group => group.Reason is not null).OrderBy(static group => group.Name, StringComparer.Ordinal)
             .GroupBy(static group => group.Reason, static group => $"\"{group.Name}\"", StringComparer.Ordinal).Take(MaxReasons)

@@ -32,27 +32,45 @@ internal sealed partial class GroupDriver
     public Task<string?> KeepHistoryAsync(IReadOnlyCollection<UniqueId> historiesToDiscard) =>
         RunOperatorCommandAsync(gate => gate.KeepLocalHistory(historiesToDiscard, _context.Random, WallTime, _context.Now, _effects.Current));
 
-    /// <summary>Restores the group that this node leads to a point in its backup.</summary>
+    /// <summary>Restores the group to a point in its backup. This node is the leader, or in a recovery the survivor.</summary>
     /// <remarks><paramref name="start"/> runs on the loop if the group can be restored now, and returns the pending result.</remarks>
     public async Task<string?> RollBackAsync(
-        Func<HistoryGate, RaftCore, RaftEffects, Completion<string?>> start, UniqueId expectedHistory, CancellationToken cancellationToken)
+        Func<HistoryGate, RaftCore, RaftEffects, Completion<string?>> start, UniqueId expectedHistory, ulong restoreId, bool isRecovery,
+        CancellationToken cancellationToken)
     {
         Completion<string?>? result = null;
         var refusalReason = await RunOperatorCommandAsync(gate =>
         {
-            if (gate.Claim.Id != expectedHistory || _core.Role != RaftRole.Leader)
+            if (gate.Claim.Id != expectedHistory || (isRecovery ? _core.CanReachQuorum || !_core.CanVote : _core.Role != RaftRole.Leader))
                 return "its leader or its history has changed in the meantime; try again";
+            if (!isRecovery && gate.Claim.History?.ActiveHold?.RestoreId != (restoreId == 0 ? null : restoreId))
+                return "another restore has held or released it in the meantime; see 'mosaik status'";
             if (gate.Conflict is not null)
                 return "its history conflicts with another one, which must be resolved first";
 
             // The rollback first discards this member's copy of the data, which the group tolerates only if no other voter has failed.
-            if (!_core.Voters.All(gate.IsConnectedWithHistorySupport))
+            if (!isRecovery && !_core.Voters.All(gate.IsConnectedWithHistorySupport))
                 return "not all of its voters are connected";
             result = start(gate, _core, _effects.Current);
             return null;
         }).ConfigureAwait(false);
         return result is null ? refusalReason : await result.WaitAsync(cancellationToken).ConfigureAwait(false);
     }
+
+    /// <summary>Stops serving calls until the restore releases the group.</summary>
+    public Task<string?> HoldAsync(ulong restoreId, long targetTime) => RunOperatorCommandAsync(gate =>
+    {
+        if (gate.Claim.History is { } history && _core.Role == RaftRole.Leader)
+            gate.UpdateHold(history.WithHold(new HistoryHold(HoldState.Original, restoreId, targetTime)), _context.Now, _effects.Current);
+        return gate.Claim.History?.ActiveHold?.RestoreId == restoreId ? null : "its leader has changed, or another restore holds it; try again";
+    });
+
+    public Task<string?> ReleaseAsync(ulong restoreId) => RunOperatorCommandAsync(gate =>
+    {
+        if (gate.Claim.History is { } history)
+            gate.UpdateHold(history.WithoutHold(restoreId), _context.Now, _effects.Current);
+        return null;
+    });
 
     private async Task<string?> RunOperatorCommandAsync(Func<HistoryGate, string?> command)
     {
@@ -81,8 +99,19 @@ internal sealed partial class GroupDriver
             gate.AssignId(_context.Random, WallTime, _context.Now, _effects.Current);
         if (gate.NeedsWallTime) // the group has just had its first write, or gained a quorum
             gate.RecordWallTime(WallTime, _context.Now, _effects.Current);
+        UpdateReplacement(gate);
         Journal?.History = gate.Claim.History;
         BackupPort?.EndStep(_core, gate);
+    }
+
+    // A leader without a backup lifts the hold, because removing the setting is one way to keep a replaced cluster.
+    private void UpdateReplacement(HistoryGate gate)
+    {
+        if (_core.Role != RaftRole.Leader || gate.Claim.History is not { } history || (BackupPort is null ? false : BackupPort.CheckReplaced(_core, history)) is not { } isReplaced)
+            return;
+        var updated = isReplaced ? history.WithHold(new HistoryHold(HoldState.Replaced, RestoreId: 0, TargetTime: 0)) : history.WithoutHold(restoreId: 0);
+        if (!ReferenceEquals(updated, history))
+            gate.UpdateHold(updated, _context.Now, _effects.Current);
     }
 
     /// <summary>

@@ -193,11 +193,11 @@ internal sealed class StatusSource(
     /// <summary>Describes a suspended group: one that this node has opened but does not participate in. Returns null for other groups.</summary>
     private SuspendedGroup? FindSuspension(GroupDriver group)
     {
-        if (group.Status.Current.Suspension is not { Kind: var kind, Reason: var reason } || FindGroupFigures(group.GroupId) is not { } report)
+        if (group.Status.Current.Suspension is not { Kind: var kind, Reason: var reason, IsPlanned: var isPlanned } || FindGroupFigures(group.GroupId) is not { } report)
             return null;
         var cause = kind switch
         {
-            SuspensionKind.Rejoining => SuspensionCause.Rejoining,
+            SuspensionKind.Rejoining => isPlanned ? SuspensionCause.Restoring : SuspensionCause.Rejoining,
             SuspensionKind.HistoryConflict => SuspensionCause.HistoryConflict,
             _ => SuspensionCause.DefinitionConflict,
         };

@@ -38,6 +38,9 @@ internal interface IGroupBackup : IAsyncDisposable
     /// <summary>Replaces the local log once a restore point is loaded. Throws an <see cref="IRestoreFailure"/> if it cannot be loaded.</summary>
     void CompleteRestoreIfLoaded(HistoryGate gate, RaftEffects effects);
 
+    /// <summary>Returns whether the backup shows that another cluster has replaced this leader's history, or null if that is not known yet.</summary>
+    bool? CheckReplaced(RaftCore raft, GroupHistory history);
+
     /// <summary>Starts or closes the uploader. Runs in each event loop iteration, after the history has been updated.</summary>
     void EndStep(RaftCore raft, HistoryGate gate);
 

@@ -15,7 +15,7 @@ internal sealed record GroupStatus(RaftStatus Core)
 {
     public PeerId? Leader => GetLeader(Core);
 
-    public bool IsLeader => Core is { IsLeader: true, IsTakingOver: false };
+    public bool IsLeader => Core is { IsLeader: true, IsTakingOver: false } && Core.History?.ActiveHold is null;
 
     public bool IsOnline => IsServing(Core);
 
@@ -90,7 +90,7 @@ internal sealed record GroupStatus(RaftStatus Core)
         };
     }
 
-    private static PeerId? GetLeader(in RaftStatus status) => status.IsTakingOver ? null : status.Leader;
+    private static PeerId? GetLeader(in RaftStatus status) => status.IsTakingOver || status.History?.ActiveHold is not null ? null : status.Leader;
 
     private static bool IsServing(in RaftStatus status) => status is { IsOnline: true, IsTakingOver: false };
 }

@@ -59,9 +59,9 @@ internal sealed class CallRetrier(RaftCore core, bool isCommitFinal, (int Comman
     /// Whether a write without a timeout is waiting for a leader, for more voters, or for a sealed (read-only) group to accept writes again. Such
     /// writes could fill the bounded call queue and block all other callers, so <c>GroupCalls</c> lifts the queue's limits.
     /// </summary>
-    public bool WaitsIndefinitely => _hasCallWithoutTimeout && (_core.Leader is null || _core.HasTooFewVotersForWrites || _core.IsSealed);
+    public bool WaitsIndefinitely => _hasCallWithoutTimeout && (_core.Leader is null || _core.HasTooFewVotersForWrites || _core.IsSealed || _core.IsHeld);
 
-    private bool CanSendToLeader => _core.IsOnline && !_core.ShouldPauseCalls;
+    private bool CanSendToLeader => _core.IsOnline && !_core.ShouldPauseCalls && !_core.IsHeld;
 
     private bool CanResumeWrites => _waitingWrites.Count > 0 && _inFlightCount == 0 && IsGroupReadyForRetries && CanDecideInDoubtCalls;
 
@@ -82,6 +82,10 @@ internal sealed class CallRetrier(RaftCore core, bool isCommitFinal, (int Comman
     {
         // Fail the in-doubt calls. The new core may have an unrelated log, so their outcome can no longer be determined.
         foreach (var call in _waitingWrites.Where(static call => call.Phase == RetryPhase.InDoubt))
+            Complete(call, call.Failure, effects);
+
+        // A write that waited at the barrier of a restore may depend on discarded data. A session has no timeout, and rebuilds its batch itself.
+        foreach (var call in _waitingWrites.Where(call => _core.IsHeld && call.Phase == RetryPhase.Waiting && call.Deadline != TimeSpan.MaxValue))
             Complete(call, call.Failure, effects);
         _waitingWrites.RemoveAll(static call => call.Phase == RetryPhase.Completed);
         _inDoubtCount = 0;

@@ -21,7 +21,24 @@ internal sealed record GroupSuspension(SuspensionKind Kind, string Cause, string
     public static GroupSuspension FullDisk { get; } = new(SuspensionKind.Rejoining, "its disk is full, and it rejoins when space has been freed");
 
     /// <summary>The status of a member that loads a restore point. It reconnects automatically afterwards.</summary>
-    public static GroupSuspension Restoring { get; } = new(SuspensionKind.Rejoining, "this node is restoring it from the backup") { LacksState = true };
+    public static GroupSuspension Restoring { get; } = new(SuspensionKind.Rejoining, "this node is restoring it from the backup") { LacksState = true, IsPlanned = true };
+
+    /// <summary>The status of a member that waits at the barrier of a restore. The member stays connected.</summary>
+    public static GroupSuspension Held { get; } = new(SuspensionKind.Rejoining, "'mosaik backup restore' holds it until all groups are restored")
+    {
+        LacksState = true,
+        IsPlanned = true,
+    };
+
+    /// <summary>The status of a member whose cluster has lost its backup to a restored or recovered cluster. The member stays connected.</summary>
+    public static GroupSuspension Replaced { get; } = new(
+        SuspensionKind.HistoryConflict, "a restored or recovered cluster has replaced this cluster", "stop this cluster, or see log event 9242")
+    {
+        LacksState = true,
+    };
+
+    /// <summary>Whether the suspension is a normal step of a restore.</summary>
+    public bool IsPlanned { get; init; }
 
     /// <summary>Whether the state machine does not have the group's data, so that local queries must wait.</summary>
     public bool LacksState { get; init; }

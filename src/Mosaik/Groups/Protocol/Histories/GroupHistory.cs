@@ -69,6 +69,12 @@ internal sealed record GroupHistory(UniqueId Id, UniqueId Origin, long CreatedAt
     /// </summary>
     public bool IsUnconfirmedRestore { get; init; }
 
+    /// <summary>The latest hold, which may have been released, or null if the history has never been held.</summary>
+    public HistoryHold? Hold { get; init; }
+
+    /// <summary>The hold that makes the members reject all calls, or null.</summary>
+    public HistoryHold? ActiveHold => Hold is { IsReleased: false } ? Hold : null;
+
     /// <summary>
     /// Whether the id was added to an existing group after an upgrade. Members that were offline at that time may have no id or a different
     /// id.
@@ -116,6 +122,7 @@ internal sealed record GroupHistory(UniqueId Id, UniqueId Origin, long CreatedAt
             IsUnconfirmedRestore = reader.ReadBool(),
             SkippedRanges = reader.IsAtEnd ? [] : [.. reader.ReadList(MaxSkippedRanges, static (ref r) => (r.ReadUInt64(), r.ReadUInt64()))],
             CopiedAt = reader.IsAtEnd ? 0 : (long)reader.ReadUInt64(MaxTime),
+            Hold = !reader.IsAtEnd && reader.ReadBool() ? HistoryHold.Read(ref reader) : null,
         };
         return reader.Require(history.Id != NoId) ? history : null;
     }
@@ -135,7 +142,7 @@ internal sealed record GroupHistory(UniqueId Id, UniqueId Origin, long CreatedAt
         writer.WriteBool(FencedBy is not null);
         writer.WriteRaw(FencedBy?.ToByteArray());
         writer.WriteBool(IsUnconfirmedRestore);
-        if (!SkippedRanges.IsEmpty || CopiedAt > 0) // the remaining fields are optional
+        if (!SkippedRanges.IsEmpty || CopiedAt > 0 || Hold is not null) // the remaining fields are optional
             writer.WriteCount(SkippedRanges.Length);
         foreach (var (after, before) in SkippedRanges)
         {
@@ -143,8 +150,11 @@ internal sealed record GroupHistory(UniqueId Id, UniqueId Origin, long CreatedAt
             writer.WriteUInt64(before);
         }
 
-        if (CopiedAt > 0)
+        if (CopiedAt > 0 || Hold is not null)
             writer.WriteUInt64((ulong)CopiedAt);
+        if (Hold is not null)
+            writer.WriteBool(true);
+        Hold?.Write(ref writer);
         return writer.ToArrayAndDispose();
     }
 
@@ -164,6 +174,13 @@ internal sealed record GroupHistory(UniqueId Id, UniqueId Origin, long CreatedAt
     public GroupHistory WithSkippedRange(ulong after, ulong before) => SkippedRanges.Contains((after, before))
         ? this
         : this with { SkippedRanges = [.. SkippedRanges.TakeLast(MaxSkippedRanges - 1), (after, before)] };
+
+    /// <summary>Holds the history, unless it is already held.</summary>
+    public GroupHistory WithHold(HistoryHold hold) => ActiveHold is null ? this with { Hold = hold with { Version = (Hold?.Version ?? 0) + 1 } } : this;
+
+    /// <summary>Releases the hold of one restore, and leaves any other hold in place.</summary>
+    public GroupHistory WithoutHold(ulong restoreId) =>
+        ActiveHold is { } hold && hold.RestoreId == restoreId ? this with { Hold = hold with { IsReleased = true, Version = hold.Version + 1 } } : this;
 
     public bool HasSkipped(ulong revision) => SkippedRanges.Any(range => range.After < revision && revision < range.Before);
 
@@ -208,6 +225,8 @@ internal sealed record GroupHistory(UniqueId Id, UniqueId Origin, long CreatedAt
             merged = merged with { SkippedRanges = younger.SkippedRanges };
         if (younger.CopiedAt > merged.CopiedAt)
             merged = merged with { CopiedAt = younger.CopiedAt };
+        if (HistoryHold.GetLatest(merged.Hold, younger.Hold) != merged.Hold)
+            merged = merged with { Hold = younger.Hold };
         return younger.FencedBy is { } fencingId ? merged.WithFence(fencingId) : merged;
     }
 

@@ -172,11 +172,18 @@ internal sealed class HistoryGate(RaftCore core, GroupMember self, ILogStore log
             return "a quorum of its voters is reachable";
         if (core.DurableIndex < log.Last.Index)
             return "its disk has not stored the whole log yet, so try again";
-        _history = GroupHistory.CreateSuccessor(_history, UniqueId.Random(random), RaftCore.GetRecoveryTerm(core.Term), wallTime);
+        _history = GroupHistory.CreateSuccessor(_history, UniqueId.Random(random), RaftCore.GetRecoveryTerm(core.Term), wallTime) with { Hold = _history?.Hold };
         Reevaluate(now, effects);
         core.Recover(now, effects, () => SkipDiscardedNumbers(now, effects));
         RefreshClaim(now, effects);
         return null;
+    }
+
+    /// <summary>Sets or releases a hold. <paramref name="history"/> is the local history with the changed hold.</summary>
+    public void UpdateHold(GroupHistory history, TimeSpan now, RaftEffects effects)
+    {
+        _history = _history?.Merge(history);
+        RefreshClaim(now, effects);
     }
 
     /// <summary>Discards the local log before a rollback or after a failed restore. The driver then restarts the member without data.</summary>
@@ -188,12 +195,13 @@ internal sealed class HistoryGate(RaftCore core, GroupMember self, ILogStore log
 
     /// <summary>Makes this empty member the first voter of a history that was restored from a backup (<see cref="RaftCore.StartRestored"/>).</summary>
     public void StartRestored(
-        GroupHistory history, LogCursor appliedPosition, IEnumerable<LogEntry> entries, ConfigEntry recovery, TimeSpan now, RaftEffects effects)
+        GroupHistory history, LogCursor appliedPosition, IEnumerable<LogEntry> entries, ConfigEntry recovery, TimeSpan now, RaftEffects effects,
+        bool servesAlone = false)
     {
         core.StartRestored(appliedPosition, entries, recovery, history.RecoveryTerm, now, effects);
         _history = history;
         SkipDiscardedNumbers(now, effects);
-        core.RequireMajority(recovery, now, effects); // stay offline until a majority has copied the restored data
+        core.RequireMajority(recovery, servesAlone, now, effects); // stay offline until a majority has copied the restored data
         RefreshClaim(now, effects);
     }
 
@@ -369,6 +377,7 @@ internal sealed class HistoryGate(RaftCore core, GroupMember self, ILogStore log
         PendingDiscard ??= _peers.Values.FirstOrDefault(LosesToPeer) is { } winner ? CreateDiscard(winner) : null;
         var isStopped = IsFenced || PendingDiscard is not null;
         core.SetFenced(isStopped, now, effects);
+        core.IsHeld = _history?.ActiveHold is not null;
         foreach (var peer in _peers.Values)
             UpdateVisibility(peer, !isStopped && AllowsRaftTraffic(peer.Relation) && peer.Member != _conflictingLeader, now, effects);
         Conflict = PendingDiscard is null ? FindConflict() : null;

@@ -24,6 +24,7 @@ internal sealed class MemberLifecycleCore
         SuspensionKind.Rejoining, "its history was replaced by another one, and this node waits for a leader from which it can copy the data")
     {
         LacksState = true,
+        IsPlanned = true,
     };
 
     private HistoryDiscard? _discard; // the latest decision to discard the local history; kept until the member is online again
@@ -140,6 +141,12 @@ internal sealed class MemberLifecycleCore
             status = status with { State = RaftState.Running, Suspension = HistoryReplacedSuspension };
         else if (isUnloaded)
             status = status with { Suspension = GroupSuspension.Unloaded };
+
+        if (status.History?.ActiveHold is { } hold)
+        {
+            var cause = hold.State == HoldState.Replaced ? GroupSuspension.Replaced : GroupSuspension.Held;
+            status = status with { IsOnline = false, IsSettled = false, Suspension = status.Suspension ?? cause };
+        }
 
         if (IsDisconnected)
         {

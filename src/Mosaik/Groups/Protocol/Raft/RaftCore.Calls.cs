@@ -20,6 +20,9 @@ internal sealed partial class RaftCore
     /// <inheritdoc cref="ConfigLog.IsSealed"/>
     public bool IsSealed => _log.Configs.IsSealed;
 
+    /// <summary>Whether this member rejects its application's commands and strong queries, because its history is held.</summary>
+    public bool IsHeld { get; set; }
+
     /// <summary>
     /// Returns a searchable view of the entries up to <paramref name="term"/> that survived a leader change. Returns null until the new
     /// leader's log is known. In Available mode, which has no fixed quorum, the other side of a partition may hold additional entries.
@@ -66,6 +69,8 @@ internal sealed partial class RaftCore
             Reject(OfflineReason.Unauthorized); // the other members do not admit this node
         else if (ShouldPauseCalls) // leadership is being transferred; the caller resubmits a redirected call afterwards
             effects.CommandCompletions.Add(new CommandCompletion(token, CommandFailure.Redirected, AssignedRange: null));
+        else if (IsHeld)
+            Reject(OfflineReason.NoLeader);
         else if (_election is not null)
             Reject(OfflineReason.Candidate);
         else if (!_log.AreSupportedByFeatureLevel(commands, _log.ActiveLevel))
@@ -105,7 +110,7 @@ internal sealed partial class RaftCore
             _log.ExecuteQuery(token, query);
         else if (ShouldPauseCalls)
             effects.QueryCompletions.Add(QueryCompletion.Redirected(token));
-        else if (HasTooFewVotersForWrites) // the application then sees no leader, so strong queries fail too
+        else if (HasTooFewVotersForWrites || IsHeld) // the application then sees no leader, so strong queries fail too
             Reject(QueryOutcome.Offline);
         else if (_leadership is { } leadership)
             leadership.Submit(new QueuedRead(token, Sender: null, RequestId: 0, query, deadline));

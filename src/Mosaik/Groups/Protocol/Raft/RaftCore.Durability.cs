@@ -91,13 +91,13 @@ internal sealed partial class RaftCore
     /// has left it with less than a majority of its target size (docs/protocol/groups.md#reduced-rosters). A restored group has one voter
     /// but has seen no removal, so this method adds a placeholder voter and removes it again.
     /// </summary>
-    public void RequireMajority(ConfigEntry soleVoterEntry, TimeSpan now, RaftEffects effects)
+    public void RequireMajority(ConfigEntry soleVoterEntry, bool servesAlone, TimeSpan now, RaftEffects effects)
     {
         BeginInput(now, effects);
         var placeholder = _settings.Member with { Incarnation = Incarnation.Random(_random) }; // an instance of this node that never existed
         var addEntry = soleVoterEntry with { Change = ConfigChangeKind.Add, Subject = placeholder, VoterSet = soleVoterEntry.VoterSet.With(placeholder) };
         var removeEntry = soleVoterEntry with { Change = ConfigChangeKind.Remove, Subject = placeholder };
-        if (soleVoterEntry.VoterSet.TargetSize > 1)
+        if (soleVoterEntry.VoterSet.TargetSize > 1 && !servesAlone) // a forced recovery has no majority to wait for
             AppendCommitted([new LogEntry(_term, addEntry.Encode()), new LogEntry(_term, removeEntry.Encode())]);
         _isIsolatedByConnectionLimit = false; // this flag would forbid the election
         BecomeCandidate();

@@ -23,6 +23,8 @@ internal sealed class ClusterClient(LocalNode node, Func<MemberReport, GroupKey?
 
     private static readonly TimeSpan ConnectTimeout = TimeSpan.FromSeconds(10);
 
+    public LocalNode Node => node;
+
     /// <summary>Requests a report for each quorum-based group on a node.</summary>
     public Task<List<MemberReport>> ListGroupsAsync(EndpointAddress peer, CancellationToken cancellationToken) =>
         ListGroupsAsync(peer, ClusterOperation.ListGroups, cancellationToken);
@@ -106,24 +108,39 @@ internal sealed class ClusterClient(LocalNode node, Func<MemberReport, GroupKey?
     }
 
     /// <summary>Asks a leader to verify the restore point for a time. <c>Plan</c> is null if the group cannot be restored.</summary>
-    public async Task<(ClusterReply.RestorePlan? Plan, string? Refusal)> PlanRestoreAsync(MemberReport leader, DateTimeOffset time, CancellationToken cancellationToken)
+    public Task<(ClusterReply.RestorePlan? Plan, string? Refusal)> PlanRestoreAsync(MemberReport leader, DateTimeOffset time, CancellationToken cancellationToken) =>
+        PlanAsync(leader, ClusterOperation.PlanRestore, time, cancellationToken);
+
+    /// <summary>Asks a survivor to compare its copy with the backup. The plan's time is 0 unless the backup is newer.</summary>
+    public Task<(ClusterReply.RestorePlan? Plan, string? Refusal)> PlanRecoveryAsync(MemberReport survivor, CancellationToken cancellationToken) =>
+        PlanAsync(survivor, ClusterOperation.PlanRecovery, time: default, cancellationToken);
+
+    /// <summary>Asks a survivor to load the backup, and to become the only voter of its group.</summary>
+    public Task<string?> RecoverFromBackupAsync(MemberReport survivor, CancellationToken cancellationToken) =>
+        SendRestoreStepAsync(survivor, ClusterOperation.RecoverFromBackup, restoreId: 0, time: default, cancellationToken);
+
+    /// <summary>Describes the groups in the backup that a member's node has not opened, or why the node cannot list them.</summary>
+    public async Task<List<string>> ListUnopenedAsync(MemberReport member, CancellationToken cancellationToken)
     {
-        ClusterReply.RestorePlan? plan = null;
-        var rejectionReason = await SendAsync(leader.Node, ClusterOperation.PlanRestore, leader, [], TryHandleReply, cancellationToken, time).ConfigureAwait(false);
-        return (rejectionReason is null ? plan : null, rejectionReason);
+        List<string> groups = [];
+        var refusal = await SendAsync(member.Node, ClusterOperation.ListUnopened, member, [], TryHandleReply, cancellationToken).ConfigureAwait(false);
+        return refusal is null ? groups : [$"unknown groups ({refusal})"];
 
         bool TryHandleReply(ClusterReply reply)
         {
-            if (plan is not null)
-                return false; // only progress reports may precede the plan, and nothing may follow it
-            plan = reply as ClusterReply.RestorePlan;
-            return reply is ClusterReply.Progress or ClusterReply.RestorePlan;
+            if (reply is ClusterReply.RestorePlan { Note: { } description })
+                groups.Add(description);
+            return reply is ClusterReply.Progress or ClusterReply.RestorePlan && groups.Count <= MaxGroups;
         }
     }
 
+    /// <summary>Sends one step of a restore, and waits until the member has completed it.</summary>
+    public Task<string?> SendRestoreStepAsync(MemberReport member, ClusterOperation operation, ulong restoreId, DateTimeOffset time, CancellationToken cancellationToken) =>
+        SendAsync(member.Node, operation, member, [], static reply => reply is ClusterReply.Progress, cancellationToken, time, restoreId: restoreId);
+
     /// <summary>Asks a leader to restore its group to a time, and waits until the leader has loaded the backup.</summary>
     public Task<string?> RestoreAsync(MemberReport leader, DateTimeOffset time, CancellationToken cancellationToken) =>
-        SendAsync(leader.Node, ClusterOperation.Restore, leader, [], static reply => reply is ClusterReply.Progress, cancellationToken, time);
+        SendRestoreStepAsync(leader, ClusterOperation.Restore, restoreId: 0, time, cancellationToken);
 
     /// <summary>
     /// Asks the member that has restored a group for the last moment before that restore took effect. Restoring to that moment undoes the
@@ -138,11 +155,27 @@ internal sealed class ClusterClient(LocalNode node, Func<MemberReport, GroupKey?
         bool TryHandleReply(ClusterReply reply) => plan is null && (plan = reply as ClusterReply.RestorePlan) is not null;
     }
 
+    private async Task<(ClusterReply.RestorePlan? Plan, string? Refusal)> PlanAsync(
+        MemberReport member, ClusterOperation operation, DateTimeOffset time, CancellationToken cancellationToken)
+    {
+        ClusterReply.RestorePlan? plan = null;
+        var rejectionReason = await SendAsync(member.Node, operation, member, [], TryHandleReply, cancellationToken, time).ConfigureAwait(false);
+        return (rejectionReason is null ? plan : null, rejectionReason);
+
+        bool TryHandleReply(ClusterReply reply)
+        {
+            if (plan is not null)
+                return false; // only progress reports may precede the plan, and nothing may follow it
+            plan = reply as ClusterReply.RestorePlan;
+            return reply is ClusterReply.Progress or ClusterReply.RestorePlan;
+        }
+    }
+
     // Sends one request, with a proof that this node knows the group key, and passes each reply before the final End to tryHandleReply.
     // That callback returns false for an unexpected reply, which aborts the connection.
     private async Task<string?> SendAsync(
         EndpointAddress peer, ClusterOperation operation, MemberReport? member, UniqueId[] historiesToDiscard, Func<ClusterReply, bool> tryHandleReply,
-        CancellationToken cancellationToken, DateTimeOffset time = default, PeerId source = default)
+        CancellationToken cancellationToken, DateTimeOffset time = default, PeerId source = default, ulong restoreId = 0)
     {
         var link = await Deadline.RunAsync(
             node.Links.TimeProvider, ConnectTimeout, "Connecting", peer.Id,
@@ -155,6 +188,7 @@ internal sealed class ClusterClient(LocalNode node, Func<MemberReport, GroupKey?
         {
             RestoreTime = Math.Max(0, time.ToUnixTimeMilliseconds()),
             RepairSource = source,
+            RestoreId = restoreId,
         };
         await link.SendRawAsync(request.Encode(), cancellationToken).ConfigureAwait(false);
         while (true)

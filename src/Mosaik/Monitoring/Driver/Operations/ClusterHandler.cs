@@ -115,6 +115,7 @@ internal sealed partial class ClusterHandler(NetworkGroups groups) : IProtocolHa
 
     private async Task<(IEnumerable<ClusterReply> Replies, string? RejectionReason)> HandleAsync(Link link, ClusterRequest request)
     {
+        groups.Context.Backup?.Restores.OnOperatorRequest();
         var needsQuorum = request.Operation is not (ClusterOperation.ListAllGroups or ClusterOperation.Verify or ClusterOperation.Repair);
         if (request.Operation is ClusterOperation.ListGroups or ClusterOperation.ListAllGroups)
         {
@@ -141,7 +142,14 @@ internal sealed partial class ClusterHandler(NetworkGroups groups) : IProtocolHa
                 return ([], RejectionReason: await group.RecoverAsync().ConfigureAwait(false));
             case ClusterOperation.Keep: // resolves a split brain in favor of this node's history
                 return ([], RejectionReason: await group.KeepHistoryAsync(request.HistoriesToDiscard).ConfigureAwait(false));
-            case ClusterOperation.PlanRestore or ClusterOperation.Restore:
+            case ClusterOperation.Hold or ClusterOperation.Release or ClusterOperation.Revert when request.RestoreId == 0:
+                return ([], "the request must name a restore");
+            case ClusterOperation.Hold:
+                return ([], await group.HoldAsync(request.RestoreId, request.RestoreTime).ConfigureAwait(false));
+            case ClusterOperation.Release:
+                return ([], await group.ReleaseAsync(request.RestoreId).ConfigureAwait(false));
+            case ClusterOperation.PlanRestore or ClusterOperation.Restore or ClusterOperation.Revert or ClusterOperation.PlanRecovery
+                or ClusterOperation.RecoverFromBackup or ClusterOperation.ListUnopened:
                 return await RestoreRequestHandler.HandleAsync(link, request, group).ConfigureAwait(false);
             case ClusterOperation.GetUndoTime: // restoring to this time (Unix milliseconds, or 0 for none) undoes this node's last rollback
                 return ([new ClusterReply.RestorePlan(group.Backup?.Rollback.UndoTime ?? 0, ExclusionReason: null)], RejectionReason: null);

@@ -1,5 +1,6 @@
 using Mosaik.Groups;
 using Mosaik.Groups.Driver;
+using Mosaik.Groups.Protocol.Definitions;
 using Mosaik.Groups.Protocol.Raft;
 using Mosaik.Monitoring.Protocol.Operations;
 using Mosaik.Primitives;
@@ -12,14 +13,18 @@ internal static class MemberReports
     public static MemberReport Create(GroupDriver group)
     {
         var (context, status) = (group.Context, group.Status.Current.Core);
+        var isSuspended = status.Suspension is { } cause && cause != GroupSuspension.Held && cause != GroupSuspension.Replaced; // Raft continues under a hold
         var flags = GetFlagIf(status.Voters.Count > 0, MemberReportFlags.HasData) // the voter set comes from the replicated log
             | GetFlagIf(status.Leader is not null, MemberReportFlags.HasLeader)
             | GetFlagIf(status.IsLeader, MemberReportFlags.IsLeader)
             | GetFlagIf(status.CanVote, MemberReportFlags.CanVote)
             | GetFlagIf(group.DiskTotals is not null, MemberReportFlags.IsStored)
             | GetFlagIf(status.Conflict is { IsFenced: true }, MemberReportFlags.IsFenced) // stopped serving after a split brain
-            | GetFlagIf(status.Suspension is not null || status.State != RaftState.Running, MemberReportFlags.IsSuspended)
-            | GetFlagIf(group.Options.Tickets.Count > 0, MemberReportFlags.NeedsTicket);
+            | GetFlagIf(isSuspended || status.State != RaftState.Running, MemberReportFlags.IsSuspended)
+            | GetFlagIf(group.Options.Tickets.Count > 0, MemberReportFlags.NeedsTicket)
+            | GetFlagIf(group.BackupPort is { IsRollingBack: true }, MemberReportFlags.IsRestoring)
+            | GetFlagIf(status.IsVoterSetComplete, MemberReportFlags.HasAllVoters)
+            | MemberReportFlags.SupportsHolds;
         return new MemberReport(context.LocalId, group.GroupId, flags)
         {
             Name = group.Statistics.Name ?? "",

@@ -1,15 +1,16 @@
 using Mosaik.Backups.Driver;
 using Mosaik.Backups.Protocol;
 using Mosaik.Groups.Driver;
+using Mosaik.Groups.Protocol.Histories;
 using Mosaik.Monitoring.Protocol.Operations;
 using Mosaik.Networking.Driver;
+using Mosaik.Quotas.Driver;
 
 namespace Mosaik.Monitoring.Driver.Operations;
 
 /// <summary>
-/// Serves <c>mosaik backup restore</c> for one Raft group (docs/protocol/cluster.md#point-in-time-restore). Every request first creates a plan,
-/// which holds either the point in the backup to restore, or the reason why the group is excluded. A Restore request then rolls the group back
-/// to that point. Any other request only verifies the point and returns the plan.
+/// Serves <c>mosaik backup restore</c> and the backup's part of <c>mosaik cluster recover</c> for one Raft group
+/// (docs/protocol/cluster.md#point-in-time-restore). Every request first creates a plan, because the operator's plan may be outdated.
 /// </summary>
 internal static class RestoreRequestHandler
 {
@@ -20,6 +21,8 @@ internal static class RestoreRequestHandler
     {
         if (group.Backup is not { } backup)
         {
+            if (request.Operation == ClusterOperation.PlanRecovery)
+                return ([new ClusterReply.RestorePlan(NoSnapshotTime, ExclusionReason: null)], Refusal: null);
             if (GroupBackup.GetExclusionReason(group.Context) is { } exclusionReason)
                 return ([new ClusterReply.RestorePlan(NoSnapshotTime, exclusionReason)], Refusal: null);
             return ([], Refusal: RollbackPlan.NotConfiguredMessage);
@@ -28,7 +31,7 @@ internal static class RestoreRequestHandler
         using var cancellation = CancellationTokenSource.CreateLinkedTokenSource(backup.StopToken);
         try
         {
-            var requestTask = RunAsync(request, group, backup.Rollback, cancellation.Token);
+            var requestTask = RunAsync(request, group, backup, cancellation.Token);
             return await ClusterHandler.AwaitWithProgressAsync(link, requestTask, group.Context.TimeProvider, cancellation.Token).ConfigureAwait(false);
         }
         finally
@@ -37,28 +40,58 @@ internal static class RestoreRequestHandler
         }
     }
 
+    private static RestoreSize Measure(RollbackPlan plan, GroupDriver group)
+    {
+        var snapshotBytes = plan.Point?.Snapshot?.Manifest.TotalBytes ?? 0;
+        var totalBytes = snapshotBytes + (plan.Point?.Logs.Sum(static log => log.Bytes) ?? 0);
+
+        // The quotas do not count a state machine that reports no size.
+        var currentBytes = group.Quota.Size.Memory;
+        var isCounted = group.IsBuiltInMachine || currentBytes > 0;
+        return new RestoreSize(isCounted ? snapshotBytes : 0, isCounted ? totalBytes : 0, currentBytes, group.Quota.GetMaxRestoredBytes());
+    }
+
     private static async Task<(IEnumerable<ClusterReply> Replies, string? Refusal)> RunAsync(
-        ClusterRequest request, GroupDriver group, GroupRollback rollback, CancellationToken cancellation)
+        ClusterRequest request, GroupDriver group, GroupBackup backup, CancellationToken cancellation)
     {
         try
         {
-            var requestedTime = DateTimeOffset.FromUnixTimeMilliseconds(request.RestoreTime);
-            var plan = await rollback.PlanAsync(group.Status.Current.Core, requestedTime, cancellation).ConfigureAwait(false);
-            if (request.Operation == ClusterOperation.Restore)
+            if (request.Operation == ClusterOperation.ListUnopened)
             {
-                if (plan.Point is null)
-                    return ([], Refusal: plan.ExclusionReason);
-
-                // A rollback gives the group's log a new history id, so checking the expected id rejects a delayed or repeated request.
-                var refusal = await group.RollBackAsync(
-                    (gate, core, effects) => rollback.Start(plan.Point, gate, core, effects), request.ExpectedHistoryId, cancellation).ConfigureAwait(false);
-                return ([], refusal);
+                var groups = backup.NodeBackup.Destination is { } store ? await backup.NodeBackup.Restores.ListUnopenedAsync(store, cancellation).ConfigureAwait(false) : [];
+                return (groups.Select(static item => new ClusterReply.RestorePlan(NoSnapshotTime, ExclusionReason: null) { Note = item.Description }), Refusal: null);
             }
 
-            if (plan.Point is not null)
-                await rollback.VerifyAsync(plan.Point, cancellation).ConfigureAwait(false);
-            var pointTime = plan.Point?.Snapshot is null ? NoSnapshotTime : plan.Point.Time;
-            return ([new ClusterReply.RestorePlan(pointTime, plan.ExclusionReason)], Refusal: null);
+            var (rollback, status) = (backup.Rollback, group.Status.Current.Core);
+            if (request.RestoreId != 0 && status is { IsLeader: true, History.ActiveHold.State: HoldState.Original })
+                await rollback.WaitForUploadAsync(cancellation).ConfigureAwait(false);
+            var plan = await (request.Operation switch
+            {
+                ClusterOperation.PlanRecovery or ClusterOperation.RecoverFromBackup => rollback.PlanRecoveryAsync(status, cancellation),
+                ClusterOperation.Revert => rollback.PlanAsync(status, time: null, cancellation),
+                _ => rollback.PlanAsync(status, DateTimeOffset.FromUnixTimeMilliseconds(request.RestoreTime), cancellation),
+            }).ConfigureAwait(false);
+            var size = Measure(plan, group);
+            if (request.Operation is ClusterOperation.PlanRestore or ClusterOperation.PlanRecovery)
+            {
+                if (plan.Point is not null)
+                    await rollback.VerifyAsync(plan.Point, cancellation).ConfigureAwait(false);
+                var pointTime = plan.Point?.Snapshot is null ? NoSnapshotTime : plan.Point.Time;
+                return ([new ClusterReply.RestorePlan(pointTime, plan.ExclusionReason) { Note = plan.Note, LastIndex = plan.LastIndex, Size = size }], Refusal: null);
+            }
+
+            if (plan.Point is null)
+                return ([], Refusal: plan.ExclusionReason ?? "its backup has changed in the meantime; try again");
+
+            // One of two voters cannot abandon a load that turns out to be too large, and the other voter would refuse the result.
+            if (request.Operation == ClusterOperation.Restore && status.Voters.Count == 2 && size.TotalBytes > size.MaxBytes)
+                return ([], Refusal: RestorePlanCore.ExceedsQuota);
+
+            // A rollback gives the group's log a new history id, so checking the expected id rejects a delayed or repeated request.
+            var refusal = await group.RollBackAsync(
+                (gate, core, effects) => rollback.Start(plan, plan.Point, size.MaxBytes, gate, core, effects),
+                request.ExpectedHistoryId, request.RestoreId, plan.IsRecovery, cancellation).ConfigureAwait(false);
+            return ([], refusal);
         }
         catch (BackupException error)
         {

@@ -22,7 +22,8 @@ internal sealed partial class HealthAnalyzer
 
     private void AddFindings(Func<Finding, bool> isIncluded)
     {
-        var reports = _overview.Nodes.SelectMany(node => node.Findings.Where(isIncluded), static (node, finding) => (Node: node.Id, Finding: finding));
+        var reports = _overview.Nodes.SelectMany(node => node.Findings.Where(finding => isIncluded(finding) && !IsRestore(finding)),
+            static (node, finding) => (Node: node.Id, Finding: finding));
         foreach (var equalReports in reports.ToLookup(static report => (report.Finding.Code, report.Finding.Summary)))
         {
             var finding = equalReports.MaxBy(static report => report.Finding.Level).Finding;

@@ -107,7 +107,8 @@ internal sealed partial class HealthAnalyzer
     private void FindRejoiningGroups()
     {
         var transientSuspensions = _overview.Suspensions
-            .Where(static entry => entry.Data.Cause is not (SuspensionCause.DefinitionConflict or SuspensionCause.HistoryConflict));
+            .Where(static entry => entry.Data.Cause is not (SuspensionCause.DefinitionConflict or SuspensionCause.HistoryConflict))
+            .Where(entry => !_hasRestore || entry.Data.Cause != SuspensionCause.Restoring);
         foreach (var suspensions in transientSuspensions.GroupBy(static entry => entry.Node))
         {
             var nodeName = _overview.GetNodeName(suspensions.Key);

@@ -38,6 +38,7 @@ internal sealed partial class HealthAnalyzer(NetworkOverview overview)
             analyzer.RunRule("peers-unresolved", analyzer.FindUnresolvedPeers);
             analyzer.RunRule("definition-conflict", analyzer.FindDefinitionConflicts);
             analyzer.RunRule("partition", analyzer.FindPartition);
+            analyzer.FindRestore();
             analyzer.RunRule("group-suspended", analyzer.FindRejoiningGroups);
             analyzer.RunRule("group-failed", analyzer.FindFailedGroups);
             analyzer.RunRule("node-down", analyzer.FindUnresponsiveNodes);

@@ -62,4 +62,7 @@ internal enum SuspensionCause : byte
     /// The member is fenced (blocked from serving requests), because its log history conflicts with an older history on other members.
     /// </summary>
     HistoryConflict = 3,
+
+    /// <summary>The member loads or copies restored data, or waits for the other groups of a restore.</summary>
+    Restoring = 4,
 }

@@ -35,7 +35,7 @@ internal abstract record ClusterReply
                 reader.ReadText(MaxTextLength), Layout: reader.ReadString(MaxLayoutLength), Count: (int)reader.ReadUInt32(int.MaxValue)),
             BatchTag => new Batch(reader.ReadList(MaxItemsPerBatch, static (ref r) =>
                 new ExportedItem(r.ReadList(MaxPartsPerItem, static (ref part) => part.ReadBytes().ToArray()), r.ReadNumber(MaxUnixMilliseconds)))),
-            RestorePlanTag => new RestorePlan(reader.ReadNumber(MaxUnixMilliseconds), ReadOptionalText(ref reader)),
+            RestorePlanTag => ReadRestorePlan(ref reader),
             ProgressTag => new Progress(),
             ComparisonTag => new Comparison(StateVerdict.Read(ref reader)),
             _ => null,
@@ -53,6 +53,17 @@ internal abstract record ClusterReply
     protected abstract void Write(ref PostcardWriter writer);
 
     private static string? ReadOptionalText(ref PostcardReader reader) => reader.ReadText(MaxTextLength) is { Length: > 0 } text ? text : null;
+
+    private static RestorePlan ReadRestorePlan(ref PostcardReader reader)
+    {
+        var plan = new RestorePlan(reader.ReadNumber(MaxUnixMilliseconds), ReadOptionalText(ref reader));
+        return reader.IsAtEnd ? plan : plan with
+        {
+            Note = ReadOptionalText(ref reader),
+            LastIndex = new LogIndex((ulong)reader.ReadNumber()),
+            Size = new RestoreSize(reader.ReadNumber(), reader.ReadNumber(), reader.ReadNumber(), reader.ReadNumber()),
+        };
+    }
 
     // Require(false) marks the reader as invalid instead of throwing. Decode then discards the whole reply.
     private static GroupMember ReadMember(ref PostcardReader reader) =>
@@ -137,11 +148,23 @@ internal abstract record ClusterReply
     /// </summary>
     internal sealed record RestorePlan(long Time, string? ExclusionReason) : ClusterReply
     {
+        /// <summary>What the operator must know about the point, or null. Earlier releases omit this field and the following fields.</summary>
+        public string? Note { get; init; }
+
+        /// <summary>For a recovery, the last entry in the backup, or zero if the group has no backup.</summary>
+        public LogIndex LastIndex { get; init; }
+
+        public RestoreSize Size { get; init; } = RestoreSize.Unknown;
+
         protected override void Write(ref PostcardWriter writer)
         {
             writer.WriteByte(RestorePlanTag);
             writer.WriteUInt64((ulong)Time);
             WriteText(ref writer, ExclusionReason ?? "", MaxTextLength);
+            WriteText(ref writer, Note ?? "", MaxTextLength);
+            writer.WriteUInt64(LastIndex.Value);
+            foreach (var bytes in (ReadOnlySpan<long>)[Size.SnapshotBytes, Size.TotalBytes, Size.CurrentBytes, Size.MaxBytes])
+                writer.WriteUInt64((ulong)bytes);
         }
     }
 

@@ -23,13 +23,17 @@ internal sealed record ClusterRequest(
 {
     public const int MaxBytes = 4096;
 
-    /// <summary>The time to restore, in Unix milliseconds. Only the two restore operations have this field.</summary>
+    /// <summary>The time to restore, in Unix milliseconds. Only the operations of a restore have this field.</summary>
     public long RestoreTime { get; init; }
+
+    /// <summary>The id of the restore that holds the group, or 0 without a barrier. The field follows the time, and earlier releases omit it.</summary>
+    public ulong RestoreId { get; init; }
 
     /// <summary>The member whose state is copied. Only <see cref="ClusterOperation.Repair"/> has this field.</summary>
     public PeerId RepairSource { get; init; }
 
-    private bool HasRestoreTime => Operation is ClusterOperation.PlanRestore or ClusterOperation.Restore;
+    private bool HasRestoreTime => Operation is ClusterOperation.PlanRestore or ClusterOperation.Restore or ClusterOperation.Hold
+        or ClusterOperation.Release or ClusterOperation.Revert;
 
     /// <summary>Reads a request, or returns null if it is malformed. Trailing bytes are reserved for later releases.</summary>
     public static ClusterRequest? Decode(ReadOnlySpan<byte> bytes)
@@ -39,7 +43,7 @@ internal sealed record ClusterRequest(
             (NetworkId)reader.ReadId(), (ClusterOperation)reader.ReadByte(), (GroupId)reader.ReadId(), reader.ReadId(), reader.ReadId(),
             reader.ReadList(GroupHistory.MaxSuperseded, static (ref r) => r.ReadId(), UniqueId.Length));
         if (request.HasRestoreTime)
-            request = request with { RestoreTime = (long)reader.ReadUInt64(AgreedClock.MaxTimestamp) };
+            request = request with { RestoreTime = (long)reader.ReadUInt64(AgreedClock.MaxTimestamp), RestoreId = reader.IsAtEnd ? 0 : reader.ReadUInt64() };
         if (request.Operation == ClusterOperation.Repair)
             request = request with { RepairSource = reader.ReadPeerUnchecked() };
         return reader.IsValid() ? request : null;
@@ -56,6 +60,8 @@ internal sealed record ClusterRequest(
             writer.WriteRaw(history.ToByteArray());
         if (HasRestoreTime)
             writer.WriteUInt64((ulong)RestoreTime);
+        if (HasRestoreTime && RestoreId != 0)
+            writer.WriteUInt64(RestoreId);
         if (Operation == ClusterOperation.Repair)
             writer.WriteRaw(RepairSource.AsSpan());
         return writer.ToArrayAndDispose();
@@ -93,4 +99,22 @@ internal enum ClusterOperation : byte
 
     /// <summary>Asks a member to replace its state with the state of another member.</summary>
     Repair,
+
+    /// <summary>Asks a leader to stop its group at the barrier of a restore.</summary>
+    Hold,
+
+    /// <summary>Lets a held group serve again.</summary>
+    Release,
+
+    /// <summary>Asks the leader of a held group to return to the state before the restore.</summary>
+    Revert,
+
+    /// <summary>Asks the survivor of a lost quorum whether the backup is newer than its own copy.</summary>
+    PlanRecovery,
+
+    /// <summary>Like <see cref="Recover"/>, but continues from the backup.</summary>
+    RecoverFromBackup,
+
+    /// <summary>Lists the groups in the backup that the node has not opened.</summary>
+    ListUnopened,
 }

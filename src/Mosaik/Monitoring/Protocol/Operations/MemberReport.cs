@@ -91,4 +91,13 @@ internal enum MemberReportFlags
 
     /// <summary>The member leads the group. Releases without continuous backup never set this flag.</summary>
     IsLeader = 128,
+
+    /// <summary>The member's release has the barrier for restores, and can compare a survivor with the backup.</summary>
+    SupportsHolds = 256,
+
+    /// <summary>The member is loading a restore point, with which it may still replace the group's history.</summary>
+    IsRestoring = 512,
+
+    /// <summary>The voter set has its target size, and all voters are present.</summary>
+    HasAllVoters = 1024,
 }

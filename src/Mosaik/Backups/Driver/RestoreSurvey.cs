@@ -1,0 +1,99 @@
+using Mosaik.Backups.Protocol;
+using Mosaik.Groups.Protocol.Raft;
+using Mosaik.Primitives;
+
+namespace Mosaik.Backups.Driver;
+
+/// <summary>Reads the facts for <see cref="RestorePlanCore"/> from a store.</summary>
+internal static class RestoreSurvey
+{
+    private const int MaxParallelGroups = 8;
+
+    /// <summary>Finds a group's restore point, and if the group would become empty, the facts that can forbid that.</summary>
+    /// <param name="group">The group.</param>
+    /// <param name="reader">The store.</param>
+    /// <param name="time">The requested time, or null for the latest state.</param>
+    /// <param name="isRunning">Whether the cluster keeps running, so that the sources of its migrations are not restored.</param>
+    /// <param name="cancellationToken">Cancels the requests.</param>
+    public static async Task<RestoreFacts> ObserveAsync(
+        GroupBackup group, BackupReader reader, DateTimeOffset? time, bool isRunning, CancellationToken cancellationToken)
+    {
+        var point = await reader.FindRestorePointAsync(group.GroupDirectory, time, cancellationToken).ConfigureAwait(false);
+        var facts = new RestoreFacts(point, time?.ToUnixTimeMilliseconds(), group.Components.Settings.MaxLevel);
+        if (point?.Snapshot is not null)
+            return facts;
+
+        // A collection's migration runs again from its restored source. A group's migration does so only if the group has no backup.
+        var precedesMigration = isRunning ? group.Rollback.IsMigrationTarget : group.Context.Migrator is not null;
+        if (!precedesMigration && point is not null && time is { } requestedTime && !group.IsStateless && !group.Context.Options.AllowEmptyStart)
+        {
+            // The declaration may have been dropped since. The backup does not name a migration's target, but shows its sealed source.
+            var sources = await group.NodeBackup.Restores.FindLaterMigrationSourcesAsync(reader, requestedTime, cancellationToken).ConfigureAwait(false);
+            precedesMigration = sources.Except(isRunning ? [] : group.NodeBackup.Restores.GetOpenedDirectories(), StringComparer.Ordinal).Any();
+        }
+
+        var owner = await reader.ReadOwnerAsync(cancellationToken).ConfigureAwait(false);
+        return facts with { PrecedesMigration = precedesMigration, BackupStartedAt = owner?.CreatedAt ?? 0 };
+    }
+
+    /// <summary>Passes the position of a group's newest upload to a watch.</summary>
+    public static async Task<WriterActivity> ObserveWriterAsync(
+        GroupBackup group, WriterWatchCore watch, BackupReader reader, BackupIndex index, CancellationToken cancellationToken)
+    {
+        var (epoch, startedAt) = (index.Epochs[^1].Name, group.Context.Now);
+        var logs = await reader.ListLogsAsync(epoch, afterIndex: ulong.MaxValue, cancellationToken).ConfigureAwait(false);
+        var end = (epoch.Number, Math.Max(logs.LastOrDefault()?.LastIndex ?? 0, index.FindLatestSnapshot(epoch)?.Index ?? 0));
+        var activity = WriterActivity.Unknown;
+        await group.Context.Loop.RunAsync(() => activity = watch.Observe(end, startedAt, group.Context.Now)).ConfigureAwait(false);
+        return activity;
+    }
+
+    public static async Task<List<string>> ListDirectoriesAsync(BackupReader reader, CancellationToken cancellationToken) =>
+    [
+        .. (await reader.Client.ListAsync(BackupNames.NamesPrefix, cancellationToken).ConfigureAwait(false))
+            .Select(static name => name[(name.LastIndexOf('/') + 1)..]).Distinct(StringComparer.Ordinal),
+    ];
+
+    /// <summary>Describes a group by its kind and directory. The backup does not say whether other nodes may see the group's name.</summary>
+    public static async Task<string> DescribeAsync(BackupReader reader, string directory, CancellationToken cancellationToken)
+    {
+        var index = await reader.ReadIndexAsync(directory, cancellationToken).ConfigureAwait(false);
+        return $"{WireNames.FormatForDisplay(index.Epochs.LastOrDefault()?.Record.Label ?? "a group")} ({directory})";
+    }
+
+    /// <summary>Returns the directories of the groups that had data at a time, and whose migration was not complete yet.</summary>
+    public static async Task<List<string>> FindLaterMigrationSourcesAsync(BackupReader reader, long time, CancellationToken cancellationToken)
+    {
+        List<string> sources = [];
+        foreach (var batch in (await ListDirectoriesAsync(reader, cancellationToken).ConfigureAwait(false)).Chunk(MaxParallelGroups))
+        {
+            var results = await Task.WhenAll(batch.Select(directory => IsSealedSinceAsync(reader, directory, time, cancellationToken))).ConfigureAwait(false);
+            sources.AddRange(batch.Where((_, i) => results[i]));
+        }
+
+        return sources;
+    }
+
+    // A sealed group accepts no commands, so its seal is in the last log object, or else in the last snapshot.
+    private static async Task<bool> IsSealedSinceAsync(BackupReader reader, string directory, long time, CancellationToken cancellationToken)
+    {
+        const long MaxCopyMs = 600_000; // the target's backup starts only after the copy, which follows the seal
+        var index = await reader.ReadIndexAsync(directory, cancellationToken).ConfigureAwait(false);
+        if (index.FindBaseSnapshot(time) is null
+            || await reader.FindEpochEndAsync(index, index.Snapshots[^1].Epoch, cancellationToken).ConfigureAwait(false) is not var (snapshot, chain)
+            || chain.EndTime + MaxCopyMs < time)
+            return false;
+        var name = chain.Logs is [.., var log] ? log.Format(snapshot.Epoch) : snapshot.ManifestName;
+        var body = (await reader.Client.ReadAsync(name, cancellationToken).ConfigureAwait(false)).Body?.Bytes ?? default;
+        if (chain.Logs.Count == 0)
+            return SnapshotManifest.Decode(body.Span) is { IsSealed: true };
+        var isSealed = false;
+        foreach (var bytes in (ObjectBodyBuffer.ReadEntries(body.Span) ?? []).Select(static item => item.Entry.Bytes))
+        {
+            if (ConfigEntry.IsConfigEntry(bytes.Span) && ConfigEntry.TryRead(bytes.Span, voterCount: 0, out var entry) && entry is { Change: ConfigChangeKind.Seal })
+                isSealed = entry.IsSealed;
+        }
+
+        return isSealed;
+    }
+}

@@ -1,0 +1,25 @@
+using Mosaik.Groups;
+using Mosaik.Groups.Protocol.Histories;
+
+namespace Mosaik.Backups.Protocol;
+
+/// <summary>What a driver has observed about the restore of one group. <see cref="RestorePlanCore"/> decides from these facts alone.</summary>
+/// <param name="Point">The restore point, or null if the backup does not contain the group.</param>
+/// <param name="RequestedTime">The time that the operator has named, in Unix milliseconds, or null for the latest state.</param>
+/// <param name="MaxFeatureLevel">The highest feature level that this release supports for the group.</param>
+internal sealed record RestoreFacts(RestorePoint? Point, long? RequestedTime, int MaxFeatureLevel)
+{
+    /// <summary>When the store received its first object, in Unix milliseconds. Needed only for a group that would become empty.</summary>
+    public long BackupStartedAt { get; init; }
+
+    /// <summary>Whether the data of the requested time is in the source of a migration that will not run again.</summary>
+    public bool PrecedesMigration { get; init; }
+
+    public WriterActivity Writer { get; init; }
+
+    /// <summary>For a recovery, the copy that the group keeps unless the backup is newer.</summary>
+    public SurvivorFacts? Survivor { get; init; }
+}
+
+/// <summary>The copy of a group that has survived the loss of its quorum, and the last entry of the backup.</summary>
+internal sealed record SurvivorFacts(GroupHistory? History, LogCursor LastEntry, LogCursor LastBackupEntry);

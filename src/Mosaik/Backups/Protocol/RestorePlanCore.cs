@@ -1,0 +1,74 @@
+using Mosaik.Groups.Protocol.Histories;
+
+namespace Mosaik.Backups.Protocol;
+
+/// <summary>
+/// Decides what <c>RestoreFrom</c>, <c>mosaik backup restore</c> and <c>mosaik cluster recover</c> do with a group, before any data is set
+/// aside (docs/protocol/continuous-backup.md#planning). A plan that would lose more than the operator has asked for is refused.
+/// </summary>
+internal static class RestorePlanCore
+{
+    /// <summary>The refusal of a state that the other voters would not copy.</summary>
+    public const string ExceedsQuota =
+        "the restored state does not fit the quotas of its voters; remove other data, or raise Mosaik:MemoryQuota or Mosaik:DiskQuota";
+
+    public static RestoreDecision Decide(RestoreFacts facts)
+    {
+        if (facts.Survivor is { } survivor && !IsNewerThan(facts.Point, survivor))
+            return new(RestoreAction.KeepSurvivor);
+        if (FindRefusal(facts) is { } refusal)
+            return new(RestoreAction.Refuse, refusal);
+        if (facts.Writer == WriterActivity.Unknown)
+            return new(RestoreAction.Wait, "this node is checking that no running cluster writes to its backup");
+        return facts.Point switch
+        {
+            // Findings report a reason with a list of groups, to which "them" refers.
+            null => new(RestoreAction.StartEmpty, "the backup contains no write to them, so they started empty"),
+            { TimeWarning: { } warning, PrecedesGap: false } => new(RestoreAction.Load, warning),
+            { Snapshot: null } => new(RestoreAction.Load, "the state at that time is empty"),
+            { PrecedesGap: true } point => new(RestoreAction.Load, $"the backup has a gap, so its last usable state is that of {BackupLocation.FormatTime(point.Time)}"),
+            _ => new(RestoreAction.Load),
+        };
+    }
+
+    /// <summary>Whether a restore or recovery elsewhere has taken over a history's backup, so that no restore would return its further writes.</summary>
+    public static bool IsReplaced(BackupIndex index, GroupHistory history) =>
+        index.Epochs is [.., var latest] && latest.Record.History.Supersedes(history.Id) && !index.CanStartEpoch(history, isStateless: false);
+
+    // Within one history, Raft's comparison applies: a longer log from an earlier term ends with entries that were never committed.
+    private static bool IsNewerThan(RestorePoint? point, SurvivorFacts survivor) => point is { Snapshot: not null, Epoch.Record.History: var stored }
+        && (survivor.History is not { } history || history.Id == stored.Id
+            ? survivor.LastEntry.IsBehind(survivor.LastBackupEntry)
+            : IsReplaced(point.Index, history));
+
+    private static string? FindRefusal(RestoreFacts facts) => facts switch
+    {
+        { Writer: WriterActivity.Live } =>
+            "a running cluster still writes to its backup; connect this node to that cluster, stop that cluster, or give a copy its own Mosaik:Backup",
+
+        // A mistyped year must not restore every group to the empty state before its first write.
+        { Point: null or { Snapshot: null } } when facts.RequestedTime < facts.BackupStartedAt =>
+            $"the time precedes the start of the backup at {BackupLocation.FormatTime(facts.BackupStartedAt)}; choose a later time",
+        { Point.Snapshot: null, PrecedesMigration: true } =>
+            "the time precedes its migration, so it would be empty; choose a later time, or use Mosaik:RestoreFrom with the release of that time",
+        { Point: { PrecedesGap: true } point, RequestedTime: not null } =>
+            $"the backup has a gap at that time; choose {BackupLocation.FormatTime(point.Time)}, or another time that 'mosaik backup list' shows",
+        { Point.Snapshot.Manifest.FeatureLevel: var level } when level > facts.MaxFeatureLevel =>
+            "the backup uses a feature level that this release does not support; run a later release",
+        _ => null,
+    };
+}
+
+/// <summary>The plan for one group. The reason is a sentence fragment that explains a refusal, a wait, or an unexpected result.</summary>
+internal sealed record RestoreDecision(RestoreAction Action, string? Reason = null);
+
+internal enum RestoreAction
+{
+    Load,
+    StartEmpty,
+    KeepSurvivor,
+
+    /// <summary>The driver must observe the facts again.</summary>
+    Wait,
+    Refuse,
+}

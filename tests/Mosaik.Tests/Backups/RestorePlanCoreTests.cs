@@ -1,0 +1,53 @@
+using Mosaik.Backups.Protocol;
+using Mosaik.Groups;
+using Mosaik.Groups.Protocol.Histories;
+using Mosaik.Primitives;
+
+namespace Mosaik.Tests.Backups;
+
+/// <summary>The rules of a restore's plan that the simulated scripts do not reach.</summary>
+public sealed class RestorePlanCoreTests
+{
+    private static readonly GroupHistory Blue = new(UniqueId.From("blue"), UniqueId.From("blue"), 1, 1);
+    private static readonly GroupHistory Green = Blue with { Id = UniqueId.From("green"), StartedAt = 2, SupersededIds = [Blue.Id], IsUnconfirmedRestore = true };
+
+    [Fact]
+    public void A_later_feature_level_is_refused() =>
+        Assert.Contains("feature level", RestorePlanCore.Decide(new RestoreFacts(CreatePoint(Blue), null, MaxFeatureLevel: 1)).Reason, StringComparison.Ordinal);
+
+    [Fact]
+    public void A_gap_is_refused_only_if_the_operator_has_named_a_time()
+    {
+        var facts = new RestoreFacts(CreatePoint(Blue) with { PrecedesGap = true }, null, 2);
+        Assert.True(RestorePlanCore.Decide(facts) is (RestoreAction.Load, not null));
+        Assert.Equal(RestoreAction.Refuse, RestorePlanCore.Decide(facts with { RequestedTime = 9 }).Action);
+    }
+
+    [Theory, InlineData(3, 9, true), InlineData(3, 10, false), InlineData(2, 50, true), InlineData(4, 11, false)]
+    public void A_survivor_is_compared_with_the_backup_as_in_an_election(ulong term, ulong index, bool loads)
+    {
+        var facts = new RestoreFacts(CreatePoint(Blue), null, 2) { Survivor = new(Blue, At(term, index), At(3, 10)) };
+        Assert.Equal(loads ? RestoreAction.Load : RestoreAction.KeepSurvivor, RestorePlanCore.Decide(facts).Action);
+        Assert.Equal(loads, RestorePlanCore.Decide(facts with { Writer = WriterActivity.Live }).Action == RestoreAction.Refuse);
+    }
+
+    [Fact]
+    public void A_later_history_wins_over_a_longer_log_until_an_operator_discards_it()
+    {
+        var point = CreatePoint(Blue, Green);
+        Assert.Equal(RestoreAction.Load, RestorePlanCore.Decide(new(point, null, 2) { Survivor = new(Blue, At(9, 99), At(3, 10)) }).Action);
+        Assert.False(RestorePlanCore.IsReplaced(point.Index, Green));
+        Assert.False(RestorePlanCore.IsReplaced(point.Index, Blue.ConfirmAndSupersede([Green.Id])));
+    }
+
+    private static LogCursor At(ulong term, ulong index) => new(new Term(term), new LogIndex(index));
+
+    private static RestorePoint CreatePoint(params GroupHistory[] histories)
+    {
+        var index = new BackupIndex("g", []);
+        foreach (var history in histories)
+            index.AddEpoch((ulong)index.Epochs.Count + 1, new EpochRecord(history, 1, "stock", "map", UniqueId.Zero));
+        var manifest = new SnapshotManifest(new Term(3), FeatureLevel: 2, IsSealed: false, ContainsLogEntries: false, "", 0);
+        return new RestorePoint(index, index.Epochs[^1], 5) { Snapshot = (new SnapshotName(index.Epochs[^1].Name, 10, 5, 0), manifest) };
+    }
+}
