@@ -25,6 +25,12 @@ public class MosaikTableOptions
     public bool AffectsReadiness { get => BaseReplicationOptions.AffectsReadiness; set => BaseReplicationOptions = BaseReplicationOptions with { AffectsReadiness = value }; }
 
     /// <summary>
+    /// Whether reminders fire that were restored from the backup of a network with another name. The default is false, so that a staging copy
+    /// does not repeat production's work. Grain storage ignores this option.
+    /// </summary>
+    public bool ResumeCopiedReminders { get; set; }
+
+    /// <summary>
     /// The service key of a node registered with <c>AddKeyedMosaik</c>. Null (the default) uses the node registered with <c>AddMosaik</c>.
     /// </summary>
     public string? NodeKey { get; set; }

@@ -47,7 +47,7 @@ internal static class Modules
         ["ServiceDiscovery"] = "Waiting Primitives Networking Discovery Protocols Mosaik",
         ["Aspire"] = "Primitives Networking Mosaik",
         ["DistributedLock"] = "Waiting Postcard Quic Primitives Networking Discovery Groups Services Mosaik Hosting",
-        ["Orleans"] = $"Waiting Postcard Primitives Networking Discovery {Replication} Collections Tables Mosaik Hosting",
+        ["Orleans"] = $"Waiting Postcard Primitives Diagnostics Networking Discovery {Replication} Collections Tables Mosaik Hosting",
         ["Testing"] = "Waiting Postcard Quic Primitives Networking Discovery Streams Groups Mosaik",
     }.ToDictionary(static entry => entry.Key, static entry => entry.Value.Split(' '));
 

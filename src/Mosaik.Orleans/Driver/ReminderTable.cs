@@ -2,6 +2,7 @@ using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Options;
 using Mosaik.Collections;
+using Mosaik.Diagnostics;
 using Mosaik.Networking;
 using Mosaik.Primitives;
 using Mosaik.Waiting;
@@ -13,12 +14,25 @@ using Schedule = (long StartTicks, long PeriodTicks);
 namespace Mosaik.Orleans.Driver;
 
 /// <summary>Stores reminders ordered by grain hash, so that each silo's segment of the consistent hash ring is a contiguous key range.</summary>
-internal sealed class ReminderTable(IServiceProvider services) : IReminderTable, IAsyncDisposable, IDisposable
+internal sealed class ReminderTable : IReminderTable, IAsyncDisposable, IDisposable
 {
     private static readonly TimeSpan RetryDelay = TimeSpan.FromSeconds(1);
 
-    private readonly Table<Key, Schedule> _table = SiloTables.Open<Key, Schedule>(
-        services, "reminders", services.GetRequiredService<IOptions<MosaikTableOptions>>().Value, "UseMosaikReminders");
+    private readonly Table<Key, Schedule> _table;
+    private readonly IServiceProvider _services;
+    private readonly MosaikTableOptions _options;
+    private readonly IDisposable _findingsRegistration;
+
+    public ReminderTable(IServiceProvider services)
+    {
+        (_services, _options) = (services, services.GetRequiredService<IOptions<MosaikTableOptions>>().Value);
+        _table = SiloTables.Open<Key, Schedule>(services, "reminders", _options, "UseMosaikReminders");
+        _findingsRegistration = _table.SharedInstance.Group.NodeContext.Discovery.Driver.Node.Findings.Register(GetFindings);
+    }
+
+    // A restore raises the revision to its time in microseconds, so the reminders that a copy has registered itself have higher revisions.
+    private ulong LastPausedRevision =>
+        _options.ResumeCopiedReminders ? 0 : 1000 * (ulong)(_table.SharedInstance.Group.When.Status.Current.Core.History?.CopiedAt ?? 0);
 
     public async Task<ReminderTableData> ReadRows(GrainId grainId)
     {
@@ -39,11 +53,12 @@ internal sealed class ReminderTable(IServiceProvider services) : IReminderTable,
     /// </remarks>
     public async Task<ReminderTableData> ReadRows(uint begin, uint end, CancellationToken cancellationToken)
     {
-        var siloStopping = services.GetService<IHostApplicationLifetime>()?.ApplicationStopping ?? default;
+        var siloStopping = _services.GetService<IHostApplicationLifetime>()?.ApplicationStopping ?? default;
         using var stop = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken, siloStopping);
         var snapshot = await WaitForLatestSnapshotAsync(stop.Token).TranslateErrorsAsync().ConfigureAwait(false);
         var rows = begin < end ? GetRange(begin, end) : GetRange(begin, uint.MaxValue).Concat(GetRange(afterHash: -1, end));
-        return new(rows.Select(ToEntry));
+        var lastPaused = new Revision(LastPausedRevision); // Orleans starts only the reminders that this method returns
+        return new(rows.Where(row => row.Revision > lastPaused).Select(ToEntry));
 
         IEnumerable<TableRow<Key, Schedule>> GetRange(long afterHash, long lastHash) => snapshot.Range(KeyAfter(afterHash), KeyAfter(lastHash));
         static Key KeyAfter(long hash) => (hash + 1, "", "", ""); // the smallest key with a greater hash
@@ -74,7 +89,11 @@ internal sealed class ReminderTable(IServiceProvider services) : IReminderTable,
         await Task.WhenAll(snapshot.Select(row => _table.RemoveAsync(row.Key).TranslateErrorsAsync())).ConfigureAwait(false);
     }
 
-    public ValueTask DisposeAsync() => _table.DisposeAsync();
+    public ValueTask DisposeAsync()
+    {
+        _findingsRegistration.Dispose();
+        return _table.DisposeAsync();
+    }
 
     public void Dispose() => NodeWork.Block(() => DisposeAsync().AsTask());
 
@@ -89,6 +108,13 @@ internal sealed class ReminderTable(IServiceProvider services) : IReminderTable,
         Period = new TimeSpan(row.Value.PeriodTicks),
         ETag = row.Revision.ToString(),
     };
+
+    private Finding[] GetFindings() => LastPausedRevision == 0 ? [] :
+    [
+        new("copy-paused", FindingLevel.Notice, "The copied Orleans reminders are paused.",
+            "The reminders were restored from the backup of a network with another name.", "A copied reminder does not fire until its grain registers it again.",
+            "To resume all reminders, set the option ResumeCopiedReminders of UseMosaikReminders."),
+    ];
 
     private async ValueTask<TableSnapshot<Key, Schedule>> WaitForLatestSnapshotAsync(CancellationToken stop)
     {

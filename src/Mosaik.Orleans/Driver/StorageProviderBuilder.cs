@@ -1,5 +1,6 @@
 using Microsoft.Extensions.Configuration;
 using Microsoft.Extensions.DependencyInjection;
+using Mosaik.Networking;
 using Mosaik.Orleans.Driver;
 using Orleans;
 using Orleans.Hosting;
@@ -34,5 +35,15 @@ internal sealed class StorageProviderBuilder : IProviderBuilder<ISiloBuilder>
 internal sealed class RemindersProviderBuilder : IProviderBuilder<ISiloBuilder>
 {
     public void Configure(ISiloBuilder builder, string? name, IConfigurationSection configurationSection) =>
-        builder.UseMosaikReminders(options => StorageProviderBuilder.Read(configurationSection, options));
+        builder.UseMosaikReminders(options =>
+        {
+            const string ResumeKey = nameof(options.ResumeCopiedReminders);
+            StorageProviderBuilder.Read(configurationSection, options, ResumeKey);
+            if (configurationSection[ResumeKey] is [_, ..] text)
+            {
+                options.ResumeCopiedReminders = bool.TryParse(text, out var value)
+                    ? value
+                    : throw new MosaikConfigurationException($"{configurationSection.Path}:{ResumeKey}", "must be true or false");
+            }
+        });
 }
