@@ -58,9 +58,10 @@ internal sealed partial class JobDriver
         if (_restoreMismatch is not null)
         {
             yield return new(
-                "restore-mismatch", FindingLevel.Notice, $"The restore of {queue} is not exact.",
+                "restore-mismatch", FindingLevel.Degraded, $"The restore of {queue} is not exact.",
                 "The backup of a table ends at another time, or cannot be read. Log event 9171 has the details.",
-                "The queue may lack jobs, or have jobs of lost transactions.", "Restore all groups to a time that 'mosaik backup list' shows for each of them.");
+                "The queue may lack jobs, or have jobs of lost transactions.",
+                "Restore all groups to a time that 'mosaik backup list' shows for each of them. To accept the result instead, restart this node.");
         }
     }
 }
