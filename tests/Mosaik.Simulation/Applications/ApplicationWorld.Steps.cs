@@ -1,4 +1,6 @@
 using Mosaik.Backups.Protocol;
+using Mosaik.Monitoring.Driver.Operations;
+using Mosaik.Monitoring.Protocol.Operations;
 using Mosaik.Simulation.Deployments;
 
 namespace Mosaik.Simulation.Applications;
@@ -21,7 +23,7 @@ internal sealed partial class ApplicationWorld
         for (var rounds = _random.Pick(1, 2); rounds > 0; rounds--)
         {
             await RunOneOfAsync(DeployAsync, MigrateAsync, FillQuotaAsync, RaiseLevelAsync, ShiftClockAsync);
-            await RunOneOfAsync(LoseEverythingAsync, LoseEverythingAsync, RestoreToPointAsync, RecoverAsync);
+            await RunOneOfAsync(LoseEverythingAsync, LoseEverythingAsync, RollBackAsync, RollBackAsync, RestoreToPointAsync, RecoverAsync);
         }
     }
 
@@ -41,7 +43,7 @@ internal sealed partial class ApplicationWorld
         var time = Time.GetUtcNow();
         Record(0, "marks a point", _points.Count);
         await PassAsync(0.05);
-        _points.Add(new Point(time, acknowledged, [.. _submitted], _isMigrated));
+        _points.Add(new Point(time, acknowledged, [.. _submitted], _isMigrated, IsFull: _pods[0].Tables[0].Snapshot().Any(static row => row.Key < 0)));
         await ExpectBackedUpAsync();
     }
 
@@ -125,22 +127,59 @@ internal sealed partial class ApplicationWorld
 
         // RestoreFrom acts once for each value.
         await StartPodsAsync(_replicas, $"{Url}@{BackupLocation.FormatTime(point.Time.ToUnixTimeMilliseconds() + Steps.Count)}");
-        if (point.IsMigrated == _isMigrated)
-        {
-            (_acknowledged, _submitted) = (new(point.Acknowledged), [.. point.Submitted]);
-        }
-        else
+        await EventuallyAsync(() => IsRefused() || _pods[0].Tables.All(static table => table.When.Online().IsMet), Exact, "the time is restored or refused");
+        if (IsRefused())
         {
             // The refusal must have changed nothing, so that the operator can return to the latest state.
-            await EventuallyAsync(
-                () => _pods.Exists(static pod => pod.Findings.Any(static finding => finding.Code == "restore-required")), Exact, "a time before the migration is refused");
             Steps.Add("Refused");
             await PassAsync(10);
             await StopAsync([.. _pods], crashes: false);
             await StartPodsAsync(_replicas, Url);
         }
+        else
+        {
+            (_acknowledged, _submitted) = (new(point.Acknowledged), [.. point.Submitted]);
+        }
 
         await CheckAsync();
+
+        bool IsRefused() => point.IsMigrated != _isMigrated && _pods.Exists(static pod => pod.Findings.Any(static finding => finding.Code == "restore-required"));
+    }
+
+    // Runs 'mosaik backup restore --all' while the clients and the workers continue.
+    private async Task RollBackAsync()
+    {
+        await using var node = await StartNodeAsync("operator", new NetworkOptions(), []);
+        await SyncAsync(node, _pods[0].Node);
+        var client = new ClusterClient(node.Local, static _ => ShopPod.MachineKey);
+        var restore = new ClusterRestore(client, SurveyAsync);
+        await UnderLoadAsync(async () =>
+        {
+            _hasSlowHandlers = true; // a job that is running at the point completes during the restore
+            await PassAsync(0.5);
+            await MarkAsync();
+            var point = PickPoint();
+            var plan = await restore.PlanAsync(await SurveyAsync(default), point.Time, isAll: true, default);
+            var inDoubt = _submitted.Except(_acknowledged.Keys).ToList();
+            var firstLater = _nextNumber;
+            var run = restore.RunAsync(plan, TimeSpan.FromMinutes(2), default);
+            while (!run.IsCompleted && _pods.Exists(static pod => pod.Queue.When.Online().IsMet))
+                await PassAsync(0.01);
+            _hasSlowHandlers = false;
+            if (await run is not { } failure)
+                (_acknowledged, _submitted) = (new(point.Acknowledged), [.. point.Submitted, .. inDoubt, .. Enumerable.Range(firstLater, _nextNumber - firstLater)]);
+            else if (point.IsMigrated != _isMigrated || (point.IsFull && failure.Contains("quota", StringComparison.OrdinalIgnoreCase)))
+                Steps.Add("Refused");
+            else
+                Fail(Exact, $"{failure} ({string.Join(", ", plan.Steps.Select(static step => step.Text))}). {Describe()}");
+        });
+        await CheckAsync();
+
+        async Task<List<MemberReport[]>> SurveyAsync(CancellationToken cancellationToken)
+        {
+            var reports = await Task.WhenAll(_pods.Select(pod => client.ListGroupsAsync(pod.Node.Local.Address, cancellationToken)));
+            return [.. reports.SelectMany(static list => list).GroupBy(static report => report.Group).Select(static members => members.ToArray())];
+        }
     }
 
     // The survivor has all writes. A recovery from a survivor that lags does not reconcile a table with its queue.
@@ -172,5 +211,5 @@ internal sealed partial class ApplicationWorld
         return _points[index];
     }
 
-    private sealed record Point(DateTimeOffset Time, SortedDictionary<int, TimeSpan> Acknowledged, SortedSet<int> Submitted, bool IsMigrated);
+    private sealed record Point(DateTimeOffset Time, SortedDictionary<int, TimeSpan> Acknowledged, SortedSet<int> Submitted, bool IsMigrated, bool IsFull);
 }

@@ -31,7 +31,7 @@ internal sealed partial class ApplicationWorld : NodeWorld
 
     private readonly Dictionary<int, TimeSpan> _lastRuns = [];
     private int _starts, _nextNumber;
-    private bool _isMigrated, _hasLoad;
+    private bool _isMigrated, _hasLoad, _hasSlowHandlers;
 
     public ApplicationWorld(ulong seed, RunOptions options)
         : base(seed, options)
@@ -106,9 +106,14 @@ internal sealed partial class ApplicationWorld : NodeWorld
     private async Task HandleAsync(ShopPod pod, int number, CancellationToken cancellationToken)
     {
         Record(0, "runs", number);
+        var isSlow = number % 4 == 0 && _hasSlowHandlers;
+        if (isSlow)
+            await PassAsync(0.6);
         if (number >= 0 && !await pod.ShipAsync(number, cancellationToken) && !cancellationToken.IsCancellationRequested)
             Fail(HasTransaction, $"the job {number} has no row. {Describe()}");
         _lastRuns[number] = Now;
+        while (isSlow && _hasSlowHandlers)
+            await PassAsync(0.05);
     }
 
     private async Task<bool> TryAsync(Func<Task> call)

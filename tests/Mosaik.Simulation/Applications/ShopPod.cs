@@ -50,9 +50,10 @@ internal sealed class ShopPod
 
     public IEnumerable<Finding> Findings => Node.Local.Findings.GetFindings();
 
+    // A queue reports a mismatch when it has followed a table whose backup ends early. The application must be consistent nevertheless.
     public bool IsHealthy => Node.Groups.Drivers.All(static driver => driver.Status.Current is { IsOnline: true, IsVoterSetComplete: true })
         && Array.TrueForAll(Tables, static table => table.When.Online().IsMet)
-        && Node.CheckReadiness().IsReady && Findings.All(static finding => finding.Level == FindingLevel.Notice);
+        && Node.CheckReadiness().IsReady && Findings.All(static finding => finding is { Level: FindingLevel.Notice } or { Code: "restore-mismatch" });
 
     public TimeSpan BackupLag => Node.Groups.Context.Backup?.GetStatus(Node.Groups.Drivers).Groups.Max(static group => group.Lag) ?? TimeSpan.Zero;
 
