@@ -104,7 +104,7 @@ internal sealed partial class ApplicationWorld
         var lostSince = Now;
         await UnderLoadAsync(async () =>
         {
-            if (_random.OneIn(2))
+            if (!_random.OneIn(3))
             {
                 var directory = BackupNames.GetGroupDirectory(_random.Pick(_pods[0].Node.Groups.Drivers).Context.Definition.IdWithoutSafety);
                 _store.IsDown = name => name.Contains(directory, StringComparison.Ordinal);
@@ -166,6 +166,7 @@ internal sealed partial class ApplicationWorld
             while (!run.IsCompleted && _pods.Exists(static pod => pod.Queue.When.Online().IsMet))
                 await PassAsync(0.01);
             _hasSlowHandlers = false;
+            _ = Spawn("a call that needs feature level 2", () => TryAsync(async () => await _pods[0].Queue.ResumeAsync()));
             if (await run is not { } failure)
                 (_acknowledged, _submitted) = (new(point.Acknowledged), [.. point.Submitted, .. inDoubt, .. Enumerable.Range(firstLater, _nextNumber - firstLater)]);
             else if (point.IsMigrated != _isMigrated || (point.IsFull && failure.Contains("quota", StringComparison.OrdinalIgnoreCase)))

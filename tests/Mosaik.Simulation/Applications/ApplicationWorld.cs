@@ -38,7 +38,7 @@ internal sealed partial class ApplicationWorld : NodeWorld
     {
         _random = RandomOf("script");
         _store = new(Time, RandomOf("store")) { MaxLatencyMs = _random.Pick(5, 40, 200) };
-        _limits = _random.OneIn(3) ? new() { SnapshotThresholdBytes = 3 * LogChain.RequestCostBytes, TargetChunkBytes = 1024 } : new();
+        _limits = _random.OneIn(2) ? new() { SnapshotThresholdBytes = _random.Pick(1, 2) * LogChain.RequestCostBytes, TargetChunkBytes = 4096 } : new();
         _replicas = _random.Pick(1, 3);
         Transports.Links.Default = Links(TimeSpan.FromMilliseconds(_random.Pick(2, 10)), 0);
     }
