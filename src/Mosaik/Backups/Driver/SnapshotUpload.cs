@@ -17,6 +17,8 @@ internal sealed class SnapshotUpload(GroupBackup groupBackup, SnapshotName name,
     // An object holds whole chunks of the state machine, so this leaves room for the smaller ones that precede a large one.
     private const int MaxStateChunkBytes = BackupStore.MaxObjectBytes / 4 * 3;
 
+    private static readonly TimeSpan LogPollInterval = TimeSpan.FromMilliseconds(100);
+
     private readonly ObjectBodyBuffer _uploadChunk = new();
     private ISnapshotReader? _snapshotReader = groupBackup.Components.Sync?.SnapshotStore?.Save();
     private LogIndex _nextEntryIndex = LogIndex.One;
@@ -37,8 +39,8 @@ internal sealed class SnapshotUpload(GroupBackup groupBackup, SnapshotName name,
         _snapshotReader = null;
     }
 
-    /// <summary>Uploads the chunks and then the manifest, and returns the manifest.</summary>
-    public async Task<SnapshotManifest> RunAsync(BackupClient client, CancellationToken stopToken)
+    /// <summary>Uploads the chunks and, once <paramref name="isLogPending"/> is false, the manifest. Returns the manifest.</summary>
+    public async Task<SnapshotManifest> RunAsync(BackupClient client, Func<bool> isLogPending, CancellationToken stopToken)
     {
         var chunkCount = 0;
         var totalBytes = 0L;
@@ -66,6 +68,8 @@ internal sealed class SnapshotUpload(GroupBackup groupBackup, SnapshotName name,
             await groupBackup.Context.Loop.PostAsync(Release).ConfigureAwait(false);
         }
 
+        while (isLogPending())
+            await client.DelayAsync(LogPollInterval, stopToken).ConfigureAwait(false);
         var finalManifest = manifest with { ChunkCount = chunkCount, TotalBytes = totalBytes };
         await client.WriteAsync(name.ManifestName, finalManifest.Encode(), stopToken).ConfigureAwait(false);
         return finalManifest;

@@ -266,7 +266,8 @@ internal sealed partial class Uploader
     {
         try
         {
-            var manifest = await upload.RunAsync(_reader.Client with { ShouldRetry = ReportSnapshotFailureAndShouldRetry }, stopToken).ConfigureAwait(false);
+            var client = _reader.Client with { ShouldRetry = ReportSnapshotFailureAndShouldRetry };
+            var manifest = await upload.RunAsync(client, () => WithLockedCore(core => core.IsLogPending(upload.Name.Index)), stopToken).ConfigureAwait(false);
             _snapshotFailure = null;
             _lastSnapshot = (upload.Name.Time, manifest.Layout);
             OnUploaded(core => core.CompleteSnapshot(upload.Name.Index, manifest.TotalBytes));

@@ -146,6 +146,12 @@ internal sealed class UploadCore(BackupLimits limits, IRaftMachine machine, ulon
         return index == _lastBufferedIndex ? _lastCommitUnixMs : GetTimestamp(now, unixTimeMs);
     }
 
+    /// <summary>
+    /// Whether a snapshot must wait for the log before it. Only a table's log has the jobs that have left its outbox, which the restore of
+    /// their queue may need.
+    /// </summary>
+    public bool IsLogPending(ulong snapshotIndex) => IsLinked && RestorableIndex < snapshotIndex && BehindSince is not null;
+
     public void CompleteSnapshot(ulong index, long bytes)
     {
         RestorableIndex = Math.Max(RestorableIndex, index);
