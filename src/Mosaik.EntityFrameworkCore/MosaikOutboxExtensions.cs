@@ -40,13 +40,15 @@ public static class MosaikOutboxExtensions
     }
 
     /// <summary>
-    /// Adds a job to the changes that the next <c>SaveChanges</c> call saves. The job is enqueued exactly once if the transaction commits,
-    /// and never otherwise. While the queue is unavailable or full, the database keeps the job.
+    /// Adds a job that the next <c>SaveChanges</c> call saves, or else the commit of the context's current transaction. The job is enqueued
+    /// exactly once if its transaction commits, and never otherwise. While the queue is unavailable or full, the database keeps the job.
     /// </summary>
     /// <typeparam name="T">The type of the job's payload.</typeparam>
     /// <param name="context">The context.</param>
     /// <param name="queue">The work queue.</param>
-    /// <param name="value">The payload, which is serialized immediately.</param>
+    /// <param name="value">
+    /// The payload, which is serialized immediately. To include a generated key, begin a transaction and call <c>SaveChanges</c> first.
+    /// </param>
     /// <param name="options">The options of the job, or null for none. A delay starts at this call.</param>
     /// <exception cref="InvalidOperationException">The queue's node does not forward the jobs of this context's database.</exception>
     public static void Enqueue<T>(this DbContext context, WorkQueue<T> queue, T value, JobOptions? options = null)
@@ -58,6 +60,6 @@ public static class MosaikOutboxExtensions
             ?? throw new InvalidOperationException(
                 $"Nothing would forward this job to the work queue \"{queue.Name}\". Call AddOutbox<{context.GetType().Name}>() on the queue's node, "
                 + "and create the context with the DbContextOptions from dependency injection.");
-        writer.Add(context, queue.Driver, queue.EncodeOutboxJob(value, options));
+        writer.Add(context, queue.Driver, value, queue.EncodeOutboxJob(value, options));
     }
 }

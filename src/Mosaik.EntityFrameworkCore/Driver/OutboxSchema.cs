@@ -1,5 +1,6 @@
 using System.Buffers.Binary;
 using Microsoft.EntityFrameworkCore;
+using Microsoft.EntityFrameworkCore.Metadata;
 
 namespace Mosaik.EntityFrameworkCore.Driver;
 
@@ -10,10 +11,11 @@ namespace Mosaik.EntityFrameworkCore.Driver;
 /// </summary>
 internal static class OutboxSchema
 {
-    public const string Position = nameof(Position), Id = nameof(Id), Queue = nameof(Queue), CreatedAt = nameof(CreatedAt), Job = nameof(Job);
+    public const string Position = nameof(Position), Id = nameof(Id), Queue = nameof(Queue), Job = nameof(Job);
     public const string Source = nameof(Source), Token = nameof(Token);
 
     private const string RowsTable = "MosaikOutbox", CursorsTable = "MosaikOutboxCursors";
+    private const string CreatedAt = nameof(CreatedAt), CreatedAtUnixMs = nameof(CreatedAtUnixMs);
     private const int MaxQueueAddressLength = 100;
 
     public static void Configure(ModelBuilder model)
@@ -34,6 +36,29 @@ internal static class OutboxSchema
         cursors.IndexerProperty<long>(Token);
         cursors.HasKey(Queue);
     }
+
+    /// <summary>
+    /// Renames the property <c>CreatedAt</c>, into which auditing code would write a <see cref="DateTime"/>. The method runs after all naming
+    /// conventions and keeps the column's name, so that an application needs no migration.
+    /// </summary>
+    public static void RenameTimeProperty(IMutableModel model)
+    {
+        if (model.FindEntityType(RowsTable) is not { } rows || rows.FindProperty(CreatedAt) is not { } original || original.IsIndex() || original.IsKey())
+            return;
+        var renamed = rows.AddIndexerProperty(CreatedAtUnixMs, typeof(long));
+        foreach (var annotation in original.GetAnnotations())
+            renamed.SetAnnotation(annotation.Name, annotation.Value);
+        renamed.SetColumnName(original.GetColumnName());
+        rows.RemoveProperty(original);
+    }
+
+    /// <summary>Returns the name of the property with a row's creation time. A compiled model may have the original name.</summary>
+    public static string GetTimeProperty(DbContext context) => GetRows(context).EntityType.FindProperty(CreatedAtUnixMs)?.Name ?? CreatedAt;
+
+    public static bool IsRow(IEntityType type) => type.Name == RowsTable;
+
+    // A filter that the application applies to all entity types, such as for tenants, must not hide jobs from the forwarder.
+    public static IQueryable<Dictionary<string, object>> QueryRows(DbContext context) => GetRows(context).IgnoreQueryFilters();
 
     /// <exception cref="InvalidOperationException">The context's model has no outbox.</exception>
     public static DbSet<Dictionary<string, object>> GetRows(DbContext context) => context.Model.FindEntityType(RowsTable) is not null

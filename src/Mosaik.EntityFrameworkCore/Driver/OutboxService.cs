@@ -1,6 +1,7 @@
 using Microsoft.EntityFrameworkCore;
 using Microsoft.EntityFrameworkCore.Infrastructure;
 using Microsoft.Extensions.Hosting;
+using Microsoft.Extensions.Logging;
 using Mosaik.Hosting.Driver;
 using Mosaik.Jobs.Driver.Outbox;
 using Mosaik.Waiting;
@@ -15,7 +16,7 @@ internal sealed class OutboxService<TContext> : EagerBackgroundService, IHostedL
     where TContext : DbContext
 {
     private readonly IServiceProvider _provider;
-    private readonly Lazy<(SqlOutboxStore Store, OutboxForwarder Forwarder)> _outbox;
+    private readonly Lazy<(SqlOutboxStore Store, OutboxForwarder Forwarder, ILogger Logger)> _outbox;
     private readonly OutboxWriter _writer;
 
     public OutboxService(IServiceProvider provider, NodeRegistration registration)
@@ -25,12 +26,13 @@ internal sealed class OutboxService<TContext> : EagerBackgroundService, IHostedL
         {
             var services = registration.ResolveNetwork(provider).Services;
             var store = new SqlOutboxStore(provider, typeof(TContext), services.Groups.Context);
-            return (store, new OutboxForwarder(store, services, provider.Logger));
+            return (store, new OutboxForwarder(store, services, provider.Logger), provider.Logger);
         });
         (_provider, _writer) = (provider, new OutboxWriter(_outbox));
     }
 
-    public void Configure(IServiceProvider serviceProvider, DbContextOptionsBuilder optionsBuilder) => optionsBuilder.AddInterceptors(_writer);
+    public void Configure(IServiceProvider serviceProvider, DbContextOptionsBuilder optionsBuilder) =>
+        ((IDbContextOptionsBuilderInfrastructure)optionsBuilder.AddInterceptors(_writer)).AddOrUpdateExtension(new OutboxOptionsExtension());
 
     public Task StartingAsync(CancellationToken cancellationToken) => Task.CompletedTask;
 

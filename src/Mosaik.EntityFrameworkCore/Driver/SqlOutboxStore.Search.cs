@@ -13,14 +13,21 @@ internal sealed partial class SqlOutboxStore
 
     public ValueTask CatchUpAsync(TimeSpan timeout, CancellationToken cancellationToken) => default;
 
-    public ValueTask<List<UInt128>> ListAsync(string queue, int maxRows, CancellationToken cancellationToken) => RunInScopeAsync(db => GetRows(db)
-        .Where(row => (string)row[Queue] == queue).OrderBy(row => (long)row[Position]).Take(maxRows)
-        .Select(row => FromGuid((Guid)row[Id])).ToListAsync(cancellationToken));
+    public ValueTask<List<UInt128>> ListAsync(string queue, int maxRows, CancellationToken cancellationToken) => IsInMemory
+        ? new((Memory.Read(queue, maxRows)?.Rows ?? []).Select(static row => row.Id).ToList())
+        : RunInScopeAsync(db => QueryRows(db).Where(row => (string)row[Queue] == queue).OrderBy(row => (long)row[Position]).Take(maxRows)
+            .Select(row => FromGuid((Guid)row[Id])).ToListAsync(cancellationToken));
 
-    public ValueTask<OutboxPage?> ReadAsync(string queue, HashSet<UInt128> ids, CancellationToken cancellationToken) => RunInScopeAsync(async db =>
+    public ValueTask<OutboxPage?> ReadAsync(string queue, HashSet<UInt128> ids, CancellationToken cancellationToken) =>
+        IsInMemory ? new(ReadFromMemory(queue, ids)) : ReadFromDatabaseAsync(queue, ids, cancellationToken);
+
+    private OutboxPage? ReadFromMemory(string queue, HashSet<UInt128> ids) =>
+        Memory.Read(queue, int.MaxValue) is { } page && Array.FindAll(page.Rows, row => ids.Contains(row.Id)) is [_, ..] rows ? page with { Rows = rows } : null;
+
+    private ValueTask<OutboxPage?> ReadFromDatabaseAsync(string queue, HashSet<UInt128> ids, CancellationToken cancellationToken) => RunInScopeAsync(async db =>
     {
         var guids = ids.Order().Select(ToGuid).ToList();
-        var rows = GetRows(db).Where(row => (string)row[Queue] == queue && guids.Contains((Guid)row[Id]));
+        var rows = QueryRows(db).Where(row => (string)row[Queue] == queue && guids.Contains((Guid)row[Id]));
         OutboxPage? page;
         do
             page = await ReadPageAsync(db, queue, rows, ids.Count, cancellationToken).ConfigureAwait(false);

@@ -33,6 +33,12 @@ internal sealed partial class SqlOutboxStore(IServiceProvider provider, Type con
 
     private string? _location; // identifies the database and table that this store reads
 
+    /// <summary>Holds the committed jobs if the forwarder cannot use the database, which is then an in-memory database of a test.</summary>
+    public MemoryOutbox Memory { get; } = new(groupsContext);
+
+    /// <summary>Whether the forwarder reads <see cref="Memory"/>. Valid after <see cref="ValidateAsync"/> or <see cref="UsesSameDatabase"/>.</summary>
+    public bool IsInMemory { get; private set; }
+
     public GroupsContext GroupsContext => groupsContext;
 
     public string Name => contextType.Name;
@@ -70,21 +76,20 @@ internal sealed partial class SqlOutboxStore(IServiceProvider provider, Type con
         if (location == _location)
             return true;
         using var scope = provider.CreateScope();
-        var currentLocation = GetLocation(ResolveContext(scope)); // the cached location may be missing or outdated
-        _location = currentLocation;
-        return location == currentLocation;
+        return location == Inspect(ResolveContext(scope)); // the cached location may be missing or outdated
     }
 
     /// <summary>Throws if the context cannot be resolved, or if its model has no outbox.</summary>
-    public async Task ValidateAsync() => _location = await RunInScopeAsync(static db => Task.FromResult(GetLocation(db))).ConfigureAwait(false);
+    public async Task ValidateAsync() => await RunInScopeAsync(db => Task.FromResult(Inspect(db))).ConfigureAwait(false);
 
-    public ValueTask<Dictionary<string, long>> GetOldestRowTimesAsync(CancellationToken cancellationToken) => RunInScopeAsync(db => GetRows(db)
-        .GroupBy(row => (string)row[Queue]).Select(rows => new { rows.Key, Oldest = rows.Min(row => (long)row[CreatedAt]) })
-        .ToDictionaryAsync(static queue => queue.Key, static queue => queue.Oldest, StringComparer.Ordinal, cancellationToken));
+    public ValueTask<Dictionary<string, long>> GetOldestRowTimesAsync(CancellationToken cancellationToken) => IsInMemory
+        ? new(Memory.GetOldestRowTimes())
+        : RunInScopeAsync(db => db.Database.CreateExecutionStrategy().ExecuteAsync(token => PollAsync(db, token), cancellationToken));
 
     /// <summary>Reads the oldest jobs with the address <paramref name="queue"/>. Returns null if there are none or the cursor has moved.</summary>
-    public ValueTask<OutboxPage?> ReadAsync(string queue, int maxRows, CancellationToken cancellationToken) =>
-        RunInScopeAsync(db => ReadPageAsync(db, queue, GetRows(db).Where(row => (string)row[Queue] == queue), maxRows, cancellationToken));
+    public ValueTask<OutboxPage?> ReadAsync(string queue, int maxRows, CancellationToken cancellationToken) => IsInMemory
+        ? new(Memory.Read(queue, maxRows))
+        : RunInScopeAsync(db => ReadPageAsync(db, queue, QueryRows(db).Where(row => (string)row[Queue] == queue), maxRows, cancellationToken));
 
     private async Task<OutboxPage?> ReadPageAsync(
         DbContext db, string queue, IQueryable<Dictionary<string, object>> candidates, int maxRows, CancellationToken cancellationToken)
@@ -100,17 +105,40 @@ internal sealed partial class SqlOutboxStore(IServiceProvider provider, Type con
 
         // Check the cursor again in the statement that reads the rows, because the database may have been restored in between. If another
         // forwarder has moved the cursor, that forwarder continues.
+        var timeProperty = GetTimeProperty(db);
         var unchangedCursor = SelectCursor(db, queue, cursor);
         var rows = await oldest.Where(_ => unchangedCursor.Any()).Take(OutboxPage.CountJobsThatFit(sizes))
-            .Select(row => new OutboxRow(FromGuid((Guid)row[Id]), (long)row[CreatedAt], (byte[])row[Job]))
+            .Select(row => new OutboxRow(FromGuid((Guid)row[Id]), EF.Property<long>(row, timeProperty), (byte[])row[Job]))
             .ToArrayAsync(cancellationToken).ConfigureAwait(false);
         return rows.Length == 0 ? null : new OutboxPage(queue, cursor, rows);
     }
 
     /// <summary>Moves the cursor and deletes a forwarded batch, unless another forwarder has moved the cursor first.</summary>
     /// <returns>Normally false. True warns that the outbox or the queue was restored, recreated or copied.</returns>
-    public ValueTask<bool> AcknowledgeAsync(OutboxAck ack, CancellationToken cancellationToken) =>
-        RunInScopeAsync(db => db.Database.CreateExecutionStrategy().ExecuteAsync(token => AcknowledgeAsync(db, ack, token), cancellationToken));
+    public ValueTask<bool> AcknowledgeAsync(OutboxAck ack, CancellationToken cancellationToken) => IsInMemory
+        ? new(Memory.Acknowledge(ack))
+        : RunInScopeAsync(db => db.Database.CreateExecutionStrategy().ExecuteAsync(token => AcknowledgeAsync(db, ack, token), cancellationToken));
+
+    // The command runs outside EF Core, which would log every poll of an idle replica at the level Information.
+    private static async Task<Dictionary<string, long>> PollAsync(DbContext db, CancellationToken cancellationToken)
+    {
+        await db.Database.OpenConnectionAsync(cancellationToken).ConfigureAwait(false);
+        var timeProperty = GetTimeProperty(db);
+        try
+        {
+            using var command = QueryRows(db).GroupBy(row => (string)row[Queue])
+                .Select(rows => new { rows.Key, Oldest = rows.Min(row => EF.Property<long>(row, timeProperty)) }).CreateDbCommand();
+            using var reader = await command.ExecuteReaderAsync(cancellationToken).ConfigureAwait(false);
+            Dictionary<string, long> oldestRowTimes = new(StringComparer.Ordinal);
+            while (await reader.ReadAsync(cancellationToken).ConfigureAwait(false))
+                oldestRowTimes[reader.GetString(0)] = reader.GetInt64(1);
+            return oldestRowTimes;
+        }
+        finally
+        {
+            await db.Database.CloseConnectionAsync().ConfigureAwait(false);
+        }
+    }
 
     private static async Task<bool> AcknowledgeAsync(DbContext db, OutboxAck ack, CancellationToken cancellationToken)
     {
@@ -124,7 +152,7 @@ internal sealed partial class SqlOutboxStore(IServiceProvider provider, Type con
             if (updatedCount == 0)
                 return false;
             var ids = ack.Ids.Select(ToGuid).ToList();
-            var deletedCount = await GetRows(db).Where(row => ids.Contains((Guid)row[Id])).ExecuteDeleteAsync(cancellationToken).ConfigureAwait(false);
+            var deletedCount = await QueryRows(db).Where(row => ids.Contains((Guid)row[Id])).ExecuteDeleteAsync(cancellationToken).ConfigureAwait(false);
             await transaction.CommitAsync(cancellationToken).ConfigureAwait(false);
             return ack.IndicatesRestore(deletedCount);
         }
@@ -133,12 +161,12 @@ internal sealed partial class SqlOutboxStore(IServiceProvider provider, Type con
     private static IQueryable<Dictionary<string, object>> SelectCursor(DbContext db, string address, OutboxCursor expected)
     {
         var (source, token) = (ToGuid(expected.OutboxId), (long)expected.Token);
-        return GetCursors(db).Where(row => (string)row[Queue] == address && (Guid)row[Source] == source && (long)row[Token] == token);
+        return GetCursors(db).IgnoreQueryFilters().Where(row => (string)row[Queue] == address && (Guid)row[Source] == source && (long)row[Token] == token);
     }
 
     private static async Task<OutboxCursor?> FindCursorAsync(DbContext db, string address, CancellationToken cancellationToken)
     {
-        var cursorRow = await GetCursors(db).AsNoTracking()
+        var cursorRow = await GetCursors(db).IgnoreQueryFilters().AsNoTracking()
             .SingleOrDefaultAsync(row => (string)row[Queue] == address, cancellationToken).ConfigureAwait(false);
         return cursorRow is null ? null : new OutboxCursor(FromGuid((Guid)cursorRow[Source]), (ulong)(long)cursorRow[Token]);
     }
@@ -146,9 +174,30 @@ internal sealed partial class SqlOutboxStore(IServiceProvider provider, Type con
     // Only the values are compared, because a provider may replace a keyword with a synonym when it opens the connection.
     private static string GetLocation(DbContext context)
     {
+        if (!context.Database.IsRelational())
+            return GetRows(context).EntityType.Name;
         var settings = new DbConnectionStringBuilder { ConnectionString = context.Database.GetDbConnection().ConnectionString };
         var values = LocationKeywords.Where(settings.ContainsKey).Select(keyword => (string)settings[keyword]).Order(StringComparer.Ordinal);
         return string.Join(';', values.Append(GetRows(context).EntityType.GetSchemaQualifiedTableName()));
+    }
+
+    /// <summary>Records where the outbox is, and returns that location.</summary>
+    private string Inspect(DbContext db)
+    {
+        IsInMemory = !db.Database.IsRelational() || SharesInMemoryConnection(db);
+        if (!db.Database.IsRelational() && db.Database.ProviderName != "Microsoft.EntityFrameworkCore.InMemory")
+            throw new InvalidOperationException($"The outbox of {Name} must use a relational database, but its provider is {db.Database.ProviderName}.");
+        return _location = GetLocation(db);
+    }
+
+    // Tests keep an in-memory SQLite database alive by giving one connection to all contexts. A connection is not thread-safe.
+    private bool SharesInMemoryConnection(DbContext db)
+    {
+        var connection = db.Database.GetDbConnection();
+        if (db.Database.ProviderName != "Microsoft.EntityFrameworkCore.Sqlite" || connection.DataSource is not (null or "" or ":memory:"))
+            return false;
+        using var scope = provider.CreateScope();
+        return ResolveContext(scope).Database.GetDbConnection() == connection;
     }
 
     private string FormatAddress(JobDriver queue, Guid? cluster)
@@ -161,10 +210,11 @@ internal sealed partial class SqlOutboxStore(IServiceProvider provider, Type con
     private async Task<OutboxCursor> AddCursorAsync(DbContext db, string address, CancellationToken cancellationToken)
     {
         var cursor = new OutboxCursor(OutboxForwarder.CreateRandomId(groupsContext), 0);
-        GetCursors(db).Add(new(StringComparer.Ordinal) { [Queue] = address, [Source] = ToGuid(cursor.OutboxId), [Token] = 0L });
+        var row = GetCursors(db).Add(new(StringComparer.Ordinal) { [Queue] = address, [Source] = ToGuid(cursor.OutboxId), [Token] = 0L });
         try
         {
-            await db.SaveChangesAsync(cancellationToken).ConfigureAwait(false);
+            await db.Database.CreateExecutionStrategy()
+                .ExecuteAsync(token => new ContextInternals(db).InsertAsync([row], token), cancellationToken).ConfigureAwait(false);
             return cursor;
         }
         catch (DbUpdateException)

@@ -64,6 +64,16 @@ public sealed class SqlOutboxTests : IDisposable
     });
 
     [Fact]
+    public void An_idle_replica_logs_no_SQL() => Run(async db =>
+    {
+        await SaveAsync(db, 1);
+        Assert.Contains(_log, static line => line.Contains("SELECT", StringComparison.Ordinal));
+        _log.Clear();
+        await WaitAsync(60);
+        Assert.Empty(_log);
+    });
+
+    [Fact]
     public void A_forwarder_that_fails_after_any_step_neither_loses_nor_repeats_a_job() => Run(async db =>
     {
         foreach (var fatal in Enum.GetValues<Step>())
@@ -191,7 +201,8 @@ public sealed class SqlOutboxTests : IDisposable
         IServiceCollection services = new ServiceCollection();
         services.AddMosaik("shop").AddOutbox<ShopContext>().AddOutbox<ShopContext>();
         var outbox = services.Last(static service => service.ServiceType == typeof(IHostedService));
-        services.AddSingleton(_node).AddLogging(logging => logging.AddProvider(_log).AddFilter("Microsoft", LogLevel.None)).AddDbContext<ShopContext>(options =>
+        services.AddSingleton(_node).AddLogging(logging => logging.AddProvider(_log).AddFilter("Microsoft", static level => level == LogLevel.Information));
+        services.AddDbContext<ShopContext>(options =>
             options.UseSqlite($"Data Source={GetPath("shop")};Pooling=false").AddInterceptors(new StepInterceptor(step => _onStep(step))));
         await using var provider = services.BuildServiceProvider(validateScopes: true);
         using var scope = provider.CreateScope();

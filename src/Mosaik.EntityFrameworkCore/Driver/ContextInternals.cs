@@ -1,0 +1,49 @@
+using Microsoft.EntityFrameworkCore;
+using Microsoft.EntityFrameworkCore.ChangeTracking;
+using Microsoft.EntityFrameworkCore.ChangeTracking.Internal;
+using Microsoft.EntityFrameworkCore.Infrastructure;
+using Microsoft.EntityFrameworkCore.Storage;
+using Microsoft.EntityFrameworkCore.Update;
+
+namespace Mosaik.EntityFrameworkCore.Driver;
+
+/// <summary>The only class that uses the internal API of EF Core. Its properties remain readable while the context is being disposed.</summary>
+internal sealed class ContextInternals(DbContext db)
+{
+    private readonly IStateManager _tracker = db.GetService<IStateManager>();
+
+    /// <summary>Whether <c>SaveChanges</c> is writing. A commit or a savepoint in that time is EF Core's own.</summary>
+    public bool IsWriting => _tracker.SavingChanges;
+
+    /// <summary>The application's unsaved entities, as of the last change detection.</summary>
+    public IEnumerable<IUpdateEntry> Changes =>
+        _tracker.GetEntriesForState(added: true, modified: true, deleted: true).Where(static entry => !OutboxSchema.IsRow(entry.EntityType));
+
+    /// <summary>Unlike <see cref="EntityEntry.State"/>, the result reflects <see cref="ChangeTracker.Clear"/>.</summary>
+    public EntityState GetState(EntityEntry entry) => _tracker.TryGetEntry(entry.Entity, entry.Metadata)?.EntityState ?? EntityState.Detached;
+
+    /// <summary>Inserts only the given rows. <c>SaveChanges</c> would run the application's overrides, which may need a request or a user.</summary>
+    public void Insert(IEnumerable<EntityEntry> rows) => db.GetService<IDatabase>().SaveChanges(Prepare(rows));
+
+    /// <inheritdoc cref="Insert"/>
+    public Task InsertAsync(IEnumerable<EntityEntry> rows, CancellationToken cancellationToken) =>
+        db.GetService<IDatabase>().SaveChangesAsync(Prepare(rows), cancellationToken);
+
+    private static List<IUpdateEntry> Prepare(IEnumerable<EntityEntry> rows)
+    {
+        List<IUpdateEntry> entries = [];
+        foreach (var row in rows)
+        {
+            // A convention may have added a required column, such as CreatedBy, that only an override fills.
+            foreach (var column in row.Properties)
+            {
+                if (column is { CurrentValue: null, Metadata.IsNullable: false } && column.Metadata.ClrType == typeof(string))
+                    column.CurrentValue = "";
+            }
+
+            entries.Add(row.GetInfrastructure());
+        }
+
+        return entries;
+    }
+}

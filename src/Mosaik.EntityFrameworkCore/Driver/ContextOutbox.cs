@@ -1,0 +1,156 @@
+using Microsoft.EntityFrameworkCore;
+using Microsoft.EntityFrameworkCore.ChangeTracking;
+using Microsoft.EntityFrameworkCore.Infrastructure;
+using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Extensions.Logging;
+using Mosaik.Jobs.Driver.Outbox;
+using static Mosaik.EntityFrameworkCore.Driver.OutboxSchema;
+
+namespace Mosaik.EntityFrameworkCore.Driver;
+
+/// <summary>
+/// The outbox of one context, from its first job until its disposal. It inserts the rows that <see cref="PendingJobs"/> selects, and wakes
+/// the forwarder after their commit. The forwarder's poll finds the rows of a transaction that is committed outside EF Core.
+/// </summary>
+internal sealed class ContextOutbox
+{
+    private readonly DbContext _db;
+    private readonly SqlOutboxStore _store;
+    private readonly OutboxForwarder _forwarder;
+    private readonly ContextEvents? _events;
+    private readonly HashSet<string> _writtenQueues = new(StringComparer.Ordinal);
+    private List<Dictionary<string, object>> _rowsForMemory = [];
+    private bool _isInserting;
+
+    public ContextOutbox(DbContext db, SqlOutboxStore store, OutboxForwarder forwarder, ILogger logger, Action onReleased)
+    {
+        (_db, _store, _forwarder, _events) = (db, store, forwarder, db.GetInfrastructure().GetService<ContextEvents>());
+        Internals = new(db);
+        Jobs = new(db, Internals, logger);
+
+        // Unlike an interceptor, these events report concurrency conflicts, and run after all of the application's interceptors.
+        db.SaveChangesFailed += OnSaveFailed;
+        db.SavedChanges += OnSaved;
+        _events?.Written += OnWritten;
+        _events?.Released += () =>
+        {
+            db.SaveChangesFailed -= OnSaveFailed;
+            db.SavedChanges -= OnSaved;
+            onReleased();
+            Jobs.OnReleased();
+        };
+    }
+
+    public ContextInternals Internals { get; }
+
+    public PendingJobs Jobs { get; }
+
+    /// <summary>Whether EF Core, and not the application, causes the current commit or savepoint.</summary>
+    public bool IsWriting => _isInserting || Internals.IsWriting;
+
+    public void Insert(List<JobAttempt> attempts)
+    {
+        if (GetEntries(attempts) is not [_, ..] rows)
+            return;
+        _isInserting = true;
+        try
+        {
+            Internals.Insert(rows);
+        }
+        finally
+        {
+            _isInserting = false;
+        }
+
+        Jobs.OnInserted(attempts);
+        OnRowsWritten(rows);
+    }
+
+    public async Task InsertAsync(List<JobAttempt> attempts, CancellationToken cancellationToken)
+    {
+        if (GetEntries(attempts) is not [_, ..] rows)
+            return;
+        _isInserting = true;
+        try
+        {
+            await Internals.InsertAsync(rows, cancellationToken).ConfigureAwait(false);
+        }
+        finally
+        {
+            _isInserting = false;
+        }
+
+        Jobs.OnInserted(attempts);
+        OnRowsWritten(rows);
+    }
+
+    /// <summary>Moves the rows out of a test's shared SQLite connection. They pass through its table, so that rollbacks apply to them.</summary>
+    public void TakeRowsForMemory()
+    {
+        if (!_store.IsInMemory || !_db.Database.IsRelational())
+            return;
+        _rowsForMemory = [.. QueryRows(_db).AsNoTracking().OrderBy(row => (long)row[Position])];
+        QueryRows(_db).ExecuteDelete();
+    }
+
+    public void OnCommitted()
+    {
+        Jobs.OnCommitted();
+        Publish();
+    }
+
+    /// <summary>Substitutes for <see cref="ContextEvents.Written"/> in a context that lacks that service.</summary>
+    public void OnSaveIntercepted()
+    {
+        if (_events is null)
+            OnWritten();
+    }
+
+    private static List<EntityEntry> GetEntries(List<JobAttempt> attempts) => [.. attempts.SelectMany(static attempt => attempt.Jobs).Select(static job => job.Entry)];
+
+    private void OnSaveFailed(object? sender, SaveChangesFailedEventArgs failure) => Jobs.OnSaveFailed(failure.Exception is DbUpdateConcurrencyException);
+
+    private void OnSaved(object? sender, SavedChangesEventArgs save)
+    {
+        if (Jobs.OnSaved() is [_, ..] attempts)
+            _db.Database.CreateExecutionStrategy().Execute(() => Insert(attempts));
+    }
+
+    private void OnWritten() => OnRowsWritten(Jobs.OnWritten());
+
+    private void OnRowsWritten(List<EntityEntry> entries)
+    {
+        foreach (var entry in entries)
+        {
+            var row = (Dictionary<string, object>)entry.Entity;
+            _writtenQueues.Add((string)row[Queue]);
+            if (_store.IsInMemory && !_db.Database.IsRelational())
+                _rowsForMemory.Add(row);
+
+            // SQLite reuses a position after a rollback, and the tracked row would then conflict with the new row.
+            if (entry.State == EntityState.Unchanged)
+                entry.State = EntityState.Detached;
+        }
+
+        if (entries is [] || _db.Database.CurrentTransaction is not null)
+            return;
+        TakeRowsForMemory();
+        Publish();
+    }
+
+    private void Publish()
+    {
+        foreach (var row in _rowsForMemory)
+            _store.Memory.Add((string)row[Queue], new(FromGuid((Guid)row[Id]), (long)row[GetTimeProperty(_db)], (byte[])row[Job]));
+        foreach (var queue in _writtenQueues)
+        {
+            if (Jobs.AmbientTransaction is { } ambient)
+                ambient.TransactionCompleted += (_, _) => _forwarder.OnCommitted(queue);
+            else
+                _forwarder.OnCommitted(queue);
+        }
+
+        _rowsForMemory.Clear();
+        _writtenQueues.Clear();
+    }
+}

@@ -1,0 +1,326 @@
+using System.Transactions;
+using Microsoft.Data.Sqlite;
+using Microsoft.EntityFrameworkCore;
+using Microsoft.EntityFrameworkCore.ChangeTracking;
+using Microsoft.EntityFrameworkCore.Diagnostics;
+using Microsoft.EntityFrameworkCore.Infrastructure;
+using Microsoft.EntityFrameworkCore.Metadata;
+using Microsoft.EntityFrameworkCore.Migrations;
+using Microsoft.Extensions.DependencyInjection;
+
+namespace Mosaik.Integrations.Tests.Outbox;
+
+/// <summary>The usual ways to write EF Core code. The explicit tests need PostgreSQL, and <c>eng/scenarios/kill-forwarders</c> runs them.</summary>
+public sealed class OutboxTransactionTests
+{
+    [Fact]
+    public async Task A_commit_saves_the_jobs_that_follow_the_last_save()
+    {
+        await using var shop = await OutboxShop.StartAsync();
+        var (db, purchase) = (shop.Open(), new Purchase());
+        await using (var transaction = await db.Database.BeginTransactionAsync())
+        {
+            db.Add(purchase);
+            await db.SaveChangesAsync();
+            db.Enqueue(shop.Mails, $"{purchase.Id} is new");
+            await db.Purchases.ExecuteUpdateAsync(static set => set.SetProperty(static row => row.Status, "paid"));
+            db.Enqueue(shop.Mails, $"{purchase.Id} is paid");
+            await transaction.CommitAsync();
+        }
+
+        Assert.Equal([$"{purchase.Id} is new", $"{purchase.Id} is paid"], await shop.DrainAsync());
+    }
+
+    [Fact]
+    public async Task An_execution_strategy_enqueues_once_wherever_the_job_is_added()
+    {
+        await using var shop = await OutboxShop.StartAsync(retries: true);
+        var db = shop.Open();
+        db.Add(new Purchase());
+        db.Enqueue(shop.Mails, "save");
+        db.FailsNextSave = db.FailsNextCommit = true;
+        Assert.Equal(2, await db.SaveChangesAsync());
+
+        db.Enqueue(shop.Mails, "alone");
+        db.FailsNextSave = true;
+        Assert.Equal(1, await db.SaveChangesAsync());
+
+        db.Add(new Purchase());
+        db.Enqueue(shop.Mails, "before");
+        db.FailsNextSave = db.FailsNextCommit = true;
+        await db.Database.CreateExecutionStrategy().ExecuteInTransactionAsync(
+            token =>
+            {
+                db.Enqueue(shop.Mails, "inside");
+                return db.SaveChangesAsync(acceptAllChangesOnSuccess: false, token);
+            },
+            static _ => Task.FromResult(false));
+        db.ChangeTracker.AcceptAllChanges();
+        await db.SaveChangesAsync();
+
+        Assert.Equal(["save", "alone", "before", "inside"], await shop.DrainAsync());
+        Assert.Equal(2, await db.Purchases.CountAsync());
+    }
+
+    [Fact]
+    public async Task A_job_survives_a_concurrency_conflict_only_with_its_changes()
+    {
+        await using var shop = await OutboxShop.StartAsync();
+        var (db, purchase) = (shop.Open(), new Purchase());
+        db.Add(purchase);
+        await db.SaveChangesAsync();
+
+        var entry = await ConflictAsync("paid");
+        entry.OriginalValues.SetValues((await entry.GetDatabaseValuesAsync())!); // the row exists
+        await db.SaveChangesAsync();
+
+        await (await ConflictAsync("shipped")).ReloadAsync();
+        await db.SaveChangesAsync();
+        Assert.Single(shop.Log.Warnings, static line => line.Contains("has discarded 1 jobs", StringComparison.Ordinal));
+
+        purchase.Status = "new";
+        await db.SaveChangesAsync();
+        db.Add(new Purchase());
+        await (await ConflictAsync("half abandoned")).ReloadAsync();
+        await AssertRefusedAsync(() => db.SaveChangesAsync(), "ChangeTracker.Clear()");
+        db.ChangeTracker.Clear();
+        db.Enqueue(shop.Mails, "refunded");
+        await db.SaveChangesAsync();
+        Assert.Equal(["paid", "refunded"], await shop.DrainAsync());
+
+        async Task<EntityEntry> ConflictAsync(string status)
+        {
+            await db.Purchases.ExecuteUpdateAsync(static set => set.SetProperty(static row => row.Status, "canceled"));
+            purchase.Status = status;
+            db.Enqueue(shop.Mails, status);
+            return (await Assert.ThrowsAsync<DbUpdateConcurrencyException>(() => db.SaveChangesAsync())).Entries.Single();
+        }
+    }
+
+    [Fact]
+    public async Task Changes_and_their_jobs_are_not_committed_separately()
+    {
+        await using var shop = await OutboxShop.StartAsync();
+        var db = shop.Open();
+        await using (var transaction = await db.Database.BeginTransactionAsync())
+        {
+            db.Add(new Purchase());
+            db.Enqueue(shop.Mails, "new");
+            await AssertRefusedAsync(() => transaction.CommitAsync(), "then call SaveChanges");
+            db.FailsNextSave = true;
+            await Assert.ThrowsAsync<DbUpdateException>(() => db.SaveChangesAsync());
+        }
+
+        Assert.Empty(await shop.DrainAsync());
+        await db.SaveChangesAsync();
+        Assert.Equal(["new"], await shop.DrainAsync());
+        Assert.Single(db.Purchases);
+    }
+
+    [Theory]
+    [InlineData(false), InlineData(true)]
+    public async Task A_batch_skips_the_jobs_of_its_failed_items(bool hasTransaction)
+    {
+        await using var shop = await OutboxShop.StartAsync();
+        var db = shop.Open();
+        await using var transaction = hasTransaction ? await db.Database.BeginTransactionAsync() : null;
+        for (var item = 1; item <= 6; item++)
+        {
+            var entry = db.Add(new Purchase());
+            db.Enqueue(shop.Mails, $"{item}");
+            db.FailsNextSave = item % 2 == 0;
+            Assert.Equal(item % 2 == 0, await Record.ExceptionAsync(() => db.SaveChangesAsync()) is DbUpdateException);
+            if (item == 2)
+                db.ChangeTracker.Clear();
+            else
+                entry.State = EntityState.Detached;
+        }
+
+        await (transaction?.CommitAsync() ?? Task.CompletedTask);
+        Assert.Equal(["1", "3", "5"], await shop.DrainAsync());
+    }
+
+    [Fact]
+    public async Task A_job_alone_is_a_change_and_survives_an_upsert()
+    {
+        await using var shop = await OutboxShop.StartAsync();
+        var (db, other) = (shop.Open(), shop.Open());
+        other.Add(new Purchase { Id = 7 });
+        await other.SaveChangesAsync();
+        db.Enqueue(shop.Mails, "paid");
+        Assert.True(db.ChangeTracker.HasChanges());
+        var entry = db.Add(new Purchase { Id = 7, Status = "paid" });
+        await Assert.ThrowsAsync<DbUpdateException>(() => db.SaveChangesAsync());
+        entry.State = EntityState.Detached;
+        (await db.Purchases.SingleAsync()).Status = "paid";
+        await db.SaveChangesAsync();
+        Assert.Equal(["paid"], await shop.DrainAsync());
+    }
+
+    [Fact]
+    public async Task A_key_that_is_not_generated_yet_causes_one_warning()
+    {
+        await using var shop = await OutboxShop.StartAsync();
+        var (db, purchase) = (shop.Open(), new Purchase());
+        db.Add(purchase);
+        db.Enqueue(shop.Mails, $"Order {purchase.Id} is new");
+        db.Enqueue(shop.Mails, $"Order {purchase.Id} is paid");
+
+        // On PostgreSQL, the model uses HiLo, which generates the key in Add.
+        Assert.Equal(db.Database.IsNpgsql() ? 0 : 1, shop.Log.Warnings.Count(static line => line.Contains("key of a new Purchase", StringComparison.Ordinal)));
+    }
+
+    [Fact]
+    public async Task The_outbox_needs_no_migration_of_a_model_that_was_built_without_its_services()
+    {
+        await using var shop = await OutboxShop.StartAsync();
+        var (db, options) = (shop.Open(), new DbContextOptionsBuilder<StoreContext>());
+        await using var plain = new StoreContext((db.Database.IsNpgsql() ? options.UseNpgsql() : options.UseSqlite()).Options);
+        Assert.Empty(db.GetService<IMigrationsModelDiffer>().GetDifferences(
+            plain.GetService<IDesignTimeModel>().Model.GetRelationalModel(), db.GetService<IDesignTimeModel>().Model.GetRelationalModel()));
+    }
+
+    [Theory]
+    [InlineData(false), InlineData(true)]
+    public async Task A_context_that_is_disposed_with_unsaved_jobs_warns(bool isPooled)
+    {
+        await using var shop = await OutboxShop.StartAsync(isPooled: isPooled);
+        using (var scope = shop.CreateScope())
+            scope.ServiceProvider.GetRequiredService<StoreContext>().Enqueue(shop.Mails, "forgotten");
+        Assert.Single(shop.Log.Warnings, static line => line.Contains("StoreContext was disposed with 1 unsaved jobs", StringComparison.Ordinal));
+        Assert.Empty(await shop.DrainAsync());
+    }
+
+    [Fact]
+    public async Task Interceptors_may_stamp_entities_and_enqueue()
+    {
+        var auditor = new Auditor();
+        await using var shop = await OutboxShop.StartAsync(options => options.AddInterceptors(auditor));
+        auditor.Shop = shop;
+        var db = shop.Open();
+        db.Add(new Purchase());
+        await db.SaveChangesAsync();
+        await using (var transaction = await db.Database.BeginTransactionAsync())
+        {
+            db.Add(new Purchase());
+            await db.SaveChangesAsync();
+            await transaction.CommitAsync();
+        }
+
+        auditor.Shop = null;
+        Assert.Equal(["saving", "saved", "saving", "saved"], await shop.DrainAsync());
+        Assert.Equal(4, auditor.SaveCount); // two markers, and none of the forwarder
+    }
+
+    [Fact]
+    public async Task The_in_memory_provider_forwards_saved_jobs()
+    {
+        await using var shop = await OutboxShop.StartAsync(static options => options.UseInMemoryDatabase("shop"));
+        var db = shop.Open();
+        db.Update(new Purchase { Id = 7 });
+        db.Enqueue(shop.Mails, "conflict");
+        await Assert.ThrowsAsync<DbUpdateConcurrencyException>(() => db.SaveChangesAsync());
+        db.ChangeTracker.Clear();
+        db.Add(new Purchase());
+        db.Enqueue(shop.Mails, "new");
+        await db.SaveChangesAsync();
+        Assert.Equal(["new"], await shop.DrainAsync());
+    }
+
+    [Fact]
+    public async Task The_forwarder_does_not_use_a_shared_in_memory_connection()
+    {
+        await using var connection = new SqliteConnection("DataSource=:memory:");
+        await connection.OpenAsync();
+        await using var shop = await OutboxShop.StartAsync(options => options.UseSqlite(connection));
+        var db = shop.Open();
+        for (var i = 0; i < 100; i++)
+        {
+            await using var transaction = await db.Database.BeginTransactionAsync();
+            db.Add(new Purchase());
+            db.Enqueue(shop.Mails, "mail");
+            await db.SaveChangesAsync();
+            await (i % 10 == 0 ? transaction.RollbackAsync() : transaction.CommitAsync());
+            db.ChangeTracker.Clear();
+        }
+
+        Assert.Equal(90, (await shop.DrainAsync()).Length);
+        Assert.Empty(db.Set<Dictionary<string, object>>("MosaikOutboxCursors"));
+    }
+
+    [Fact(Explicit = true)]
+    public async Task A_transaction_scope_commits_its_jobs_or_is_aborted()
+    {
+        await using var shop = await OutboxShop.StartAsync();
+        await RunAsync("committed", completes: true, isSaved: true);
+        await RunAsync("rolled back", completes: false, isSaved: true);
+        var error = await Assert.ThrowsAsync<TransactionAbortedException>(() => RunAsync("unsaved", completes: true, isSaved: false));
+        Assert.Contains("Call SaveChanges after Enqueue", error.InnerException?.Message, StringComparison.Ordinal);
+        Assert.Equal(["committed"], await shop.DrainAsync());
+        Assert.Single(shop.Open().Purchases);
+
+        async Task RunAsync(string job, bool completes, bool isSaved)
+        {
+            using var scope = new TransactionScope(TransactionScopeAsyncFlowOption.Enabled);
+            await using var db = shop.Open();
+            db.Add(new Purchase());
+            await db.SaveChangesAsync();
+            db.Enqueue(shop.Mails, job);
+            if (isSaved)
+                await db.SaveChangesAsync();
+            if (completes)
+                scope.Complete();
+        }
+    }
+
+    [Fact(Explicit = true)]
+    public async Task A_serialization_failure_does_not_repeat_the_job()
+    {
+        await using var shop = await OutboxShop.StartAsync(retries: true);
+        var (db, attempts) = (shop.Open(), 0);
+        db.Add(new Purchase());
+        await db.SaveChangesAsync();
+        await db.Database.CreateExecutionStrategy().ExecuteAsync(async () =>
+        {
+            await using var transaction = await db.Database.BeginTransactionAsync(System.Data.IsolationLevel.RepeatableRead);
+            var purchase = await db.Purchases.SingleAsync();
+            if (attempts++ == 0)
+                await shop.Open().Purchases.ExecuteUpdateAsync(static set => set.SetProperty(static row => row.CreatedAt, DateTime.UnixEpoch));
+            purchase.Status = "paid";
+            db.Enqueue(shop.Mails, "paid");
+            await db.SaveChangesAsync();
+            await transaction.CommitAsync();
+        });
+        Assert.Equal(2, attempts);
+        Assert.Equal(["paid"], await shop.DrainAsync());
+    }
+
+    private static async Task AssertRefusedAsync(Func<Task> call, string fix) =>
+        Assert.Contains(fix, (await Assert.ThrowsAsync<InvalidOperationException>(call)).Message, StringComparison.Ordinal);
+
+    private sealed class Auditor : SaveChangesInterceptor
+    {
+        public OutboxShop? Shop { get; set; }
+
+        public int SaveCount { get; private set; }
+
+        public override ValueTask<InterceptionResult<int>> SavingChangesAsync(
+            DbContextEventData eventData, InterceptionResult<int> result, CancellationToken cancellationToken = default)
+        {
+            var db = eventData.Context!; // a save has a context
+            SaveCount++;
+            if (Shop is not null)
+                db.Enqueue(Shop.Mails, "saving");
+            foreach (var entry in db.ChangeTracker.Entries().Where(static entry => entry.Metadata.FindProperty("CreatedAt") is not null))
+                entry.Property("CreatedAt").CurrentValue = DateTime.UnixEpoch;
+            return new(result);
+        }
+
+        public override ValueTask<int> SavedChangesAsync(SaveChangesCompletedEventData eventData, int result, CancellationToken cancellationToken = default)
+        {
+            if (Shop is not null)
+                eventData.Context?.Enqueue(Shop.Mails, "saved");
+            return new(result);
+        }
+    }
+}
