@@ -51,15 +51,30 @@ public static class MosaikOutboxExtensions
     /// </param>
     /// <param name="options">The options of the job, or null for none. A delay starts at this call.</param>
     /// <exception cref="InvalidOperationException">The queue's node does not forward the jobs of this context's database.</exception>
-    public static void Enqueue<T>(this DbContext context, WorkQueue<T> queue, T value, JobOptions? options = null)
+    public static void Enqueue<T>(this DbContext context, WorkQueue<T> queue, T value, JobOptions? options = null) =>
+        GetWriter(context, queue).Add(context, queue.Driver, value, options, queue.EncodeOutboxJob(value, options));
+
+    /// <summary>
+    /// Cancels the job with an id if the transaction commits. The cancellation is saved like a job of <see cref="Enqueue"/>, and reaches the
+    /// queue shortly after the commit. A job that has started by then may still complete.
+    /// </summary>
+    /// <remarks>The first use activates feature level 3 in the queue. The cancellation waits in the outbox until all members support that level.</remarks>
+    /// <typeparam name="T">The type of the job's payload.</typeparam>
+    /// <param name="context">The context.</param>
+    /// <param name="queue">The work queue.</param>
+    /// <param name="id">The job's <see cref="JobOptions.Id"/>. An unknown or finished job is ignored.</param>
+    /// <exception cref="InvalidOperationException">The queue's node does not forward the jobs of this context's database.</exception>
+    public static void Cancel<T>(this DbContext context, WorkQueue<T> queue, string id) =>
+        GetWriter(context, queue).Add(context, queue.Driver, value: null, new() { Id = id }, queue.EncodeOutboxCancellation(id));
+
+    private static OutboxWriter GetWriter<T>(DbContext context, WorkQueue<T> queue)
     {
         ArgumentNullException.ThrowIfNull(context);
         ArgumentNullException.ThrowIfNull(queue);
         var interceptors = context.GetService<IDbContextOptions>().FindExtension<CoreOptionsExtension>()?.Interceptors;
-        var writer = interceptors?.OfType<OutboxWriter>().FirstOrDefault(candidate => candidate.ForwardsTo(queue.Driver))
+        return interceptors?.OfType<OutboxWriter>().FirstOrDefault(candidate => candidate.ForwardsTo(queue.Driver))
             ?? throw new InvalidOperationException(
                 $"Nothing would forward this job to the work queue \"{queue.Name}\". Call AddOutbox<{context.GetType().Name}>() on the queue's node, "
                 + "and create the context with the DbContextOptions from dependency injection.");
-        writer.Add(context, queue.Driver, value, queue.EncodeOutboxJob(value, options));
     }
 }

@@ -1,11 +1,12 @@
 using Microsoft.EntityFrameworkCore.ChangeTracking;
+using Mosaik.Jobs;
 
 namespace Mosaik.EntityFrameworkCore.Driver;
 
 /// <summary>An outbox row in a change tracker. Jobs of the same kind have the same queue and payload type.</summary>
-internal sealed class TrackedJob(EntityEntry entry, object queue, object? value, byte[] bytes)
+internal sealed class TrackedJob(EntityEntry entry, object queue, object? value, JobOptions? options, byte[] bytes)
 {
-    private readonly object? _value = value;
+    private readonly (object? Value, string? Id, string? Key) _content = (value, options?.Id, options?.Key);
     private readonly byte[] _bytes = bytes;
 
     public EntityEntry Entry => entry;
@@ -16,7 +17,7 @@ internal sealed class TrackedJob(EntityEntry entry, object queue, object? value,
     public bool IsRepeat { get; set; }
 
     // The bytes of equal values may differ in their due time and trace context.
-    public bool HasSamePayload(TrackedJob other) => Kind == other.Kind && (Equals(_value, other._value) || _bytes.AsSpan().SequenceEqual(other._bytes));
+    public bool HasSamePayload(TrackedJob other) => Kind == other.Kind && (_content.Equals(other._content) || _bytes.AsSpan().SequenceEqual(other._bytes));
 }
 
 internal enum RetryDecision

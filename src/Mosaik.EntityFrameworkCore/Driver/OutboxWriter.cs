@@ -4,6 +4,7 @@ using Microsoft.EntityFrameworkCore;
 using Microsoft.EntityFrameworkCore.Diagnostics;
 using Microsoft.EntityFrameworkCore.Storage;
 using Microsoft.Extensions.Logging;
+using Mosaik.Jobs;
 using Mosaik.Jobs.Driver;
 using Mosaik.Jobs.Driver.Outbox;
 using static Mosaik.EntityFrameworkCore.Driver.OutboxSchema;
@@ -22,7 +23,7 @@ internal sealed class OutboxWriter(Lazy<(SqlOutboxStore Store, OutboxForwarder F
     /// <summary>Whether the queue is open on the same Mosaik node as this outbox.</summary>
     public bool ForwardsTo(JobDriver queue) => outbox.Value.Store.GroupsContext == queue.Context;
 
-    public void Add(DbContext db, JobDriver queue, object? value, byte[] job)
+    public void Add(DbContext db, JobDriver queue, object? value, JobOptions? options, byte[] job)
     {
         var (store, forwarder, logger) = outbox.Value;
         if (!store.UsesSameDatabase(db))
@@ -42,7 +43,7 @@ internal sealed class OutboxWriter(Lazy<(SqlOutboxStore Store, OutboxForwarder F
             [GetTimeProperty(db)] = queue.QuorumUnixTimeMs,
             [Job] = job,
         });
-        context.Jobs.Add(new(entry, queue, value, job), db.Database.CurrentTransaction is { } transaction && _committed.TryGetValue(transaction, out _));
+        context.Jobs.Add(new(entry, queue, value, options, job), db.Database.CurrentTransaction is { } transaction && _committed.TryGetValue(transaction, out _));
     }
 
     public InterceptionResult<int> SavingChanges(DbContextEventData eventData, InterceptionResult<int> result)

@@ -213,6 +213,22 @@ public sealed class OutboxTransactionTests
     }
 
     [Fact]
+    public async Task A_context_with_its_own_internal_services_commits_its_jobs()
+    {
+        await using var connection = new SqliteConnection("DataSource=:memory:");
+        await connection.OpenAsync();
+        await using var services = new ServiceCollection().AddEntityFrameworkSqlite().BuildServiceProvider();
+        await using var shop = await OutboxShop.StartAsync(options => options.UseSqlite(connection).UseInternalServiceProvider(services));
+        var db = shop.Open();
+        await db.Database.BeginTransactionAsync();
+        db.Enqueue(shop.Mails, "saved");
+        await db.SaveChangesAsync();
+        db.Enqueue(shop.Mails, "unsaved");
+        await db.Database.CommitTransactionAsync();
+        Assert.Equal(["saved", "unsaved"], await shop.DrainAsync());
+    }
+
+    [Fact]
     public async Task The_in_memory_provider_forwards_saved_jobs()
     {
         await using var shop = await OutboxShop.StartAsync(static options => options.UseInMemoryDatabase("shop"));

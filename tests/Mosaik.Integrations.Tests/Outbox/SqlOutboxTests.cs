@@ -64,6 +64,23 @@ public sealed class SqlOutboxTests : IDisposable
     });
 
     [Fact]
+    public void A_transaction_cancels_a_job_only_if_it_commits() => Run(async db =>
+    {
+        for (var i = 1; i <= 3; i++)
+            db.Enqueue(_mails, i, new() { Id = $"{i}", Delay = TimeSpan.FromSeconds(20) });
+        await SaveAsync(db);
+        using (db.Database.BeginTransaction())
+            db.Cancel(_mails, "1");
+        db.Database.BeginTransaction();
+        db.Cancel(_mails, "2");
+        db.Database.CommitTransaction();
+        db.Cancel(_mails, "3");
+        await SaveAsync(db, 4);
+        await WaitAsync(30);
+        Assert.Equal([4, 1], _handled);
+    });
+
+    [Fact]
     public void An_idle_replica_logs_no_SQL() => Run(async db =>
     {
         await SaveAsync(db, 1);
