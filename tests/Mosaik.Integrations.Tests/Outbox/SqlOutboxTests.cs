@@ -209,7 +209,8 @@ public sealed class SqlOutboxTests : IDisposable
 
     private async Task RunClusterAsync(Func<ShopContext, Task> test, NetworkOptions? settings = null)
     {
-        _node = await _world.StartAsync("shop", settings ?? new() { Replicas = 1 });
+        using var nodeLog = LoggerFactory.Create(logging => logging.AddProvider(_log).SetMinimumLevel(LogLevel.None).AddFilter("Mosaik.Jobs", LogLevel.Warning));
+        _node = await _world.StartAsync("shop", (settings ?? new() { Replicas = 1 }) with { LoggerFactory = nodeLog });
         _mails = _node.Jobs.WorkQueue<int>("mails");
         _ = _mails.ProcessAsync(HandleAsync, new() { Concurrency = 1 });
         await _mails.When.Online();
@@ -227,6 +228,7 @@ public sealed class SqlOutboxTests : IDisposable
         db.Database.EnsureCreated();
         await ((IHostedLifecycleService)outbox.ImplementationFactory!(provider)).StartedAsync(default); // AddOutbox registers a factory
         await WaitAsync(0.1);
+        _log.Warnings.Clear(); // the queue has warned that it has no data directory
         await test(db);
     }
 
