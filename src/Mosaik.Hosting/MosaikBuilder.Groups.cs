@@ -89,13 +89,13 @@ public sealed partial class MosaikBuilder
     /// Returns the group key from the configuration or from <paramref name="key"/>. If neither is set and the network has a network key,
     /// the group key is derived from the group's name, which is safe because unauthorized nodes cannot join. The network key is not an
     /// input to the derivation, so the group's data survives key rotation. Call <c>ReadGroupOptions</c> first, so that a misspelled
-    /// <c>Key</c> setting is reported as unknown.
+    /// <c>Key</c> setting is reported as unknown. A node that listens only on this machine needs neither key.
     /// </summary>
     private static GroupKey ResolveGroupKey(NodeStarter starter, string name, GroupKey? key)
     {
         if ((GetGroupSection(starter, name).GetValue("Key", GroupKey.FromSecret, null) ?? key) is { } explicitKey)
             return explicitKey;
-        if (starter.Options?.Key is not null)
+        if (starter.Options is { Key: not null } or { Reach: Reach.ThisMachine })
             return GroupKey.FromGroupName(name);
         throw GetGroupSection(starter, name).CreateException(
             "Key", "is missing. Set the same group key on all members (GroupKey.Generate().ToSecretText() creates one), "

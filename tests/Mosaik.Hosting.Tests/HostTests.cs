@@ -52,6 +52,22 @@ public sealed class HostTests
     }
 
     [Fact]
+    public async Task A_group_needs_no_key_on_a_node_that_reaches_only_this_machine()
+    {
+        var home = Directory.CreateTempSubdirectory();
+        using var host = Hosts.Build(
+            s => s.AddMosaik("shop", o => o with { RendezvousLocation = Path.Combine(home.FullName, "nodes") }).AddGroup("counter", static _ => new Counter()),
+            "Reach=ThisMachine",
+            "Replicas=1");
+        await host.StartAsync(TestContext.Current.CancellationToken);
+        var group = host.Services.GetRequiredService<Group<int, Unit, int, int>>();
+        await group.When.Online();
+        Assert.Equal(host.Services.GetRequiredService<Network>().Local.Id, group.Leader);
+        await Hosts.StopAsync(host);
+        home.Delete(recursive: true);
+    }
+
+    [Fact]
     public async Task Ready_means_that_the_group_has_a_leader_and_live_that_the_node_runs()
     {
         using var host = Hosts.Build(
