@@ -44,7 +44,16 @@ public partial class Group<TCommand, TQuery, TResult>
     {
         while (true)
         {
-            var item = await feed.ReadAsync(after, cancellationToken).ConfigureAwait(false);
+            FeedItem item;
+            try
+            {
+                item = await feed.ReadAsync(after, cancellationToken).ConfigureAwait(false);
+            }
+            catch (OperationCanceledException) when (cancellationToken.IsCancellationRequested)
+            {
+                throw WaitReasons.CreateCanceled(_driver.Status.Describe(), cancellationToken);
+            }
+
             after = item.Checkpoint;
             yield return createChange(item, item.IsGap ? default : DecodeCommand(item));
         }

@@ -272,7 +272,7 @@ public sealed record GroupOptions : ReplicationOptions
         if (Safety.VoterCount > 0)
             OptionCheck.Require(Role is null or GroupRole.Voter or GroupRole.Learner, nameof(Role), "must be Voter or Learner");
         else
-            OptionCheck.Require(Role is null, nameof(Role), "must not be set with Safety.Available");
+            OptionCheck.Require(Role is null, nameof(Role), "must not be set with Safety.Available; set Replicas or Safety as on the voters");
         OptionCheck.Require(
             VoterReplacementDelay == Timeout.InfiniteTimeSpan || VoterReplacementDelay >= Consensus.FallbackElectionTimeout,
             nameof(VoterReplacementDelay),

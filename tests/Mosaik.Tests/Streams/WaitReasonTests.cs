@@ -94,6 +94,23 @@ public sealed class WaitReasonTests : IDisposable
     });
 
     [Fact]
+    public void A_canceled_feed_says_why_its_group_applies_nothing() => Run(async (node, _) =>
+    {
+        var group = node.Groups.Join(
+            Groups.GroupWorld.Key, () => new Groups.Book.BookCounter(), new() { Safety = Mosaik.Groups.Safety.Majority(2), WatchCapacity = 10 });
+        await AssertCanceledAsync("has no leader", async token => await group.WatchAsync(default, token).FirstAsync(token));
+    });
+
+    [Fact]
+    public void A_consumer_that_skips_every_message_says_so() => Run(async (a, b) =>
+    {
+        var format = Mosaik.Primitives.DatumFormat.Json();
+        var consumer = b.Streams.Consume("prices", new ConsumerOptions<int> { Format = format });
+        await a.Streams.Produce("prices", new ProducerOptions<string> { Format = format }).WriteAsync("cheap");
+        await AssertCanceledAsync("no further message that this consumer can decode", async token => await consumer.ReadAsync(token));
+    });
+
+    [Fact]
     public void A_node_without_a_way_to_find_peers_says_so() => _world.Run(async () =>
     {
         const string Reason = "This node has no way to find a peer.";

@@ -6,6 +6,8 @@ namespace Mosaik.Streams.Driver;
 /// <content>Explains why reads and conditions wait.</content>
 internal sealed partial class ConsumerDriver<T>
 {
+    private volatile string? _lastDecodingProblem;
+
     private const int MaxDescribedProducers = 3;
 
     // Why a producer is not connected, as a phrase that follows its name. The consumer's loop owns the first table, and subscriptions the second.
@@ -21,6 +23,8 @@ internal sealed partial class ConsumerDriver<T>
                 return null;
             if (Channels.ConnectedCount == 0)
                 return When.Subscribed().WaitReason;
+            if (_lastDecodingProblem is { } problem)
+                return $"Stream {Name} has no further message that this consumer can decode. The last decoding failure: {problem.TrimEnd('.')}.";
             return $"The connected producers of stream {Name} have sent no further message{(Matcher is null ? "" : " that matches the criteria")}.";
         }
     }

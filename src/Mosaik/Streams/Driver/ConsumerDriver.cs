@@ -205,6 +205,8 @@ internal sealed partial class ConsumerDriver<T> : IConsumerWorker, IAsyncDisposa
 
     public void ReportLoss(PeerId producer, DatumLossCause cause, string message)
     {
+        if (cause == DatumLossCause.Undecodable)
+            _lastDecodingProblem = message;
         try
         {
             Options.OnLoss?.Invoke(new DatumLoss(producer, cause, message));

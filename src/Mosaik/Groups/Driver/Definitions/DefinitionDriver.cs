@@ -148,9 +148,10 @@ internal sealed class DefinitionDriver(GroupContext context, OpenGroupRegistrati
         var suspended = PeerGroups.FindAll(group => group.Id != context.GroupId && group.Flags == GroupStateFlags.Suspended);
         foreach (var group in suspended.Except(_suspendedPeers))
         {
+            var theirs = ConflictText.DescribeSettings(group.Description, group.Safety);
+            var ours = ConflictText.DescribeSettings(registration.Definition.Description, context.Safety);
             DefinitionsLog.PeerSuspendedByConflict(
-                context.Logger, context.GroupId, group.Peer.GetValueOrDefault(), ConflictText.DescribeSettings(group.Description, group.Safety),
-                ConflictText.DescribeSettings(registration.Definition.Description, context.Safety));
+                context.Logger, context.GroupId, group.Peer.GetValueOrDefault(), theirs, ours == theirs ? "another key or other options" : ours);
         }
 
         _suspendedPeers = suspended;
