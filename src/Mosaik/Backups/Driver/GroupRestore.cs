@@ -51,13 +51,13 @@ internal sealed class GroupRestore(GroupBackup groupBackup, RestorePlanner plann
     public bool HasPlan => _decision is not { ShouldRestore: false };
 
     /// <summary>Describes what this member's restore is doing, or returns null if none is running. Thread-safe.</summary>
-    public string? DescribeProgress(RaftStatus status)
+    public string? DescribeProgress(RaftStatus status, int peerCount)
     {
         if (IsLoading)
             return FormattableString.Invariant($"{_loadedObjects} of {_totalObjects} objects are loaded");
 
         // If the other voters stay away, the status must report them as missing.
-        var isMajorityCopying = status.Leader is null && 2 * status.VotingMemberCount > status.TargetVoterCount;
+        var isMajorityCopying = status.Leader is null && 2 * (peerCount + 1) > status.TargetVoterCount;
         if (Volatile.Read(ref _loadedAtTicks) is > 0 and var loadedAt)
             return isMajorityCopying || groupBackup.Context.Now.Ticks < loadedAt + RejoinTime.Ticks ? "the other members are copying the data" : null;
         return status is { AwaitsBackup: true, Leader: null } ? _waitReason : null;

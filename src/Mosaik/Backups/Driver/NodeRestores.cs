@@ -86,7 +86,7 @@ internal sealed class NodeRestores(NetworkGroups groups)
 
     private static string? DescribeProgress(GroupDriver driver) => driver.Status.Current is not { State: GroupState.Running, Core: var status }
         ? null
-        : driver.Backup?.Restore.DescribeProgress(status)
+        : driver.Backup?.Restore.DescribeProgress(status, driver.Bonds.Count)
             ?? (status.History?.ActiveHold is { State: not HoldState.Replaced } ? "held until all groups are loaded" : null);
 
     private sealed record MigrationSurvey(BackupReader Reader, DateTimeOffset Time, TimeSpan ExpiresAt, Task<List<string>> Result);
