@@ -13,7 +13,7 @@ internal static class BarrierScenarios
 
     public static IWorld World { get; } = new BackupWorldKind(
         "restore-barriers", "all groups of a running cluster are restored as one operation",
-        ShipRestoredOrdersAsync, ResumeAsync, UndoAsync, UndoAfterFailureAsync, ExceedQuotaAsync, UndoCompletedRestoreAsync);
+        ShipRestoredOrdersAsync, ResumeAsync, UndoAsync, UndoAfterFailureAsync, ExceedQuotaAsync, UndoCompletedRestoreAsync, UndoWithoutUploadsAsync);
 
     private static async Task ShipRestoredOrdersAsync(BackupWorld world)
     {
@@ -57,8 +57,12 @@ internal static class BarrierScenarios
     private static async Task InterruptAsync(BackupWorld world, bool undoes)
     {
         var (cluster, tool, time, good, mistaken) = await MakeMistakeAsync(world, world.Random.Pick(3, 3, 1));
-        var download = new TaskCompletionSource();
-        world.Store.BeforeRead = name => IsLoadingNumbers(cluster, name) ? download.Task : Task.CompletedTask;
+        var isStalled = true; // polled, because a task with several waiters resumes all but one on the thread pool
+        world.Store.BeforeRead = async name =>
+        {
+            while (isStalled && IsLoadingNumbers(cluster, name))
+                await world.PassAsync(1);
+        };
         using var interruption = new CancellationTokenSource();
         Task restore = tool.RestoreAsync(time, interruption: interruption.Token);
         await world.PassAsync(40);
@@ -71,7 +75,7 @@ internal static class BarrierScenarios
         // The slow group is restored, or keeps its original history.
         var failsDownload = cluster.Count > 1 && world.Random.OneIn(2);
         world.Store.IsDown = name => failsDownload && IsLoadingNumbers(cluster, name);
-        download.SetResult();
+        isStalled = false;
         await world.PassAsync(15);
         world.Store.IsDown = static _ => false;
         if (world.HasVolumes || cluster.Count > 1)
@@ -104,7 +108,16 @@ internal static class BarrierScenarios
         }
     }
 
-    private static async Task UndoAfterFailureAsync(BackupWorld world)
+    private static Task UndoAfterFailureAsync(BackupWorld world) => FailAsync(world, rejectsUploads: false);
+
+    // The long interval leaves acknowledged writes in the leader's buffer when the store begins to reject them.
+    private static Task UndoWithoutUploadsAsync(BackupWorld world)
+    {
+        world.Settings = world.Settings with { BackupInterval = TimeSpan.FromSeconds(3) };
+        return FailAsync(world, rejectsUploads: true);
+    }
+
+    private static async Task FailAsync(BackupWorld world, bool rejectsUploads)
     {
         var (cluster, tool, time, _, mistaken) = await MakeMistakeAsync(world, replicas: 3);
         world.Store.IsDown = name => IsLoadingNumbers(cluster, name);
@@ -117,6 +130,8 @@ internal static class BarrierScenarios
             count += write.IsCompletedSuccessfully ? 1 : 0;
         }
 
+        world.Store.IsDown = name => IsLoadingNumbers(cluster, name)
+            || (rejectsUploads && !restore.IsCompleted && name.Contains("/log/f", StringComparison.Ordinal) && !world.Store.Objects.ContainsKey(name));
         world.Require((await restore)?.Contains("was undone", StringComparison.Ordinal) == true, Resumes, $"the result is '{await restore}'");
         await ExpectAsync(world, cluster, mistaken, "mistaken");
         world.Require(Enumerable.Range(1, count).All(id => orders.Find(id) is not null), Resumes, "the undo has lost an acknowledged write");
