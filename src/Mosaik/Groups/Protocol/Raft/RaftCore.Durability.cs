@@ -54,7 +54,7 @@ internal sealed partial class RaftCore
         // In Available mode, a restarted member waits for the peers that it knew before it takes part in elections.
         _restartBarrier.Restore(knownPeers);
         _log.Restore(log, commitIndex, voterSet);
-        _partitionTieBreak.Restore(knownPeers.Count);
+        _partitionTieBreak.Restore(knownPeers);
         _verifier.Start();
         _electionTimer.Start(knowsVoterSet: _log.Configs.Current is not null);
 

@@ -300,7 +300,7 @@ internal sealed partial class RaftCore
     private Vote DecideVote(GroupMember candidate, in RequestVote request)
     {
         // If the logs conflict after a partition, the larger side wins, whichever log is newer. Larger and Smaller describe the candidate's side.
-        var side = _partitionTieBreak.Compare(request.Side, request.Lineage);
+        var side = _partitionTieBreak.Compare(candidate.PeerId, request.Side, request.Lineage);
         var last = request.Last;
         if (!_quorum.IsVoter)
             return Vote.Abstained;
@@ -342,7 +342,6 @@ internal sealed partial class RaftCore
     // A member with a worse log is already accepting writes, so a restarted node must campaign before the tie-break expires.
     private void PrepareToReplaceStaleMember()
     {
-        _partitionTieBreak.OnRivalRefused();
         if (_restartBarrier.TryLift())
             _electionTimer.SkipBootstrapDelay();
     }

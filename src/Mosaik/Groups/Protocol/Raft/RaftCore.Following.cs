@@ -120,7 +120,7 @@ internal sealed partial class RaftCore
     // it: the member must be eligible now (MayLead), and must not be configured as a pure observer (NeverLeads).
     private bool ShouldRejectLeader(BondView bond, in AppendEntries message)
     {
-        var side = _partitionTieBreak.Compare(bond.Side, message.Tail.Lineage);
+        var side = _partitionTieBreak.Compare(bond.Peer, bond.Side, message.Tail.Lineage);
         if (side != PartitionSideOrder.None)
             return side == PartitionSideOrder.Smaller && MayLead && !_quorum.NeverLeads;
         if (_settings.IsMajorityMode || !MayLead || message.EndIndex >= _log.Committed.Index)

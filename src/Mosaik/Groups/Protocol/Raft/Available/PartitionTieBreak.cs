@@ -20,11 +20,11 @@ internal sealed class PartitionTieBreak(
     /// <summary>How long a bond counts as new. This exceeds the time that the sides need to agree on a leader.</summary>
     private static readonly TimeSpan NewBondPeriod = TimeSpan.FromSeconds(10);
 
-    // The size of this node's side before its restart, and the commit at which it restarted. After a restart all bonds are new.
-    private (int Size, LogCursor Committed) _restoredSide;
+    // The commit at which this node restarted, and the peers that it had then. After a restart all bonds are new.
+    private (IReadOnlyList<PeerId> Peers, LogCursor Committed) _restart = ([], default);
 
-    // Until this time, the restored size still counts although this node commits, because the other side has yet to adopt its log.
-    private TimeSpan _restoredSideHeldUntil;
+    // The size with which those peers outnumber a rival. It counts for a while although this node commits, so that the rival can adopt its log.
+    private (int Size, TimeSpan Until) _restoredSide;
 
     // Majority mode lets only one side commit, and legacy peers (such as Rust nodes) do not support the tie-break.
     private bool IsApplicable => !settings.IsMajorityMode && !bootstrapHistory.HasHadLegacyPeer && !log.Committed.Index.IsZero;
@@ -39,23 +39,14 @@ internal sealed class PartitionTieBreak(
             var size = 1;
             foreach (var bond in bonds)
                 size += IsNew(bond) ? 0 : 1;
-            return HasRestoredSide ? Math.Max(size, _restoredSide.Size) : size;
+            return step.Now < _restoredSide.Until ? Math.Max(size, _restoredSide.Size) : size;
         }
     }
 
-    private bool HasRestoredSide => log.Committed == _restoredSide.Committed || step.Now < _restoredSideHeldUntil;
-
     private IReadOnlyList<LogRange>? MergeRanges => syncProvider.MergeRanges ?? (log.ReexecutableRange is { } range ? [range] : null);
 
-    /// <summary>Records how many other members were connected at the last commit before the restart. Call it after the log is restored.</summary>
-    public void Restore(int knownPeerCount) => _restoredSide = (1 + knownPeerCount, log.Committed);
-
-    /// <summary>Records that this node has refused a leader or a candidate, and is about to campaign for its own log.</summary>
-    public void OnRivalRefused()
-    {
-        if (log.Committed == _restoredSide.Committed)
-            _restoredSideHeldUntil = step.Now + NewBondPeriod;
-    }
+    /// <summary>Records the members that were connected at the last commit before the restart. Call it after the log is restored.</summary>
+    public void Restore(IReadOnlyList<PeerId> knownPeers) => _restart = (knownPeers, log.Committed);
 
     /// <summary>Describes this node's side for a heartbeat or a vote request; null if no bond is new, or the tie-break does not apply.</summary>
     public PartitionSide? DescribeLocalSide()
@@ -75,7 +66,7 @@ internal sealed class PartitionTieBreak(
     /// Compares another member's side with this node's side. <paramref name="lineage"/> identifies the bootstrap that started the other
     /// member's log.
     /// </summary>
-    public PartitionSideOrder Compare(PartitionSide? other, UniqueId? lineage)
+    public PartitionSideOrder Compare(PeerId sender, PartitionSide? other, UniqueId? lineage)
     {
         if (other is null || !IsApplicable || !HasDiverged(other.TermHistory, lineage))
             return PartitionSideOrder.None;
@@ -87,6 +78,7 @@ internal sealed class PartitionTieBreak(
                 return canMergeLocally ? PartitionSideOrder.Larger : PartitionSideOrder.Smaller;
         }
 
+        CountFormerPeers(sender, other.Size);
         if (other.Size == (ulong)LocalSideSize)
             return PartitionSideOrder.None;
         return other.Size > (ulong)LocalSideSize ? PartitionSideOrder.Larger : PartitionSideOrder.Smaller;
@@ -101,6 +93,19 @@ internal sealed class PartitionTieBreak(
         var (local, remote) = localTerms.Join(remoteTerms, static end => end.Term, static end => end.Term, static (x, y) => (x, y))
             .FirstOrDefault((localTerms[0], remoteTerms[0]));
         return local.Index < remote.Index ? local.Index : remote.Index;
+    }
+
+    /// <summary>
+    /// Lets the former peers of a restarted node count for its side, if they outnumber a rival's side. Any member of that side may itself be
+    /// a former peer, which has not flushed this node's last entries before a power failure, so those members are subtracted.
+    /// </summary>
+    private void CountFormerPeers(PeerId rival, ulong rivalSideSize)
+    {
+        if (log.Committed != _restart.Committed || rivalSideSize > (ulong)_restart.Peers.Count)
+            return;
+        var size = 1 + _restart.Peers.Count(peer => peer != rival) - ((int)rivalSideSize - 1);
+        if (size > (int)rivalSideSize)
+            _restoredSide = (size, step.Now + NewBondPeriod);
     }
 
     private bool IsNew(BondView bond) => step.Now < bond.EstablishedAt + NewBondPeriod;
