@@ -47,6 +47,9 @@ internal abstract partial class CollectionCore
 
     public virtual bool CanReplace(StoredItem? item) => true; // false for a write-once value that is already set
 
+    /// <summary>Whether a merge can keep a write beside the writes of the other side.</summary>
+    public virtual bool IsMergeable(ReadOnlySpan<byte> command) => IsKeyed;
+
     /// <summary>
     /// Encodes a command that replaces one item with another. The command is a compare-and-swap if the collection supports that. At most
     /// one of the items may be null.

@@ -40,6 +40,8 @@ internal sealed class VecCore : CollectionCore
 
     public override int PackedPartCount => 1;
 
+    public override bool IsMergeable(ReadOnlySpan<byte> command) => command is [(byte)Command.PushBack or (byte)Command.PushBackMany, ..];
+
     /// <summary>
     /// Returns at most <paramref name="maxCount"/> commands that turn one list into another: one Truncate to their common prefix, and then a
     /// PushBack for each remaining element.

@@ -56,12 +56,19 @@ internal sealed class MergeHistory(Func<CollectionCore> createCore, PeerId local
     public bool IsLastMergeComplete { get; private set; }
 
     /// <summary>
+    /// Whether this member has applied a write that a merge would discard: any write of a single value, which conflicts with every write of
+    /// the other side, or a change of a list other than an append.
+    /// </summary>
+    public bool HasUnmergeableWrite { get; private set; }
+
+    /// <summary>
     /// Records an applied command. Members coordinate a merge through log entries called markers. A marker is disguised as a snapshot
     /// request, so that members that cannot merge ignore it.
     /// </summary>
     public void OnCommandApplied(ReadOnlyMemory<byte> command, LogCursor entry, SnapshotRequest? request, CollectionCore core)
     {
         _appliedBytes += command.Length;
+        HasUnmergeableWrite |= request is null && !core.IsMergeable(command.Span);
         var marker = request is null ? null : MergeMarker.FromSnapshotRequest(request.Value, command.ToArray());
         Observer?.OnApplied(entry, command.ToArray(), marker, core);
         if (marker is not null)

@@ -46,7 +46,8 @@ internal sealed class SnapshotProvider(ISyncHost host, Replica replica, Snapshot
 
     public override TermHistory? Terms => replica.MergeHistory?.CausalHistory.Terms;
 
-    public override IReadOnlyList<LogRange>? MergeRanges => replica.MergeHistory?.Checkpoints.GetMergeRanges(host.Committed.Index);
+    public override IReadOnlyList<LogRange>? MergeRanges =>
+        replica.MergeHistory is { HasUnmergeableWrite: false } history ? history.Checkpoints.GetMergeRanges(host.Committed.Index) : null;
 
     public override bool IsLastMergeComplete => replica.MergeHistory is { IsLastMergeComplete: true };
 
