@@ -1,3 +1,4 @@
+using System.Text;
 using System.Text.Json;
 using Mosaik.Collections;
 using Mosaik.Groups;
@@ -147,6 +148,34 @@ public sealed class AdoptionTests : IDisposable
         Assert.Contains("serializer options", error.ToString(), StringComparison.Ordinal);
     });
 
+    [Theory]
+    [InlineData("""[{"Sales":{"a":{"Item":"apples","Count":3,"Added":1}}}]""", true), InlineData("""[{"Sales":{"a":{}},"Top":null},{}]""", true)]
+    [InlineData("""[{"sales":{}}]""", false), InlineData("""[{"Sales":{"a":{"item":"apples"}}}]""", false)]
+    [InlineData("""[{"Sales":{},"top_sale":null}]""", false), InlineData("""[{"TopSale":{"Item":"apples","count":3}}]""", false)]
+    public void Adopted_json_checks_the_names_at_every_depth(string json, bool isAccepted) =>
+        Assert.Equal(isAccepted, JsonFormat.Adopted.GetCodec<List<Day>>().TryDecode(Encoding.UTF8.GetBytes(json), out _));
+
+    [Fact]
+    public void Readers_that_have_met_each_other_still_adopt() => _stored.Run(async () =>
+    {
+        var hosts = await _stored.StartAsync(4);
+        List<MapReader<string, Sale>> readers = [];
+        foreach (var host in hosts[1..])
+        {
+            readers.Add(host.Node.Collections.MapReader<string, Sale>("sales"));
+            await _stored.World.DelayAsync(90);
+        }
+
+        await _stored.CutPowerAsync(hosts[1]);
+        await _stored.StartAsync(hosts[1]);
+        readers[0] = hosts[1].Node.Collections.MapReader<string, Sale>("sales");
+        await _stored.World.DelayAsync(90);
+
+        await hosts[0].Node.Collections.Map<string, Sale>("sales", Service).SetAsync("first", Apples);
+        foreach (var reader in readers)
+            Assert.Equal(Apples, await ReadFirstAsync(reader));
+    });
+
     [Fact]
     public void A_plain_node_joins_a_hosted_group_by_its_name_or_is_told_what_differs() => _stored.Run(async () =>
     {
@@ -180,4 +209,6 @@ public sealed class AdoptionTests : IDisposable
     }
 
     public sealed record Sale(string Item, int Count);
+
+    public sealed record Day(Dictionary<string, Sale> Sales, Sale? TopSale);
 }

@@ -18,10 +18,8 @@ internal sealed class JsonDatumCodec<T>(JsonTypeInfo<T> type, JsonSerializerOpti
     /// <summary>The user's options.</summary>
     public JsonSerializerOptions Options => type.Options;
 
-    /// <summary>
-    /// Whether an object is rejected if the type has none of its properties. Another naming policy would otherwise yield default values.
-    /// </summary>
-    public bool RequiresKnownProperty { get; init; }
+    /// <summary>Whether a value must pass the <see cref="JsonNameCheck"/>.</summary>
+    public bool ChecksNames { get; init; }
 
     public JsonTypeInfo<T> ReadContract => field ??= (JsonTypeInfo<T>)readOptions.GetTypeInfo(typeof(T));
 
@@ -55,35 +53,13 @@ internal sealed class JsonDatumCodec<T>(JsonTypeInfo<T> type, JsonSerializerOpti
         return error is NotImplementedException or NotSupportedException ? Decode(payload, useNonPublicSetters: false, out datum) : error;
     }
 
-    private bool HasOnlyUnknownProperties(ReadOnlySpan<byte> payload)
-    {
-        var reader = new Utf8JsonReader(payload);
-        if (type is not { Kind: JsonTypeInfoKind.Object, PolymorphismOptions: null, Properties.Count: > 0 }
-            || !reader.Read() || reader.TokenType != JsonTokenType.StartObject)
-            return false;
-        var hasProperty = false;
-        while (reader.Read() && reader.TokenType == JsonTokenType.PropertyName)
-        {
-            hasProperty = true;
-            for (var i = 0; i < type.Properties.Count; i++)
-            {
-                if (type.Properties[i].IsExtensionData || reader.ValueTextEquals(type.Properties[i].Name))
-                    return false;
-            }
-
-            reader.Skip();
-        }
-
-        return hasProperty;
-    }
-
     private Exception? Decode(ReadOnlySpan<byte> payload, bool useNonPublicSetters, out T datum)
     {
         try
         {
             datum = JsonSerializer.Deserialize(payload, useNonPublicSetters ? ReadContract : type)!; // null only if the writer sent null
-            return RequiresKnownProperty && HasOnlyUnknownProperties(payload)
-                ? new JsonException("The type has none of the value's properties. Set Format to DatumFormat.Json with the writer's serializer options.")
+            return ChecksNames && JsonNameCheck.HasForeignNames(payload, UnderlyingReadContract)
+                ? new JsonException("The value's property names do not match its type. Set Format to DatumFormat.Json with the writer's serializer options.")
                 : null;
         }
         catch (Exception error) when (error is not OutOfMemoryException)

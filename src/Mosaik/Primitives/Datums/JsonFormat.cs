@@ -35,7 +35,7 @@ internal sealed class JsonFormat(JsonSerializerOptions options) : DatumFormat("j
             if (options.TypeInfoResolver is not null && options.TryGetTypeInfo(typeof(T), out var type))
             {
                 var readOptions = ReadOptionsCache.GetValue(options, JsonSetters.CreateReadOptions);
-                return new JsonDatumCodec<T>((JsonTypeInfo<T>)type, readOptions) { RequiresKnownProperty = IsAdopted };
+                return new JsonDatumCodec<T>((JsonTypeInfo<T>)type, readOptions) { ChecksNames = IsAdopted };
             }
         }
         catch (Exception error) when (error is InvalidOperationException or ArgumentException)
