@@ -90,7 +90,7 @@ internal class StateMachineAdapter<TCommand, TQuery, TResult> : IRaftMachine
     /// <summary>Creates the store that saves and loads snapshots. The state machine must be <see cref="ISnapshotable"/>.</summary>
     public StateMachineSnapshotStore CreateSnapshotStore(GroupContext context)
     {
-        _applicationSnapshots = _builtIn is null ? new(() => (ISnapshotable)Machine, context) : null;
+        _applicationSnapshots = _builtIn is null ? new(() => (ISnapshotable)Machine, () => TryRenewMachine(hasState: true), context) : null;
         return new(
             () =>
             {
@@ -122,7 +122,7 @@ internal class StateMachineAdapter<TCommand, TQuery, TResult> : IRaftMachine
 
     private protected virtual bool AppliesInPlace => false;
 
-    /// <summary>The user's state machine. <see cref="TryReset"/> may replace it with a new instance.</summary>
+    /// <summary>The user's state machine. A rollback or a snapshot may replace it with a new instance.</summary>
     private protected IStateMachine<TCommand, TQuery, TResult> Machine { get; private set; }
 
     private GroupLoop? Loop => _context?.Loop;
@@ -276,16 +276,7 @@ internal class StateMachineAdapter<TCommand, TQuery, TResult> : IRaftMachine
         Deduplication?.Reset();
         Time?.Reset();
         if (_factory is not null)
-        {
-            var newMachine = _factory();
-            if (ReferenceEquals(newMachine, Machine) || newMachine is null)
-                return !_usage.HasState; // no new instance: succeed only if there is no state to discard
-            SetMachine(newMachine);
-            _usage = StateMachineUsage.GetOrCreate(newMachine);
-            _usage.Loop = Loop;
-            return true;
-        }
-
+            return TryRenewMachine(hasState: false) || !_usage.HasState; // without a new instance, there must be no state to discard
         if (Machine is not IResettable resettable)
             return !_usage.HasState;
         resettable.Reset();
@@ -352,6 +343,17 @@ internal class StateMachineAdapter<TCommand, TQuery, TResult> : IRaftMachine
     {
         id = null;
         return (Time is null || AgreedClock.TryRead(ref entry, out _)) && (Deduplication is null || CallEnvelope.TryRead(ref entry, out id));
+    }
+
+    private bool TryRenewMachine(bool hasState)
+    {
+        if (_factory?.Invoke() is not { } newMachine || ReferenceEquals(newMachine, Machine))
+            return false;
+        SetMachine(newMachine);
+        _usage = StateMachineUsage.GetOrCreate(newMachine);
+        _usage.Loop = Loop;
+        _usage.HasState |= hasState;
+        return true;
     }
 
     private void ResetForReuse()

@@ -44,19 +44,15 @@ public sealed class SnapshotStyleTests : IDisposable
             await AssertAllAsync();
             Assert.Equal(1, _loadCount);
 
-            // The member that returns loads a snapshot into a state machine that already has a state. A Load that adds to a running total
-            // cannot survive that, and the test helper refuses it.
-            if (style != typeof(ReusedStreamLedger))
-            {
-                await stored.StopAsync(hosts[3]);
-                await WriteAsync(groups[0], rounds: 30);
-                await stored.World.DelayAsync(SecondsUntilPruned);
-                await stored.StartAsync(hosts[3]);
-                groups[3] = Join(hosts[3].Node, style);
-                await WriteAsync(groups[0], rounds: 30);
-                await AssertAllAsync();
-                Assert.Equal(3, _loadCount); // from its disk, and then from a peer
-            }
+            // The member that returns loads a second snapshot, although some styles of Load only add to the state that they find.
+            await stored.StopAsync(hosts[3]);
+            await WriteAsync(groups[0], rounds: 30);
+            await stored.World.DelayAsync(SecondsUntilPruned);
+            await stored.StartAsync(hosts[3]);
+            groups[3] = Join(hosts[3].Node, style);
+            await WriteAsync(groups[0], rounds: 30);
+            await AssertAllAsync();
+            Assert.Equal(3, _loadCount); // from its disk, and then from a peer
 
             await stored.CutPowerAsync(hosts);
             foreach (var host in hosts)

@@ -5,17 +5,19 @@ namespace Mosaik.Groups.Driver.States;
 /// <see cref="ISnapshotable.Save"/> is written. It also tracks the size of a typed state. Used only on the group's event loop.
 /// </summary>
 /// <param name="getMachine">Returns the current state machine.</param>
+/// <param name="renewMachine">Replaces the state machine with a new instance, if that is possible.</param>
 /// <param name="context">The group's context.</param>
-internal sealed class ApplicationSnapshots(Func<ISnapshotable> getMachine, GroupContext context) : ISnapshotable
+internal sealed class ApplicationSnapshots(Func<ISnapshotable> getMachine, Action renewMachine, GroupContext context) : ISnapshotable
 {
     // An estimate for dictionaries of small records. Text takes twice its size.
-    private const int HeapBytesPerJsonByte = 3;
+    public const int HeapBytesPerJsonByte = 3;
 
     // A larger state is verified only when a snapshot is needed, and a smaller one is not measured more often than one of this size.
     private const int SmallStateBytes = 1 << 20;
 
     private readonly bool _isTyped = getMachine().TypedState is not null;
     private long _snapshotBytes, _commandBytesSinceMeasuring, _commandCount, _nextTrialAt = 1;
+    private bool _hasState;
 
     /// <summary>The estimated heap size of a typed state, or null for a state machine that writes its own snapshots.</summary>
     public long? StateBytes => _isTyped ? HeapBytesPerJsonByte * _snapshotBytes : null;
@@ -50,6 +52,11 @@ internal sealed class ApplicationSnapshots(Func<ISnapshotable> getMachine, Group
 
     public void Consume(Queue<ReadOnlyMemory<byte>> pieces)
     {
+        // A handwritten Load often only adds to the state that it finds, which is correct for a new instance. A state machine that owns
+        // resources, or that fetches differences to its state, must stay the same instance.
+        if (_hasState && !_isTyped && getMachine() is not (IStateTransfer or IDisposable or IAsyncDisposable))
+            renewMachine();
+        _hasState = true;
         RecordSize(pieces);
         getMachine().Consume(pieces);
     }
@@ -60,6 +67,7 @@ internal sealed class ApplicationSnapshots(Func<ISnapshotable> getMachine, Group
     /// </summary>
     public void OnApplied(ReadOnlySpan<ReadOnlyMemory<byte>> commands)
     {
+        _hasState = true;
         if (!_isTyped)
             return;
         _commandCount += commands.Length;
