@@ -25,7 +25,7 @@ public sealed class DivergenceTests : IDisposable
     public void Dispose() => _world.Dispose();
 
     [Theory]
-    [InlineData("typed", true), InlineData("checksum", true), InlineData("handwritten", false), InlineData("list order", true)]
+    [InlineData("typed", true), InlineData("checksum", true), InlineData("handwritten", false), InlineData("list order", true), InlineData("nested order", true)]
     public void A_nondeterministic_Apply_is_reported_within_seconds(string style, bool isExact) => _world.Run(async () =>
     {
         await JoinAsync(member => style switch
@@ -33,6 +33,7 @@ public sealed class DivergenceTests : IDisposable
             "typed" => new Typed<int>(0, (sum, command) => sum + command + (member / 2)),
             "checksum" => new Checksummed(error: member / 2),
             "handwritten" => new Handwritten(isReversed: false, error: member / 2),
+            "nested order" => new Typed<Listed>(new([]), (state, command) => new(member == 2 ? [command, .. state.Items] : [.. state.Items, command])),
             _ => new Typed<int[]>([], (list, command) => member == 2 ? [command, .. list] : [.. list, command]),
         });
         await _groups[0].ExecuteManyAsync([1, 2]);
@@ -46,11 +47,15 @@ public sealed class DivergenceTests : IDisposable
 
     [Theory]
     [InlineData("tables", 3), InlineData("computed", 3), InlineData("handwritten", 3), InlineData("added property", 2), InlineData("compressed", 0)]
+    [InlineData("projected state", 3), InlineData("projected property", 3)]
     public void Equal_states_raise_no_alarm(string style, int comparedCount) => _world.Run(async () =>
     {
         await JoinAsync(member => style switch
         {
             "tables" => new Typed<Tables>(new(), (tables, command) => tables.With(command, isReversed: member == 2)),
+            "projected state" => new Projecting(isReversed: member == 2),
+            "projected property" => new Typed<Projected>(
+                new(), (state, command) => new() { Items = member == 2 ? [command, .. state.Items] : [.. state.Items, command] }),
             "added property" when member == 2 => new Typed<Extended>(new(0), static (state, command) => new(state.Sum + command)),
             "computed" or "added property" => new Typed<Computed>(new(0), static (state, command) => new(state.Sum + command)),
             _ => new Handwritten(isReversed: member == 2, error: 0, isCompressed: style == "compressed"),
@@ -75,6 +80,67 @@ public sealed class DivergenceTests : IDisposable
             Assert.Equal(3, (await Leader.VerifyAsync())?.Agreeing.Length);
         isDone = true;
         await writers;
+    });
+
+    [Fact]
+    public void A_member_that_stops_supplying_a_checksum_is_not_reported_forever() => _world.Run(async () =>
+    {
+        Checksummed[] machines = [new(error: 0), new(error: 0), new(error: 1)];
+        await JoinAsync(member => machines[member]);
+        await _groups[0].ExecuteAsync(1);
+        Assert.Equal(1, (await Leader.VerifyAsync())?.Differing.Length);
+
+        machines[2].IsExcluded = true;
+        Assert.Equal(0, (await Leader.VerifyAsync())?.Differing.Length);
+    });
+
+    [Theory]
+    [InlineData(true), InlineData(false)]
+    public void Repairs_under_load_neither_lose_nor_repeat_a_write(bool hasQuorum) => _world.Run(async () =>
+    {
+        Typed<int>[] machines = [.. Enumerable.Range(0, 3).Select(static _ => new Typed<int>(0, static (sum, command) => sum + command))];
+        foreach (var machine in machines)
+        {
+            _nodes.Add(await _world.StartAsync("shop", new() { Replicas = hasQuorum ? 3 : null }));
+            _groups.Add(_nodes[^1].Groups.Join(GroupWorld.Key, () => machine, new() { RepeatableCalls = true, ReexecuteLostCommands = !hasQuorum }));
+        }
+
+        var lists = _nodes.ConvertAll(static node => node.Collections.Vec<int>("list"));
+        await _world.DelayAsync(TimeSpan.FromSeconds(30));
+        var (isDone, count, acknowledged) = (false, 0, new List<int>());
+        var writers = Task.WhenAll(Enumerable.Range(0, 3).Select(async member =>
+        {
+            while (!isDone)
+            {
+                var element = count++;
+                try
+                {
+                    await lists[member].PushBackAsync(element);
+                    acknowledged.Add(element);
+                }
+                catch (CollectionOfflineException error)
+                {
+                    Assert.Equal(OfflineOutcome.Unknown, error.Outcome); // a snapshot has covered the write, and a list cannot repeat it
+                }
+
+                await _groups[member].ExecuteOnceAsync(1, UniqueId.From($"call {element}"));
+                await _world.DelayAsync(TimeSpan.FromMilliseconds(20));
+            }
+        }));
+        foreach (var (member, node) in _nodes.Index())
+        {
+            await _world.DelayAsync(TimeSpan.FromSeconds(1));
+            foreach (var group in node.Groups.Drivers.OrderBy(static group => group.GroupId))
+                Assert.Null(await group.RepairAsync(_nodes[(member + 1) % 3].Local.Id));
+        }
+
+        isDone = true;
+        await writers;
+        await _world.DelayAsync(TimeSpan.FromSeconds(30));
+        Assert.All(machines, machine => Assert.Equal(count, machine.State));
+        Assert.InRange(acknowledged.Count, count - _nodes.Count, count);
+        Assert.All(lists, list => Assert.Empty(acknowledged.Except(list)));
+        Assert.All(lists, static list => Assert.Distinct(list));
     });
 
     [Fact]
@@ -210,6 +276,28 @@ public sealed class DivergenceTests : IDisposable
 
     private sealed record Extended(int Sum, string Note = "");
 
+    private sealed record Listed(List<int> Items);
+
+    private sealed class Projected
+    {
+        private HashSet<int> _items = [];
+
+        public List<int> Items { get => [.. _items]; set => _items = [.. value]; }
+    }
+
+    private sealed class Projecting(bool isReversed) : Machine, ISnapshotable<Listed>
+    {
+        private HashSet<int> _items = [];
+
+        public Listed State { get => new([.. _items]); set => _items = [.. value.Items]; }
+
+        public UniqueId Signature => UniqueId.From("projecting");
+
+        public void Apply(int command, in ApplyContext context) => _items = isReversed ? [command, .. _items] : [.. _items, command];
+
+        public Unit Query(Unit query) => default;
+    }
+
     private sealed class Tables
     {
         public Dictionary<int, List<HashSet<int>>> Sets { get; set; } = [];
@@ -241,13 +329,15 @@ public sealed class DivergenceTests : IDisposable
     {
         private int _sum;
 
+        public bool IsExcluded { get; set; }
+
         public UniqueId Signature => UniqueId.From("checksummed");
 
         public void Apply(int command, in ApplyContext context) => _sum += command + error;
 
         public Unit Query(Unit query) => default;
 
-        public ulong? GetChecksum() => throws ? throw new InvalidOperationException("The test's checksum has a bug.") : (ulong)_sum;
+        public ulong? GetChecksum() => throws ? throw new InvalidOperationException("The test's checksum has a bug.") : IsExcluded ? null : (ulong)_sum;
     }
 
     private sealed class Handwritten(bool isReversed, int error, bool isCompressed = false) : Machine, ISnapshotable

@@ -37,8 +37,9 @@ internal static class ApplicationHashes
             {
                 return work.MoveNext();
             }
-            catch (Exception error) when (error is not OutOfMemoryException)
+            catch (Exception error)
             {
+                // This includes a lack of memory for the copy. All members hash at once, so that would otherwise stop the whole group.
                 onFailed(error);
                 return false;
             }

@@ -129,7 +129,7 @@ internal sealed class CopyComparer(bool checksSharing)
     private Difference? CompareCollections(IEnumerable original, IEnumerable copy, int depth)
     {
         if (original.GetType() == copy.GetType() && !HaveSameComparer(original, copy))
-            return new("", "has another comparer", "Make it a mutable, get-only property whose initializer passes the comparer, or use keys that need none");
+            return new("", "has another comparer", "Put the mutable collection into a class, as a get-only property whose initializer passes the comparer, or use keys that need none");
         var difference = (original, copy) switch
         {
             (byte[] first, byte[] second) => first.AsSpan().SequenceEqual(second) ? null : OtherValue,

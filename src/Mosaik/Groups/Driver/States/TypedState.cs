@@ -46,8 +46,10 @@ internal sealed class TypedState<TState>(ISnapshotable<TState> machine) : ITyped
 
     public (int Bytes, Func<ulong?> ComputeHash) CaptureForHash()
     {
-        var json = Codec.Encode(machine.State);
-        return (json.Length, () => JsonStateHash.Compute(json, Contract));
+        var state = machine.State;
+        var isProjected = !Equals(state, machine.State); // the getter builds new collections for each call
+        var json = Codec.Encode(state);
+        return (json.Length, () => JsonStateHash.Compute(json, Contract, isProjected));
     }
 
     /// <exception cref="InvalidDataException">A member that loaded the snapshot would have another state.</exception>

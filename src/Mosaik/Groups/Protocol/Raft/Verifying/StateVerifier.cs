@@ -161,6 +161,8 @@ internal sealed class StateVerifier(ISyncHost host, StepContext step, RaftLog lo
         round.Hashes[member] = response.Hash;
         if (response.IsBusy)
             _verifiedPosition = null;
+        else if (response.Hash is null)
+            round.Unhashable.Add(member);
         if (member == host.Settings.LocalId)
             round.Deadline = step.Now + ResponseTimeout + (SlowMemberFactor * (step.Now - round.StartedAt));
         if (round.Awaited.Count == 0)
@@ -172,7 +174,8 @@ internal sealed class StateVerifier(ISyncHost host, StepContext step, RaftLog lo
         _round = null;
         if (round.Awaited.Count > 0)
             _verifiedPosition = null;
-        var verdict = StateVerdict.Decide(round.Position.Index, round.Hashes, Verdict);
+        var previous = Verdict is null ? null : Verdict with { Differing = [.. Verdict.Differing.Except(round.Unhashable)] };
+        var verdict = StateVerdict.Decide(round.Position.Index, round.Hashes, previous);
         Accept(verdict);
         foreach (var bond in host.Bonds.Where(static bond => bond.VerifiesState))
             step.Send(bond, new VerifyMessage.Result(verdict).ToFrame());
@@ -238,6 +241,9 @@ internal sealed class StateVerifier(ISyncHost host, StepContext step, RaftLog lo
         public SortedDictionary<PeerId, StateHash?> Hashes { get; } = [];
 
         public HashSet<PeerId> Awaited { get; } = [];
+
+        /// <summary>The members whose state has no hash. They cannot agree again, so an earlier difference is withdrawn.</summary>
+        public HashSet<PeerId> Unhashable { get; } = [];
 
         /// <summary>When the members that have not responded are skipped. It is unknown until the leader has its own hash.</summary>
         public TimeSpan Deadline { get; set; } = TimeSpan.MaxValue;
