@@ -38,7 +38,7 @@ internal static class ClusterRepairCommand
         if (verdict.Differing.Length == 0)
             throw new ToolException("no member has a different state, so nothing was changed");
         if (verdict.Skipped.Length > 0)
-            throw new ToolException($"{ClusterVerifyCommand.FormatNames(session, verdict.Skipped)} could not be compared; finish the rollout, and try again");
+            throw new ToolException($"{ClusterVerifyCommand.FormatNames(session, verdict.Skipped)} could not be compared; finish the rollout or stop those nodes, and try again");
         if (session.FindBlocker(members[0]) is { } blocker)
             throw new ToolException($"{members[0].DisplayName} cannot be repaired: {blocker}");
         PeerId[] targets = verdict.Agreeing.Contains(source) ? verdict.Differing : [.. verdict.Differing.Concat(verdict.Agreeing).Except([source])];
@@ -48,15 +48,19 @@ internal static class ClusterRepairCommand
             "Each of these members is offline while it copies the state. Writes wait meanwhile if the quorum needs that member.",
         ];
         await ClusterCommands.ConfirmAsync(parseResult, risks, cancellation);
-        foreach (var target in members.Where(member => targets.Contains(member.Node)))
+
+        // The members that keep their state save it first. Otherwise a restart would apply their commands again, possibly with other results.
+        var comparedMembers = verdict.Agreeing.Concat(verdict.Differing).ToHashSet();
+        foreach (var target in members.Where(member => comparedMembers.Contains(member.Node)).OrderBy(member => targets.Contains(member.Node)))
         {
-            if (!await ClusterCommands.TrySendRequestAsync(context, target, () => session.Client.RepairAsync(target, source, cancellation)))
+            var origin = targets.Contains(target.Node) ? source : target.Node;
+            if (!await ClusterCommands.TrySendRequestAsync(context, target, () => session.Client.RepairAsync(target, origin, cancellation)))
                 throw new ToolException($"the repair has stopped at {session.GetNodeName(target.Node)}");
         }
 
         (_, verdict) = await VerifyAsync(session, cancellation);
         if (verdict.Differing.Length > 0)
-            throw new ToolException("the states differ again, so Apply is probably not deterministic; correct it on all nodes, and repeat the repair");
+            throw new ToolException("the states differ again, so Apply is probably not deterministic; stop the commands, repeat the repair, and then correct Apply");
         await parseResult.InvocationConfiguration.Error.WriteLineAsync(
             $"{ClusterVerifyCommand.FormatNames(session, verdict.Agreeing)} have the same state at log index {verdict.Index}");
         return ExitCode.Success;

@@ -54,7 +54,7 @@ internal static class ClusterVerifyCommand
         }
 
         if (results.Find(static result => result.Verdict is { Differing.Length: > 0 }).Group is { } differing)
-            throw new ToolException($"members have different states; correct the cause, and run 'mosaik cluster repair {differing.Group:S} --from NODE'");
+            throw new ToolException($"members have different states; run 'mosaik cluster repair {differing.Group:S} --from NODE', and then correct the cause");
         return results.Exists(static result => result.Verdict is null) ? throw new ToolException("not every group could be verified") : ExitCode.Success;
     }
 

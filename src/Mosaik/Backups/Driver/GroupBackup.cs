@@ -27,6 +27,7 @@ internal sealed class GroupBackup : IGroupBackup
     private readonly ReplacementWatch? _replacementWatch;
     private volatile Uploader? _uploader, _previousUploader;
     private bool _hasFinalFlushStarted;
+    private bool _haveStatesDiffered;
 
     public GroupBackup(NodeBackup nodeBackup, GroupContext context, RaftCoreComponents components)
     {
@@ -143,6 +144,7 @@ internal sealed class GroupBackup : IGroupBackup
             _audit?.ScheduleCheck(history, index: 1); // a new history's first entry must reach the store
         History = history;
 
+        ReplaceSnapshotAfterRepair(raft);
         var isLeader = raft.Role == RaftRole.Leader;
         if (_uploader is { IsClosed: false } currentUploader)
         {
@@ -246,6 +248,20 @@ internal sealed class GroupBackup : IGroupBackup
         _stopSource.Cancel();
         await _tasks.WhenEmptyAsync().ConfigureAwait(false);
         _stopSource.Dispose();
+    }
+
+    // The store may have the snapshot of a leader whose state differed, so a restore would undo the repair.
+    private void ReplaceSnapshotAfterRepair(RaftCore raft)
+    {
+        if (raft.Verdict is { Differing.Length: > 0 })
+        {
+            _haveStatesDiffered = true;
+        }
+        else if (_haveStatesDiffered && _uploader is { IsClosed: false } uploader)
+        {
+            _haveStatesDiffered = false;
+            uploader.RequestSnapshot();
+        }
     }
 
     private GroupHistory? FindHistoryToBackUp(HistoryGate gate)

@@ -40,7 +40,7 @@ internal sealed partial class Uploader
     private volatile SnapshotUpload? _snapshot; // the snapshot that is being uploaded, if any
     private volatile BackupException? _error;
     private volatile SnapshotFailure? _snapshotFailure;
-    private volatile bool _isClosed, _isCanceled;
+    private volatile bool _isClosed, _isCanceled, _isSnapshotRequested;
 
     // Layout is the schema of the snapshot's serialized types. It is null if the store has no usable snapshot, which forces a new one.
     private (long Time, string? Layout) _lastSnapshot;
@@ -115,6 +115,13 @@ internal sealed partial class Uploader
 
         if (mustWake)
             _wakeSignal.Set();
+    }
+
+    /// <summary>Uploads a new snapshot, even if the log has not grown.</summary>
+    public void RequestSnapshot()
+    {
+        _isSnapshotRequested = true;
+        _wakeSignal.Set();
     }
 
     /// <summary>Stops capturing entries. The uploader exits when the store has all captured writes.</summary>
@@ -235,7 +242,7 @@ internal sealed partial class Uploader
 
     private bool IsSnapshotDue(UploadCore core)
     {
-        if (core.IsLogCostlierThanSnapshot || _lastSnapshot.Layout is null || _snapshotFailure is not null)
+        if (_isSnapshotRequested || core.IsLogCostlierThanSnapshot || _lastSnapshot.Layout is null || _snapshotFailure is not null)
             return true;
 
         // Retention can delete only what precedes a snapshot, so a group with few writes also needs a snapshot from time to time.
@@ -247,6 +254,7 @@ internal sealed partial class Uploader
 
     private void BeginSnapshot(EpochName epoch, TaskSet backgroundTasks, CancellationToken stopToken)
     {
+        _isSnapshotRequested = false;
         var commitPosition = _raft.Committed;
         var config = _raft.CommittedConfigEntry?.Entry;
 

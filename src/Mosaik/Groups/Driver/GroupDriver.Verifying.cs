@@ -37,8 +37,11 @@ internal sealed partial class GroupDriver
     }
 
     /// <summary>Replaces this member's state with a member's state, also on disk. Returns null on success, or the reason for a failure.</summary>
+    /// <remarks>A member that is its own source only saves its state, so that a restart does not apply the commands again.</remarks>
     public async Task<string?> RepairAsync(PeerId source)
     {
+        if (source == _context.LocalId && HasSnapshots)
+            return Status.Current is { IsOnline: true, Committed.IsZero: false } ? await SaveStateAsync().ConfigureAwait(false) : "this node has not caught up; try again";
         if (Status.Current.Core.IsLeader && !await StepDownAsync().ConfigureAwait(false))
             return "this node is its leader, and no other member has taken over";
 
@@ -56,8 +59,12 @@ internal sealed partial class GroupDriver
         if (failure is not null)
             return failure;
         GroupsLog.StateRepaired(_context.Logger, GroupId, source);
+        return await SaveStateAsync().ConfigureAwait(false);
+    }
 
-        // The disk still has the old state, or the commands that have led to it.
+    // The disk still has an old state, or commands that may lead to another state when they are applied again.
+    private async Task<string?> SaveStateAsync()
+    {
         await _loop.RunAsync(() => Journal?.RequestSnapshot()).ConfigureAwait(false);
         var isStored = false;
         await PollAsync(() =>
@@ -65,7 +72,7 @@ internal sealed partial class GroupDriver
             isStored = Journal is null or { IsRequestedSnapshotSaved: true };
             return Journal is not { IsRequestedSnapshotSaved: null, Outage: null };
         }).ConfigureAwait(false);
-        return isStored ? null : "the copied state could not be saved, so a restart would undo the repair; see the log of this node";
+        return isStored ? null : "the state could not be saved, so a restart would undo the repair; see the log of this node";
     }
 
     private async Task<string?> AwaitSnapshotAsync(RaftCore core)

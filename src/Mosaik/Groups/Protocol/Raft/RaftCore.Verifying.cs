@@ -13,6 +13,9 @@ internal sealed partial class RaftCore
     /// <inheritdoc cref="StateVerifier.IsPending"/>
     public bool IsVerificationPending => _verifier.IsPending;
 
+    /// <inheritdoc cref="StateVerifier.Verdict"/>
+    public StateVerdict? Verdict => _verifier.Verdict;
+
     /// <inheritdoc cref="RaftLog.RepairSource"/>
     public PeerId? RepairSource => _log.RepairSource;
 
