@@ -23,6 +23,8 @@ namespace Mosaik.Groups;
 /// </example>
 public sealed class GroupMigration
 {
+    internal const string SourceMismatchFix = "declare the source of the migration with the Signature, the [WireName] and the options of the previous release";
+
     private GroupMigration(Func<NetworkGroups, GroupKey, GroupOptions, object, IMigrationSource> openSource) => OpenSource = openSource;
 
     /// <summary>Joins the source. The arguments after the node's groups are the new group's key, options and state machine.</summary>
@@ -69,7 +71,7 @@ public sealed class GroupMigration
             IsMigrationSource = true,
             AffectsReadiness = false,
             AllowEmptyStart = false, // the migration must not convert a newly created, empty source
-            ConflictFix = "declare the source of the migration with the Signature, the [WireName] and the options of the previous release",
+            ConflictFix = SourceMismatchFix,
         };
     }
 }

@@ -97,7 +97,8 @@ public sealed partial class NetworkGroups
     /// </summary>
     /// <param name="key">The group's key.</param>
     /// <param name="machineFactory">
-    /// Creates a state machine in its initial state. It is called immediately, and again for each rebuild.
+    /// Creates a state machine in its initial state. It is called immediately, and again for each rebuild: after a rollback, and before
+    /// a handwritten snapshot replaces an existing state.
     /// </param>
     /// <param name="options">The group's options, or null for the defaults.</param>
     /// <typeparam name="TCommand">The type of the commands that change the state.</typeparam>
@@ -231,6 +232,8 @@ public sealed partial class NetworkGroups
         options ??= new GroupOptions();
         if (key.GroupName is { } name && !options.IsHosted) // identifies the group as a host does, so that a differing option is a conflict
             options = options with { IsHosted = true, Name = options.Name ?? (RecentNames.IsValidName(name) ? name : null) };
+        if (options.Migration is not null)
+            options = options with { ConflictFix = $"{GroupMigration.SourceMismatchFix}, or set AllowEmptyStart if that data is obsolete or unrelated" };
         options = ResolveOptions(options, machine);
         OptionCheck.Require(options.Secret is null || !key.IsSecret, nameof(options.Secret), "must not be set for a group that has its own key");
         var callerKey = key;

@@ -109,6 +109,7 @@ internal sealed class LocalMemberManager(
             canOpenJournal: storage is not null && Journal is null && ConfigurationConflict is null);
         UpdateSuspension(bonds); // first, because the suspension is a fact of the bootstrap decision
 
+        context.Migrator?.CheckCapacity(quota);
         _bootstrap?.Advance(core, bonds, Gate);
         core.SetBootstrapPermit(Bootstrap.Permit);
         core.IsAwaitingBootstrapTurn = _pacer.IsWaiting;

@@ -38,6 +38,8 @@ internal static class DirectoryScanner
                 || MayHaveOtherSignature(context, file, metadata),
             earlierListings);
         related.RemoveAll(r => localGroups.IsOpen(r.Id));
+        if (context.Migrator is { } migrator) // the source's own scan handles its directories from other safety modes
+            related.RemoveAll(r => IsSameGroup(migrator.SourceIdWithoutSafety, r.Id, r.File));
         var mayShareName = context.Options.Collection is not null || context is { Name: not null, HostedId: null, Variants: not null };
         var namesakes = !mayShareName || context.Options.AllowEmptyStart ? [] : dataDirectory.GroupFiles.Find(
             file => file.Name == metadata.Name && file.Label == metadata.Label && file.KeyFingerprint != metadata.KeyFingerprint,

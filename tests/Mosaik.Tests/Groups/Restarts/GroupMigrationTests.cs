@@ -1,3 +1,4 @@
+using Mosaik.Diagnostics;
 using Mosaik.Groups;
 using Mosaik.Groups.Driver.Reporting;
 using Mosaik.Networking;
@@ -69,6 +70,7 @@ public sealed class GroupMigrationTests : IDisposable
         var sum = (await _groups[client].QueryAsync(default, Consistency.Strong, Briefly)).Result;
         Assert.InRange(sum, acknowledged, acknowledged + unknown);
         await AssertSumAsync(sum, hosts);
+        Assert.Equal("migration-sealed", GroupFindings.Diagnose(_groups[client].Driver)?.Code); // its reads are stale from now on
 
         async Task WriteUntilSealedAsync()
         {
@@ -123,6 +125,74 @@ public sealed class GroupMigrationTests : IDisposable
         await AssertSumAsync(11, hosts);
     });
 
+    [Theory]
+    [InlineData("base"), InlineData("hosted typed")]
+    public void A_replica_that_has_missed_the_migration_or_lost_its_disk_rejoins(string before) => _stored.Run(async () =>
+    {
+        var after = $"{before} typed v2";
+        Host[] hosts = [.. await StartAsync(before), .. await _stored.StartAsync(1)];
+        await DeployAsync(hosts[3..], before);
+        await AssertSumAsync(10, hosts);
+        await _stored.StopAsync(hosts[3]);
+        await DeployAsync(hosts[..3], after, source: before);
+        await AssertSumAsync(10, hosts[..3]);
+        await _groups[hosts[0]].ExecuteAsync(1);
+
+        await DeployAsync(hosts[3..], before);
+        await World.DelayAsync(120);
+        await _stored.StopAsync(hosts[0]);
+        hosts[0].Disk = _stored.NewDisk();
+        await RollAsync([hosts[0], hosts[3]], after, source: before);
+        await AssertSumAsync(11, hosts);
+    });
+
+    [Theory]
+    [InlineData("base"), InlineData("hosted typed")]
+    public void A_rollout_that_is_abandoned_halfway_can_be_repeated(string before) => _stored.Run(async () =>
+    {
+        var hosts = await StartAsync(before);
+        await RollAsync(hosts[..2], $"{before} typed v2", source: before);
+        await RollAsync(hosts[..2], before);
+        await _groups[hosts[0]].ExecuteAsync(1, new CallOptions());
+        await AssertSumAsync(11, hosts);
+        await RollAsync(hosts, $"{before} typed v2", source: before);
+        await AssertSumAsync(11, hosts);
+    });
+
+    [Theory]
+    [InlineData("base", true), InlineData("base", false), InlineData("hosted typed", true)]
+    public void A_group_that_began_without_a_quorum_can_migrate(string before, bool setsReplicasFirst) => _stored.Run(async () =>
+    {
+        var hosts = await _stored.StartAsync(3);
+        foreach (var host in hosts)
+            _groups[host] = Join(host, before, source: null);
+        await _groups[hosts[0]].ExecuteAsync(10, new CallOptions());
+        await AssertSumAsync(10, hosts);
+        if (setsReplicasFirst)
+        {
+            await DeployAsync(hosts, before);
+            await AssertSumAsync(10, hosts);
+        }
+
+        await DeployAsync(hosts, $"{before} typed v2", source: before);
+        await AssertSumAsync(10, hosts);
+        Assert.DoesNotContain(hosts.SelectMany(static host => host.Log.Lines), static line => line.Id == 9452);
+    });
+
+    [Fact]
+    public void A_restart_does_not_make_an_empty_group_without_a_quorum_ready_or_healthy() => _stored.Run(async () =>
+    {
+        var hosts = await _stored.StartAsync(1);
+        await Join(hosts[0], "base", source: null).ExecuteAsync(10, new CallOptions());
+        for (var start = 0; start < 2; start++)
+        {
+            await RestartAsync(hosts, isStrict: false, replicas: null);
+            var group = Join(hosts[0], "v2", source: null);
+            await AssertUnreadyAsync("has started empty", hosts);
+            Assert.Equal(FindingLevel.Degraded, GroupFindings.Diagnose(group.Driver)?.Level);
+        }
+    });
+
     [Fact]
     public void A_new_installation_starts_with_the_converted_initial_state() => _stored.Run(async () =>
     {
@@ -133,7 +203,7 @@ public sealed class GroupMigrationTests : IDisposable
     });
 
     [Theory]
-    [InlineData("v0", "not its source"), InlineData("repeatable", "options of the previous release"), InlineData("hosted v0", "another Signature")]
+    [InlineData("v0", "not its source"), InlineData("repeatable", "options of the previous release"), InlineData("hosted v0", "another Signature, or other options that are part of its id; declare the source")]
     public void A_wrong_source_is_refused_until_it_is_corrected(string wrongSource, string reason) => _stored.Run(async () =>
     {
         var before = wrongSource.StartsWith("hosted", StringComparison.Ordinal) ? "hosted base" : "base";
@@ -149,6 +219,8 @@ public sealed class GroupMigrationTests : IDisposable
     {
         var hosts = await StartAsync("base");
         await DeployAsync(hosts, "typed v2");
+        await AssertUnreadyAsync("GroupOptions.Migration", hosts);
+        await DeployAsync(hosts, "typed v2"); // a restart is the first reaction to a node that is not ready
         await AssertUnreadyAsync("GroupOptions.Migration", hosts);
         await DeployAsync(hosts, "typed v2", source: "base");
         await AssertUnreadyAsync("another Signature", hosts);

@@ -1,6 +1,8 @@
 using Microsoft.Extensions.Logging;
 using Mosaik.Discovery.Protocol.Readiness;
+using Mosaik.Groups.Driver.Ports;
 using Mosaik.Groups.Driver.Reporting;
+using Mosaik.Groups.Driver.States;
 using Mosaik.Groups.Protocol.Bootstrap;
 using Mosaik.Groups.Protocol.Definitions;
 using Mosaik.Groups.Protocol.Histories;
@@ -32,13 +34,16 @@ internal sealed partial class GroupMigrator(IMigrationSource source, GroupContex
     private readonly Completion _sourceRead = new(context.Scheduler);
     private volatile SourceStatus _source = new(IsOnline: false, HasSeal: false, IsSealCommitted: false, HasWrites: false, LogCursor.Zero);
     private volatile ConvertedState? _converted;
-    private volatile string? _sealBlocker, _unopenedData;
+    private volatile string? _sealBlocker, _unopenedData, _shortage;
     private volatile bool _isTargetEmpty, _isNeeded, _isSealRequested, _isLoading, _isVerified, _hasFailed, _isStopped, _wasPending;
-    private (LogCursor Position, TimeSpan RetryAt)? _lastFailure;
+    private (LogCursor Position, TimeSpan RetryAt)? _lastTrial;
+    private long _convertedBytes;
     private Task _runTask = Task.CompletedTask;
 
     /// <summary>The status of the member that converts the state. The member is disconnected, so that no leader can fill its log.</summary>
     public static GroupSuspension Converting { get; } = new(SuspensionKind.Rejoining, "this node is converting the state for its migration") { LacksState = true };
+
+    public GroupId SourceIdWithoutSafety => source.Driver.Context.Definition.IdWithoutSafety;
 
     public bool IsLoading => _isLoading;
 
@@ -46,7 +51,7 @@ internal sealed partial class GroupMigrator(IMigrationSource source, GroupContex
     public bool IsAwaited { get => Volatile.Read(ref field); set => Volatile.Write(ref field, value); }
 
     /// <summary>Why the migration cannot continue until the program or the data changes, in the form "cause; fix". Null if it can.</summary>
-    public string? Failure => !_isTargetEmpty ? null : _unopenedData ?? (_hasFailed ? Failed : null);
+    public string? Failure => !_isTargetEmpty ? null : _unopenedData ?? (_hasFailed ? Failed : _shortage);
 
     /// <summary>Whether the target does not exist yet, and waits for the migration instead of a backup. Thread-safe.</summary>
     public bool IsPending(in RaftStatus target) => _isLoading || (_isNeeded && target is { AwaitsBackup: true, Leader: null });
@@ -65,6 +70,16 @@ internal sealed partial class GroupMigrator(IMigrationSource source, GroupContex
         if (_isTargetEmpty)
             return _isLoading ? Converting : null;
         return context.Options.IgnoreLateWrites ? null : _source.FindSuspension();
+    }
+
+    /// <summary>Stops the migration before the seal if the members would refuse to copy the state, because neither group would then serve.</summary>
+    public void CheckCapacity(IGroupQuota quota)
+    {
+        if (!_isTargetEmpty || components.Settings.DesiredVoters == 1)
+            return;
+        var snapshotBytes = Volatile.Read(ref _convertedBytes);
+        var stateBytes = components.Machine.StateBytes is null ? 0 : ApplicationSnapshots.HeapBytesPerJsonByte * snapshotBytes;
+        _shortage = quota.CheckStateSize(stateBytes, snapshotBytes) is { } shortage ? $"its migration needs both states, and {shortage}" : null;
     }
 
     /// <summary>Returns whether the target can be bootstrapped from the source. It is called if the target has no backup to restore.</summary>
@@ -200,10 +215,10 @@ internal sealed partial class GroupMigrator(IMigrationSource source, GroupContex
                 _isLoading = false;
             context.Loop.Wake();
         }
-        else if (!_isVerified)
+        else if (!_isVerified || _shortage is not null)
         {
             // A faulty function then stops a rolling update at its first replica, before anything is sealed.
-            var isDue = _lastFailure is not var (position, retryAt) || (position != status.Committed && context.Now >= retryAt);
+            var isDue = _lastTrial is not var (position, retryAt) || (position != status.Committed && context.Now >= retryAt);
             if (status.IsOnline && isDue)
                 await TryConvertAsync().ConfigureAwait(false);
         }
@@ -230,11 +245,13 @@ internal sealed partial class GroupMigrator(IMigrationSource source, GroupContex
             await context.Scheduler.StartApplicationCode(() => Task.FromResult(failure = Try(() => chunks = convert()))).ConfigureAwait(false);
         if (failure is not null && !_hasFailed)
             LogConversionFailed(context.Logger, failure, context.GroupId);
+        Volatile.Write(ref _convertedBytes, chunks.Sum(static chunk => (long)chunk.Length));
         _hasFailed = failure is not null;
         _isVerified = convert is not null && !_hasFailed;
+        context.Loop.Wake(); // for CheckCapacity
 
         // The source may keep changing, so retries are limited to 10% of a core.
-        _lastFailure = _hasFailed ? (status.Committed, context.Now + IdlePollInterval + (10 * (context.Now - startedAt))) : null;
+        _lastTrial = (status.Committed, context.Now + IdlePollInterval + (10 * (context.Now - startedAt)));
         return _isVerified ? (new ConvertedState(chunks, status.Committed, status.HasWrites), status.IsFinal) : null;
 
         static Exception? Try(Action action)

@@ -19,6 +19,9 @@ internal interface IGroupQuota
     /// </remarks>
     GroupSuspension? CheckCapacity(ReadOnlySpan<BondConnection> bonds);
 
+    /// <summary>Returns why <see cref="CheckCapacity"/> would refuse a state of this size, in the form "cause; fix". Null if the state fits.</summary>
+    string? CheckStateSize(long stateBytes, long snapshotBytes);
+
     /// <summary>Removes a group that has stopped from the budget.</summary>
     void Close();
 }

@@ -73,12 +73,12 @@ internal static class GroupFindings
         }
 
         // A migration seals the group that it copies from, making it read-only. That is expected if this node runs the migration (HasHolders).
-        if (status.Core is not { IsSealed: true, CanVote: true } || group.SealHolders.HasHolders || !group.Options.AffectsReadiness)
+        if (!status.Core.IsSealed || group.SealHolders.HasHolders || !group.Options.AffectsReadiness)
             return DiagnoseUnopenedData(group);
         return Create(
             "migration-sealed", $"{name} is sealed by a migration.", $"Another replica has declared a migration from {name}, which makes it read-only.",
-            "Finish the rollout or the rollback on all replicas, and start all voters.") with
-        { Level = FindingLevel.Degraded };
+            "Finish the rollout or the rollback on all replicas, and start all voters. Programs that only read need the new definition too.") with
+        { Level = FindingLevel.Degraded, Impact = $"Writes to {name} wait or fail on the reporting nodes, and reads miss the writes after the migration." };
 
         Finding Create(string code, string summary, string cause, string fix) =>
             new(code, FindingLevel.Unhealthy, summary, cause, $"Writes to {name} wait or fail on the reporting nodes.", fix) { Group = group.GroupId };
@@ -91,13 +91,14 @@ internal static class GroupFindings
             return null;
         var (name, isExact) = (group.Statistics.SharedName, group.Context.HasExactStateHash);
         var source = verdict.Agreeing.Length > 0 ? formatNames([verdict.Agreeing[0]]) : "NODE";
-        var fix = group.IsBuiltInMachine ? "" : "Deploy an Apply that depends on no clock, random number, file or hash order. ";
-        fix += group switch
+        var fix = group switch
         {
-            { HasSnapshots: false } => "Each restarted member then replays the whole log.",
+            { HasSnapshots: false } => "Save the results that you need, because a restarted member replays the whole log.",
             { Options.Tickets.Count: > 0 } => "Restart the members that differ one at a time, each without the group's directory.",
             _ => $"Run 'mosaik cluster repair {group.GroupId:S} --from {source}', which gives all members the state of that node.",
         };
+        if (!group.IsBuiltInMachine)
+            fix += " Only then deploy an Apply that depends on no clock, random number, file or hash order, because a restart applies recent commands again.";
         if (!isExact)
             fix += " If Save writes more than the replicated state, such as the time, implement IStateChecksum instead.";
         return new Finding(
@@ -106,14 +107,15 @@ internal static class GroupFindings
         { Group = group.GroupId };
     }
 
-    // After a restart, the group has its own directory, and the application may simply open the other group later. That is only a notice.
+    // After a restart, a written group has its own data, and the application may simply open the other group later. That is only a notice.
     private static Finding? DiagnoseUnopenedData(GroupDriver group)
     {
         if (group.Context.UnopenedData is not { Remaining: [var storedGroup, ..] } data)
             return null;
         var (name, setting) = (group.Statistics.SharedName, group.Options.Collection is null ? "Signature or options" : "Secret");
+        var isEmpty = data.HasStartedEmpty || (group.Context.Variants is not null && group.Status.Current.Core.IsUnwritten);
         return new Finding(
-            "unopened-data", data.HasStartedEmpty ? FindingLevel.Degraded : FindingLevel.Notice, $"{name} may have left its earlier data behind.",
+            "unopened-data", isEmpty ? FindingLevel.Degraded : FindingLevel.Notice, $"{name} may have left its earlier data behind.",
             $"The data directory also has the group {storedGroup:S} with the same key or name, which nothing has opened. "
             + $"A release has probably changed its {setting}.",
             $"{name} does not contain that data.",

@@ -110,7 +110,9 @@ internal sealed class GroupReadiness(GroupsContext context, GroupInstance group)
     /// </summary>
     private GroupId? FindAbandonedData(in RaftStatus status)
     {
-        if (group.Driver.Context is not { Variants: not null, Options.IsMigrationSource: false, UnopenedData: { HasStartedEmpty: true, Remaining: [var storedGroup, ..] } })
+        if (group.Driver.Context is not { Variants: not null, Options.IsMigrationSource: false, UnopenedData: { Remaining: [var storedGroup, ..] } data })
+            return null;
+        if (!data.HasStartedEmpty && !status.IsUnwritten) // a restart alone must not make the empty group ready
             return null;
         return status.History?.FirstWriteAt < (long)context.Discovery.Driver.Local.ProcessStartMs ? default(GroupId?) : storedGroup;
     }

@@ -116,6 +116,9 @@ internal readonly record struct RaftStatus
     /// <summary>The last entry in common with the leader, if the state machine could not be rolled back to it.</summary>
     public LogCursor? DivergedAt { get; init; }
 
+    /// <summary>Whether this member knows of no write to the group.</summary>
+    public bool IsUnwritten => History is { AwaitsFirstWrite: true } || LastLogEntry.Index.IsZero;
+
     /// <inheritdoc cref="Verifying.StateVerifier.Verdict"/>
     public Verifying.StateVerdict? Verdict { get; init; }
 }
