@@ -248,6 +248,11 @@ internal sealed class Membership
         {
             if (!_hasJoined)
                 return new Journal(this); // for an additional handle; never used
+
+            // The factory also runs before a snapshot, which the journal must check against its own notes. A rollback still fails the
+            // run, because its divergence finds no replaced journal.
+            if (Group.Plan.RetainedCommands is not null)
+                return old;
             if (Group.Plan.IsMajority)
                 _world.Fail("commits-stay", $"{this} takes back committed notes");
             Rebuilds++;
