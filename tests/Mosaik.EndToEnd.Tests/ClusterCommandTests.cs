@@ -133,6 +133,8 @@ public sealed class ClusterCommandTests : IAsyncDisposable
         await InspectAsync(0, "is intact", "verify", url, "--backup-key", BackupKey);
         await InspectAsync(1, "BackupKey", "verify", url);
         await InspectAsync(1, "holds no backup", "list", url + "-mistyped");
+        await InspectAsync(1, "no backup of that group", "list", url, "--group", "mistyped");
+        await InspectAsync(0, "is intact", "verify", url, "--backup-key", BackupKey, "--since", "2020-01-01T00:00Z");
         await InspectAsync(2, "region and endpoint", "list", "s3://bucket?unknown=1");
         await File.WriteAllTextAsync(Directory.GetFiles(Path.Combine(directory, "data"), "*", SearchOption.AllDirectories).Order(StringComparer.Ordinal).Last(), "damage");
         await InspectAsync(1, "is damaged", "verify", url, "--backup-key", BackupKey);

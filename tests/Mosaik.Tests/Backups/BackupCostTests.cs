@@ -82,6 +82,28 @@ public sealed class BackupCostTests(ITestOutputHelper output) : IDisposable
         },
         TimeSpan.FromDays(8));
 
+    [Fact]
+    public void A_group_merges_only_while_its_node_runs_fewer_than_four_merges() => _world.Run(async () =>
+    {
+        await using var node = await _world.StartAsync("shop", new()
+        {
+            Replicas = 1,
+            Backup = "file:///unused",
+            AdjustBackup = backup => backup with { StoreFactory = _ => _store, Limits = new() { MergePeriod = TimeSpan.FromMinutes(1) } },
+        });
+        var backup = Assert.IsType<NodeBackup>(node.Groups.Context.Backup);
+        var otherMerges = Task.WhenAll(Enumerable.Range(0, 4).Select(_ => backup.TryMergeAsync(() => _world.DelayAsync(TimeSpan.FromSeconds(300)))));
+        var map = node.Collections.Map<int, int>("map");
+        for (var i = 0; i < 50; i++)
+        {
+            await map.SetAsync(1, i);
+            await _world.DelayAsync(TimeSpan.FromSeconds(10));
+            Assert.True(otherMerges.IsCompleted || _store.Count > i);
+        }
+
+        Assert.InRange(_store.Count, 1, 35);
+    });
+
     private sealed class CountingStore : BackupStore
     {
         private const int PageSize = 1000;

@@ -57,7 +57,7 @@ internal sealed class LogMerger(
     /// <summary>Returns the concatenated bodies, which form a valid body, or null if the objects must stay as they are.</summary>
     private async Task<ArrayBufferWriter<byte>?> ReadAsync(List<LogObjectName> logs, CancellationToken stopToken)
     {
-        var result = new ArrayBufferWriter<byte>();
+        var result = new ArrayBufferWriter<byte>((int)Math.Clamp(logs.Sum(static log => log.Bytes), 1, limits.MaxMergedBytes));
         Term? lastTerm = null;
         try
         {

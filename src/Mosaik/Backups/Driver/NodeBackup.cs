@@ -16,13 +16,14 @@ namespace Mosaik.Backups.Driver;
 /// </summary>
 internal sealed class NodeBackup : INodeBackup
 {
-    private const int MiB = 1024 * 1024;
+    private const int MiB = 1024 * 1024, MaxConcurrentMerges = 4;
 
     private static readonly TimeSpan MetricInterval = TimeSpan.FromSeconds(1);
 
     private readonly NetworkGroups _groups;
     private volatile ClosedGroupAudit? _closedGroups;
     private long _bufferedBytes;
+    private int _mergeCount;
 
     /// <exception cref="MosaikConfigurationException">A URL cannot be used.</exception>
     public NodeBackup(NetworkGroups groups, BackupSettings settings)
@@ -60,6 +61,22 @@ internal sealed class NodeBackup : INodeBackup
 
     /// <summary>Adjusts the total size of the log entries that await their upload, and returns the new total.</summary>
     public long AddBufferedBytes(long bytes) => Interlocked.Add(ref _bufferedBytes, bytes);
+
+    /// <summary>Runs a merge, or returns false if too many are running. The limit bounds the memory and the requests of a node with many groups.</summary>
+    public async Task<bool> TryMergeAsync(Func<Task> merge)
+    {
+        try
+        {
+            if (Interlocked.Increment(ref _mergeCount) > MaxConcurrentMerges)
+                return false;
+            await merge().ConfigureAwait(false);
+            return true;
+        }
+        finally
+        {
+            Interlocked.Decrement(ref _mergeCount);
+        }
+    }
 
     /// <summary>Returns the backups of the groups that are open on this node.</summary>
     public List<GroupBackup> GetOpenGroups() => [.. _groups.Drivers.Select(static driver => driver.Backup).OfType<GroupBackup>()];

@@ -49,11 +49,15 @@ internal sealed partial class Uploader
                 checkedIndex = restorableIndex;
                 if (isRetentionDue)
                     nextRetentionAt = Now + retentionInterval;
-                if (Now >= nextMergeAt)
+
+                // If other groups keep merging until the next check is due, this group tries again after that check.
+                var checkedAt = Now;
+                while (checkedAt >= nextMergeAt && Now - checkedAt < CheckInterval)
                 {
-                    var startedAt = Now;
-                    await merger.RunPassAsync(listing, stopToken).ConfigureAwait(false);
-                    nextMergeAt = startedAt + limits.MergePeriod;
+                    if (await NodeBackup.TryMergeAsync(() => merger.RunPassAsync(listing, stopToken)).ConfigureAwait(false))
+                        nextMergeAt = checkedAt + limits.MergePeriod;
+                    else
+                        await reader.Client.DelayAsync(RetryDelay * reader.Client.Random.NextDouble(), stopToken).ConfigureAwait(false);
                 }
 
                 RepeatedMaintenanceError = _lastMaintenanceError = null;
