@@ -40,6 +40,15 @@ public sealed class BackupTimelineTests
         Assert.All(MergeRules.Split(logs, snapshotIndexes: [9], new BackupLimits()), static sequence => Assert.Equal(2, sequence.Count));
     }
 
+    [Theory, InlineData(105, 105), InlineData(111, 110), InlineData(5, 110)]
+    public void A_snapshot_that_is_dated_after_the_next_entry_is_used_from_that_entry(int nextTime, int startTime)
+    {
+        var first = new SnapshotName(new EpochName("group", 1, "history"), Index: 1, Time: 100_000, Nonce: 0);
+        var second = first with { Index = 2, Time = 110_000 };
+        var index = new BackupIndex("group", [first.ManifestName, second.ManifestName]);
+        Assert.Equal(startTime * 1000L, index.GetStartTime(second, CreateLogs([100, 101, nextTime])));
+    }
+
     private static List<LogObjectName> CreateLogs(int[] times) =>
         [.. times.Select(static (time, i) => new LogObjectName((ulong)i + 1, (ulong)i + 1, time * 1000L, time * 1000L, IsLinked: true, Bytes: 1))];
 }

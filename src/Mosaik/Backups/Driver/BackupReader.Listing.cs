@@ -57,7 +57,7 @@ internal sealed partial class BackupReader
             foreach (var snapshot in epoch)
             {
                 var continuesRange = previousEndIndex >= snapshot.Index; // the previous snapshot's log reaches this snapshot
-                var startTime = DateTimeOffset.FromUnixTimeMilliseconds(snapshot.Time);
+                var startTime = DateTimeOffset.FromUnixTimeMilliseconds(backupIndex.GetStartTime(snapshot, logs));
                 DateTimeOffset? endTime = null;
                 previousEndIndex = 0; // stays 0 if the check fails, so that the next snapshot starts a new range
                 var problem = await RunCheckAsync(async () =>

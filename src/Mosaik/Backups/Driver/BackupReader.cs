@@ -283,7 +283,7 @@ internal sealed partial class BackupReader(BackupClient client)
     {
         var (exists, body) = await client.ReadAsync(snapshot.ManifestName, cancellationToken).ConfigureAwait(false);
         if (body is null || SnapshotManifest.Decode(body.Bytes.Span) is not { } manifest)
-            throw BackupException.Damaged(DescribeDamage(snapshot.ManifestName, exists), index.GetUsableTimeBefore(snapshot.Time));
+            throw BackupException.Damaged(DescribeDamage(snapshot.ManifestName, exists), index.GetUsableTimeBefore(index.GetStartTime(snapshot, logs)));
         var recordName = BackupNames.GetEpochRecordName(index.GroupDirectory, snapshot.Epoch.Number);
         var epoch = index.Epochs.Find(epoch => epoch.Name == snapshot.Epoch)
             ?? throw BackupException.Damaged($"the backup object {recordName} is missing or damaged", lastUsableTime: null);
@@ -301,7 +301,8 @@ internal sealed partial class BackupReader(BackupClient client)
         if (!hasMissingLog)
             return (point, chain.EndIndex, MissingLogError: null);
         var problem = $"the backup object after entry {new LogIndex(chain.EndIndex)} below {snapshot.Epoch.LogPrefix} is missing";
-        return (point, chain.EndIndex, BackupException.Damaged(problem, chain.EndTime));
+        var usableTime = chain.Logs is [.., var last] && last.LastTime < chain.EndTime - BackupClock.ToleranceMs ? last.LastTime : chain.EndTime;
+        return (point, chain.EndIndex, BackupException.Damaged(problem, usableTime));
     }
 
     private async IAsyncEnumerable<T> ReadChunksAsync<T>(
@@ -314,7 +315,7 @@ internal sealed partial class BackupReader(BackupClient client)
         await foreach (var (name, exists, body) in ReadAheadAsync(chunks, cancellationToken).ConfigureAwait(false))
         {
             yield return (body is null ? null : parse(body.Bytes.Span))
-                ?? throw BackupException.Damaged(DescribeDamage(name, exists), point.Index.GetUsableTimeBefore(snapshot.Time));
+                ?? throw BackupException.Damaged(DescribeDamage(name, exists), point.Index.GetUsableTimeBefore(point.Index.GetStartTime(snapshot, point.Logs)));
         }
     }
 

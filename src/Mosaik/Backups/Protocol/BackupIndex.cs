@@ -101,6 +101,16 @@ internal sealed class BackupIndex
             ? BackupTimeline.DescribeWrongClock(next.Time)
             : null;
 
+    /// <summary>
+    /// Returns the earliest time whose restore uses a snapshot. A wrong clock, or a leader that had already been replaced, can date a snapshot
+    /// after the entries that follow it. Their restore needs the snapshot nevertheless.
+    /// </summary>
+    public long GetStartTime(SnapshotName snapshot, IEnumerable<LogObjectName> logs) =>
+        logs.FirstOrDefault(log => log.LastIndex > snapshot.Index) is { } next && next.FirstIndex > snapshot.Index
+        && next.FirstTime < snapshot.Time - BackupClock.ToleranceMs && FindBaseSnapshot(next.FirstTime)?.Epoch == snapshot.Epoch
+            ? next.FirstTime
+            : snapshot.Time;
+
     public SnapshotName? FindNextInEpoch(SnapshotName snapshot) =>
         _snapshots.ElementAtOrDefault(_snapshots.IndexOf(snapshot) + 1) is { } next && next.Epoch == snapshot.Epoch ? next : null;
 
