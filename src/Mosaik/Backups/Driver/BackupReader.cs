@@ -231,7 +231,10 @@ internal sealed partial class BackupReader(BackupClient client)
 
         // Cut the log off at maxTime.
         LogObjectName[] requiredLogs = [.. point.Logs.TakeWhile(log => timeline.Includes(log.LastIndex, log.FirstTime))];
-        var endTime = requiredLogs.Select(static log => log.LastTime).Append(snapshot.Time).Max();
+
+        // A timestamp that later entries contradict does not prove that the point reaches maxTime.
+        var endTime = requiredLogs.Select(static log => (Index: log.LastIndex, Time: log.LastTime)).Append((snapshot.Index, snapshot.Time))
+            .Where(end => end.Index > timeline.MinIndex || end.Time <= maxTime).Max(static end => (long?)end.Time) ?? candidate.Time;
         return point with
         {
             Time = Math.Min(maxTime, endTime),
