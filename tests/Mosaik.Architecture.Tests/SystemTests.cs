@@ -19,6 +19,7 @@ public sealed partial class SystemTests
         ["src/Mosaik.Quic/Driver/Sockets/SystemSockets.cs"] = "selects the socket implementation",
         ["src/Mosaik.Quic/Driver/Files/KeyLogFile.cs"] = "opens a file that several processes write to",
         ["src/Mosaik/Networking/Transport/LocalInterfaces.cs"] = "detects bridge interfaces through sysfs",
+        ["src/Mosaik/Backups/Protocol/BackupLocation.cs"] = "refuses a Windows path on other systems",
         ["src/Mosaik/Discovery/Driver/RendezvousDirectory.cs"] = "finds and protects the directory of the user",
         ["src/Mosaik/FileSystem/Driver/SystemFiles.cs"] = "chooses how files are flushed, renamed and locked",
         ["src/Mosaik.Relay/Driver/RelayCertificate.cs"] = "persists the private key on systems whose TLS stack requires it",

@@ -28,7 +28,7 @@ internal sealed record ClusterRestorePlan(DateTimeOffset? Time, bool IsAll, Hist
     /// <summary>The groups that take part in the restore.</summary>
     public List<RestoreStep> Selected => [.. Steps.Where(static step => step.Kind is RestoreStepKind.Load or RestoreStepKind.Release)];
 
-    /// <summary>The groups that must load a point. Groups that shrink come first, because they make room for the others.</summary>
+    /// <summary>The groups that must load a point. Groups that shrink come first, because they free space for the others.</summary>
     public List<RestoreStep> Loads =>
         [.. Steps.Where(static step => step.Kind == RestoreStepKind.Load).OrderBy(static step => step.Size.TotalBytes - step.Size.CurrentBytes)];
 
