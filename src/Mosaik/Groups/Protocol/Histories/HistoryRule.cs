@@ -21,6 +21,10 @@ internal static class HistoryRule
             return CanJoin(other, peer, local) ? HistoryRelation.Compatible : HistoryRelation.LocalWins;
         if (local.Id == other.Id)
             return local.History is null ? HistoryRelation.Compatible : HistoryRelation.Same;
+        if (IsAbandonedLoad(local, other))
+            return HistoryRelation.LocalSuperseded;
+        if (IsAbandonedLoad(other, local))
+            return HistoryRelation.LocalWins;
 
         // Each voter has a random incarnation id that is used with only one log. A voter in both voter sets therefore proves that the logs
         // are related.
@@ -52,6 +56,11 @@ internal static class HistoryRule
             : isOlder;
         return localWins ? HistoryRelation.LocalWins : HistoryRelation.LocalLoses;
     }
+
+    // A member was cut off while it loaded a restore point, and the operator has undone or completed that restore without the member.
+    // The loaded history has never served a call, whereas the released history may have acknowledged writes.
+    private static bool IsAbandonedLoad(HistoryClaim claim, HistoryClaim other) => claim.History?.Hold is { IsUnused: true } hold
+        && other.History?.Hold is { } otherHold && otherHold.RestoreId == hold.RestoreId && otherHold.Version > hold.Version;
 
     private static bool HasMissingOrRetroactiveId(HistoryClaim claim) => claim.History is null or { HasRetroactiveId: true };
 
