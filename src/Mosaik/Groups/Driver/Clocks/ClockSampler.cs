@@ -167,10 +167,13 @@ internal sealed partial class ClockSampler(GroupContext context, Action? onRewin
         var localOffset = LocalOffset;
         var connectedVoterCount = isVoter ? 1 : 0;
         var legacyVoterCount = 0;
+        var hasEligiblePeer = false;
         List<ClockSample> samples = [];
         foreach (var bond in bonds)
         {
-            var isPeerVoter = voters is null ? bond.Extension is not { Role: GroupRole.Learner } : voters.Contains(bond.Member);
+            var isEligible = bond.Extension is not { Role: GroupRole.Learner };
+            hasEligiblePeer |= isEligible;
+            var isPeerVoter = voters is null ? isEligible : voters.Contains(bond.Member);
             if (!isPeerVoter)
                 continue;
             connectedVoterCount++;
@@ -180,9 +183,13 @@ internal sealed partial class ClockSampler(GroupContext context, Action? onRewin
                 samples.Add(sample);
         }
 
+        // A restored group starts with one voter, whose clock alone must not set the time. Only a survivor that serves alone is its own quorum.
+        var voterCount = voters?.Count ?? Math.Max(connectedVoterCount, context.Safety.VoterCount);
+        if (voters is { Count: 1 } && (status.Leader is null || hasEligiblePeer))
+            voterCount = Math.Max(voterCount, status.TargetVoterCount);
+
         // Exclude members on earlier releases, which do not report their time. Otherwise there might never be a quorum of samples, and the
         // group would ignore clock corrections.
-        var voterCount = voters?.Count ?? Math.Max(connectedVoterCount, context.Safety.VoterCount);
         var clockCount = voterCount - legacyVoterCount;
         var countsLocalClock = isVoter || clockCount == 0; // a learner uses its own clock only if no voter reports a time
         return Time.Update(localOffset, countsLocalClock, [.. samples], clockCount, status.ActiveLevel);
