@@ -195,6 +195,9 @@ internal sealed class GroupBackup : IGroupBackup
         return status with { ExclusionReason = exclusionReason, CheckError = _audit?.ReadTestError?.Message };
     }
 
+    /// <summary>Uploads the buffered writes without waiting for <c>BackupInterval</c>. Thread-safe.</summary>
+    public void SkipInterval() => _uploader?.SkipInterval();
+
     public async Task FlushAsync()
     {
         Uploader[] uploaders = [];

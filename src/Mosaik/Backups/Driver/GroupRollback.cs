@@ -23,6 +23,7 @@ internal sealed partial class GroupRollback(GroupBackup group)
     private static readonly TimeSpan PollInterval = TimeSpan.FromMilliseconds(500), UploadTimeout = TimeSpan.FromSeconds(90);
 
     private Request? _request;
+    private volatile RecoveryWatch? _recoveryWatch;
     private bool _awaitsQuorum;
 
     /// <summary>Whether the group must never be rolled back, because it holds live coordination state such as lock ownership.</summary>
@@ -84,7 +85,10 @@ internal sealed partial class GroupRollback(GroupBackup group)
         if (end.Index > status.Committed.Index && await reader.ReadEntriesAsync(point, cancellationToken).LastOrDefaultAsync(cancellationToken).ConfigureAwait(false) is [.., var last])
             end = new LogCursor(last.Term, end.Index);
         facts = facts with { Survivor = new SurvivorFacts(status.History, status.LastLogEntry, end), Writer = WriterActivity.Unknown };
-        var watch = new WriterWatchCore(group.NodeBackup.Settings.Interval);
+
+        // The recovery continues the watch of its plan. Otherwise each group would wait for another interval, one after the other.
+        var watch = _recoveryWatch is { } known && known.LastEntry == status.LastLogEntry ? known.Watch : new WriterWatchCore(group.NodeBackup.Settings.Interval);
+        _recoveryWatch = new RecoveryWatch(status.LastLogEntry, watch);
         RestoreDecision decision;
         while ((decision = RestorePlanCore.Decide(facts)).Action == RestoreAction.Wait)
         {
@@ -104,6 +108,7 @@ internal sealed partial class GroupRollback(GroupBackup group)
         {
             var error = GetUploadStatus().Error;
             Require(error is null && group.Context.Now < deadline, error ?? "its last writes have not reached the backup; try again");
+            group.SkipInterval(); // all groups are offline meanwhile
             await GetReader().Client.DelayAsync(PollInterval, cancellationToken).ConfigureAwait(false);
         }
     }
@@ -213,6 +218,8 @@ internal sealed partial class GroupRollback(GroupBackup group)
     private GroupBackupStatus GetUploadStatus() => group.PopulateStatus(new GroupBackupStatus(default, "")); // the id and the name are not needed
 
     private BackupReader GetReader() => group.NodeBackup.Destination ?? throw new BackupException(BackupProblem.Mismatch, RollbackPlan.NotConfiguredMessage);
+
+    private sealed record RecoveryWatch(LogCursor LastEntry, WriterWatchCore Watch);
 
     private sealed record Request(
         RollbackPlan Plan, RestorePoint Point, long MaxStateBytes, GroupHistory? History, LogCursor LastLogPosition, bool OthersHaveQuorum, Completion<string?> Result);

@@ -124,6 +124,13 @@ internal sealed partial class Uploader
         _wakeSignal.Set();
     }
 
+    /// <inheritdoc cref="UploadCore.SkipInterval"/>
+    public void SkipInterval()
+    {
+        WithLockedCore(static core => core.SkipInterval());
+        _wakeSignal.Set();
+    }
+
     /// <summary>Stops capturing entries. The uploader exits when the store has all captured writes.</summary>
     public void Close()
     {

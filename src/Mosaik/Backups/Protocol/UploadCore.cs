@@ -181,6 +181,9 @@ internal sealed class UploadCore(BackupLimits limits, IRaftMachine machine, ulon
         return (name, batch.Body.WrittenMemory);
     }
 
+    /// <summary>Makes the buffered writes due without waiting for <see cref="Interval"/>.</summary>
+    public void SkipInterval() => _lastUploadAt = null;
+
     public void EndUpload()
     {
         var batch = _inFlightBatch ?? throw new InvalidOperationException("No upload is in progress.");
