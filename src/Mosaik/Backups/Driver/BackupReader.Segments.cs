@@ -36,6 +36,23 @@ internal sealed partial class BackupReader
         return segment with { LastWriteTime = point.LastWriteTime };
     }
 
+    /// <summary>Whether the snapshot after a point's segment belongs to a later term than the end of that segment.</summary>
+    public async Task<bool> HasLeaderChangedAfterAsync(RestorePoint point, CancellationToken cancellationToken)
+    {
+        if (point.Snapshot is not var (snapshot, manifest) || point.Index.FindNextInEpoch(snapshot) is not { } next)
+            return false;
+        var lastTerm = manifest.Term;
+        if (point.Logs is [.., var log])
+        {
+            var (_, body) = await client.ReadAsync(log.Format(snapshot.Epoch), cancellationToken).ConfigureAwait(false);
+            if (body is null || log.ReadEntries(body) is not [.., var last])
+                return false;
+            lastTerm = last.Entry.Term;
+        }
+
+        return await ReadManifestAsync(next, cancellationToken).ConfigureAwait(false) is { } nextManifest && lastTerm < nextManifest.Term;
+    }
+
     /// <summary>Reads the commands after a point's snapshot. The group must be one whose leader gives each command a timestamp.</summary>
     public async IAsyncEnumerable<(ulong Index, long Time, ReadOnlyMemory<byte> Command)> ReadCommandsAsync(
         RestorePoint point, [EnumeratorCancellation] CancellationToken cancellationToken)

@@ -21,7 +21,7 @@ internal static class RestoreSurvey
         var point = await reader.FindRestorePointAsync(group.GroupDirectory, time, cancellationToken).ConfigureAwait(false);
         var facts = new RestoreFacts(point, time?.ToUnixTimeMilliseconds(), group.Components.Settings.MaxLevel);
         if (point?.Snapshot is not null)
-            return facts;
+            return facts with { MayGapBeEmpty = point.PrecedesGap && await reader.HasLeaderChangedAfterAsync(point, cancellationToken).ConfigureAwait(false) };
 
         // A collection's migration runs again from its restored source. A group's migration does so only if the group has no backup.
         var precedesMigration = isRunning ? group.Rollback.IsMigrationTarget : group.Context.Migrator is not null;
@@ -29,7 +29,10 @@ internal static class RestoreSurvey
         {
             // The declaration may have been dropped since. The backup does not name a migration's target, but shows its sealed source.
             var sources = await group.NodeBackup.Restores.FindLaterMigrationSourcesAsync(reader, requestedTime, cancellationToken).ConfigureAwait(false);
-            precedesMigration = sources.Except(isRunning ? [] : group.NodeBackup.Restores.GetOpenedDirectories(), StringComparer.Ordinal).Any();
+
+            // A declared migration opens its source, and its own target refuses a time that is too early.
+            var ignoresOpenedSources = !isRunning || group.NodeBackup.GetOpenGroups().Exists(static other => other.Rollback.IsMigrationTarget);
+            precedesMigration = sources.Except(ignoresOpenedSources ? group.NodeBackup.Restores.GetOpenedDirectories() : [], StringComparer.Ordinal).Any();
         }
 
         var owner = await reader.ReadOwnerAsync(cancellationToken).ConfigureAwait(false);

@@ -15,6 +15,12 @@ internal sealed record RestoreFacts(RestorePoint? Point, long? RequestedTime, in
     /// <summary>Whether the data of the requested time is in the source of a migration that will not run again.</summary>
     public bool PrecedesMigration { get; init; }
 
+    /// <summary>
+    /// Whether the gap after the point spans a leader change. An idle group does not upload its elections and membership changes, so an
+    /// ordinary deployment leaves such a gap, which reaches back to the group's last write.
+    /// </summary>
+    public bool MayGapBeEmpty { get; init; }
+
     public WriterActivity Writer { get; init; }
 
     /// <summary>For a recovery, the copy that the group keeps unless the backup is newer.</summary>

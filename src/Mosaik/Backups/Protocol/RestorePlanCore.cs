@@ -26,6 +26,8 @@ internal static class RestorePlanCore
             null => new(RestoreAction.StartEmpty, "the backup contains no write to them, so they started empty"),
             { TimeWarning: { } warning, PrecedesGap: false } => new(RestoreAction.Load, warning),
             { Snapshot: null } => new(RestoreAction.Load, "the state at that time is empty"),
+            { PrecedesGap: true } point when facts.MayGapBeEmpty => new(RestoreAction.Load,
+                $"the backup has a gap from {BackupLocation.FormatTime(point.Time)} until a leader change, which lacks writes only if the backup was lagging then"),
             { PrecedesGap: true } point => new(RestoreAction.Load, $"the backup has a gap, so its last usable state is that of {BackupLocation.FormatTime(point.Time)}"),
             _ => new(RestoreAction.Load),
         };
@@ -51,7 +53,7 @@ internal static class RestorePlanCore
             $"the time precedes the start of the backup at {BackupLocation.FormatTime(facts.BackupStartedAt)}; choose a later time",
         { Point.Snapshot: null, PrecedesMigration: true } =>
             "the time precedes its migration, so it would be empty; choose a later time, or use Mosaik:RestoreFrom with the release of that time",
-        { Point: { PrecedesGap: true } point, RequestedTime: not null } =>
+        { Point: { PrecedesGap: true } point, RequestedTime: not null, MayGapBeEmpty: false } =>
             $"the backup has a gap at that time; choose {BackupLocation.FormatTime(point.Time)}, or another time that 'mosaik backup list' shows",
         { Point.Snapshot.Manifest.FeatureLevel: var level } when level > facts.MaxFeatureLevel =>
             "the backup uses a feature level that this release does not support; run a later release",
