@@ -37,7 +37,7 @@ internal static class Worlds
         new QuicWorldKind(hasRelay: true), new DeploymentsWorldKind(), new ReleasesWorldKind(), new MergeRacesWorldKind(), new RivalBootstrapsWorldKind(),
         new OutboxWorldKind(hasNodes: false), new OutboxWorldKind(hasNodes: true), new BacklogWorld.Kind(), new CancellationWorld.Kind(),
         new DisastersWorldKind(), new DeploymentsWorldKind(stopsOnlyHolder: true), new HealthWorldKind(),
-        BarrierScenarios.World, RestorePlanScenarios.World,
+        BarrierScenarios.World, RestorePlanScenarios.World, RestoreCrossingScenarios.World,
         new ApplicationWorldKind(),
         FaultyStoreScenario.World, RestoreScenarios.World, RollbackScenarios.World, BackupIncidentScenarios.World,
         LevelScenarios.World, HistoryScenarios.World, ClusterIdScenarios.World, EvidenceScenarios.World, StartOrderScenarios.World,

@@ -61,7 +61,7 @@ internal static class ClockScenarios
         await world.RestoreAsync(state, Expires);
     }
 
-    private static async Task<(List<BackupPod> Cluster, ShiftedClock LeaderClock)> DeployAsync(BackupWorld world, int replicas)
+    public static async Task<(List<BackupPod> Cluster, ShiftedClock LeaderClock)> DeployAsync(BackupWorld world, int replicas)
     {
         List<BackupPod> cluster = [];
         List<ShiftedClock> clocks = [];
@@ -79,7 +79,7 @@ internal static class ClockScenarios
         return (cluster, clocks[cluster.FindIndex(static pod => pod.Status.IsLeader)]);
     }
 
-    private sealed class ShiftedClock(TimeProvider inner) : ForwardingClock(inner)
+    internal sealed class ShiftedClock(TimeProvider inner) : ForwardingClock(inner)
     {
         public TimeSpan Offset { get; set; }
 
