@@ -58,7 +58,7 @@ public static class MosaikOutboxExtensions
     /// Cancels the job with an id if the transaction commits. The cancellation is saved like a job of <see cref="Enqueue"/>, and reaches the
     /// queue shortly after the commit. A job that has started by then may still complete.
     /// </summary>
-    /// <remarks>The first use activates feature level 3 in the queue. The cancellation waits in the outbox until all members support that level.</remarks>
+    /// <remarks>The first use activates feature level 3 in the queue. The call throws while a connected member does not support that level.</remarks>
     /// <typeparam name="T">The type of the job's payload.</typeparam>
     /// <param name="context">The context.</param>
     /// <param name="queue">The work queue.</param>

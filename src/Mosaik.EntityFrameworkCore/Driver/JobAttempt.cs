@@ -6,7 +6,7 @@ namespace Mosaik.EntityFrameworkCore.Driver;
 /// <summary>An outbox row in a change tracker. Jobs of the same kind have the same queue and payload type.</summary>
 internal sealed class TrackedJob(EntityEntry entry, object queue, object? value, JobOptions? options, byte[] bytes)
 {
-    private readonly (object? Value, string? Id, string? Key) _content = (value, options?.Id, options?.Key);
+    private readonly (object? Value, string? Id, string? Key, string? Type) _content = (value, options?.Id, options?.Key, options?.Type);
     private readonly byte[] _bytes = bytes;
 
     public EntityEntry Entry => entry;

@@ -26,6 +26,7 @@ internal sealed class OutboxService<TContext> : EagerBackgroundService, IHostedL
         {
             var services = registration.ResolveNetwork(provider).Services;
             var store = new SqlOutboxStore(provider, typeof(TContext), services.Groups.Context);
+            NodeOutboxes.Of(services.Groups.Context).Add(store); // job control continues after the forwarder has stopped
             return (store, new OutboxForwarder(store, services, provider.Logger), provider.Logger);
         });
         (_provider, _writer) = (provider, new OutboxWriter(_outbox));

@@ -6,7 +6,6 @@ using Mosaik.Jobs.Driver;
 using Mosaik.Jobs.Protocol;
 using Mosaik.Networking;
 using Mosaik.Primitives;
-using Mosaik.Quotas.Driver;
 using Mosaik.Services.Driver;
 using Mosaik.Waiting;
 
@@ -70,14 +69,7 @@ public sealed partial class WorkQueue<T> : IAsyncDisposable, IDisposable
         {
             var (body, delayMs, details) = PrepareJob(value, AddAmbientHeaders(options), span ?? Activity.Current);
             var job = new NewJob(body, delayMs, ScheduleOccurrence: null);
-
-            // Reserve the job's size in the node's quota, and submit the job only if it fits.
-            var reply = DriverOrThrow.Group.Quota.AdmitAsync(
-                bytes: Driver.Read(replica => replica.GetRequiredBytes(job, details.Type)),
-                state: (Driver, job, details, cancellationToken),
-                submit: static call => call.Driver.EnqueueAsync(call.job, call.details, call.cancellationToken),
-                getReserve: static call => call.Driver.GetCallerReserve());
-            return await reply.ConfigureAwait(false) == JobReply.Accepted;
+            return await DriverOrThrow.AdmitAndEnqueueAsync(job, details, cancellationToken).ConfigureAwait(false) == JobReply.Accepted;
         }
         catch (Exception error)
         {
@@ -164,8 +156,11 @@ public sealed partial class WorkQueue<T> : IAsyncDisposable, IDisposable
     }
 
     /// <summary>Serializes the outbox row that cancels a job. The queue accepts it after <see cref="JobDriver.ActivateCancellationsAsync"/>.</summary>
-    [SuppressMessage("Performance", "CA1822", Justification = "it is the counterpart of EncodeOutboxJob")]
-    internal byte[] EncodeOutboxCancellation(string id) => PreparedJob.CreateCancellation(JobDriver.ValidateId(id)).Encode();
+    internal byte[] EncodeOutboxCancellation(string id)
+    {
+        Driver.Group.ThrowIfUpgradeIsPending(JobLimits.CancellationLevel); // the row would block its outbox, also after a rollback
+        return PreparedJob.CreateCancellation(JobDriver.ValidateId(id)).Encode();
+    }
 
     private JobOptions? AddAmbientHeaders(JobOptions? options)
     {

@@ -29,7 +29,7 @@ public sealed class WorkQueueFullException : MosaikException
     internal WorkQueueFullException(string queue, string outbox, int maxRows)
         : base(string.Create(
             CultureInfo.InvariantCulture,
-            $"The job cannot be looked up, because the outbox of {outbox} has more than {maxRows:N0} jobs for the work queue \"{queue}\". "
+            $"The job was not looked up in time, because the outbox of {outbox} has more than {maxRows:N0} jobs for the work queue \"{queue}\". "
             + $"Add workers or raise MaxBytes, and retry when the outbox has drained."))
     {
     }

@@ -63,6 +63,19 @@ public sealed class OutboxTransactionTests
     }
 
     [Fact]
+    public async Task A_job_of_another_type_does_not_replace_the_job_of_a_failed_save()
+    {
+        await using var shop = await OutboxShop.StartAsync();
+        var db = shop.Open();
+        db.Enqueue(shop.Mails, "42", new() { Type = "confirmation" });
+        db.FailsNextSave = true;
+        await Assert.ThrowsAsync<DbUpdateException>(() => db.SaveChangesAsync());
+        db.Enqueue(shop.Mails, "42", new() { Type = "alert" });
+        await db.SaveChangesAsync();
+        Assert.Equal(["42", "42"], await shop.DrainAsync());
+    }
+
+    [Fact]
     public async Task A_job_survives_a_concurrency_conflict_only_with_its_changes()
     {
         await using var shop = await OutboxShop.StartAsync();

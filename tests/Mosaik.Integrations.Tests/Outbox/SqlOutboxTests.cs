@@ -5,6 +5,7 @@ using Microsoft.Extensions.Logging;
 using Mosaik.EndToEnd.Outbox;
 using Mosaik.Hosting.Tests;
 using Mosaik.Jobs;
+using Mosaik.Jobs.Driver.Outbox;
 using Mosaik.Testing;
 
 namespace Mosaik.Integrations.Tests.Outbox;
@@ -43,14 +44,16 @@ public sealed class SqlOutboxTests : IDisposable
         Assert.Empty(_log.Warnings);
     });
 
-    [Fact]
-    public void Job_control_sees_the_rows_that_wait_for_a_full_queue() => Run(async db =>
+    [Theory]
+    [InlineData(100_000), InlineData(10)]
+    public void Job_control_sees_the_rows_that_wait_for_a_full_queue(int maxSearchedRows) => Run(async db =>
     {
         var small = _node.Jobs.WorkQueue<int>("small", new() { MaxBytes = 4096 });
         await small.When.Online();
         for (var i = 0; i < 300; i++)
             db.Enqueue(small, i, i < 298 ? null : new() { Id = $"{i}" });
         await SaveAsync(db);
+        NodeOutboxes.Of(small.Driver.Context).GetLanes(small.Driver, isJobUnknown: true).ForEach(lane => lane.MaxSearchedRows = maxSearchedRows);
         Assert.Equal(JobState.Waiting, (await small.GetStatusAsync("298"))?.State);
         Assert.True(await small.CancelAsync("298"));
         _ = small.ProcessAsync(HandleAsync, new() { Concurrency = 1 });

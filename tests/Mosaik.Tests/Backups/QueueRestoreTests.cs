@@ -119,6 +119,26 @@ public sealed class QueueRestoreTests : IDisposable
         Assert.Equal((1, 3), queues[0].Driver.Read(static replica => (replica.FeatureLevel, replica.Processes.Count)));
     });
 
+    [Fact]
+    public void Job_control_sees_the_outbox_of_a_restored_table() => _world.Run(async () =>
+    {
+        var nodes = await StartClusterAsync("shop", Options);
+        var tables = Array.ConvertAll(nodes, static node => node.Collections.Table<int, int>("orders"));
+        var queues = Array.ConvertAll(nodes, static node => node.Jobs.WorkQueue<int>("mails", new() { MaxBytes = 8000 }));
+        await tables[0].TransactAsync(t => Enumerable.Range(0, 100).ToList().ForEach(i => t.Enqueue(queues[0], i, new() { Id = $"{i}" })));
+        await WaitAsync(10);
+        var time = _world.Time.GetUtcNow();
+        await WaitAsync(1);
+        await tables[0].SetAsync(1, 1);
+        await WaitAsync(3);
+        var leader = Array.FindIndex(tables, static table => table.SharedInstance.Group.IsLeader);
+        var client = new ClusterClient(nodes[(leader + 1) % 3].Local, static _ => null);
+        Assert.Null(await client.RestoreAsync(MemberReports.Create(tables[leader].SharedInstance.Group.Driver), time, default));
+        await WaitAsync(20);
+        for (var i = 0; i < 3; i++)
+            Assert.True(await queues[i].CancelAsync($"{99 - i}"));
+    });
+
     private static IEnumerable<string> GetFindings(Network node) => node.Local.Findings.GetFindings().Select(static finding => finding.Code);
 
     // Commits 100 orders, and crashes. The objects that one group has uploaded after the order lastUploadAt never arrive.

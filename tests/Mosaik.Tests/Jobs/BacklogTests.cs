@@ -1,6 +1,7 @@
 using Mosaik.Collections;
 using Mosaik.Groups;
 using Mosaik.Jobs;
+using Mosaik.Jobs.Driver.Outbox;
 using Mosaik.Jobs.Protocol;
 using Mosaik.Jobs.Protocol.Outbox;
 using Mosaik.Testing;
@@ -39,9 +40,12 @@ public sealed class BacklogTests : IDisposable
         Assert.True(_queues[0].When.Status.Current.Core.ActiveLevel == 2);
     });
 
-    [Fact]
-    public void A_job_in_the_outbox_has_a_status_and_can_be_awaited() => Run(10_000, async () =>
+    [Theory]
+    [InlineData(100_000), InlineData(3)]
+    public void A_job_in_the_outbox_has_a_status_and_can_be_awaited(int maxSearchedRows) => Run(10_000, async () =>
     {
+        foreach (var queue in _queues)
+            Assert.Single(NodeOutboxes.Of(queue.Driver.Context).GetLanes(queue.Driver, isJobUnknown: true)).MaxSearchedRows = maxSearchedRows;
         await CommitAsync(20, Filler);
         await CommitAsync(1, "first", new() { Id = "a" });
         await CommitAsync(1, "old", new() { Id = "b" });
@@ -135,6 +139,104 @@ public sealed class BacklogTests : IDisposable
         await WaitAsync(60);
         Assert.Equal(count, _handled.Count);
         await _tables[0].SetAsync(-1, text);
+    });
+
+    [Theory]
+    [InlineData(false), InlineData(true)]
+    public void A_handler_that_fans_out_at_the_quota_enqueues_each_job_once_and_in_order(bool isConcurrent) => Run(2 << 20, async () =>
+    {
+        var mails = Array.ConvertAll(_nodes, static node => node.Jobs.WorkQueue<string>("mails"));
+        await _queues[0].EnqueueAsync("newsletter");
+        await Assert.ThrowsAsync<QuotaExceededException>(async () =>
+        {
+            for (var i = 0; i < 100; i++)
+                await _tables[0].SetAsync(i, new string('.', 50_000));
+        });
+        _ = mails[1].ProcessAsync((job, _) =>
+        {
+            _handled.Add(job.Value.Trim());
+            return WaitAsync(1);
+        }, new() { Concurrency = 1 });
+        _ = _queues[0].ProcessAsync(async (_, stop) =>
+        {
+            foreach (var chunk in Enumerable.Range(0, 60).Chunk(isConcurrent ? 60 : 1))
+                await Task.WhenAll(chunk.Select(i => mails[0].EnqueueAsync($"{i}".PadRight(i % 4 == 0 ? 10 : 16_000), null, stop).AsTask()));
+        });
+        await WaitAsync(90);
+        Assert.Equal(Enumerable.Range(0, 60).Select(static i => $"{i}"), _handled);
+    });
+
+    [Theory]
+    [InlineData(2), InlineData(3600)]
+    public void A_handler_that_waits_for_the_quota_in_vain_is_postponed_without_using_an_attempt(int timeoutSeconds) => Run(2 << 20, async () =>
+    {
+        var (mails, starts) = (Array.ConvertAll(_nodes, static node => node.Jobs.WorkQueue<string>("mails")), 0);
+        await _queues[0].EnqueueAsync("");
+        await mails[0].EnqueueAsync(new string('.', 600_000));
+        for (var i = 0; i < 24; i++)
+            await _tables[0].SetAsync(i, new string('.', 50_000));
+        _ = _queues[0].ProcessAsync((_, stop) =>
+        {
+            starts++;
+            return mails[0].EnqueueAsync(new string('.', 600_000), null, stop).AsTask();
+        }, new() { MaxAttempts = 1, Timeout = TimeSpan.FromSeconds(timeoutSeconds) });
+        await WaitAsync(30);
+        Assert.True(starts > 1);
+        Process(mails[0]);
+        await WaitAsync(15);
+        Assert.Equal(2, _handled.Count);
+    });
+
+    [Fact]
+    public void A_lagging_replica_cancels_the_first_job_of_an_outbox() => Run(10_000, async () =>
+    {
+        await _queues[0].ResumeAsync(); // activates level 2
+        var lagging = Enumerable.Range(0, 3).First(i => !_tables[i].SharedInstance.Group.IsLeader && !_queues[i].Driver.Group.IsLeader);
+        var writer = (lagging + 1) % 3;
+        _world.Isolate(_nodes[lagging]);
+        await _tables[writer].TransactAsync(t => Enumerable.Range(0, 20).ToList().ForEach(i => t.Enqueue(_queues[writer], Filler, new() { Id = $"{i}" })));
+        _world.Heal();
+        Assert.True(await _queues[lagging].CancelAsync("19"));
+    });
+
+    [Fact]
+    public void A_replica_whose_table_is_still_loading_cancels_a_job_in_its_outbox() => Run(10_000, async () =>
+    {
+        await CommitAsync(20, Filler);
+        await CommitAsync(1, Filler, new() { Id = "a" });
+        var node = await _world.StartAsync("shop", new() { Replicas = 3 });
+        var queue = node.Jobs.WorkQueue<string>("work", _queues[0].Driver.Options);
+        await queue.When.Online();
+        await using var table = node.Collections.Table<int, string>("orders");
+        Assert.True(await queue.CancelAsync("a"));
+    });
+
+    [Theory]
+    [InlineData(0, 0), InlineData(1, 1), InlineData(2, 2), InlineData(0, 3), InlineData(1, 4), InlineData(2, 5)]
+    public void A_crash_while_jobs_overtake_a_full_subscriber_loses_and_repeats_nothing(int victim, int batchesBeforeCrash) => Run(1 << 20, async () =>
+    {
+        var (table, queue) = (_tables[(victim + 1) % 3], _queues[(victim + 1) % 3]);
+        Process(queue, new() { ConsumerGroup = "slow", Types = ["slow"], MaxBytes = 20_000 });
+        Process(queue, new() { ConsumerGroup = "fast", Types = ["fast"] });
+        await WaitAsync(2);
+        await queue.PauseAsync();
+        string[] ids = [.. Enumerable.Range(100, 60).Select(static i => $"{i}")];
+        await _tables[victim].TransactAsync(t =>
+        {
+            foreach (var (i, id) in ids.Index()) // only the canceled jobs have ids, because deduplication would hide a repeat
+                t.Enqueue(_queues[victim], id + Filler, new() { Id = i < 50 ? null : id, Type = i % 3 == 0 ? "fast" : "slow" });
+            Array.ForEach(ids[55..], id => t.Cancel(_queues[victim], id));
+        });
+        var cancellations = Task.WhenAll(ids[50..55].Select(id => queue.CancelAsync(id).AsTask()));
+        for (HashSet<ulong?> tokens = [null]; tokens.Count <= batchesBeforeCrash; await WaitAsync(0.001))
+            tokens.Add(queue.Driver.Read(static replica => replica.Receipts.ToArray().FirstOrDefault()?.Token));
+        _world.Crash(_nodes[victim]);
+        Assert.DoesNotContain(false, await cancellations);
+        await WaitAsync(15);
+        await queue.ResumeAsync();
+        await WaitAsync(10);
+        Assert.Equal(ids[..50], _handled.Select(static value => value[..3]).Order(StringComparer.Ordinal));
+        Assert.False(table.SharedInstance.CustomStateMachine?.HasOutboxJobs);
     });
 
     [Fact]

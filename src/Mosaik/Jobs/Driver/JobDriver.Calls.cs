@@ -12,6 +12,7 @@ namespace Mosaik.Jobs.Driver;
 // The property Group is the queue's Raft group, whereas the groups in JobReply are consumer groups.
 internal sealed partial class JobDriver
 {
+    private HandlerAdmission? _handlerAdmission;
     private Completion? _lastCall;
 
     /// <summary>Returns how far the caller may exceed the node's quotas to enqueue a job.</summary>
@@ -21,6 +22,18 @@ internal sealed partial class JobDriver
         var queue when queue == this => QuotaReserve.Full,
         _ => Read(static replica => replica.GetReserve()),
     };
+
+    /// <summary>Reserves the job's size in the node's quotas, and submits the job only if it fits.</summary>
+    public ValueTask<int> AdmitAndEnqueueAsync(NewJob job, JobDetails details, CancellationToken cancellationToken)
+    {
+        var bytes = Read(replica => replica.GetRequiredBytes(job, details.Type));
+        if (GroupQuota.HandlerQueue.Value is { } queue && queue != this)
+            return LazyInitializer.EnsureInitialized(ref _handlerAdmission, () => new(this)).EnqueueAsync(bytes, job, details, cancellationToken);
+        return Group.Quota.AdmitAsync(
+            bytes,
+            state: (Driver: this, job, details, cancellationToken),
+            submit: static call => call.Driver.EnqueueAsync(call.job, call.details, call.cancellationToken));
+    }
 
     public ValueTask<int> EnqueueAsync(NewJob job, JobDetails details, CancellationToken cancellationToken)
     {

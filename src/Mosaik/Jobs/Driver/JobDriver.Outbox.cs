@@ -59,11 +59,12 @@ internal sealed partial class JobDriver
             await ActivateFeatureLevelAndCatchUpAsync(cancellationToken).ConfigureAwait(false);
         List<(OutboxLane, RowSummary)> rows = [];
         ExceptionDispatchInfo? failure = null;
-        foreach (var lane in NodeOutboxes.Of(Context).GetLanes(this))
+        var lanes = NodeOutboxes.Of(Context).GetLanes(this, isJobUnknown: Read(replica => replica.Ids.Find(id) is null));
+        foreach (var (lane, search) in lanes.ConvertAll(item => (item, item.FindAsync(this, id, cancellationToken).AsTask())))
         {
             try
             {
-                rows.AddRange((await lane.FindAsync(this, id, cancellationToken).ConfigureAwait(false)).Select(row => (lane, row)));
+                rows.AddRange((await search.ConfigureAwait(false)).Select(row => (lane, row)));
             }
             catch (Exception error) when (!cancellationToken.IsCancellationRequested)
             {

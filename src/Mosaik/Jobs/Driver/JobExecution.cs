@@ -111,6 +111,8 @@ internal sealed class JobExecution(JobDriver driver, LocalAttempt attempt, JobWo
             await OutboxOrigin.CatchUpAsync(worker.Services, Job.Body, _cancellation.Token).ConfigureAwait(false);
             _cancellation.Token.ThrowIfCancellationRequested();
             (_handlerOptions, var handler) = worker.Prepare(this); // deserializes the payload
+            if (_handlerOptions.Timeout is { } timeout)
+                HandlerAdmission.WaitsUntil.Value = driver.Context.Now + (timeout / 2);
             using (StartTimeoutTimer(_handlerOptions))
                 await handler(_cancellation.Token).ConfigureAwait(false);
 

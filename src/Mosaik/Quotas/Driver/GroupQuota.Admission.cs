@@ -72,7 +72,7 @@ internal sealed partial class GroupQuota
     /// <exception cref="QuotaExceededException">A state of that size would exceed a quota.</exception>
     public void ThrowIfStateExceedsQuota(long stateBytes) => Release(Reserve(Math.Max(0, stateBytes - Size.Memory), this, getGrowth: null));
 
-    private bool TryReserve(long bytes, QuotaReserve reserve)
+    public bool TryReserve(long bytes, QuotaReserve reserve)
     {
         var isAlone = Interlocked.Add(ref _inFlightBytes, bytes) == bytes;
         var otherInFlightBytes = Budget.AddInFlight(bytes);
@@ -120,7 +120,7 @@ internal sealed partial class GroupQuota
         long GetReserveBytes(long limit) => QuotaRules.GetReserveBytes(reserve, limit, isAlone);
     }
 
-    private QuotaExceededException ReportQuotaExceeded(long bytes)
+    public QuotaExceededException ReportQuotaExceeded(long bytes)
     {
         var (freeBytes, member, isDisk) = FindTightestQuota(QuotaReserve.None);
         var report = member?.Report ?? Budget.CreateReport([]);

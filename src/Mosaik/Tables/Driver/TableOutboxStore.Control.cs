@@ -1,4 +1,5 @@
 using System.Collections.Immutable;
+using Mosaik.Groups;
 using Mosaik.Jobs;
 using Mosaik.Jobs.Driver;
 using Mosaik.Jobs.Driver.Outbox;
@@ -20,12 +21,19 @@ internal sealed partial class TableOutboxStore
         outboxes.Remove(this);
     }
 
-    // A queue must not wait for an offline table that has never had a job for that queue. An online replica may just lack the first job.
-    public IEnumerable<string> GetAddresses(JobDriver queue)
+    // A queue must not wait for an offline table that has never had a job for that queue. But an online replica may just lack the first
+    // job, and a replica that is still loading may lack all jobs.
+    public IEnumerable<string> GetAddresses(JobDriver queue, bool isJobUnknown)
     {
-        var hasOutbox = instance.Group.When.Status.Current.Core.ActiveLevel >= TableOutbox.RequiredFeatureLevel;
-        return hasOutbox && (instance.Group.IsOnline || Find(GetAddress(queue)) is not null) ? [GetAddress(queue)] : [];
+        var status = instance.Group.When.Status.Current;
+        var mayLackJobs = status.IsOnline
+            ? isJobUnknown || status.Core.ActiveLevel >= TableOutbox.RequiredFeatureLevel
+            : !status.HasState && instance.Options.AffectsReadiness && queue.Read(static replica => replica.Receipts.Bytes > 0);
+        return instance.Group.Options.Safety != Safety.Available && (mayLackJobs || Find(GetAddress(queue)) is not null) ? [GetAddress(queue)] : [];
     }
+
+    public ValueTask<List<RowSummary>> FindAllAsync(string queue, string jobId, CancellationToken cancellationToken) =>
+        new(RowSummary.FindAll(Find(queue)?.Rows ?? [], jobId));
 
     public ValueTask CatchUpAsync(TimeSpan timeout, CancellationToken cancellationToken) => instance.ReadBarrier.WaitAsync(timeout, cancellationToken);
 

@@ -96,7 +96,9 @@ internal sealed partial class TableOutboxStore(TableDriver driver, CollectionIns
     /// <summary>Deletes forwarded rows. Returns true if they did not match the outbox, which reveals a restore from backup.</summary>
     public async ValueTask<bool> AcknowledgeAsync(OutboxAck ack, CancellationToken cancellationToken)
     {
-        await driver.Writer.Group.ExecuteAsync(new TableCommand.Acknowledge(ack).Encode(), IdempotentRetry, cancellationToken).ConfigureAwait(false);
+        // Job control acknowledges too, and must not retry into a restored history either (see RunInEachHistoryAsync).
+        using var historyEnd = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken, driver.HistoryDiscarded);
+        await driver.Writer.Group.ExecuteAsync(new TableCommand.Acknowledge(ack).Encode(), IdempotentRetry, historyEnd.Token).ConfigureAwait(false);
         return driver.ReadLocked(core => core.Outbox.WasRestoreDetected(ack));
     }
 

@@ -32,10 +32,12 @@ public sealed class FeatureLevelTests : IDisposable
         await _stored.AssertLinesAsync(["a@1"], groups);
         foreach (var group in groups[..2])
             await AssertPendingAsync(group.ActivateFeatureLevelAsync(2).AsTask(), $"{hosts[2].Node.Local.Id:N} does not support feature level 2");
+        Assert.Equal(OfflineReason.UpgradePending, Assert.ThrowsAny<GroupOfflineException>(() => groups[0].ThrowIfUpgradeIsPending(2)).Reason);
 
         groups[2] = await RestartAsync(hosts[2], release: 2);
         await _stored.UntilCompleteAsync(groups);
         var follower = groups.First(static group => !group.IsLeader);
+        follower.ThrowIfUpgradeIsPending(2);
         await follower.ActivateFeatureLevelAsync(2);
         await follower.ExecuteAsync("new");
         await _stored.AssertLinesAsync(["a@1", "new@2"], groups);

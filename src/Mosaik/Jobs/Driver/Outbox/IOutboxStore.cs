@@ -32,7 +32,9 @@ internal interface IOutboxStore
     ValueTask<OutboxPage?> ReadAsync(string queue, int maxRows, CancellationToken cancellationToken);
 
     /// <summary>Returns the addresses under which the outbox may have rows for a queue.</summary>
-    IEnumerable<string> GetAddresses(JobDriver queue);
+    /// <param name="queue">The queue.</param>
+    /// <param name="isJobUnknown">Whether the queue does not know the job, which justifies a round trip for an outbox that seems unused.</param>
+    IEnumerable<string> GetAddresses(JobDriver queue, bool isJobUnknown);
 
     /// <summary>Waits until reads show all transactions that were committed before this call.</summary>
     ValueTask CatchUpAsync(TimeSpan timeout, CancellationToken cancellationToken);
@@ -42,6 +44,9 @@ internal interface IOutboxStore
 
     /// <summary>Reads the cursor and at least the oldest of the given rows, oldest first. Returns null only if none of those rows exists.</summary>
     ValueTask<OutboxPage?> ReadAsync(string queue, HashSet<UInt128> ids, CancellationToken cancellationToken);
+
+    /// <summary>Reads all rows for the address <paramref name="queue"/>, and returns the rows with a job id, oldest first.</summary>
+    ValueTask<List<RowSummary>> FindAllAsync(string queue, string jobId, CancellationToken cancellationToken);
 
     /// <summary>Deletes the forwarded rows.</summary>
     /// <returns>True if the acknowledgement took effect but did not match the outbox, which reveals a restore of the outbox or the queue.</returns>

@@ -42,11 +42,11 @@ internal sealed class NodeOutboxes
         }
     }
 
-    public List<OutboxLane> GetLanes(JobDriver queue)
+    public List<OutboxLane> GetLanes(JobDriver queue, bool isJobUnknown)
     {
         IOutboxStore[] stores;
         lock (_lock)
             stores = [.. _stores.Keys];
-        return [.. stores.SelectMany(store => store.GetAddresses(queue), (store, address) => GetLane(store, address, queue.Context))];
+        return [.. stores.SelectMany(store => store.GetAddresses(queue, isJobUnknown), (store, address) => GetLane(store, address, queue.Context))];
     }
 }

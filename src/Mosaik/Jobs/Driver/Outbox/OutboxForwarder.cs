@@ -22,7 +22,7 @@ internal sealed class OutboxForwarder(IOutboxStore store, ServiceRegistry servic
 {
     private readonly GroupsContext _context = services.Groups.Context;
     private readonly Signal _signal = new(services.Groups.Context.Scheduler, services.Groups.Context.TimeProvider);
-    private readonly NodeOutboxes _outboxes = NodeOutboxes.Of(services.Groups.Context).Add(store);
+    private readonly NodeOutboxes _outboxes = NodeOutboxes.Of(services.Groups.Context);
     private readonly Lock _lock = new();
     private readonly ForwarderCore _core = new(store.PollInterval, services.Groups.Context.Now);
 
@@ -61,7 +61,6 @@ internal sealed class OutboxForwarder(IOutboxStore store, ServiceRegistry servic
             await _signal.WaitAsync(TimeMath.Max(_core.NextPollAt - _context.Now, TimeSpan.Zero), CancellationToken.None).ConfigureAwait(false);
         }
 
-        _outboxes.Remove(store);
         await Task.WhenAll(tasks).ConfigureAwait(false);
     }
 

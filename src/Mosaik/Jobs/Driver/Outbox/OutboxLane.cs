@@ -1,26 +1,26 @@
 using Mosaik.Groups.Driver;
 using Mosaik.Jobs.Protocol;
 using Mosaik.Jobs.Protocol.Outbox;
+using Mosaik.Networking.Driver;
 using Mosaik.Quotas.Driver;
 using Mosaik.Quotas.Protocol;
-using Mosaik.Waiting;
 
 namespace Mosaik.Jobs.Driver.Outbox;
 
 /// <summary>Forwards, finds and cancels the rows that one outbox has for one queue address (docs/protocol/outbox.md). Thread-safe.</summary>
 internal sealed class OutboxLane(IOutboxStore store, string address, GroupsContext context)
 {
-    /// <summary>Bounds the time of a search, and the memory for the summaries.</summary>
-    public const int MaxSearchedRows = 100_000;
-
     // An older row shows that there is a backlog, in which a cancellation may wait behind the page.
     private const long BacklogAgeMs = 5000;
 
     // The queue accepts one batch per cursor, so concurrent senders would only repeat each other's work. The same holds for readers.
-    private readonly Turns _senders = new(context.Scheduler), _readers = new(context.Scheduler);
+    private readonly Turns _senders = new(context.Scheduler), _readers = new(context.Scheduler), _fullScans = new(context.Scheduler);
 
     // Rows never change, so a search reads only the rows that the previous search has not seen.
     private volatile Dictionary<UInt128, RowSummary> _summaries = [];
+
+    /// <summary>Bounds the time of a forwarder's search, and the memory for the summaries. Only tests change the value.</summary>
+    public int MaxSearchedRows { get; set; } = 100_000;
 
     public bool HasHadRows { get; private set; }
 
@@ -71,7 +71,7 @@ internal sealed class OutboxLane(IOutboxStore store, string address, GroupsConte
         await store.CatchUpAsync(queue.Options.WriteTimeout, cancellationToken).ConfigureAwait(false);
         var (rows, isComplete) = await ScanAsync(cancellationToken).ConfigureAwait(false);
         if (!isComplete)
-            throw new WorkQueueFullException(queue.Name, store.Name, MaxSearchedRows);
+            rows = await FindInAllRowsAsync(queue, id, cancellationToken).ConfigureAwait(false);
         return await ForwardCancellationsAsync(queue, rows.FindAll(row => row.JobId == id), cancellationToken).ConfigureAwait(false);
     }
 
@@ -161,6 +161,21 @@ internal sealed class OutboxLane(IOutboxStore store, string address, GroupsConte
         return ack;
     }
 
+    /// <summary>Reads a backlog that is too long for the cache. One call runs at a time, so that job control cannot overload a database.</summary>
+    private async ValueTask<List<RowSummary>> FindInAllRowsAsync(JobDriver queue, string id, CancellationToken token)
+    {
+        using var deadline = new Deadline(context.TimeProvider, queue.Options.WriteTimeout, "The search", cancellationToken: token);
+        try
+        {
+            using var turn = await _fullScans.WaitAsync(deadline.Token).ConfigureAwait(false);
+            return await store.FindAllAsync(address, id, token).ConfigureAwait(false);
+        }
+        catch (OperationCanceledException) when (deadline.IsExpired)
+        {
+            throw new WorkQueueFullException(queue.Name, store.Name, MaxSearchedRows);
+        }
+    }
+
     /// <summary>Describes the oldest rows. It lists all their ids every time, because a database may commit rows out of order.</summary>
     private async ValueTask<(List<RowSummary> Rows, bool IsComplete)> ScanAsync(CancellationToken token)
     {
@@ -182,37 +197,5 @@ internal sealed class OutboxLane(IOutboxStore store, string address, GroupsConte
         if (summaries.Count > rows.Count + (rows.Count / 8))
             _summaries = rows.ToDictionary(static row => row.Id);
         return (rows, ids.Count <= MaxSearchedRows);
-    }
-
-    /// <summary>A fair asynchronous lock whose waiters continue on the node's scheduler.</summary>
-    private sealed class Turns(TaskScheduler scheduler)
-    {
-        private Completion? _last;
-
-        public async ValueTask<Turn> WaitAsync(CancellationToken token)
-        {
-            var done = new Completion(scheduler);
-            if (Interlocked.Exchange(ref _last, done) is not { IsCompleted: false } previous)
-                return new(done);
-            try
-            {
-                await previous.WaitAsync(token).ConfigureAwait(false);
-                return new(done);
-            }
-            catch (OperationCanceledException)
-            {
-                scheduler.Post(async () =>
-                {
-                    await previous.WaitAsync(CancellationToken.None).ConfigureAwait(false);
-                    done.TrySetResult();
-                });
-                throw;
-            }
-        }
-    }
-
-    private sealed class Turn(Completion done) : IDisposable
-    {
-        public void Dispose() => done.TrySetResult();
     }
 }

@@ -71,6 +71,9 @@ internal sealed class RowSelectorCore(IReadOnlyList<RowSummary> rows, Func<RowSu
 /// <summary>An outbox row without its payload. <c>Id</c> is the id of the row.</summary>
 internal sealed record RowSummary(UInt128 Id, string? JobId, string? Key, JobDetails Details, int BodyBytes, bool IsCancellation)
 {
+    public static List<RowSummary> FindAll(IEnumerable<OutboxRow> rows, string jobId) =>
+        [.. rows.Select(static row => Create(row.Id, row.Job)).Where(row => row.JobId == jobId)];
+
     /// <summary>Describes a row. A malformed row gets an empty summary, so that it fails when it is sent, after the rows before it.</summary>
     public static RowSummary Create(UInt128 id, byte[] encodedJob) => PreparedJob.Decode(encodedJob) is { } job
         ? new(id, job.ReadId(), JobBody.ToStringOrNull(new JobBody(job.Body).Key), job.Details, job.Body.Length, job.IsCancellation())
