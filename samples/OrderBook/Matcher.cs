@@ -1,6 +1,5 @@
 using Mosaik;
 using Mosaik.Groups;
-using Mosaik.Primitives;
 
 namespace OrderBook;
 

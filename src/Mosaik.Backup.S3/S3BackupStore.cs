@@ -82,7 +82,7 @@ internal sealed class S3BackupStore : BackupStore
     {
         AmazonServiceException { StatusCode: HttpStatusCode.NotImplemented } failure =>
             $"{DescribeResponse((int)failure.StatusCode, failure.ErrorCode)}; choose a store that supports conditional writes (If-None-Match)",
-        AmazonServiceException { StatusCode: not 0 } failure => DescribeResponse((int)failure.StatusCode, failure.ErrorCode),
+        AmazonServiceException { StatusCode: >= HttpStatusCode.Continue } failure => DescribeResponse((int)failure.StatusCode, failure.ErrorCode),
         _ => base.DescribeError(error),
     };
 

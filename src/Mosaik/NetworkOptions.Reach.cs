@@ -1,6 +1,5 @@
 using System.Net;
 using Mosaik.Mainline;
-using Mosaik.Networking;
 using Mosaik.Primitives;
 
 namespace Mosaik;

@@ -41,7 +41,7 @@ internal static class ClusterRepairCommand
             throw new ToolException($"{ClusterVerifyCommand.FormatNames(session, verdict.Skipped)} could not be compared; finish the rollout or stop those nodes, and try again");
         if (session.FindBlocker(members[0]) is { } blocker)
             throw new ToolException($"{members[0].DisplayName} cannot be repaired: {blocker}");
-        PeerId[] targets = verdict.Agreeing.Contains(source) ? verdict.Differing : [.. verdict.Differing.Concat(verdict.Agreeing).Except([source])];
+        var targets = verdict.Agreeing.Contains(source) ? verdict.Differing : [.. verdict.Differing.Concat(verdict.Agreeing).Except([source])];
         string[] risks =
         [
             $"The state of {ClusterVerifyCommand.FormatNames(session, targets)} will be replaced with the state of {session.GetNodeName(source)}. This cannot be undone.",

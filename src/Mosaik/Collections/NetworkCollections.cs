@@ -223,7 +223,7 @@ public sealed partial class NetworkCollections
         var safety = options.ExplicitSafety ?? nodeSafety;
         DatumFormat?[] formats = valueCodec is null || options.Format is not null
             ? [options.Format]
-            : [.. new[] { _context.DefaultFormat, DatumFormat.Postcard, JsonFormat.Adopted }.DistinctBy(static format => format.Name)];
+            : [.. new[] { _context.DefaultFormat, DatumFormat.Postcard, JsonFormat.Adopted }.DistinctBy(static format => format.Name, StringComparer.Ordinal)];
         if ((safety is not null && formats.Length == 1) || options is not { Migration: null, KeepsSettings: false, AllowEmptyStart: false, DisablesExtensions: false })
             return null;
         return new ReaderAdoption(

@@ -2,7 +2,6 @@ using Mosaik.Diagnostics;
 using Mosaik.Discovery.Protocol;
 using Mosaik.Discovery.Protocol.Catalog;
 using Mosaik.Discovery.Protocol.Entries;
-using Mosaik.Networking;
 using Mosaik.Primitives;
 
 namespace Mosaik.Discovery.Driver;

@@ -126,7 +126,7 @@ internal sealed class RendezvousDirectory
         if (!Path.IsPathFullyQualified(Location))
             throw new IOException("The user has no home directory");
         SystemFiles.Operations.CreateDirectory(Location);
-        if (!OperatingSystem.IsWindows() && (File.GetUnixFileMode(Location) & ~(OwnerOnly | UnixFileMode.SetGroup)) != 0)
+        if (!OperatingSystem.IsWindows() && (File.GetUnixFileMode(Location) & ~(OwnerOnly | UnixFileMode.SetGroup)) != UnixFileMode.None)
             throw new IOException("Other users can access the directory, which must have the mode 700");
         var keyFile = new FileInfo(Path.Combine(Location, "user", "key"));
         if (!keyFile.Exists)

@@ -8,7 +8,6 @@ using Mosaik.Groups.Protocol.Definitions;
 using Mosaik.Groups.Protocol.Histories;
 using Mosaik.Groups.Protocol.Migrating;
 using Mosaik.Groups.Protocol.Raft;
-using Mosaik.Networking.Driver;
 using Mosaik.Primitives;
 using Mosaik.Waiting;
 
