@@ -50,7 +50,9 @@ public static class MosaikOutboxExtensions
     /// The payload, which is serialized immediately. To include a generated key, begin a transaction and call <c>SaveChanges</c> first.
     /// </param>
     /// <param name="options">The options of the job, or null for none. A delay starts at this call.</param>
-    /// <exception cref="InvalidOperationException">The queue's node does not forward the jobs of this context's database.</exception>
+    /// <exception cref="InvalidOperationException">
+    /// The queue's node does not forward the jobs of this context's database, or the payload refers to an unsaved entity by the key 0.
+    /// </exception>
     public static void Enqueue<T>(this DbContext context, WorkQueue<T> queue, T value, JobOptions? options = null) =>
         GetWriter(context, queue).Add(context, queue.Driver, value, options, queue.EncodeOutboxJob(value, options));
 

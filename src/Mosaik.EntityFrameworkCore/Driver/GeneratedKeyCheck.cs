@@ -1,34 +1,65 @@
 using System.Collections.Concurrent;
 using System.Reflection;
+using Microsoft.EntityFrameworkCore.Update;
 using Microsoft.Extensions.Logging;
 
 namespace Mosaik.EntityFrameworkCore.Driver;
 
 /// <summary>
-/// Warns about a job that seems to contain a key that is not generated yet, as in "Order 0 is paid". A zero may be intended, so the job is
-/// not refused. The mistake shows in every call, so only the first jobs of each queue and type are checked.
+/// Detects a job with a key that is not generated yet. A job that names the unsaved entity, as in "Order 0 is paid" or an <c>OrderId</c> of 0,
+/// is refused. Any other zero may be intended, so it causes one warning for each queue and type.
 /// </summary>
 internal sealed class GeneratedKeyCheck
 {
-    private const int MaxChecks = 100, MaxTextLength = 1000;
+    private const int MaxTextLength = 1000;
 
-    private readonly ConcurrentDictionary<(string Queue, Type Type), int> _checkCounts = [];
+    private static readonly char[] Separators = [' ', '/', '#', ':', '=', '-'];
 
+    private readonly ConcurrentDictionary<Type, FieldInfo[]> _fields = [];
+    private readonly ConcurrentDictionary<(string Queue, Type Type), bool> _warned = [];
+
+    /// <exception cref="InvalidOperationException">The job refers to an unsaved entity by the key 0.</exception>
     public void Check(ContextInternals context, string queue, object? value, ILogger logger)
     {
-        if (value is null || _checkCounts.GetValueOrDefault((queue, value.GetType())) is not (< MaxChecks and var count))
+        if (value is null || GetLabelsOfZeros(value).ToList() is not { Count: > 0 } labels)
             return;
-        var entry = ContainsZero(value) ? context.Changes.FirstOrDefault(static added => added.EntityType.GetProperties().Any(added.HasTemporaryValue)) : null;
-        _checkCounts[(queue, value.GetType())] = entry is null ? count + 1 : MaxChecks;
-        if (entry is not null)
-            OutboxLog.KeyNotGenerated(logger, queue, entry.EntityType.DisplayName());
+        var entities = context.Changes.Where(HasTemporaryKey).Select(static entry => entry.EntityType).Distinct().Select(static type => type.ShortName()).ToList();
+        if (entities.Find(entity => labels.Intersect([entity, entity + "Id"], StringComparer.OrdinalIgnoreCase).Any()) is { } named)
+        {
+            throw new InvalidOperationException(
+                $"The job refers to {named} 0, because the database has not yet generated the key of the new {named}. Call BeginTransaction, "
+                + "SaveChanges, Enqueue and Commit in this order.");
+        }
+
+        if (entities.Count > 0 && _warned.TryAdd((queue, value.GetType()), value: true))
+            OutboxLog.KeyNotGenerated(logger, queue, entities[0]);
     }
 
-    // Reading fields runs no application code.
-    private static bool ContainsZero(object value) => IsZero(value) || Array.Exists(
-        value.GetType().GetFields(BindingFlags.Instance | BindingFlags.Public | BindingFlags.NonPublic),
-        field => (field.FieldType == typeof(string) || field.Name.Contains("Id", StringComparison.Ordinal)) && IsZero(field.GetValue(value)));
+    private static bool HasTemporaryKey(IUpdateEntry entry) => entry.EntityType.FindPrimaryKey()?.Properties.Any(entry.HasTemporaryValue) == true;
 
-    private static bool IsZero(object? value) =>
-        value is 0 or 0L || (value is string { Length: <= MaxTextLength } text && text.Split(' ', '/', '#', ':', '=', '-').Contains("0"));
+    /// <summary>Returns what each zero stands for: the word before it, the name of its member, or an empty string if that is unknown.</summary>
+    private IEnumerable<string> GetLabelsOfZeros(object value)
+    {
+        if (value is string or int or long)
+            return GetLabelsOfZeros(value, member: "");
+
+        // Reading fields runs no application code. Text in a member often comes from users, so it is no reason for a refusal.
+        return _fields.GetOrAdd(value.GetType(), FindFields).SelectMany(field => field.FieldType == typeof(string)
+            ? GetLabelsOfZeros(field.GetValue(value), member: "").Select(static _ => "")
+            : GetLabelsOfZeros(field.GetValue(value), field.Name));
+    }
+
+    private static IEnumerable<string> GetLabelsOfZeros(object? value, string member)
+    {
+        if (value is 0 or 0L)
+            return [member.TrimStart('<', '_').Split('>')[0]]; // a property's field is named <OrderId>k__BackingField
+        if (value is not string { Length: <= MaxTextLength } text)
+            return [];
+        var words = text.Split(Separators, StringSplitOptions.RemoveEmptyEntries);
+        return words.Zip(words.Prepend("")).Where(static pair => pair.First is "0" or "0." or "0,").Select(static pair => pair.Second);
+    }
+
+    private static FieldInfo[] FindFields(Type type) => Array.FindAll(
+        type.GetFields(BindingFlags.Instance | BindingFlags.Public | BindingFlags.NonPublic),
+        static field => field.FieldType == typeof(string) || field.Name.Contains("Id", StringComparison.Ordinal));
 }

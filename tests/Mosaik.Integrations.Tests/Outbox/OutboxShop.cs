@@ -24,6 +24,8 @@ internal sealed class OutboxShop : IAsyncDisposable
 
     public CapturedLog Log { get; } = new();
 
+    public Network Network => _host.Services.GetRequiredService<Network>();
+
     public WorkQueue<string> Mails { get; private set; } = null!; // set by StartAsync
 
     public static async Task<OutboxShop> StartAsync(Action<DbContextOptionsBuilder>? configure = null, bool isPooled = false, bool retries = false)
@@ -39,7 +41,7 @@ internal sealed class OutboxShop : IAsyncDisposable
         });
         await shop.Open().Database.EnsureCreatedAsync();
         await shop._host.StartAsync();
-        shop.Mails = shop._host.Services.GetRequiredService<Network>().Jobs.WorkQueue<string>("mails");
+        shop.Mails = shop.Network.Jobs.WorkQueue<string>("mails");
         shop._worker = shop.Mails.ProcessAsync(shop.HandleAsync, new() { Concurrency = 1 });
         await shop.Mails.When.Online();
         await shop.DrainAsync();

@@ -171,6 +171,21 @@ public sealed class OutboxTransactionTests
     }
 
     [Fact]
+    public async Task A_job_that_names_an_entity_without_a_key_is_refused()
+    {
+        await using var shop = await OutboxShop.StartAsync();
+        await using var receipts = shop.Network.Jobs.WorkQueue<Receipt>("receipts");
+        var (db, purchase) = (shop.Open(), new Purchase());
+        db.Add(purchase);
+        Action[] mistakes = [() => db.Enqueue(shop.Mails, $"Your purchase #{purchase.Id}."), () => db.Enqueue(receipts, new Receipt(purchase.Id, ""))];
+
+        // On PostgreSQL, the model uses HiLo, which generates the key in Add.
+        var expected = db.Database.IsNpgsql() ? null : "The job refers to Purchase 0";
+        Assert.All(mistakes, mistake => Assert.Equal(expected, Record.Exception(mistake)?.Message.Split(',')[0]));
+        Assert.Null(Record.Exception(() => db.Enqueue(receipts, new Receipt(7, "I want to purchase 0 pears"))));
+    }
+
+    [Fact]
     public async Task A_key_that_is_not_generated_yet_causes_one_warning()
     {
         await using var shop = await OutboxShop.StartAsync();
@@ -352,4 +367,6 @@ public sealed class OutboxTransactionTests
             return new(result);
         }
     }
+
+    internal sealed record Receipt(long PurchaseId, string Comment);
 }
