@@ -20,7 +20,10 @@ internal enum ChangeOutcome
     Abandoned,
 }
 
-/// <summary>A snapshot of a context's unsaved changes. It omits the values, because a retry recomputes counters and timestamps.</summary>
+/// <summary>
+/// A snapshot of a context's unsaved changes. A retry recomputes counters, timestamps and GUIDs, so the snapshot keeps only the values that
+/// express a decision: "failed" instead of "paid" is another change.
+/// </summary>
 internal sealed class ChangeSet(IEnumerable<IUpdateEntry> entries)
 {
     private readonly Change[] _changes = [.. entries.Select(static entry => new Change(entry))];
@@ -60,7 +63,9 @@ internal sealed class ChangeSet(IEnumerable<IUpdateEntry> entries)
 
     private sealed class Change(IUpdateEntry entry)
     {
-        private readonly IProperty[] _modified = entry.EntityState == EntityState.Modified ? [.. entry.EntityType.GetFlattenedProperties().Where(entry.IsModified)] : [];
+        private readonly Dictionary<IProperty, object?> _modified = entry.EntityState != EntityState.Modified ? []
+            : entry.EntityType.GetFlattenedProperties().Where(entry.IsModified)
+                .ToDictionary(static property => property, property => KeepDecision(entry.GetCurrentValue(property)));
 
         public IUpdateEntry Entry { get; } = entry;
 
@@ -71,6 +76,10 @@ internal sealed class ChangeSet(IEnumerable<IUpdateEntry> entries)
         public (IEntityType Type, string Key) Row { get; } =
             (entry.EntityType, string.Join('\0', entry.EntityType.FindPrimaryKey()?.Properties.Select(key => entry.GetCurrentValue(key)) ?? []));
 
-        public bool Overlaps(Change other) => _modified is [] || other._modified is [] || _modified.Intersect(other._modified).Any();
+        public bool Overlaps(Change other) => _modified.Count == 0 || other._modified.Count == 0
+            || (_modified.Keys.Where(other._modified.ContainsKey).ToList() is { Count: > 0 } shared
+                && shared.TrueForAll(property => Equals(_modified[property], other._modified[property])));
+
+        private static object? KeepDecision(object? value) => value is bool or Enum || (value is string text && !Guid.TryParse(text, out _)) ? value : null;
     }
 }

@@ -110,6 +110,27 @@ public sealed class OutboxTransactionTests
         }
     }
 
+    [Theory]
+    [InlineData(false), InlineData(true)]
+    public async Task A_job_is_not_saved_with_the_opposite_of_its_change(bool isRolledBack)
+    {
+        await using var shop = await OutboxShop.StartAsync();
+        var (db, purchase) = (shop.Open(), new Purchase());
+        db.Add(purchase);
+        await db.SaveChangesAsync();
+        await using (isRolledBack ? await db.Database.BeginTransactionAsync() : null)
+        {
+            db.Enqueue(shop.Mails, purchase.Status = "paid");
+            db.FailsNextSave = !isRolledBack;
+            if (!isRolledBack)
+                await Assert.ThrowsAsync<DbUpdateException>(() => db.SaveChangesAsync());
+        }
+
+        purchase.Status = "failed";
+        await AssertRefusedAsync(() => db.SaveChangesAsync(), "ChangeTracker.Clear()");
+        Assert.Empty(await shop.DrainAsync());
+    }
+
     [Fact]
     public async Task Changes_and_their_jobs_are_not_committed_separately()
     {
