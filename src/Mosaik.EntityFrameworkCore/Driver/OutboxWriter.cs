@@ -36,6 +36,7 @@ internal sealed class OutboxWriter(Lazy<(SqlOutboxStore Store, OutboxForwarder F
         if (!_contexts.TryGetValue(db, out var context))
             _contexts.Add(db, context = new(db, store, forwarder, logger, onReleased: () => _contexts.Remove(db)));
         _keyCheck.Check(context.Internals, queue.Name, value, logger);
+        _keyCheck.Check(context.Internals, queue.Name, options?.Id, logger); // equal ids would make all later jobs duplicates
         var entry = GetRows(db).Add(new(StringComparer.Ordinal)
         {
             [Id] = ToGuid(OutboxForwarder.CreateRandomId(store.GroupsContext)),

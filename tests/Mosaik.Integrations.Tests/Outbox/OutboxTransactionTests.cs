@@ -198,7 +198,12 @@ public sealed class OutboxTransactionTests
         await using var receipts = shop.Network.Jobs.WorkQueue<Receipt>("receipts");
         var (db, purchase) = (shop.Open(), new Purchase());
         db.Add(purchase);
-        Action[] mistakes = [() => db.Enqueue(shop.Mails, $"Your purchase #{purchase.Id}."), () => db.Enqueue(receipts, new Receipt(purchase.Id, ""))];
+        Action[] mistakes =
+        [
+            () => db.Enqueue(shop.Mails, $"Your purchase #{purchase.Id}."),
+            () => db.Enqueue(shop.Mails, "paid", new() { Id = $"purchase/{purchase.Id}" }),
+            () => db.Enqueue(receipts, new Receipt(purchase.Id, "")),
+        ];
 
         // On PostgreSQL, the model uses HiLo, which generates the key in Add.
         var expected = db.Database.IsNpgsql() ? null : "The job refers to Purchase 0";
