@@ -76,6 +76,10 @@ internal sealed class ClusterRestore(ClusterClient client, Func<CancellationToke
         if (id != 0 && !(await WaitAsync(loaded, plan.HasLeftOldHistory, timeout, cancellationToken).ConfigureAwait(false)
             && await ReleaseAsync(plan, id, cancellationToken).ConfigureAwait(false)))
             return $"not every group has a quorum with the restored data; see 'mosaik status', and {choices}";
+
+        // An undo only releases the groups that have loaded nothing, and such a group may have lost its quorum meanwhile.
+        if (plan.Time is null && !await WaitAsync(plan.Selected, static members => FindLeader(members) is not null, SettleTimeout, cancellationToken).ConfigureAwait(false))
+            return "the groups were released, but not every group has a leader; run 'mosaik status', which may advise 'mosaik cluster recover'";
         return await WaitAsync(loaded, members => plan.HasLeftOldHistory(members) && members.All(HasData), timeout, cancellationToken).ConfigureAwait(false)
             ? null
             : "the backup was loaded, but not every member has copied the data yet; run 'mosaik status'";
