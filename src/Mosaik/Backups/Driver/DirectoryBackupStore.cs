@@ -112,7 +112,9 @@ internal sealed class DirectoryBackupStore(string path, TaskScheduler scheduler)
     {
         var directory = Directory.Exists(_root) ? _root : Path.GetDirectoryName(_root) ?? _root;
         var marker = Path.Combine(directory, MarkerFile);
-        if (!File.Exists(marker) && !Directory.EnumerateDirectories(directory).Any())
+
+        // A blank ext4 volume has one directory.
+        if (!File.Exists(marker) && Directory.EnumerateDirectories(directory).All(static path => Path.GetFileName(path) == "lost+found"))
         {
             throw new BackupException(BackupProblem.Unreachable,
                 $"'{directory}' looks like a mount point without its volume; mount the backup volume, or create the empty file '{marker}' if the volume is new");
