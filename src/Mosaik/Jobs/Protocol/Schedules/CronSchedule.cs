@@ -30,6 +30,7 @@ internal sealed class CronSchedule(CronExpression expression, TimeZoneInfo zone)
             TryParse(cron) ?? throw CreateException(
                 cron,
                 "must be a cron expression with five fields, such as \"0 3 * * *\", or with six fields if it starts with seconds. "
+                + "Each number and step must be within its field's range, and names must have three letters. "
                 + "A Quartz expression with seven fields must have * as its year, and names such as MON as its days of the week."),
             zone);
         if (!IsManual(cron) && schedule.FindNextOccurrence(afterTime: 0) == Never)
