@@ -40,6 +40,10 @@ public sealed class BackupDestinationTests : IDisposable
         Assert.Contains(marker, map.MissingVoters, StringComparison.Ordinal);
         Assert.Empty(_store.GetFileSystemInfos());
 
+        _store.CreateSubdirectory("lost+found");
+        await WaitAsync();
+        Assert.False(node.CheckReadiness().IsReady);
+
         File.Create(marker).Dispose();
         await map.When.Online();
         await map.SetAsync(1, 1);
