@@ -10,6 +10,10 @@ public sealed class PublicNodesTests
     ];
 
     [Fact]
+    public void The_internet_preset_names_the_public_dht_nodes() =>
+        Assert.Equal(NetworkOptions.PublicDhtNodes, new NetworkOptions { Reach = Reach.Internet }.DhtNodes);
+
+    [Fact]
     public void No_test_sample_or_script_uses_the_public_dht_nodes()
     {
         var files = new[] { "tests", "samples", "bench", "eng", ".ci" }.Select(static f => Repository.PathOf(f)).Where(Directory.Exists)

@@ -151,7 +151,7 @@ public sealed class ReachTests : IDisposable
     {
         NetworkOptions local = Reach.LocalNetwork, internet = Reach.Internet;
         Assert.True(local is { Mdns: true, DhtNodes: [], Relay.Urls: [] });
-        Assert.Equal((false, NetworkOptions.PublicDhtNodes, RelayMode.Default), (internet.Mdns, internet.DhtNodes, internet.Relay));
+        Assert.Equal((false, RelayMode.Default), (internet.Mdns, internet.Relay));
         Assert.Equal(RelayMode.Disabled, new NetworkOptions { Relay = RelayMode.Disabled, Reach = Reach.Internet }.Relay);
         Assert.Null((internet with { RelayToken = "for a private relay" }).RelayToken);
         Assert.True(internet with { Reach = Reach.Configured } is { CanFindPeers: false, Relay.Urls: [], BindAddresses: [] });
