@@ -1,7 +1,6 @@
 using System.CommandLine;
 using Mosaik.Groups.Protocol.Raft.Verifying;
 using Mosaik.Monitoring.Protocol.Operations;
-using Mosaik.Primitives;
 
 namespace Mosaik.Cli.Cluster;
 
