@@ -28,7 +28,8 @@ public sealed class CommandLineTests
     [InlineData("peers --network n --peer ,", "--peer must not be empty")]
     [InlineData("peers --network n --peer 3b6a27bcceb6a42d62a3a8d02a6f0d73653215771de243a63ac048a18b59da29@0.0.0.0:7001", "is a wildcard address")]
     [InlineData("peers --network n --relay-token schlüssel", "printable ASCII")]
-    [InlineData("peers --network n --wait \e[31m\u202E", "'\uFFFD[31m\uFFFD'")]
+    [InlineData("peers --network n --wait \e[31m\u202E", "--wait \"[31m\" is not a duration")] // the parser trims invisible characters
+    [InlineData("pub --network n --stream s --buffer-bytes \e[31m\u202E", "'\uFFFD[31m\uFFFD'")]
     [InlineData("id --secret a --secret-file b", "cannot be used together")]
     [InlineData("id --secret-file no-such-file", "--secret-file no-such-file: ")]
     [InlineData("map dump m --network n --key f64", "f64")]
