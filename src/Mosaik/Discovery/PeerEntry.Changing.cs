@@ -150,8 +150,7 @@ public sealed partial class PeerEntry
         var writer = new PostcardWriter(stackalloc byte[1024]);
         writer.WriteRaw(bytes[.._layout.VersionStart]);
         GetNextVersion(now).Write(ref writer);
-        var ticketsStart = _layout.Groups.Start + (_layout.Groups.Count * UniqueId.Length);
-        writer.WriteRaw(bytes[_layout.AddressStart..ticketsStart]);
+        writer.WriteRaw(bytes[_layout.AddressStart.._layout.Groups.End]);
         WriteTickets(ref writer, tickets);
         return FromCanonicalBytes(writer.ToArrayAndDispose());
     }

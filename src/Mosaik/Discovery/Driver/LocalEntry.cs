@@ -23,7 +23,7 @@ internal sealed class LocalEntry
 
     /// <summary>
     /// The maximum total size of the tickets (credentials), in bytes. The ticket limits exclude the library's own metadata tickets: group
-    /// definitions and quota usage.
+    /// definitions, quota usage and functions.
     /// </summary>
     public const int MaxTicketBytes = 64 * 1024;
 
@@ -214,7 +214,7 @@ internal sealed class LocalEntry
     {
         if (entry.Layout.TicketCount == 0)
             return;
-        var tickets = entry.Tickets.Values.Where(static t => t.Class != Descriptions.GroupDefinitionsClass && t.Class != Descriptions.QuotaUsageClass).ToList();
+        var tickets = entry.Tickets.Values.Where(static t => !Descriptions.IsExemptFromLimits(t.Class)).ToList();
         var (count, bytes) = (tickets.Count, tickets.Sum(static t => (long)t.Data.Length));
         if (count > MaxTickets || bytes > MaxTicketBytes)
             throw new TicketLimitException(count, bytes);

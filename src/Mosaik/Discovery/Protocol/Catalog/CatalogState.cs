@@ -38,6 +38,9 @@ internal sealed record CatalogState
     public ImmutableSortedDictionary<GroupId, ImmutableSortedSet<PeerId>> MembersByGroup { get; init; } =
         ImmutableSortedDictionary<GroupId, ImmutableSortedSet<PeerId>>.Empty;
 
+    public ImmutableSortedDictionary<UniqueId, ImmutableSortedSet<PeerId>> HandlersByFunction { get; init; } =
+        ImmutableSortedDictionary<UniqueId, ImmutableSortedSet<PeerId>>.Empty;
+
     /// <summary>Nonstandard expiry times. Any other signed entry expires <c>PurgeAfter</c> after its timestamp (<c>Version.Update</c>).</summary>
     public ImmutableSortedDictionary<PeerId, long> ExpiryOverrides { get; init; } = ImmutableSortedDictionary<PeerId, long>.Empty;
 

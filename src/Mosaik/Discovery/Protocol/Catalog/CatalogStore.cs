@@ -37,6 +37,7 @@ internal sealed class CatalogStore
     private readonly ImmutableSortedDictionary<PeerId, RttEstimate>.Builder _rtts;
     private readonly CatalogIndex<StreamId> _producersByStream = new();
     private readonly CatalogIndex<GroupId> _membersByGroup = new();
+    private readonly CatalogIndex<UniqueId> _handlersByFunction = new();
     private readonly ExpiryHeap _expiries = new();
     private readonly ReceiveOrderList _signedByReceiveTime = new();
     private readonly ReceiveOrderList _unsignedByReceiveTime = new();
@@ -265,6 +266,7 @@ internal sealed class CatalogStore
             Rtts = _rtts.ToImmutable(),
             ProducersByStream = _producersByStream.ToImmutable(),
             MembersByGroup = _membersByGroup.ToImmutable(),
+            HandlersByFunction = _handlersByFunction.ToImmutable(),
             SlowPeerCount = _slowPeers.Count,
             EarliestExpiryMs = _expiries.EarliestMs,
         };
@@ -400,5 +402,6 @@ internal sealed class CatalogStore
         var id = (entry ?? oldEntry)!.Id; // at least one argument is not null
         _producersByStream.Update(id, oldEntry, entry, static l => l.Streams, static raw => StreamId.FromRaw(raw));
         _membersByGroup.Update(id, oldEntry, entry, static l => l.Groups, static raw => GroupId.FromRaw(raw));
+        _handlersByFunction.Update(id, oldEntry, entry, static l => l.Functions, static raw => UniqueId.FromRaw(raw));
     }
 }

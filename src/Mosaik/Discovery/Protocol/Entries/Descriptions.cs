@@ -8,7 +8,7 @@ namespace Mosaik.Discovery.Protocol.Entries;
 /// Stores descriptions: named strings that a node publishes in its peer entry. Each description is encoded as a ticket (an opaque, typed
 /// attachment to the entry), so that nodes of all versions preserve and forward it (docs/protocol/discovery.md#descriptions).
 /// </summary>
-/// <remarks>A ticket's type is called its class. Two other ticket classes that the library publishes are also defined here.</remarks>
+/// <remarks>A ticket's type is called its class. The other ticket classes that the library publishes are also defined here.</remarks>
 internal static class Descriptions
 {
     /// <summary>
@@ -26,6 +26,12 @@ internal static class Descriptions
 
     /// <summary>The ticket class under which a node publishes its quota usage. That ticket is exempt from the ticket limits.</summary>
     public static TicketClass QuotaUsageClass { get; } = (TicketClass)UniqueId.Hash("mosaik.net/groups/quotas/1"u8);
+
+    /// <summary>The ticket class under which an entry of layout 0.3 lists its functions. That ticket is exempt from the ticket limits.</summary>
+    public static TicketClass FunctionsClass { get; } = (TicketClass)UniqueId.Hash("mosaik.net/functions/1"u8);
+
+    public static bool IsExemptFromLimits(TicketClass ticketClass) =>
+        ticketClass == GroupDefinitionsClass || ticketClass == QuotaUsageClass || ticketClass == FunctionsClass;
 
     public static TicketClass GetTicketClass(string name)
     {

@@ -8,7 +8,7 @@ namespace Mosaik.Discovery.Protocol.Entries;
 /// <summary>The field offsets of an encoded peer entry, which allow checking the entry without decoding it into objects.</summary>
 /// <remarks>
 /// <para>Format: protocol version (string) ‖ network id (32 bytes) ‖ entry version (2 zigzag varints) ‖ peer id (32 bytes) ‖ addresses ‖
-/// tags ‖ streams ‖ groups ‖ tickets. Offsets are relative to the entry's first byte.</para>
+/// tags ‖ streams ‖ functions (only in layout 0.4) ‖ groups ‖ tickets. Offsets are relative to the entry's first byte.</para>
 /// <para>An entry is parsed twice. A lenient pass finds its extent and checks only lengths, counts and variant tags. Before the signature is
 /// verified, a strict pass (<c>reader.IsCanonical</c>) also requires the canonical form, in which ids are sorted and unique.</para>
 /// </remarks>
@@ -17,6 +17,8 @@ internal readonly record struct PeerEntryLayout
 {
     /// <summary>The minimum encoded size of a ticket: its id, its class and a one-byte data length.</summary>
     private const int MinimumTicketSize = 2 * UniqueId.Length + 1;
+
+    public EntryLayout Kind { get; private init; }
 
     public PeerVersion Version { get; private init; }
 
@@ -32,6 +34,9 @@ internal readonly record struct PeerEntryLayout
     public IdSpan Tags { get; private init; }
 
     public IdSpan Streams { get; private init; }
+
+    /// <summary>In layout 0.3, these ids are the data of a ticket, and no count precedes them.</summary>
+    public IdSpan Functions { get; private init; }
 
     public IdSpan Groups { get; private init; }
 
@@ -61,6 +66,7 @@ internal readonly record struct PeerEntryLayout
             return false;
         layout = new PeerEntryLayout
         {
+            Kind = ProtocolField.GetLayout(protocol),
             Version = version,
             ProtocolStart = networkStart - protocol.Length,
             NetworkStart = networkStart,
@@ -74,21 +80,24 @@ internal readonly record struct PeerEntryLayout
     public static bool TryReadRest(ref PostcardReader reader, ref PeerEntryLayout layout)
     {
         var start = reader.Position - layout.AddressStart - PeerId.Length;
+        IdSpan functions = default;
         if (!EndpointAddress.TryReadAddresses(ref reader, destination: null)
             || !TryReadIds(ref reader, start, out var tags)
             || !TryReadIds(ref reader, start, out var streams)
+            || (layout.Kind == EntryLayout.V04 && !TryReadIds(ref reader, start, out functions))
             || !TryReadIds(ref reader, start, out var groups)
             || !reader.TryReadCount(MinimumTicketSize, out var ticketCount))
         {
             return false;
         }
         var ticketsStart = reader.Position - start;
-        if (!TrySkipTickets(ref reader, ticketCount))
+        if (!TrySkipTickets(ref reader, start, ticketCount, out var ticketFunctions))
             return false;
         layout = layout with
         {
             Tags = tags,
             Streams = streams,
+            Functions = layout.Kind == EntryLayout.V04 ? functions : ticketFunctions,
             Groups = groups,
             TicketsStart = ticketsStart,
             TicketCount = ticketCount,
@@ -108,17 +117,25 @@ internal readonly record struct PeerEntryLayout
         var start = reader.Position;
         if (!reader.TryReadRaw(count * UniqueId.Length, out var raw)) // cannot overflow: the count was checked against the input size
             return false;
-        for (var i = UniqueId.Length; reader.IsCanonical && i < raw.Length; i += UniqueId.Length)
-        {
-            if (raw.Slice(i - UniqueId.Length, UniqueId.Length).SequenceCompareTo(raw.Slice(i, UniqueId.Length)) >= 0)
-                return reader.Fail(PostcardError.NotCanonical, start + i);
-        }
+        if (reader.IsCanonical && FindUnsortedId(raw) is { } offset)
+            return reader.Fail(PostcardError.NotCanonical, start + offset);
         ids = new IdSpan(start - entryStart, count);
         return true;
     }
 
-    private static bool TrySkipTickets(ref PostcardReader reader, int count)
+    private static int? FindUnsortedId(ReadOnlySpan<byte> ids)
     {
+        for (var i = UniqueId.Length; i < ids.Length; i += UniqueId.Length)
+        {
+            if (ids.Slice(i - UniqueId.Length, UniqueId.Length).SequenceCompareTo(ids.Slice(i, UniqueId.Length)) >= 0)
+                return i;
+        }
+        return null;
+    }
+
+    private static bool TrySkipTickets(ref PostcardReader reader, int entryStart, int count, out IdSpan functions)
+    {
+        functions = default;
         ReadOnlySpan<byte> previousTicketId = default;
         for (var i = 0; i < count; i++)
         {
@@ -127,8 +144,11 @@ internal readonly record struct PeerEntryLayout
                 return false;
             if (reader.IsCanonical && i > 0 && previousTicketId.SequenceCompareTo(ticketId) >= 0)
                 return reader.Fail(PostcardError.NotCanonical, start);
-            if (!reader.TryReadRaw(UniqueId.Length, out _) || !reader.TryReadBytes(out _))
+            if (!reader.TryReadRaw(UniqueId.Length, out var ticketClass) || !reader.TryReadBytes(out var data))
                 return false;
+            // A malformed function list is ignored, because other releases accept the entry.
+            if (TicketClass.FromRaw(ticketClass) == Descriptions.FunctionsClass && data.Length % UniqueId.Length == 0 && FindUnsortedId(data) is null)
+                functions = new IdSpan(reader.Position - data.Length - entryStart, data.Length / UniqueId.Length);
             previousTicketId = ticketId;
         }
         return true;
@@ -140,6 +160,8 @@ internal readonly record struct PeerEntryLayout
     {
         /// <summary>The offset of the varint count that precedes the ids.</summary>
         public int CountStart => Start - ((BitOperations.Log2((uint)Count) / 7) + 1); // a varint holds 7 bits per byte
+
+        public int End => Start + (Count * UniqueId.Length);
 
         /// <summary>Returns the bytes of one id.</summary>
         public ReadOnlySpan<byte> Slice(ReadOnlySpan<byte> entry, int index) =>

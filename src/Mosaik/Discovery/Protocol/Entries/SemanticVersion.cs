@@ -2,7 +2,7 @@ using System.Buffers;
 
 namespace Mosaik.Discovery.Protocol.Entries;
 
-/// <summary>Validates the semver 2.0.0 syntax of a peer entry's protocol field. The version number is never interpreted.</summary>
+/// <summary>Validates the semver 2.0.0 syntax of a peer entry's protocol field.</summary>
 internal static class SemanticVersion
 {
     private static readonly SearchValues<byte> IdentifierBytes =
