@@ -83,7 +83,7 @@ internal static class Modules
     /// <summary>Whether a file is in the namespace where .NET programs find all extensions of their services or applications.</summary>
     public static bool IsHostExtension(string declaration) =>
         declaration is "namespace Aspire.Hosting;" or "namespace Orleans.Hosting;" or "namespace Microsoft.EntityFrameworkCore;"
-            or "namespace Microsoft.Extensions.DependencyInjection;" or "namespace Microsoft.AspNetCore.Builder;";
+            or "namespace Microsoft.Extensions.DependencyInjection;" or "namespace Microsoft.AspNetCore.Builder;" or "namespace System.Linq;";
 
     /// <summary>
     /// Whether a namespace holds protocol logic only: no task, thread, lock, socket, clock or logger. In the runtime these are

@@ -138,7 +138,7 @@ public abstract partial class CollectionReader : IAsyncDisposable, IDisposable
     private protected ValueCodec<T>? GetFixedValueCodec<T>() => Instance.FollowsWriters ? null : GetValueCodec<T>();
 
     /// <summary>Returns the value codec. Do not call it for a set, which has only keys.</summary>
-    private protected ValueCodec<T> GetValueCodec<T>() => (ValueCodec<T>)Instance.Codec!; // a handle has the same value type as its instance
+    private protected ValueCodec<T> GetValueCodec<T>() => (ValueCodec<T>)Instance.View.Codec!; // a handle has the same value type as its instance
 
     /// <summary>Waits until the state contains every write acknowledged before the call.</summary>
     [AsyncMethodBuilder(typeof(PoolingAsyncValueTaskMethodBuilder))]

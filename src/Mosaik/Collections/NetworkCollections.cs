@@ -164,12 +164,15 @@ public sealed partial class NetworkCollections
             {
                 Services = Services,
                 Adoption = adoption,
-                Codec = valueCodec,
                 CreateCore = createCore,
                 RejectsEarlyReads = _context.Policy.RejectsEarlyReads && !options.AllowsEarlyReads,
                 Renderer = new(() => new ItemRenderer([.. typeNames.Select((name, part) => (kind.Roles[part], name, GetConverter(part)))])),
-                MigrationGate = migrationHandles is null ? null : new MigrationGate(store, _context), // delays calls during the migration
                 Metrics = new CollectionMetrics(_context.Meter, _logger, _context.NetworkId, id, kind.Name, store.Name),
+            };
+            instance.View = new CollectionView(instance, store)
+            {
+                Codec = valueCodec,
+                MigrationGate = migrationHandles is null ? null : new MigrationGate(store, _context), // delays calls during the migration
             };
             instance.Merger = new Merger(instance, _context, _logger);
             instance.ReadBarrier = new ReadBarrier(instance, _context);
@@ -205,7 +208,7 @@ public sealed partial class NetworkCollections
                 $"must be set on the first handle of {store:N} that this node opens");
             if (migrationHandles is not null && instance.Migrator?.TryUpgradeToWriter(migrationHandles) is true)
                 migrationHandles = null;
-            if (options.Sync != instance.Options.Sync || !Equals(valueCodec?.Format, instance.Codec?.Format))
+            if (options.Sync != instance.Options.Sync || !Equals(valueCodec?.Format, instance.View.Codec?.Format))
                 CollectionsLog.ReopenedWithDifferentOptions(_logger, store);
             if (instance.Adoption?.IsEquivalentTo(adoption) == false)
                 instance.Adoption = null; // this handle needs the settings as they are
@@ -241,7 +244,7 @@ public sealed partial class NetworkCollections
             MergeHistory = instance.Options is { Safety.Digest: null, DisablesExtensions: false }
                 ? new MergeHistory(createCore, _context.LocalId, options, instance.Merger.StartMerge) { Observer = instance.Options.HistoryObserver }
                 : null,
-            Publish = instance.Publish,
+            Publish = instance.View.Publish,
             Observer = instance.Metrics,
         };
 

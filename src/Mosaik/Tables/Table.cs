@@ -4,9 +4,7 @@ using System.Diagnostics.CodeAnalysis;
 using System.Runtime.CompilerServices;
 using Mosaik.Collections.Driver;
 using Mosaik.Collections.Protocol;
-using Mosaik.Groups.Driver;
 using Mosaik.Groups.Protocol.Raft.Messages;
-using Mosaik.Quotas.Driver;
 using Mosaik.Tables.Driver;
 using Mosaik.Tables.Protocol;
 
@@ -30,7 +28,7 @@ public sealed partial class Table<TKey, TValue> : CollectionReader, IReadOnlyCol
     // Instance is this node's replica. It publishes immutable states, whose Items are the serialized rows. They are indexed by sort key, an
     // order-preserving encoding of the key. Synchronous reads share deserialized values through a cache; other reads bypass that cache.
     private readonly TableDriver _driver;
-    private readonly GroupsContext _context;
+    private readonly TransactionRunner _runner;
     private readonly TimeSpan _writeTimeout;
     private readonly int _maxCommandBytes;
 
@@ -39,9 +37,9 @@ public sealed partial class Table<TKey, TValue> : CollectionReader, IReadOnlyCol
     {
         const int BatchHeaderBytes = 64;
         _driver = ((TableMachine)Instance.CustomStateMachine!).Driver; // always set for a table
-        _context = handle.Collections.Context;
         _writeTimeout = handle.Options.WriteTimeout;
         _maxCommandBytes = Math.Min(handle.Options.MaxCommandBytes, RaftWire.MaxCommandBytes - BatchHeaderBytes);
+        _runner = new TransactionRunner(Instance.View, _driver, handle.Collections.Context, _writeTimeout, _maxCommandBytes, ThrowIfDisposed);
         Codec = new RowCodec<TKey, TValue>(StoreId, GetValueCodec<TValue>());
     }
 
@@ -51,10 +49,16 @@ public sealed partial class Table<TKey, TValue> : CollectionReader, IReadOnlyCol
 
     /// <summary>Returns all rows of this node's replica, for several reads of one state. The call copies nothing.</summary>
     /// <returns>The snapshot.</returns>
-    public TableSnapshot<TKey, TValue> Snapshot()
+    public TableSnapshot<TKey, TValue> Snapshot() => CreateSnapshot(State, Codec);
+
+    /// <summary>Returns a snapshot that has every write that was acknowledged before the call, on any node. The call copies nothing.</summary>
+    /// <param name="cancellationToken">Cancels the wait.</param>
+    /// <returns>The snapshot.</returns>
+    /// <inheritdoc cref="CollectionReader.CatchUpAsync" path="/exception"/>
+    public async ValueTask<TableSnapshot<TKey, TValue>> GetSnapshotAsync(CancellationToken cancellationToken = default)
     {
-        var state = TableState.FromPublishedState(State);
-        return new(state.Items, (Start: 0, state.Items.Count), Codec, state.Checkpoint, bypassesDecodeCache: false);
+        await WaitUntilCurrentAsync(cancellationToken).ConfigureAwait(false);
+        return ReadCurrent(Codec, CreateSnapshot);
     }
 
     /// <inheritdoc cref="TableSnapshot{TKey, TValue}.Find"/>
@@ -270,34 +274,16 @@ public sealed partial class Table<TKey, TValue> : CollectionReader, IReadOnlyCol
     /// <summary>Submits a transaction. The caller must have checked its size limits.</summary>
     /// <inheritdoc cref="TableWriter.SubmitAsync" path="/summary"/>
     internal ValueTask<ulong?> CommitAsync(Proposal proposal, TimeSpan timeout, CancellationToken cancellationToken) =>
-        CommitAsync(proposal, chain: null, timeout, _driver.HistoryDiscarded, cancellationToken);
+        _runner.CommitAsync(proposal, timeout, cancellationToken);
 
-    // A chain, if given, commits several local transactions in one round trip. historyDiscarded is canceled when the table's Raft log is
-    // replaced by an unrelated log, which invalidates the revisions read earlier.
-    private ValueTask<ulong?> CommitAsync(
-        Proposal proposal, TransactionChain? chain, TimeSpan timeout, CancellationToken historyDiscarded, CancellationToken cancellationToken)
-    {
-        ThrowIfDisposed();
-        cancellationToken.ThrowIfCancellationRequested();
-        if (Instance.MigrationGate is { IsOpen: false } gate) // writes wait until a migration into this table has finished
-            return gate.RunWhenOpenAsync(default(Groups.Unit), Submit, timeout, cancellationToken);
-        return Submit();
-
-        // Reserves quota, then submits. If the upper bound (bytes) does not fit, getGrowth also takes the existing rows into account.
-        ValueTask<ulong?> Submit() => Instance.Group.Quota.AdmitAsync(
-            bytes: TableCore.EstimateGrowth(proposal),
-            state: (Table: this, proposal, chain, timeout, historyDiscarded, cancellationToken),
-            submit: static call =>
-                call.Table._driver.Writer.SubmitAsync(call.proposal, call.chain, call.timeout, call.historyDiscarded, call.cancellationToken),
-            getGrowth: static call => TableCore.EstimateGrowth(call.proposal, call.Table.Instance.PublishedState.Items),
-            getReserve: static call => call.Table._driver.Outbox.GetReserve(call.proposal));
-    }
+    private static TableSnapshot<TKey, TValue> CreateSnapshot(CollectionState state, RowCodec<TKey, TValue> codec) =>
+        TableSnapshot<TKey, TValue>.Create(state.Items, RowSpan.Between(0, state.Items.Count), codec, TableState.FromPublishedState(state).Checkpoint);
 
     // Commits a single write. It is unconditional if the expected revision is null.
     private ValueTask<ulong?> WriteAsync(RowWrite write, Revision? expected, CancellationToken cancellationToken)
     {
         var proposal = new Proposal(expected is { } revision ? [ReadCondition.FromKey(write.SortKey, revision.Value)] : [], [write]);
-        Codec.ValidateCommandSize(proposal.CountBytes(), _maxCommandBytes);
+        TableLimits.ValidateCommandSize(StoreId, proposal.CountBytes(), _maxCommandBytes);
         return CommitAsync(proposal, _writeTimeout, cancellationToken);
     }
 }

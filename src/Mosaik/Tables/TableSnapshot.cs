@@ -8,28 +8,29 @@ namespace Mosaik.Collections;
 /// <summary>The rows of a table, or of a range of its keys, at one revision and in key order. A snapshot is immutable and copies no rows.</summary>
 /// <typeparam name="TKey">The type of the keys.</typeparam>
 /// <typeparam name="TValue">The type of the values.</typeparam>
-public sealed class TableSnapshot<TKey, TValue> : IReadOnlyCollection<TableRow<TKey, TValue>>
+public class TableSnapshot<TKey, TValue> : IReadOnlyCollection<TableRow<TKey, TValue>>, ILazyRange
     where TKey : notnull
 {
     // The tree is sorted by the keys' encoded bytes (SortKey). That is the key order, unless keys contain negative enum values, which are
     // encoded as unsigned and so stored last. Below, a position counts rows in stored order, and an index counts them in key order.
     private readonly Tree<StoredItem> _rows;
     private readonly RowCodec<TKey, TValue> _codec;
-    private readonly int _start; // the index of this snapshot's first row in the whole table
-    private readonly bool _bypassesDecodeCache; // rows decode their own copies instead of sharing the node's cached values
+    private readonly RowSpan _span;
+    private readonly RangeRead? _read; // null outside a transaction
+    private readonly bool _isDescending;
 
-    internal TableSnapshot(
-        Tree<StoredItem> rows, (int Start, int Count) range, RowCodec<TKey, TValue> codec, TableCheckpoint checkpoint, bool bypassesDecodeCache)
-    {
-        _rows = rows;
-        (_start, Count) = range;
-        _codec = codec;
-        Checkpoint = checkpoint;
-        _bypassesDecodeCache = bypassesDecodeCache;
-    }
+    private TableSnapshot(Tree<StoredItem> rows, RowSpan span, RowCodec<TKey, TValue> codec, TableCheckpoint checkpoint, RangeRead? read, bool isDescending) =>
+        (_rows, _span, _codec, Checkpoint, _read, _isDescending) = (rows, span, codec, checkpoint, read, isDescending);
 
     /// <summary>Gets the number of rows, without enumerating them.</summary>
-    public int Count { get; }
+    public int Count
+    {
+        get
+        {
+            Record(_span, isCountOnly: true);
+            return _span.Count;
+        }
+    }
 
     /// <summary>Gets the revision of the table.</summary>
     public Revision Revision => new(Checkpoint.TableRevision);
@@ -45,7 +46,9 @@ public sealed class TableSnapshot<TKey, TValue> : IReadOnlyCollection<TableRow<T
         var encodedKey = _codec.EncodeBound(key);
         var position = _rows.FindPosition(RowProbe.FromSortKey(encodedKey.SortKey), out var isFound);
         var index = encodedKey.SignedEnumOffsets.Length == 0 ? position : _rows.IndexOf(encodedKey);
-        return isFound && index >= _start && index < _start + Count ? CreateRow(_rows[position]) : null;
+        var span = _span.Intersect(isFound ? RowSpan.Row(index) : RowSpan.GapBefore(index));
+        Record(span);
+        return span.Count > 0 ? CreateRow(_rows[position]) : null;
     }
 
     /// <summary>Returns the rows in a range of keys.</summary>
@@ -84,30 +87,100 @@ public sealed class TableSnapshot<TKey, TValue> : IReadOnlyCollection<TableRow<T
 
     /// <summary>Enumerates the rows from the last to the first, without buffering them.</summary>
     /// <returns>The rows, in descending key order.</returns>
-    public IEnumerable<TableRow<TKey, TValue>> Reverse() => Enumerate(_start + Count - 1, step: -1);
+    public IEnumerable<TableRow<TKey, TValue>> Reverse() => Create(_rows, _span, _codec, Checkpoint, _read, !_isDescending);
 
     /// <inheritdoc/>
-    public IEnumerator<TableRow<TKey, TValue>> GetEnumerator() => Enumerate(_start, step: 1).GetEnumerator();
+    public IEnumerator<TableRow<TKey, TValue>> GetEnumerator()
+    {
+        var (count, hasSignedEnums) = (_span.Count, _codec.KeyEncoder.HasSignedEnums);
+        var storedRows = new TreeRange<StoredItem>(_rows, GetIndex(0), count, _isDescending ? -1 : 1);
+        for (var i = 0; storedRows.MoveNext(); i++)
+        {
+            if (_read is not null)
+                Record(_span.Split(i + 1, _isDescending).Taken);
+            yield return hasSignedEnums ? GetRow(i) : CreateRow(storedRows.Current);
+        }
+
+        Record(_span, isCountOnly: false); // the caller has learned that no further row exists
+    }
 
     IEnumerator IEnumerable.GetEnumerator() => GetEnumerator();
 
-    private int FindIndex(TKey key) => _rows.IndexOf(_codec.EncodeBound(key));
+    void ILazyRange.MarkAsRead() => Record(_span);
 
-    private TableRow<TKey, TValue> CreateRow(StoredItem item) => new((TableItem)item, _codec.ValueCodec, _bypassesDecodeCache);
+    internal static TableSnapshot<TKey, TValue> Create(
+        Tree<StoredItem> rows, RowSpan span, RowCodec<TKey, TValue> codec, TableCheckpoint checkpoint, RangeRead? read = null, bool isDescending = false) =>
+        read is null ? new RowList(rows, span, codec, checkpoint, isDescending) : new TableSnapshot<TKey, TValue>(rows, span, codec, checkpoint, read, isDescending);
 
-    private TableSnapshot<TKey, TValue> Slice(int start, int end)
+    /// <summary>Returns the first rows, or the rows after them.</summary>
+    internal TableSnapshot<TKey, TValue> Split(int count, bool takesFirst)
     {
-        start = Math.Clamp(start, _start, _start + Count);
-        return new(_rows, (start, Math.Clamp(end, start, _start + Count) - start), _codec, Checkpoint, _bypassesDecodeCache);
+        const int MaxPageRows = 100; // a page is always validated, so that the caller can read it after the commit
+        var (taken, remaining) = _span.Split(count, _isDescending);
+        Record(taken, isCountOnly: !takesFirst || count > MaxPageRows);
+        return WithSpan(takesFirst ? taken : remaining);
     }
 
-    private IEnumerable<TableRow<TKey, TValue>> Enumerate(int firstIndex, int step) => _codec.KeyEncoder.HasSignedEnums
-        ? Enumerable.Range(0, Count).Select(i => CreateRow(_rows.GetRowByIndex(firstIndex + (i * step), _codec.KeyEncoder)))
-        : EnumerateInStoredOrder(firstIndex, step);
-
-    private IEnumerable<TableRow<TKey, TValue>> EnumerateInStoredOrder(int firstIndex, int step)
+    private void Record(RowSpan span, bool isCountOnly = false)
     {
-        foreach (var item in new TreeRange<StoredItem>(_rows, firstIndex, Count, step))
-            yield return CreateRow(item);
+        if (_read is null)
+            return;
+        lock (_read) // a snapshot is thread-safe
+        {
+            if (isCountOnly)
+                _read.OnCounted(span);
+            else
+                _read.OnRead(span);
+        }
+    }
+
+    private int FindIndex(TKey key) => _rows.IndexOf(_codec.EncodeBound(key));
+
+    private int GetIndex(int offset) => _isDescending ? _span.End - 1 - offset : _span.Start + offset;
+
+    private TableRow<TKey, TValue> GetRow(int offset) =>
+        CreateRow(_codec.KeyEncoder.HasSignedEnums ? _rows.GetRowByIndex(GetIndex(offset), _codec.KeyEncoder) : _rows[GetIndex(offset)]);
+
+    // A transaction's rows decode their own copies, so that the function may modify them.
+    private TableRow<TKey, TValue> CreateRow(StoredItem item) => new((TableItem)item, _codec.ValueCodec, bypassesDecodeCache: _read is not null);
+
+    private TableSnapshot<TKey, TValue> Slice(int start, int end) => WithSpan(_span.Intersect(RowSpan.Between(start, end)));
+
+    private TableSnapshot<TKey, TValue> WithSpan(RowSpan span) => Create(_rows, span, _codec, Checkpoint, _read, _isDescending);
+
+    // LINQ seeks in an IList instead of enumerating it, even after Select. A transaction's range must not be a list, because LINQ reads the
+    // Count of a list even for First and Any, and the transaction would then depend on the whole range.
+    private sealed class RowList(Tree<StoredItem> rows, RowSpan span, RowCodec<TKey, TValue> codec, TableCheckpoint checkpoint, bool isDescending)
+        : TableSnapshot<TKey, TValue>(rows, span, codec, checkpoint, read: null, isDescending), IList<TableRow<TKey, TValue>>
+    {
+        public bool IsReadOnly => true;
+
+        public TableRow<TKey, TValue> this[int index]
+        {
+            get => (uint)index < (uint)Count ? GetRow(index) : throw new ArgumentOutOfRangeException(nameof(index));
+            set => throw CreateReadOnlyException();
+        }
+
+        public int IndexOf(TableRow<TKey, TValue> item) => Enumerable.Range(0, Count).FirstOrDefault(i => GetRow(i).Item == item?.Item, -1);
+
+        public bool Contains(TableRow<TKey, TValue> item) => IndexOf(item) >= 0;
+
+        public void CopyTo(TableRow<TKey, TValue>[] array, int arrayIndex)
+        {
+            foreach (var row in this)
+                array[arrayIndex++] = row;
+        }
+
+        public void Add(TableRow<TKey, TValue> item) => throw CreateReadOnlyException();
+
+        public void Insert(int index, TableRow<TKey, TValue> item) => throw CreateReadOnlyException();
+
+        public bool Remove(TableRow<TKey, TValue> item) => throw CreateReadOnlyException();
+
+        public void RemoveAt(int index) => throw CreateReadOnlyException();
+
+        public void Clear() => throw CreateReadOnlyException();
+
+        private static NotSupportedException CreateReadOnlyException() => new("A snapshot is read-only. Write to the table instead.");
     }
 }

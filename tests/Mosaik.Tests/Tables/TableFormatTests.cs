@@ -74,7 +74,9 @@ public sealed class TableFormatTests
     {
         var job = new RowWrite(WriteKind.Enqueue, [1], new byte[TableOutbox.RowIdBytes + 1]);
         var withJob = new TableCommand.BatchWithJobs(new(7, 1, 0), [new([new([1], [2], TableLimits.MaxTransactionRows, 0)], [job]), new([], [], 300)]);
-        foreach (var batch in (byte[][])[Log[2].Encode(), Log[3].Encode(), withJob.Encode()])
+        var withRange = new TableCommand.BatchWithRanges(new(7, 1, 0), [new([new([1], [2], 20_000, ReadCondition.AnyRevision)], [new(WriteKind.RemoveRange, [1], [2])])]);
+        Assert.Equal("0A07010001010101010102A09C01FFFFFFFFFFFFFFFFFF01010401010102000000", Convert.ToHexString(withRange.Encode()));
+        foreach (var batch in (byte[][])[Log[2].Encode(), Log[3].Encode(), withJob.Encode(), withRange.Encode()])
         {
             for (var i = 0; i < batch.Length; i++)
             {
@@ -91,6 +93,8 @@ public sealed class TableFormatTests
         {
             var isValid = PostcardSerializer.Default.TryDecode<TableCommand>(bytes, out var command, PostcardForm.Canonical).IsSuccess && command switch
             {
+                TableCommand.BatchWithRanges batch => IsWithinLimits(batch.Number, batch.Proposals),
+                TableCommand.IBatch batch when batch.Proposals.Any(static proposal => proposal.NeedsRangeLevel()) => false,
                 TableCommand.Batch batch => IsWithinLimits(batch.Number, batch.Proposals) && !batch.HasJobs(),
                 TableCommand.BatchWithJobs batch => IsWithinLimits(batch.Number, batch.Proposals),
                 _ => false,
@@ -130,7 +134,7 @@ public sealed class TableFormatTests
             foreach (var (row, next) in table.Freeze().GetChangesAfter(TableCheckpoint.Parse(checkpoint.Token), null).Take(page))
             {
                 (checkpoint, resets) = (next, resets + (row is null ? 1 : 0));
-                _ = row is not null && (row.Kind == TableChangeKind.Set ? copy.Add(row.AsSavedRow.SortKey[0]) : copy.Remove(row.AsSavedRow.SortKey[0]));
+                _ = row is not null && (row.Kind == TableChangeKind.Set ? copy.Add(row.KeyBytes[0]) : copy.Remove(row.KeyBytes[0]));
             }
 
             if (call is 3 or 5)

@@ -12,21 +12,24 @@ public sealed class TableModelTests
     [Fact]
     public void The_core_behaves_like_a_sorted_dictionary()
     {
-        for (var seed = 0; seed < 40; seed++)
+        for (var seed = 0; seed < 80; seed++)
         {
-            var run = new Run(new Random(seed), keys: seed % 4 == 0 ? 300 : 10);
+            var run = new Run(new Random(seed), keys: seed % 4 == 0 ? 300 : 10, removesRanges: seed >= 40);
             for (var step = 0; step < 400; step++)
                 run.Step($"seed {seed}, step {step}");
         }
     }
 
-    private sealed class Run(Random random, int keys)
+    private sealed class Run(Random random, int keys, bool removesRanges)
     {
+        private static readonly TableLimits Limits = new(MaxFeedChanges: 5);
+
         private readonly SortedDictionary<string, Row> _rows = new(StringComparer.Ordinal), _suspended = new(StringComparer.Ordinal), _copy = new(StringComparer.Ordinal);
         private readonly ulong[] _numbers = new ulong[3];
-        private TableCore _core = new(TableLimits.Default);
+        private TableCore _core = new(Limits);
         private TableCheckpoint _checkpoint;
-        private ulong _revision;
+        private ulong _revision, _horizon;
+        private int _feedBudget;
         private long _time = 1;
 
         public void Step(string where)
@@ -44,8 +47,11 @@ public sealed class TableModelTests
                     break;
                 case 2:
                     var pieces = _core.Save();
+                    _core.Rows.Reclaim(int.MaxValue);
+                    var sizes = (_core.HeapBytes, _core.TombstoneHeapBytes, _core.NextExpiry);
                     Apply(new TableCommand.Clear()); // the snapshot must not notice
-                    (_core = new TableCore(TableLimits.Default)).Load(new([.. pieces]));
+                    (_core = new TableCore(Limits)).Load(new([.. pieces]));
+                    Assert.Equal(sizes, (_core.HeapBytes, _core.TombstoneHeapBytes, _core.NextExpiry));
                     break;
                 case 3:
                     Follow(random.Next(2) == 0 ? int.MaxValue : random.Next(6), where);
@@ -56,10 +62,10 @@ public sealed class TableModelTests
             }
 
             List<Mosaik.Collections.Protocol.StoredItem> items = [.. _core.Freeze().Items];
-            Assert.True(_revision == _core.Revision && _rows.SequenceEqual(items.Cast<TableItem>().Select(static row => KeyValuePair.Create(Text(row.AsSavedRow.SortKey), RowOf(row)))), where);
+            Assert.True(_revision == _core.Revision && _rows.SequenceEqual(items.Cast<TableItem>().Select(static row => KeyValuePair.Create(Text(row.KeyBytes), RowOf(row)))), where);
         }
 
-        private static string Text(byte[] key) => Encoding.ASCII.GetString(key);
+        private static string Text(ReadOnlySpan<byte> key) => Encoding.ASCII.GetString(key);
 
         private static Row RowOf(TableItem row) => (row.GetPart(1)[0], row.Revision, row.ExpiresAt, row.Owner);
 
@@ -105,24 +111,34 @@ public sealed class TableModelTests
             ? new(kind, Key(), TableItem.EncodeContent([], [(byte)random.Next(256)]), (LifetimeKind)random.Next(5), random.Next(1, 200))
             : new(kind, Key(), [], (LifetimeKind)random.Next(5), random.Next(1, 20));
 
+        private RowWrite WriteOrRemoveRange() => removesRanges && random.Next(12) == 0 ? new(WriteKind.RemoveRange, Key(), Key()) : Write();
+
         private void Transact(ulong session)
         {
-            var proposal = new Proposal([.. Enumerable.Range(0, random.Next(3)).Select(_ => Condition())], [.. Enumerable.Range(0, random.Next(5)).Select(_ => Write())]);
+            var proposal = new Proposal([.. Enumerable.Range(0, random.Next(3)).Select(_ => Condition())], [.. Enumerable.Range(0, random.Next(5)).Select(_ => WriteOrRemoveRange())]);
             var batch = new TableCommand.Batch(new CommandNumber(session, ++_numbers[session], 0), [proposal]);
             for (var copies = random.Next(1, 3); copies > 0; copies--)
-                Apply(batch);
+                Apply(removesRanges ? new TableCommand.BatchWithRanges(batch.Number, batch.Proposals) : batch);
 
             Move(_suspended, _rows, session);
             Expire(key => proposal.Conditions.Any(read => Covers(read, key)) || proposal.Writes.Any(write => Text(write.SortKey) == key));
             var holds = proposal.Conditions.All(read => read.To is null
                 ? _rows.GetValueOrDefault(Text(read.From)).Revision == read.Revision
                 : _rows.Where(row => Covers(read, row.Key)).ToList() is var rows && rows.Count == read.Count && rows.TrueForAll(row => row.Value.Revision <= read.Revision));
+            _feedBudget = Limits.MaxFeedChanges - proposal.Writes.Count(static write => write.Kind != WriteKind.RemoveRange);
             ulong? expected = !holds ? null : proposal.Writes.Aggregate(false, (changed, write) => Change(write, session) || changed) ? ++_revision : 0;
             Assert.Equal(expected, TableCore.ReadOutcome(_core.Sessions.FindReply(batch.Number)!, 0)); // it was applied
         }
 
         private bool Change(RowWrite write, ulong session)
         {
+            if (write.Kind == WriteKind.RemoveRange)
+            {
+                var count = _rows.Keys.Concat(_suspended.Keys).ToList().Count(other => Covers(write.Range, other) && (_rows.Remove(other) || _suspended.Remove(other)));
+                (_horizon, _feedBudget) = count > _feedBudget ? (_revision + 1, _feedBudget) : (_horizon, _feedBudget - count);
+                return count > 0;
+            }
+
             var key = Text(write.SortKey);
             if (write.Kind == WriteKind.Remove)
                 return _rows.Remove(key) || _suspended.Remove(key);
@@ -139,16 +155,22 @@ public sealed class TableModelTests
             return true;
         }
 
+        private void Reset()
+        {
+            Assert.True(_checkpoint == default || _checkpoint.DeliveredRevision < _horizon);
+            _copy.Clear();
+        }
+
         private void Follow(int changes, string where)
         {
             foreach (var (row, checkpoint) in _core.Freeze().GetChangesAfter(_checkpoint, null).Take(changes))
             {
                 if (row is null)
-                    Assert.Equal(default, _checkpoint);
+                    Reset();
                 else if (row.Kind == TableChangeKind.Set)
-                    _copy[Text(row.AsSavedRow.SortKey)] = RowOf(row);
+                    _copy[Text(row.KeyBytes)] = RowOf(row);
                 else
-                    _copy.Remove(Text(row.AsSavedRow.SortKey));
+                    _copy.Remove(Text(row.KeyBytes));
                 _checkpoint = checkpoint;
             }
 

@@ -54,9 +54,10 @@ public sealed class TableTests : IDisposable
             Assert.Equal(present.Where(i => i > from), Values(table.Snapshot().After(all[from])));
             Assert.Equal(present.Where(i => all[i].a == all[from].a), Values(table.StartingWith(all[from].a)));
 
-            var transaction = new TableTransaction<(Rank, int, Rank?), int>(TableState.FromPublishedState(table.State), table.Codec, int.MaxValue, null!); // it enqueues no job
+            var attempt = new TransactionAttempt(TableState.FromPublishedState(table.State), table.StoreId, int.MaxValue);
+            var transaction = new TableTransaction<(Rank, int, Rank?), int>(attempt, table.Codec, null!); // it enqueues no job
             Assert.Equal(inside, Values(transaction.Range(all[from], all[to])));
-            var reads = transaction.Close(0, hasFailed: false).Conditions;
+            var reads = attempt.Close(0, hasFailed: false).Conditions;
             Assert.Equal(all.Take(from..to), all.Where(key => Array.Exists(reads, read => read.Covers(table.Codec.EncodeSortKey(key)))));
         }
 
@@ -208,7 +209,7 @@ public sealed class TableTests : IDisposable
         Assert.Empty(table);
         await Fill(10_000, "");
         await table.SetAsync("one more", "");
-        await FailsAsync<TableLimitException>("10,000 rows read", table.TransactAsync(static t => { t.StartingWith(""); }));
+        await FailsAsync<TableLimitException>("10,000 rows read", table.TransactAsync(static t => { _ = t.StartingWith("").ToList(); }));
         Assert.IsType<ArgumentException>(table.TransactAsync(static async _ => await Task.Yield()).AsTask().Exception?.InnerException);
         var leaked = await table.TransactAsync(static t => t);
         Assert.Throws<InvalidOperationException>(() => leaked.Remove("1"));

@@ -1,5 +1,4 @@
 using System.Runtime.InteropServices;
-using Mosaik.Codecs.Protocol;
 using Mosaik.Collections.Driver.Merging;
 using Mosaik.Collections.Driver.Migrating;
 using Mosaik.Collections.Protocol;
@@ -21,7 +20,6 @@ internal sealed class CollectionInstance(ServiceDefinition definition, Collectio
     // Nodes that write to the collection are preferred as its leader. Each writer handle requests a factor for this node's election
     // timeout, so a lower factor means more willing to lead. _lowestFactor is the lowest factor of the open handles, or 0 without any.
     private readonly SortedDictionary<int, int> _writerCountsByFactor = [];
-    private CollectionState _state = CollectionState.Empty;
     private int _lowestFactor;
 
     /// <summary>The options of the first handle, which apply to all handles.</summary>
@@ -30,8 +28,8 @@ internal sealed class CollectionInstance(ServiceDefinition definition, Collectio
     /// <summary>The Raft group. Its commands are encoded writes, and the Boolean reply says whether a conditional write took effect.</summary>
     public Group<byte[], Unit, Unit, bool> Group { get; set; } = null!; // set before the instance is shared
 
-    /// <summary>The codec of the values; null for a set.</summary>
-    public ValueCodec? Codec { get; init; }
+    /// <summary>The items of the collection, with their codec and migration gate.</summary>
+    public CollectionView View { get; set; } = null!; // set before the instance is shared
 
     /// <summary>Creates an empty state machine of this kind; null if the collection has a <see cref="CustomStateMachine"/>.</summary>
     public Func<CollectionCore>? CreateCore { get; init; }
@@ -42,8 +40,7 @@ internal sealed class CollectionInstance(ServiceDefinition definition, Collectio
     /// <summary>Waits until this replica has all acknowledged writes (Raft's ReadIndex).</summary>
     public ReadBarrier ReadBarrier { get; set; } = null!; // set before the instance is shared
 
-    /// <summary>Blocks calls until a migration has copied an older collection's items into this one; null without a migration.</summary>
-    public MigrationGate? MigrationGate { get; init; }
+    public MigrationGate? MigrationGate => View.MigrationGate;
 
     /// <summary>The custom state machine of a data type such as a table, or null for an ordinary collection.</summary>
     public ICustomStateMachine? CustomStateMachine { get; set; }
@@ -61,7 +58,7 @@ internal sealed class CollectionInstance(ServiceDefinition definition, Collectio
 
     public bool FollowsWriters => Adoption is not null;
 
-    public bool IsMigrating => MigrationGate is { IsOpen: false };
+    public bool IsMigrating => View.IsMigrating;
 
     /// <summary>Whether reads fail until this node has been online in the group.</summary>
     public bool RejectsEarlyReads { get; init; }
@@ -69,12 +66,9 @@ internal sealed class CollectionInstance(ServiceDefinition definition, Collectio
     /// <summary>Whether local reads are rejected because the replica may not have all of its data yet.</summary>
     public bool IsLoading => RejectsEarlyReads && !Group.HasBeenOnline;
 
-    /// <summary>The latest state, or <see cref="CollectionState.Unloaded"/> if the items were dropped to free memory.</summary>
-    public CollectionState PublishedState => Volatile.Read(ref _state);
+    public CollectionState PublishedState => View.PublishedState;
 
-    /// <summary>The published state, which must be loaded.</summary>
-    /// <exception cref="CollectionOfflineException">The state is unloaded.</exception>
-    public CollectionState State => PublishedState is var state && state != CollectionState.Unloaded ? state : ThrowUnloaded();
+    public CollectionState State => View.State;
 
     /// <summary>
     /// The node's leadership preference, taken from the writer handle that is most willing to lead. Without such a handle, the node leads
@@ -138,41 +132,13 @@ internal sealed class CollectionInstance(ServiceDefinition definition, Collectio
         return successor;
     });
 
-    /// <summary>Returns the state for an application read. Logs a warning if no state has arrived yet.</summary>
-    public CollectionState ReadState()
-    {
-        ThrowIfFailed();
-        if (MigrationGate is { IsOpen: false } gate)
-            throw gate.CreatePendingException(default(Unit));
-        var isLoading = IsLoading; // read this first, because the collection may come online after the state has been read
-        var state = State;
-        if (BlockingSuspension is { } suspension)
-            throw new CollectionOfflineException<Unit>(StoreId, default, suspension.Reason);
-        if (isLoading)
-        {
-            throw new CollectionOfflineException<Unit>(
-                StoreId, default, OfflineReason.NoLeader, "this node has not loaded the data. Await When.Online() before a local read, or use GetAsync");
-        }
-
-        if (ReferenceEquals(state, CollectionState.Empty))
-            Warnings.OnEmptyRead();
-        return state;
-    }
+    public CollectionState ReadState() => View.ReadState();
 
     /// <summary>Throws if the collection has failed on this node, because its state may then be empty or arbitrarily stale.</summary>
     public void ThrowIfFailed()
     {
         if (Group.Failure is { } failure)
             throw CollectionClosedException.FromFailure(StoreId, failure);
-    }
-
-    /// <summary>Makes a new state visible to readers. Runs on the group's event loop.</summary>
-    public void Publish(CollectionState state)
-    {
-        Volatile.Write(ref _state, state);
-        if (Group is { } group) // a persisted state can be published before Group is set
-            Metrics.UpdateGroupId(group.Id);
-        Metrics.RecordSize(state.Items.Count);
     }
 
     /// <summary>
@@ -203,8 +169,6 @@ internal sealed class CollectionInstance(ServiceDefinition definition, Collectio
 
         Group?.Loop.Wake(); // makes the group read the new Preference; Group is still null for the first writer
     }
-
-    private CollectionState ThrowUnloaded() => throw new CollectionOfflineException<Unit>(StoreId, default, GroupSuspension.Unloaded.Reason);
 }
 
 /// <summary>The constructor arguments of a collection handle.</summary>

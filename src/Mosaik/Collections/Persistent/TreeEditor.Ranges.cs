@@ -8,18 +8,25 @@ internal sealed partial class TreeEditor<T>
 {
     public void RemoveRange(int start, int length)
     {
+        var removedRange = DetachRange(start, length);
+        if (_weight is not null)
+            _weight -= ComputeWeight(removedRange); // visits each removed item
+    }
+
+    /// <summary>Removes and returns a range without visiting its items. The caller must subtract them from <see cref="Weight"/>.</summary>
+    public Tree<T> DetachRange(int start, int length)
+    {
         ArgumentOutOfRangeException.ThrowIfNegative(start);
         ArgumentOutOfRangeException.ThrowIfNegative(length);
         ArgumentOutOfRangeException.ThrowIfGreaterThan(length, Count - start);
         if (length == 0)
-            return;
+            return default;
         var (left, rest) = Split(Current, start);
         var (removedRange, right) = Split(rest, length);
-
-        // If the items' total weight is tracked, each removed item must be visited. Reset clears the weight, so it is set afterwards.
-        var weight = _weight is null ? null : _weight - ComputeWeight(removedRange);
+        var weight = _weight; // Reset clears the weight
         Reset(Join(left, right));
         _weight = weight;
+        return removedRange;
     }
 
     private (Tree<T> Left, Tree<T> Right) Split(Tree<T> tree, int index)

@@ -25,7 +25,10 @@ namespace Mosaik.Tables.Driver;
 [SuppressMessage("Design", "CA1001", Justification = "The CancellationTokenSource has no timer, and calls may use its token after shutdown.")]
 internal sealed class TableDriver
 {
+    private const int SweepsPerReclaim = 4; // reclaiming a row is cheaper than expiring it
+
     private static readonly TimeSpan RetryDelay = TimeSpan.FromMilliseconds(100), ReleaseTimeout = TimeSpan.FromSeconds(1);
+    private static readonly TimeSpan ReclaimPause = TimeSpan.FromMilliseconds(1), LimitWarningInterval = TimeSpan.FromMinutes(10);
 
     private readonly Lock _lock = new();
     private readonly CollectionInstance _instance;
@@ -35,6 +38,7 @@ internal sealed class TableDriver
     private readonly Action<long> _recordExpiredRows;
     private TableCore _core;
     private CancellationTokenSource _historyDiscarded = new();
+    private TimeSpan _nextLimitWarningAt;
     private bool _wasSuspended;
     private volatile bool _isSweeping;
 
@@ -114,13 +118,13 @@ internal sealed class TableDriver
 
             _expiration.Ttls.Prune(_core);
             if (_core.Revision != previousRevision)
-                _instance.Publish(_core.Freeze());
+                _instance.View.Publish(_core.Freeze());
             if (_core.ExpiredRowCount != previousExpiredCount)
                 _recordExpiredRows(_core.ExpiredRowCount - previousExpiredCount);
 
-            // Wake the writer if a row now expires sooner, a lease may need attention, or the outbox has jobs.
+            // Wake the writer if a row now expires sooner, a lease may need attention, the outbox has jobs, or memory can be freed.
             var involvesLeases = hadLeases || _core.Leases.Count > 0;
-            var writerMayHaveWork = _core.NextExpiry < previousExpiry || involvesLeases || !_core.Outbox.IsEmpty;
+            var writerMayHaveWork = _core.NextExpiry < previousExpiry || involvesLeases || !_core.Outbox.IsEmpty || _core.Rows.IsReclaiming;
             if (!writerMayHaveWork)
                 return;
         }
@@ -138,7 +142,7 @@ internal sealed class TableDriver
         if (snapshot is not null)
             core.Load(snapshot);
         core.RepairCount = RepairCount;
-        _instance.Publish(core.Freeze());
+        _instance.View.Publish(core.Freeze());
         lock (_lock)
         {
             _core = core;
@@ -156,7 +160,7 @@ internal sealed class TableDriver
         lock (_lock)
         {
             _core.SkipNumbers(skip);
-            _instance.Publish(_core.Freeze());
+            _instance.View.Publish(_core.Freeze());
         }
     }
 
@@ -167,7 +171,7 @@ internal sealed class TableDriver
         {
             if (_core.Count == 0)
                 return false;
-            _instance.Publish(CollectionState.Unloaded);
+            _instance.View.Publish(CollectionState.Unloaded);
             _core.Unload();
             return true;
         }
@@ -225,10 +229,38 @@ internal sealed class TableDriver
             _expiration.SetSoleHolder(Writer.IsSoleMember ? SessionId : null);
             var timestamp = _instance.Group.Time.NextTimestamp;
             var command = _expiration.GetNextCommand(_core, status.Core.Term.Value, timestamp, _context.Now, out var nextRunAt);
+            if (command is TableCommand.Expire && _core.Rows.IsReclaiming)
+                return _context.Now + ReclaimPause; // the command might have to skip millions of removed rows
             if (command is not null)
                 _ = SweepAsync(command, status.Core.Term); // not awaited, so that a mass expiration does not delay writes
             return nextRunAt;
         }
+    }
+
+    /// <summary>Frees some rows of removed ranges, and returns the time at which to continue. Runs on the <see cref="TableWriter"/> loop.</summary>
+    public TimeSpan ReclaimRows()
+    {
+        lock (_lock)
+        {
+            if (!_core.Rows.IsReclaiming)
+                return TimeSpan.MaxValue;
+            _core.Rows.Reclaim(SweepsPerReclaim * Limits.MaxSweepRows);
+        }
+
+        _instance.Group.Loop.Wake(); // the group reports the new size to the quota
+        return _context.Now + ReclaimPause;
+    }
+
+    public void WarnNearLimit(long amount, int limit, string unit)
+    {
+        lock (_lock)
+        {
+            if (_context.Now < _nextLimitWarningAt)
+                return;
+            _nextLimitWarningAt = _context.Now + LimitWarningInterval;
+        }
+
+        TablesLog.TransactionNearLimit(_logger, _instance.StoreId, amount, limit, unit);
     }
 
     private TableCore CreateCore() => new(Limits)

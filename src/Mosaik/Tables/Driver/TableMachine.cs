@@ -18,7 +18,7 @@ internal sealed class TableMachine(UniqueId signature, TableDriver driver)
 {
     public UniqueId Signature => signature; // a fingerprint of the table's definition
 
-    public int MaxFeatureLevel => TableOutbox.RequiredFeatureLevel; // the outbox commands are the newest
+    public int MaxFeatureLevel => TableCommand.RangeLevel;
 
     public IStateSync StateSync { get; } = TableKind.Instance.Sync with { RetainedCommands = driver.Limits.MaxRetainedCommands };
 
@@ -82,6 +82,7 @@ internal sealed class TableMachine(UniqueId signature, TableDriver driver)
 
     public int GetFeatureLevel(ReadOnlySpan<byte> command, IDatumCodec<byte[]> codec) => command switch
     {
+        [>= TableCommand.FirstTagOfLevel4, ..] => 4,
         [>= TableCommand.FirstTagOfLevel3, ..] => 3,
         [>= TableCommand.FirstTagOfLevel2, ..] => 2,
         _ => 1,
@@ -97,7 +98,7 @@ internal sealed class TableMachine(UniqueId signature, TableDriver driver)
     /// </summary>
     public bool IsHousekeeping(ReadOnlySpan<byte> command) => TableCommand.Decode(command) switch
     {
-        TableCommand.Batch batch => Array.TrueForAll(batch.Proposals, static proposal => proposal.Writes.Length == 0),
+        TableCommand.IBatch batch => Array.TrueForAll(batch.Proposals, static proposal => proposal.Writes.Length == 0),
         var otherCommand => otherCommand is TableCommand.Expire or TableCommand.ExpireRows or TableCommand.Revoke or TableCommand.Release,
     };
 

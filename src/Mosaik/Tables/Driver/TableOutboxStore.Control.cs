@@ -55,7 +55,7 @@ internal sealed partial class TableOutboxStore
     {
         foreach (var queue in FindQueues(proposal.Writes.Where(IsCancellation)))
             await queue.ActivateCancellationsAsync(cancellationToken).ConfigureAwait(false);
-        await driver.Writer.ActivateOutboxAsync(cancellationToken).ConfigureAwait(false);
+        await driver.Writer.ActivateAsync(TableOutbox.RequiredFeatureLevel, cancellationToken).ConfigureAwait(false);
     }
 
     /// <summary>Whether a transaction must call <see cref="ActivateAsync"/> itself for its cancellations, instead of joining a chain.</summary>

@@ -86,12 +86,12 @@ internal sealed class TableWriter(TableDriver driver, CollectionInstance instanc
         return call.Outcome.WaitAsync(cancellationToken);
     }
 
-    /// <summary>Upgrades the state machine to the version with an outbox, in which transactions can enqueue jobs. Fails as a write would.</summary>
-    public async ValueTask ActivateOutboxAsync(CancellationToken cancellationToken)
+    /// <summary>Activates a feature level before the first command that needs the level. Fails as a write would.</summary>
+    public async ValueTask ActivateAsync(int level, CancellationToken cancellationToken)
     {
         try
         {
-            await Group.ActivateFeatureLevelAsync(TableOutbox.RequiredFeatureLevel, cancellationToken).ConfigureAwait(false);
+            await Group.ActivateFeatureLevelAsync(level, cancellationToken).ConfigureAwait(false);
         }
         catch (Exception error) when (error is GroupOfflineException or GroupTerminatedException or ObjectDisposedException)
         {
@@ -104,7 +104,7 @@ internal sealed class TableWriter(TableDriver driver, CollectionInstance instanc
     {
         if (driver.HasOutboxJobs)
             driver.Outbox.StartForwarder();
-        var next = driver.RunExpiration(out _needsLease);
+        var next = TimeMath.Min(driver.ReclaimRows(), driver.RunExpiration(out _needsLease));
         lock (SyncRoot)
         {
             Calls.PostponeTimeouts(Group.TimeoutsStartAt); // timeouts do not run while the bootstrap waits for an unresponsive peer
@@ -170,7 +170,7 @@ internal sealed class TableWriter(TableDriver driver, CollectionInstance instanc
         while (Calls.NextRequest is { } call && _batchProposalCount + call.ProposalsToSend.Length <= TableLimits.MaxBatchProposals)
         {
             bytes += call.CombinedProposal.CountBytes();
-            rows += call.CombinedProposal.CountReadRows() + call.CombinedProposal.Writes.Length;
+            rows += call.CombinedProposal.CountReadRows() + CountWrittenRows(call.CombinedProposal);
             var isClear = ReferenceEquals(call.CombinedProposal, ClearSentinel);
             var exceedsLimits = bytes > MaxBatchBytes || rows > TableLimits.MaxTransactionRows;
             var needsNewBatch = exceedsLimits || isClear || clearCall is not null;
@@ -187,6 +187,19 @@ internal sealed class TableWriter(TableDriver driver, CollectionInstance instanc
         }
     }
 
+    // Each row of a small range gets a tombstone, so many range removals in one batch would delay other writes.
+    private long CountWrittenRows(Proposal proposal)
+    {
+        long rows = proposal.Writes.Length;
+        foreach (var write in proposal.Writes)
+        {
+            if (write.Kind == WriteKind.RemoveRange)
+                rows += instance.PublishedState.Items.LocateRange(write.Range).Count;
+        }
+
+        return rows;
+    }
+
     /// <summary>Canceled and timed-out calls become no-ops, so that the other proposals keep their indexes whichever retry is applied.</summary>
     private TableCommand BuildCommand(bool isRetry)
     {
@@ -199,6 +212,8 @@ internal sealed class TableWriter(TableDriver driver, CollectionInstance instanc
                 activeCall?.ProposalsToSend.CopyTo(proposals, activeCall.FirstProposalIndex);
             if (proposals is [var singleProposal] && ReferenceEquals(singleProposal, ClearSentinel))
                 return new TableCommand.Clear();
+            if (Array.Exists(proposals, static proposal => proposal.NeedsRangeLevel()))
+                return new TableCommand.BatchWithRanges(_commandNumber, proposals);
             var batch = new TableCommand.Batch(_commandNumber, proposals);
             return batch.HasJobs() ? new TableCommand.BatchWithJobs(_commandNumber, proposals) : batch;
         }

@@ -15,4 +15,8 @@ internal static partial class TablesLog
     [LoggerMessage(5400, LogLevel.Warning,
         "Table {Store:N}: the agreed time was set back from {From:O} to {To:O}, to follow the clocks of a quorum. Rows may have expired early before that.")]
     public static partial void TimeRewound(ILogger logger, StoreId store, DateTimeOffset from, DateTimeOffset to);
+
+    [LoggerMessage(5602, LogLevel.Warning, "Table '{Store:N}': a transaction needed {Amount} of at most {Limit} {Unit}. It will fail if its data keeps growing. "
+        + "Read fewer rows with Take, remove ranges with RemoveRange or RemoveStartingWith, or use several transactions.")]
+    public static partial void TransactionNearLimit(ILogger logger, StoreId store, long amount, int limit, string unit);
 }

@@ -18,11 +18,16 @@ internal readonly ref struct EncodedProposal
     /// <summary>Reads and validates the next proposal. The reader must span the whole of <paramref name="batch"/>.</summary>
     public EncodedProposal(scoped ref PostcardReader reader, ReadOnlySpan<byte> batch)
     {
+        var allowsRanges = batch[0] == TableCommand.BatchWithRangesTag;
         var conditionCount = reader.ReadCount(TableLimits.MaxTransactionRows);
         var conditionsStart = reader.Position;
         var readRowCount = 0L;
         for (var i = 0; i < conditionCount && reader.IsValid(); i++)
-            readRowCount += Math.Max(1, new EncodedCondition(ref reader).ExpectedRowCount);
+        {
+            var condition = new EncodedCondition(ref reader);
+            readRowCount += ReadCondition.GetCost(condition.ExpectedRowCount, allowsRanges && condition.Revision == ReadCondition.AnyRevision);
+        }
+
         reader.Require(readRowCount <= TableLimits.MaxTransactionRows);
         Conditions = batch[conditionsStart..reader.Position];
 
@@ -33,7 +38,11 @@ internal readonly ref struct EncodedProposal
             var write = new EncodedWrite(ref reader);
 
             // An Enqueue write adds a job to the table's outbox. Only a batch whose first byte announces jobs may contain one.
-            reader.Require(write.IsValid() && (write.Kind != WriteKind.Enqueue || batch[0] == TableCommand.BatchWithJobsTag));
+            reader.Require(write.IsValid() && (write.Kind != WriteKind.Enqueue || batch[0] != TableCommand.BatchTag));
+            if (write.Kind == WriteKind.RemoveRange)
+                reader.Require(allowsRanges);
+            else
+                RowWriteCount++;
         }
 
         Writes = batch[writesStart..reader.Position];
@@ -44,6 +53,9 @@ internal readonly ref struct EncodedProposal
     public ReadOnlySpan<byte> Conditions { get; }
 
     public ReadOnlySpan<byte> Writes { get; }
+
+    /// <summary>The number of writes other than range removals.</summary>
+    public int RowWriteCount { get; }
 
     /// <summary>The number of earlier attempts that conflicted. Under contention, the transaction with more conflicts gets priority.</summary>
     public uint PriorConflictCount { get; }
@@ -61,7 +73,7 @@ internal readonly ref struct EncodedProposal
     /// <summary>Whether a command is a batch that is well-formed and within the limits.</summary>
     public static bool IsValidBatch(ReadOnlySpan<byte> command)
     {
-        if (command is not [TableCommand.BatchTag or TableCommand.BatchWithJobsTag, ..])
+        if (command is not [TableCommand.BatchTag or TableCommand.BatchWithJobsTag or TableCommand.BatchWithRangesTag, ..])
             return false;
         var reader = OpenBatch(command, out var number, out var count);
         for (; count > 0 && reader.IsValid(); count--)
@@ -104,7 +116,7 @@ internal readonly ref struct EncodedWrite
 {
     public EncodedWrite(scoped ref PostcardReader reader)
     {
-        Kind = (WriteKind)reader.ReadUInt32((uint)WriteKind.Enqueue);
+        Kind = (WriteKind)reader.ReadUInt32((uint)WriteKind.RemoveRange);
         SortKey = reader.ReadBytes();
         Content = reader.ReadBytes();
         Lifetime = (LifetimeKind)reader.ReadUInt32((uint)LifetimeKind.Unchanged);
@@ -123,7 +135,7 @@ internal readonly ref struct EncodedWrite
     /// <summary>The row's key in an order-preserving encoding.</summary>
     public ReadOnlySpan<byte> SortKey { get; }
 
-    /// <summary>For Set, the serialized key and value, each with a length prefix. For Enqueue, the job. Otherwise empty.</summary>
+    /// <summary>For Set, the serialized key and value, each with a length prefix. For Enqueue, the job. For RemoveRange, the end.</summary>
     public ReadOnlySpan<byte> Content { get; }
 
     public LifetimeKind Lifetime { get; }
@@ -136,6 +148,8 @@ internal readonly ref struct EncodedWrite
             return false;
         if (Kind == WriteKind.Enqueue)
             return Content.Length is > TableOutbox.RowIdBytes and <= TableLimits.MaxValueBytes; // a job id, followed by the job
+        if (Kind == WriteKind.RemoveRange)
+            return Content.Length <= TableLimits.MaxSortKeyBytes;
         if (Kind != WriteKind.Set)
             return Content.IsEmpty;
         var reader = new PostcardReader(Content, PostcardForm.Canonical);

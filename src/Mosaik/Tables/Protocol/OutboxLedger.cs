@@ -60,7 +60,7 @@ internal sealed class OutboxLedger(string address, long since)
             _writeTimes.Add(time);
         switch (command is [>= TableCommand.FirstTagOfLevel3, ..] ? TableCommand.Decode(command) : null)
         {
-            case TableCommand.BatchWithJobs batch:
+            case TableCommand.IBatch batch:
                 var writes = batch.Proposals.SelectMany(static proposal => proposal.Writes);
                 foreach (var write in writes.Where(write => write.Kind == WriteKind.Enqueue && TableOutbox.GetQueueAddress(write) == address))
                 {

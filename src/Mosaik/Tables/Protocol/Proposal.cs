@@ -21,7 +21,7 @@ internal sealed record Proposal(ReadCondition[] Conditions, RowWrite[] Writes, u
     {
         long rows = 0;
         foreach (var condition in Conditions)
-            rows += Math.Max(1, condition.Count);
+            rows += ReadCondition.GetCost(condition.Count, condition.IsCountOnly);
         return rows;
     }
 
@@ -35,6 +35,10 @@ internal sealed record Proposal(ReadCondition[] Conditions, RowWrite[] Writes, u
         return bytes;
     }
 
+    /// <summary>Whether the transaction needs a <see cref="TableCommand.BatchWithRanges"/>.</summary>
+    public bool NeedsRangeLevel() =>
+        Array.Exists(Writes, static write => write.Kind == WriteKind.RemoveRange) || Array.Exists(Conditions, static read => read.IsCountOnly);
+
     public bool HasJobs() => Array.Exists(Writes, static write => write.Kind == WriteKind.Enqueue);
 }
 
@@ -47,6 +51,17 @@ internal sealed record Proposal(ReadCondition[] Conditions, RowWrite[] Writes, u
 /// </param>
 internal readonly record struct ReadCondition(byte[] From, byte[]? To, uint Count, ulong Revision)
 {
+    /// <summary>The revision of a range condition that requires only the number of rows.</summary>
+    public const ulong AnyRevision = ulong.MaxValue;
+
+    private const int CountedRowsPerReadRow = 100;
+
+    internal bool IsCountOnly => Revision == AnyRevision; // a public property would be serialized
+
+    /// <summary>Returns a condition's share of the limit on rows read. A count is not free, because its rows are checked for expiration.</summary>
+    public static long GetCost(uint count, bool isCountOnly) =>
+        Math.Max(1, isCountOnly ? Math.Min(count, TableLimits.MaxTransactionRows) / CountedRowsPerReadRow : count);
+
     public static ReadCondition FromKey(byte[] sortKey, ulong revision) => new(sortKey, null, 0, revision);
 
     public long CountBytes() => From.Length + (To?.Length ?? 0) + Proposal.OverheadBytes;
@@ -65,6 +80,9 @@ internal readonly record struct ReadCondition(byte[] From, byte[]? To, uint Coun
 /// </param>
 internal readonly record struct RowWrite(WriteKind Kind, byte[] SortKey, byte[] Content, LifetimeKind Lifetime = default, long Milliseconds = 0)
 {
+    /// <summary>The keys that the write affects.</summary>
+    internal ReadCondition Range => new(SortKey, Kind == WriteKind.RemoveRange ? Content : [.. SortKey, 0], Count: 0, Revision: 0);
+
     public long CountBytes() => SortKey.Length + Content.Length + Proposal.OverheadBytes;
 
     public bool IsValid() => new EncodedWrite(this).IsValid();
@@ -82,6 +100,9 @@ internal enum WriteKind
     /// a random id followed by the job.
     /// </summary>
     Enqueue = 3,
+
+    /// <summary>Removes the rows from the sort key, inclusive, to the sort key in the content, exclusive.</summary>
+    RemoveRange = 4,
 }
 
 /// <summary>The kinds of <see cref="RowLifetime"/>. The numeric values are part of the wire and storage formats.</summary>

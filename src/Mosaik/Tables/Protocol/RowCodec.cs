@@ -44,7 +44,7 @@ internal sealed class RowCodec<TKey, TValue>(StoreId store, ValueCodec<TValue> v
         }
 
         ValidateKeySize(keyBytes.Length);
-        ValidateLimit(valueBytes.Length, TableLimits.MaxValueBytes, "bytes in a value", "Split the value into several rows");
+        TableLimits.Validate(store, valueBytes.Length, TableLimits.MaxValueBytes, "bytes in a value", "Split the value into several rows");
         return new RowWrite(WriteKind.Set, sortKey, TableItem.EncodeContent(keyBytes, valueBytes), lifetime.Kind, lifetime.Milliseconds);
     }
 
@@ -56,15 +56,5 @@ internal sealed class RowCodec<TKey, TValue>(StoreId store, ValueCodec<TValue> v
         return new RowWrite(kind, sortKey, [], lifetime.Kind, lifetime.Milliseconds);
     }
 
-    public void ValidateCommandSize(long bytes, int limit) =>
-        ValidateLimit(bytes, limit, "bytes in a transaction", "Use several transactions, or increase CollectionOptions.MaxCommandBytes");
-
-    public void ValidateLimit(long amount, int limit, string unit, string fix)
-    {
-        if (amount > limit)
-            throw new TableLimitException(FormattableString.Invariant(
-                $"The table {store:N} allows at most {limit:N0} {unit}, but this call needs {amount:N0}. Nothing was written. {fix}."));
-    }
-
-    private void ValidateKeySize(int bytes) => ValidateLimit(bytes, TableLimits.MaxKeyBytes, "bytes in a key", "Use a hash of the key");
+    private void ValidateKeySize(int bytes) => TableLimits.Validate(store, bytes, TableLimits.MaxKeyBytes, "bytes in a key", "Use a hash of the key");
 }

@@ -30,6 +30,27 @@ internal sealed class RowIndex(Func<TableItem, ulong?> getRank, Func<StoredItem,
     /// <summary>Adds a row, and returns the row that it replaces.</summary>
     public TableItem? Put(TableItem row) => getRank(row) is { } rank ? (TableItem?)Tree.Upsert(new RowProbe(rank, row.KeyBytes), row) : null;
 
+    /// <summary>Removes a row unless another row has replaced it.</summary>
+    public void RemoveInstance(TableItem row)
+    {
+        if (getRank(row) is { } rank && Tree.TryFind(new RowProbe(rank, row.KeyBytes), out var path, out var existingRow) && existingRow == row)
+            Tree.Remove(path);
+    }
+
+    /// <summary>Removes and returns the rows in a range of keys. The time is proportional to the number of distinct ranks.</summary>
+    public List<(ulong Rank, Tree<StoredItem> Rows)> DetachInEachRank(ReadCondition range)
+    {
+        List<(ulong, Tree<StoredItem>)> detached = [];
+        for (var end = Count; end > 0 && getRank(this[end - 1]) is { } rank; end = Tree.FindPosition(new RowProbe(rank, sortKey: [])))
+        {
+            var start = Tree.FindPosition(new RowProbe(rank, range.From));
+            if (Tree.FindPosition(new RowProbe(rank, range.To)) - start is > 0 and var count)
+                detached.Add((rank, Tree.DetachRange(start, count)));
+        }
+
+        return detached;
+    }
+
     /// <summary>Removes and returns the row with the same rank and key as <paramref name="row"/>.</summary>
     public TableItem? Remove(TableItem row)
     {
@@ -104,6 +125,8 @@ internal static class RowTreeExtensions
         var (start, count) = rows.LocateRange(condition);
         if (count != condition.Count)
             return false;
+        if (condition.IsCountOnly)
+            return true;
         foreach (var row in rows.GetRange(start, count))
         {
             if (((TableItem)row).Revision > condition.Revision)

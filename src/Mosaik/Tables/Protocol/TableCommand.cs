@@ -21,10 +21,18 @@ namespace Mosaik.Tables.Protocol;
 [DerivedTypeShape(typeof(CopyExpiring), Tag = 7)]
 [DerivedTypeShape(typeof(BatchWithJobs), Tag = BatchWithJobsTag)]
 [DerivedTypeShape(typeof(Acknowledge), Tag = 9)]
+[DerivedTypeShape(typeof(BatchWithRanges), Tag = BatchWithRangesTag)]
 internal abstract partial record TableCommand
 {
-    public const int FirstTagOfLevel2 = 6, FirstTagOfLevel3 = 8;
-    public const int BatchTag = 0, BatchWithJobsTag = FirstTagOfLevel3;
+    public const int FirstTagOfLevel2 = 6, FirstTagOfLevel3 = 8, FirstTagOfLevel4 = 10;
+    public const int BatchTag = 0, BatchWithJobsTag = FirstTagOfLevel3, BatchWithRangesTag = FirstTagOfLevel4;
+    public const int RangeLevel = 4;
+
+    /// <summary>A batch of any feature level.</summary>
+    internal interface IBatch
+    {
+        Proposal[] Proposals { get; }
+    }
 
     /// <summary>Decodes a command, or returns null if it is malformed or exceeds a limit.</summary>
     public static TableCommand? Decode(ReadOnlySpan<byte> bytes)
@@ -33,7 +41,7 @@ internal abstract partial record TableCommand
             return null;
         var isValid = command switch
         {
-            Batch or BatchWithJobs => EncodedProposal.IsValidBatch(bytes),
+            IBatch => EncodedProposal.IsValidBatch(bytes),
             Acknowledge acknowledge => acknowledge.Ack.Ids.Length <= OutboxBatch.MaxJobs,
             Copy copy => copy.Write is { Kind: WriteKind.Set, Lifetime: LifetimeKind.Unlimited } && copy.Write.IsValid(),
             CopyExpiring copy => copy.Write is { Kind: WriteKind.Set, Lifetime: LifetimeKind.Until } && copy.Write.IsValid(),
@@ -60,7 +68,7 @@ internal abstract partial record TableCommand
     /// </summary>
     /// <param name="Number">Identifies the process and the batch, so that a retry is applied only once.</param>
     /// <param name="Proposals">The transactions.</param>
-    internal sealed record Batch(CommandNumber Number, Proposal[] Proposals) : TableCommand
+    internal sealed record Batch(CommandNumber Number, Proposal[] Proposals) : TableCommand, IBatch
     {
         public bool HasJobs() => Array.Exists(Proposals, static proposal => proposal.HasJobs());
     }
@@ -69,7 +77,10 @@ internal abstract partial record TableCommand
     /// A batch whose transactions may also enqueue jobs. The jobs stay in the table's outbox until they reach their work queue. The separate
     /// tag shows that the batch needs feature level 3.
     /// </summary>
-    internal sealed record BatchWithJobs(CommandNumber Number, Proposal[] Proposals) : TableCommand;
+    internal sealed record BatchWithJobs(CommandNumber Number, Proposal[] Proposals) : TableCommand, IBatch;
+
+    /// <summary>A batch whose transactions may enqueue jobs, and remove or count ranges of any size. It needs feature level 4.</summary>
+    internal sealed record BatchWithRanges(CommandNumber Number, Proposal[] Proposals) : TableCommand, IBatch;
 
     /// <summary>Deletes jobs from the outbox after their queue has accepted them. The command needs feature level 3.</summary>
     internal sealed record Acknowledge(OutboxAck Ack) : TableCommand;

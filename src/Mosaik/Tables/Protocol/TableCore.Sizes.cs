@@ -6,16 +6,9 @@ namespace Mosaik.Tables.Protocol;
 // Estimates the table's size on the heap, for the memory quota. The estimates are not part of the replicated state.
 internal sealed partial class TableCore
 {
-    // Measured sizes in bytes.
-    private const int RowOverhead = 104; // a row's objects, plus its share of the tree nodes
-    private const int IndexOverhead = 54; // an entry in a secondary index
-    private const int LookupOverhead = 96; // an entry in a dictionary
+    public long HeapBytes => Outbox.HeapBytes + Rows.HeapBytes;
 
-    // The outbox holds the jobs that transactions have enqueued. The tree's Weight is the total size of the rows' data.
-    public long HeapBytes =>
-        Outbox.HeapBytes + _rows.Tree.Weight + ((long)Count * RowOverhead) + ((long)(_byExpiry.Count + _byOwner.Count) * IndexOverhead);
-
-    public long TombstoneHeapBytes => _tombstoneBytes + ((long)_tombstonesByAge.Count * (RowOverhead + LookupOverhead));
+    public long TombstoneHeapBytes => Rows.TombstoneHeapBytes;
 
     /// <summary>
     /// Returns how many bytes a transaction would add to the table. If <paramref name="rows"/> is omitted, replaced rows are not
@@ -28,9 +21,14 @@ internal sealed partial class TableCore
         foreach (var write in proposal.Writes)
         {
             if (write.Kind is WriteKind.Set or WriteKind.Enqueue)
-                growth += write.SortKey.Length + write.Content.Length + RowOverhead;
+                growth += write.SortKey.Length + write.Content.Length + TableRows.RowOverhead;
             if (replacedRows is not null && write.Kind is WriteKind.Set or WriteKind.Remove && rows.Find(write.SortKey) is { } oldRow && replacedRows.Add(oldRow))
-                growth -= oldRow.Size + RowOverhead;
+                growth -= oldRow.Size + TableRows.RowOverhead;
+            if (replacedRows is null || write.Kind != WriteKind.RemoveRange)
+                continue;
+            var (start, count) = rows.LocateRange(write.Range);
+            foreach (var item in rows.GetRange(start, Math.Min(count, TableLimits.MaxTransactionRows - replacedRows.Count))) // bounds the time
+                growth -= item is TableItem row && replacedRows.Add(row) ? row.Size + TableRows.RowOverhead : 0;
         }
 
         return growth;

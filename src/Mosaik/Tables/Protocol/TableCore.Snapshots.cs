@@ -23,10 +23,10 @@ internal sealed partial class TableCore
     public IEnumerable<ReadOnlyMemory<byte>> Save()
     {
         var header = new SavedTable(
-            Revision, Horizon: _lastTrimmedRevision, Time, Items: (uint)(Count + _tombstones.Count), [.. _epochs],
+            Revision, Rows.Horizon, Time, Items: (uint)(Count + Rows.TombstoneCount), [.. _epochs],
             [.. _leases.Select(static lease => (lease.Key, lease.Value))]);
         return Sessions.Save().Append(PostcardSerializer.Default.Encode(header)).Concat(Outbox.Save())
-            .Concat(EncodeChunks(_rows.Tree.Freeze())).Concat(EncodeChunks(_tombstonesByAge.Tree.Freeze()));
+            .Concat(EncodeChunks(Rows.Freeze())).Concat(EncodeChunks(Rows.FreezeTombstones()));
     }
 
     /// <summary>
@@ -42,7 +42,7 @@ internal sealed partial class TableCore
             var header = PostcardSerializer.Default.Decode<SavedTable>(
                 chunks.TryDequeue(out var headerChunk) ? headerChunk.Span : [], PostcardForm.Canonical);
             Revision = header.Revision;
-            _lastTrimmedRevision = header.Horizon;
+            Rows.Horizon = header.Horizon;
             Time = header.Time;
             _epochs = [.. header.Epochs];
 
@@ -52,10 +52,10 @@ internal sealed partial class TableCore
                 LoadRows(chunks.Dequeue().Span);
             foreach (var (owner, renewal) in header.Leases)
                 _leases[owner] = renewal;
-            Require(_epochs.Length > 0 && header.Items == Count + _tombstones.Count);
+            Require(_epochs.Length > 0 && header.Items == Count + Rows.TombstoneCount);
 
-            // Every session with a lease must own a row. The rank of _byOwner is the owner's id.
-            Require(_leases.Keys.All(owner => _byOwner.FindFirstByRank(owner) is not null));
+            // Every session with a lease must own a row.
+            Require(_leases.Keys.All(owner => Rows.FindOwnedRow(owner) is not null));
         }
         catch (PostcardDecodeException error)
         {
@@ -69,10 +69,7 @@ internal sealed partial class TableCore
     /// </summary>
     public void Unload()
     {
-        foreach (var index in (RowIndex[])[_rows, _byExpiry, _byOwner, _suspendedRows, _tombstonesByAge])
-            index.Tree.Clear();
-        _tombstones.Clear();
-        _tombstoneBytes = 0;
+        Rows.Unload();
         Outbox = new TableOutbox();
     }
 
@@ -96,20 +93,38 @@ internal sealed partial class TableCore
             throw new InvalidDataException("The snapshot of the table is incomplete, or has an invalid row.");
     }
 
+    // Writes the format of SavedRows directly. A SavedRow would copy each row once more, and the garbage would delay writes.
+    private static byte[] EncodeChunk(List<TableItem> rows)
+    {
+        var writer = new PostcardWriter([]);
+        writer.WriteUInt32((uint)rows.Count);
+        foreach (var row in rows)
+        {
+            writer.WriteBytes(row.KeyBytes);
+            writer.WriteBytes(row.Bytes);
+            writer.WriteUInt64(row.Revision);
+            writer.WriteInt64(row.ExpiresAt);
+            writer.WriteUInt64(row.Owner);
+            writer.WriteUInt32((uint)row.Kind);
+        }
+
+        return writer.ToArrayAndDispose();
+    }
+
     private static IEnumerable<ReadOnlyMemory<byte>> EncodeChunks(Tree<StoredItem> items)
     {
-        var rows = new List<SavedRow>();
+        var rows = new List<TableItem>();
         var bytes = 0;
         var remainingCount = items.Count;
         foreach (var item in items)
         {
             var row = (TableItem)item;
-            rows.Add(row.AsSavedRow);
+            rows.Add(row);
             bytes += row.Size + Proposal.OverheadBytes;
             remainingCount--;
             if (remainingCount > 0 && bytes < ChunkBytes)
                 continue;
-            yield return PostcardSerializer.Default.Encode(new SavedRows([.. rows]));
+            yield return EncodeChunk(rows);
             rows.Clear();
             bytes = 0;
         }

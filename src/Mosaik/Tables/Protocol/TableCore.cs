@@ -1,7 +1,6 @@
 using System.Buffers.Binary;
 using System.Collections.Immutable;
 using Mosaik.Collections;
-using Mosaik.Collections.Protocol;
 using Mosaik.Groups.Protocol;
 using Mosaik.Groups.Protocol.Calls;
 using Mosaik.Groups.Protocol.Histories;
@@ -24,22 +23,16 @@ namespace Mosaik.Tables.Protocol;
 /// </remarks>
 internal sealed partial class TableCore(TableLimits limits)
 {
-    private const int MinUpdateBytesToShareWithLog = 512;
+    private const int MinUpdateBytesToShareWithLog = 512, CommandBytesPerReclaimedRow = 16;
 
-    private readonly RowIndex _rows = RowIndex.CreateKeyIndex();
-    // Each lambda returns the rank by which the index orders a row, or null to omit the row.
-    private readonly RowIndex _byExpiry = new(static row => row.ExpiresAt == 0 ? null : (ulong)row.ExpiresAt);
-    private readonly RowIndex _byOwner = new(GetOwner);
-    private readonly Dictionary<byte[], TableItem> _tombstones = new(EncodedKeyComparer.Instance);
-    private readonly RowIndex _tombstonesByAge = new(static row => row.Revision);
-    private readonly RowIndex _suspendedRows = new(GetOwner);
     private readonly SortedDictionary<ulong, ulong> _leases = [];
 
     // An epoch is the range of revisions that one Raft term has assigned. Epochs let the change feed reject a reader that has seen writes
     // which were later lost, for example in a restore from a backup.
     private ImmutableArray<Epoch> _epochs = [Epoch.First];
-    private ulong _lastTrimmedRevision, _term;
-    private long _tombstoneBytes;
+    private ulong _term;
+
+    public TableRows Rows { get; } = new(limits);
 
     public SessionTable Sessions { get; } = new();
 
@@ -56,25 +49,22 @@ internal sealed partial class TableCore(TableLimits limits)
 
     public ulong Revision { get; private set; }
 
-    public int Count => _rows.Count;
+    public int Count => Rows.Count;
 
     /// <summary>The timestamp of the last command, in Unix milliseconds. It comes from the log, so it is the same on all members.</summary>
     public long Time { get; private set; }
 
     /// <summary>How many rows this instance has expired. It is not part of the replicated state.</summary>
-    public long ExpiredRowCount { get; private set; }
+    public long ExpiredRowCount => Rows.ExpiredRowCount;
 
-    /// <summary>The earliest time at which a row expires, or <see cref="long.MaxValue"/>.</summary>
-    public long NextExpiry => _byExpiry.Count == 0 ? long.MaxValue : _byExpiry[0].ExpiresAt;
+    /// <inheritdoc cref="TableRows.NextExpiry"/>
+    public long NextExpiry => Rows.NextExpiry;
 
     /// <summary>Maps each session that owns ephemeral rows to the sequence number of its last batch.</summary>
     public IReadOnlyDictionary<ulong, ulong> Leases => _leases;
 
     /// <summary>If set, collects the contents of written rows, so that the Raft log can share these bytes instead of keeping a copy.</summary>
     public List<ReadOnlyMemory<byte>>? ValuesToShareWithLog { get; init; }
-
-    private Dictionary<byte[], TableItem>.AlternateLookup<ReadOnlySpan<byte>> TombstonesBySpan =>
-        _tombstones.GetAlternateLookup<ReadOnlySpan<byte>>();
 
     /// <summary>
     /// Reads one transaction's result from a batch reply: null if the transaction was rejected, 0 if it changed nothing, and otherwise its
@@ -88,25 +78,27 @@ internal sealed partial class TableCore(TableLimits limits)
 
     /// <summary>Returns the row with the condition's key (<c>From</c>), if the row still has the condition's revision.</summary>
     public TableItem? FindUnchangedRow(ReadCondition condition) =>
-        _rows.Find(condition.From) is { } row && row.Revision == condition.Revision ? row : null;
+        Rows.Find(condition.From) is { } row && row.Revision == condition.Revision ? row : null;
 
-    public bool HasSuspendedRows(ulong session) => _suspendedRows.FindFirstByRank(session) is not null;
+    public bool HasSuspendedRows(ulong session) => Rows.FindSuspendedRow(session) is not null;
 
     /// <summary>Returns an immutable view of the current state, for readers.</summary>
     public TableState Freeze() =>
-        new(Revision, _rows.Tree.Freeze(), _tombstonesByAge.Tree.Freeze(), _lastTrimmedRevision, _epochs) { RepairCount = RepairCount };
+        new(Revision, Rows.Freeze(), Rows.FreezeTombstones(), Rows.Horizon, _epochs) { RepairCount = RepairCount, NextExpiry = NextExpiry };
 
     /// <exception cref="InvalidDataException">The command is malformed.</exception>
     public void Apply(ReadOnlySpan<byte> command, ulong term, long time)
     {
         _term = term;
         Time = time;
+        if (Rows.IsReclaiming) // free more memory than the command can add, because no driver reclaims rows while a log is replayed
+            Rows.Reclaim(Math.Min(command.Length / CommandBytesPerReclaimedRow, TableLimits.MaxTransactionRows));
         if (EncodedProposal.IsValidBatch(command))
             ApplyBatch(command);
         else
             ApplyNonBatch(TableCommand.Decode(command));
-        TrimTombstones();
-        Invariant.Holds(_tombstones.Count == _tombstonesByAge.Count && _byExpiry.Count + _byOwner.Count <= Count && _leases.Count <= _byOwner.Count);
+        Rows.TrimTombstones();
+        Invariant.Holds(_leases.Count <= Rows.OwnedCount);
     }
 
     /// <summary>
@@ -120,11 +112,6 @@ internal sealed partial class TableCore(TableLimits limits)
         Revision = skip.AdvanceCounter(Revision);
     }
 
-    private static ulong? GetOwner(TableItem row) => row.Owner == 0 ? null : row.Owner;
-
-    private static TableItem CreateTombstone(TableItem row, TableChangeKind kind, ulong revision) => TableItem.Create(
-        new SavedRow(row.KeyBytes.ToArray(), TableItem.EncodeContent(key: row.GetPart(0), value: []), revision, ExpiresAt: 0, Owner: 0, kind));
-
     private void ApplyNonBatch(TableCommand? command)
     {
         switch (command)
@@ -133,17 +120,17 @@ internal sealed partial class TableCore(TableLimits limits)
                 Outbox.Acknowledge(acknowledge.Ack);
                 break;
             case TableCommand.Expire:
-                UpdateRowsUpToLimit(() => NextExpiry <= Time ? _byExpiry[0] : null, Expire);
+                UpdateRowsUpToLimit(() => Rows.FindOverdueRow(Time), Expire);
                 break;
             case TableCommand.ExpireRows expire: // names the rows, because their stored times are too late after the clock was set back
                 foreach (var overdueRow in expire.Rows.Select(FindUnchangedRow).OfType<TableItem>())
                     Expire(overdueRow);
                 break;
             case TableCommand.Revoke revoke when _leases.GetValueOrDefault(revoke.Owner) == revoke.Renewal: // lease expired, and no batch since
-                UpdateRowsUpToLimit(() => _byOwner.FindFirstByRank(revoke.Owner), SuspendRow);
+                UpdateRowsUpToLimit(() => Rows.FindOwnedRow(revoke.Owner), SuspendRow);
                 break;
             case TableCommand.Release release: // the session has closed
-                UpdateRowsUpToLimit(() => _byOwner.FindFirstByRank(release.Owner), Expire);
+                UpdateRowsUpToLimit(() => Rows.FindOwnedRow(release.Owner), Expire);
                 break;
             case TableCommand.Copy copy: // a migration copies a row from an older collection
                 WriteMigratedRow(copy.Write);
@@ -154,8 +141,8 @@ internal sealed partial class TableCore(TableLimits limits)
             case TableCommand.Clear:
                 while (Count > 0)
                 {
-                    Store(CreateTombstone(_rows[0], TableChangeKind.Removed, AllocateRevision()));
-                    TrimTombstones(); // a tombstone for every row might not fit in memory
+                    Store(((TableItem)Rows.Current[0]).ToTombstone(TableChangeKind.Removed, AllocateRevision()));
+                    Rows.TrimTombstones(); // a tombstone for every row might not fit in memory
                 }
 
                 break;
@@ -170,8 +157,8 @@ internal sealed partial class TableCore(TableLimits limits)
         if (!Sessions.IsNew(number))
             return; // a retry of a batch that was already applied
         var session = number.Session;
-        if (_suspendedRows.Count > 0)
-            UpdateRowsUpToLimit(() => _suspendedRows.FindFirstByRank(session), RestoreSuspendedRow);
+        if (Rows.HasSuspendedRows)
+            UpdateRowsUpToLimit(() => Rows.FindSuspendedRow(session), RestoreSuspendedRow);
         var reply = new byte[proposalCount * sizeof(ulong)];
         for (var i = 0; i < proposalCount; i++)
         {
@@ -180,7 +167,7 @@ internal sealed partial class TableCore(TableLimits limits)
         }
 
         Sessions.Record(number, reply);
-        if (_byOwner.FindFirstByRank(session) is not null)
+        if (Rows.FindOwnedRow(session) is not null)
             _leases[session] = number.Number; // every batch renews the lease
     }
 
@@ -193,8 +180,8 @@ internal sealed partial class TableCore(TableLimits limits)
         {
             var condition = new EncodedCondition(ref reader);
             var isUnchanged = condition.IsRange
-                ? _rows.Tree.Current.Satisfies(condition.Decode())
-                : _rows.Tree.Current.HasRevision(condition.From, condition.Revision);
+                ? Rows.Current.Satisfies(condition.Decode())
+                : Rows.Current.HasRevision(condition.From, condition.Revision);
             if (isUnchanged)
                 continue;
             OnRejected?.Invoke(proposal.PriorConflictCount, condition.Decode());
@@ -202,16 +189,27 @@ internal sealed partial class TableCore(TableLimits limits)
         }
 
         ulong? revision = null;
+        var tombstoneBudget = limits.MaxFeedChanges - proposal.RowWriteCount;
         for (var reader = new PostcardReader(proposal.Writes); !reader.IsAtEnd;)
         {
             var write = new EncodedWrite(ref reader);
             if (write.Kind == WriteKind.Enqueue)
                 Outbox.Add(write.Decode(), Time);
+            else if (write.Kind == WriteKind.RemoveRange)
+                revision = RemoveRange(write.Decode().Range, revision, ref tombstoneBudget);
             else
                 revision = WriteRow(write, session, revision);
         }
 
         return revision ?? 0;
+    }
+
+    /// <inheritdoc cref="WriteRow"/>
+    private ulong? RemoveRange(ReadCondition range, ulong? revision, ref int tombstoneBudget)
+    {
+        if (!Rows.RemoveRange(range, revision ?? (Revision + 1), Time, ref tombstoneBudget, RemoveLeaseIfUnused))
+            return revision;
+        return revision ?? AllocateRevision();
     }
 
     private void WriteMigratedRow(RowWrite write)
@@ -252,19 +250,17 @@ internal sealed partial class TableCore(TableLimits limits)
             ExpireOverdueRows(ReadCondition.FromKey(new EncodedWrite(ref reader).SortKey.ToArray(), revision: 0));
     }
 
-    private void ExpireOverdueRows(ReadCondition keys) => _rows.Tree.Current.GetOverdueRows(keys, Time).ToList().ForEach(Expire);
+    private void ExpireOverdueRows(ReadCondition keys) => Rows.Current.GetOverdueRows(keys, Time).ToList().ForEach(Expire);
 
     /// <summary>Returns the row or tombstone that a write produces. Returns null if the write is not a Set and the row does not exist.</summary>
     private TableItem? CreateResultingRow(EncodedWrite write, ulong session, ulong revision)
     {
         var needsOldRow = write.Kind != WriteKind.Set || write.Lifetime == LifetimeKind.Unchanged;
-        var oldRow = needsOldRow ? _rows.Find(write.SortKey) : null;
+        var oldRow = needsOldRow ? Rows.Find(write.SortKey) : null;
         if (write.Kind == WriteKind.Remove)
         {
             // A suspended row that is removed must not be restored when its process reconnects.
-            if (oldRow is null && TombstonesBySpan.TryGetValue(write.SortKey, out var tombstone) && tombstone.Owner != 0)
-                oldRow = tombstone;
-            return oldRow is null ? null : CreateTombstone(oldRow, TableChangeKind.Removed, revision);
+            return (oldRow ?? Rows.FindSuspendedRow(write.SortKey))?.ToTombstone(TableChangeKind.Removed, revision);
         }
 
         // An expiration time is at least 1, because 0 means that the row never expires.
@@ -287,7 +283,7 @@ internal sealed partial class TableCore(TableLimits limits)
             updateRow(row);
     }
 
-    private void Expire(TableItem row) => Store(CreateTombstone(row, TableChangeKind.Expired, AllocateRevision()));
+    private void Expire(TableItem row) => Store(row.ToTombstone(TableChangeKind.Expired, AllocateRevision()));
 
     private void SuspendRow(TableItem row) => Store(row.WithMetadata(AllocateRevision(), row.ExpiresAt, row.Owner, TableChangeKind.Expired));
 
@@ -304,53 +300,15 @@ internal sealed partial class TableCore(TableLimits limits)
     private void BeginEpoch(ulong term, long time) =>
         _epochs = [.. _epochs.TakeLast(TableLimits.MaxEpochs - 1), new Epoch((term << 48) ^ (ulong)time, term, Revision)];
 
-    /// <summary>Replaces the row or the tombstone of a key in all indexes.</summary>
     private void Store(TableItem row)
     {
-        var isLive = row.Kind == TableChangeKind.Set;
-        var oldRow = isLive ? _rows.Put(row) : _rows.Remove(row);
-        if (oldRow is not null)
-        {
-            _byExpiry.Remove(oldRow);
-            _byOwner.Remove(oldRow);
-            ExpiredRowCount += row.Kind == TableChangeKind.Expired ? 1 : 0;
-        }
-        else if (TombstonesBySpan.TryGetValue(row.KeyBytes, out var tombstone))
-        {
-            RemoveTombstone(tombstone);
-        }
-
-        if (isLive)
-        {
-            _byExpiry.Put(row);
-            _byOwner.Put(row);
-        }
-        else
-        {
-            _tombstones[row.KeyBytes.ToArray()] = row;
-            _tombstonesByAge.Put(row);
-            _suspendedRows.Put(row); // the index omits tombstones without an owner
-            _tombstoneBytes += row.Size;
-        }
-
-        if (oldRow is { Owner: not 0 } && _byOwner.FindFirstByRank(oldRow.Owner) is null)
-            _leases.Remove(oldRow.Owner);
+        if (Rows.Store(row) is { Owner: not 0 } oldRow)
+            RemoveLeaseIfUnused(oldRow.Owner);
     }
 
-    private void TrimTombstones()
+    private void RemoveLeaseIfUnused(ulong owner)
     {
-        while (_tombstones.Count > limits.MaxTombstones || _tombstoneBytes > TableLimits.MaxTombstoneBytes)
-        {
-            _lastTrimmedRevision = _tombstonesByAge[0].Revision;
-            RemoveTombstone(_tombstonesByAge[0]);
-        }
-    }
-
-    private void RemoveTombstone(TableItem tombstone)
-    {
-        TombstonesBySpan.Remove(tombstone.KeyBytes);
-        _tombstonesByAge.Remove(tombstone);
-        _suspendedRows.Remove(tombstone);
-        _tombstoneBytes -= tombstone.Size;
+        if (Rows.FindOwnedRow(owner) is null)
+            _leases.Remove(owner);
     }
 }

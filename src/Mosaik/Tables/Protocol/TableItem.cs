@@ -15,8 +15,6 @@ internal class TableItem(byte[] data, ulong revision) : StoredItem
 {
     private readonly byte[] _data = data;
 
-    public SavedRow AsSavedRow => new(KeyBytes.ToArray(), Bytes.ToArray(), Revision, ExpiresAt, Owner, Kind);
-
     public ulong Revision { get; } = revision;
 
     public virtual long ExpiresAt => 0;
@@ -55,6 +53,9 @@ internal class TableItem(byte[] data, ulong revision) : StoredItem
 
     /// <summary>Returns a row with new metadata that shares this row's key and value bytes.</summary>
     public TableItem WithMetadata(ulong revision, long expiresAt, ulong owner, TableChangeKind kind) => Create(_data, revision, expiresAt, owner, kind);
+
+    public TableItem ToTombstone(TableChangeKind kind, ulong revision) =>
+        Create(Concatenate(KeyBytes, EncodeContent(key: GetPart(0), value: [])), revision, expiresAt: 0, owner: 0, kind);
 
     protected static byte[] Concatenate(ReadOnlySpan<byte> sortKey, ReadOnlySpan<byte> content)
     {

@@ -1,3 +1,6 @@
+using Mosaik.Collections;
+using Mosaik.Primitives;
+
 namespace Mosaik.Tables.Protocol;
 
 /// <summary>
@@ -8,7 +11,9 @@ namespace Mosaik.Tables.Protocol;
 /// <param name="MaxRetainedCommands">
 /// How many commands the log keeps for lagging members. This is the only limit that may differ between members.
 /// </param>
-internal sealed record TableLimits(int MaxTombstones = 100_000, int MaxSweepRows = 1024, int MaxRetainedCommands = 100_000)
+/// <param name="MaxFeedChanges">The number of changes in a transaction beyond which a range removal resets the change feed.</param>
+internal sealed record TableLimits(
+    int MaxTombstones = 100_000, int MaxSweepRows = 1024, int MaxRetainedCommands = 100_000, int MaxFeedChanges = TableLimits.MaxTransactionRows)
 {
     public const int MaxKeyBytes = 4096;
     public const int MaxSortKeyBytes = 4 * MaxKeyBytes;
@@ -22,4 +27,14 @@ internal sealed record TableLimits(int MaxTombstones = 100_000, int MaxSweepRows
     public static readonly TimeSpan LeaseDuration = TimeSpan.FromSeconds(10);
 
     public static TableLimits Default { get; } = new();
+
+    public static void Validate(StoreId store, long amount, int limit, string unit, string fix)
+    {
+        if (amount > limit)
+            throw new TableLimitException(FormattableString.Invariant(
+                $"The table {store:N} allows at most {limit:N0} {unit}, but this call needs {amount:N0}. Nothing was written. {fix}."));
+    }
+
+    public static void ValidateCommandSize(StoreId store, long bytes, int limit) =>
+        Validate(store, bytes, limit, "bytes in a transaction", "Use several transactions, or increase CollectionOptions.MaxCommandBytes");
 }

@@ -27,6 +27,9 @@ internal sealed class TableState(
     /// <inheritdoc cref="TableCore.RepairCount"/>
     public int RepairCount { get; init; }
 
+    /// <summary>A time before which no row expires.</summary>
+    public long NextExpiry { get; init; }
+
     public TableCheckpoint Checkpoint => CreateCheckpoint(Revision);
 
     /// <summary>

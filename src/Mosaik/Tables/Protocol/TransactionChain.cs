@@ -148,7 +148,7 @@ internal sealed class TransactionChain
         bool CoversPendingWrite(ReadCondition range) =>
             _links.Exists(earlierLink => Array.Exists(earlierLink.Proposal.Writes, write => range.Covers(write.SortKey)));
         var readsPendingRange = Array.Exists(link.Conditions, read => read.To is not null && CoversPendingWrite(read));
-        var needsLaterRound = mayExpireImmediately || needsNewerFormat || readsPendingRange;
+        var needsLaterRound = mayExpireImmediately || needsNewerFormat || readsPendingRange || link.NeedsRangeLevel();
 
         // IsMetadataNeeded means that the transaction has looked at the revision or lifetime of an uncommitted row, which is not known yet.
         return setsHotRow && !needsLaterRound && !_links.Exists(static earlierLink => earlierLink.Pending.IsMetadataNeeded);

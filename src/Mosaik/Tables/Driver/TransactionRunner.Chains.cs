@@ -1,22 +1,22 @@
+using Mosaik.Collections;
 using Mosaik.Groups;
-using Mosaik.Tables.Driver;
 using Mosaik.Tables.Protocol;
 using Mosaik.Waiting;
 
-namespace Mosaik.Collections;
+namespace Mosaik.Tables.Driver;
 
 // Commits several optimistic transactions on a hot (contended) key in one Raft round trip, instead of letting them conflict and retry.
 // The transactions wait in a local queue, one Waiter each. Running a transaction yields a proposal: its reads (Conditions) and writes.
 // The head of the queue runs the waiting transactions, each on the uncommitted result of the one before, and commits all proposals as one
 // "chain". For example, three increments of a counter at 5 become the chain 5→6, 6→7, 7→8.
 // A waiter that the chain does not commit stays queued, and runs again later.
-public sealed partial class Table<TKey, TValue>
+internal sealed partial class TransactionRunner
 {
     /// <summary>
     /// Wraps a waiting transaction so that the head of its queue can run it, in the waiting caller's execution context. The wrapper returns
     /// null if the transaction exceeds a limit or was canceled.
     /// </summary>
-    private Func<TableState, Proposal?> CreateChainedAttempt(Action<TableTransaction<TKey, TValue>> function, CancellationToken cancellationToken)
+    private Func<TableState, Proposal?> CreateChainedAttempt(Action<TransactionAttempt> function, CancellationToken cancellationToken)
     {
         var callerContext = ExecutionContext.Capture();
         return state =>
@@ -46,7 +46,7 @@ public sealed partial class Table<TKey, TValue>
         CancellationToken historyDiscarded, CancellationToken cancellationToken)
     {
         cancellationToken.ThrowIfCancellationRequested();
-        var chain = TransactionChain.Start(state, headWaiter.Key, proposal, Math.Min(_maxCommandBytes, TableWriter.MaxBatchBytes));
+        var chain = TransactionChain.Start(state, headWaiter.Key, proposal, Math.Min(maxCommandBytes, TableWriter.MaxBatchBytes));
         var chainedWaiters = chain is null ? [] : AppendWaitersToChain(chain, headWaiter);
         if (chain is null || chainedWaiters.Count == 0)
             return CommitAsync(proposal, chain: null, timeout, historyDiscarded, cancellationToken);
@@ -56,8 +56,8 @@ public sealed partial class Table<TKey, TValue>
 
         // Keep the head in the queue until the outcome is known, even if its caller cancels. The next waiter would otherwise run its
         // transaction again, which could then commit twice.
-        _driver.Contention.Retain(headWaiter);
-        var outcome = new Completion<ulong?>(_context.Scheduler);
+        driver.Contention.Retain(headWaiter);
+        var outcome = new Completion<ulong?>(context.Scheduler);
         _ = CommitChainAsync(); // reports every exception to the callers
         return outcome.WaitAsync(cancellationToken);
 
@@ -84,7 +84,7 @@ public sealed partial class Table<TKey, TValue>
             }
             finally
             {
-                _driver.Contention.LeaveQueue(headWaiter);
+                driver.Contention.LeaveQueue(headWaiter);
             }
         }
 
@@ -99,7 +99,7 @@ public sealed partial class Table<TKey, TValue>
                 var revision = await CommitAsync(combinedProposal, chain, timeout, historyDiscarded, CancellationToken.None).ConfigureAwait(false);
                 if (revision is not null)
                 {
-                    _driver.Outbox.OnCommitted(combinedProposal); // forwards any jobs that the transactions have enqueued
+                    driver.Outbox.OnCommitted(combinedProposal); // forwards any jobs that the transactions have enqueued
                     return revision;
                 }
 
@@ -119,7 +119,7 @@ public sealed partial class Table<TKey, TValue>
 
     /// <summary>Runs the waiting transactions in order, until one cannot join the chain. Returns the waiters that have joined.</summary>
     private List<ContentionManager.Waiter> AppendWaitersToChain(TransactionChain chain, ContentionManager.Waiter headWaiter) =>
-        _driver.Contention.GetChainCandidates(headWaiter)
-            .TakeWhile(waiter => waiter.Attempt(chain.GetPendingState()) is { } proposal && !_driver.Outbox.NeedsActivation(proposal) && chain.TryAdd(proposal))
+        driver.Contention.GetChainCandidates(headWaiter)
+            .TakeWhile(waiter => waiter.Attempt(chain.GetPendingState()) is { } proposal && !driver.Outbox.NeedsActivation(proposal) && chain.TryAdd(proposal))
             .ToList();
 }

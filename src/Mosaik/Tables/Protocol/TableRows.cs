@@ -1,0 +1,143 @@
+using Mosaik.Collections;
+using Mosaik.Collections.Persistent;
+using Mosaik.Collections.Protocol;
+using Mosaik.Waiting;
+
+namespace Mosaik.Tables.Protocol;
+
+/// <summary>
+/// The rows and tombstones of one table, with their indexes by expiration time and owner. The <see cref="TableCore"/> has the state of the
+/// whole log, such as the revision, the time and the leases.
+/// </summary>
+internal sealed partial class TableRows(TableLimits limits)
+{
+    // Measured sizes in bytes.
+    public const int RowOverhead = 104; // a row's objects, plus its share of the tree nodes
+    private const int IndexOverhead = 54; // an entry in a secondary index
+    private const int LookupOverhead = 96; // an entry in a dictionary
+
+    private readonly RowIndex _rows = RowIndex.CreateKeyIndex();
+    // Each lambda returns the rank by which the index orders a row, or null to omit the row.
+    private readonly RowIndex _byExpiry = new(static row => row.ExpiresAt == 0 ? null : (ulong)row.ExpiresAt);
+    private readonly RowIndex _byOwner = new(GetOwner);
+    private readonly Dictionary<byte[], TableItem> _tombstones = new(EncodedKeyComparer.Instance);
+    private readonly RowIndex _tombstonesByAge = new(static row => row.Revision);
+    private readonly RowIndex _suspendedRows = new(GetOwner);
+    private long _tombstoneBytes;
+
+    public int Count => _rows.Count;
+
+    public int OwnedCount => _byOwner.Count;
+
+    public int TombstoneCount => _tombstones.Count;
+
+    public bool HasSuspendedRows => _suspendedRows.Count > 0;
+
+    /// <summary>The revision of the newest removal that has no tombstone. Readers of the change feed that are behind it are reset.</summary>
+    public ulong Horizon { get; set; }
+
+    public long ExpiredRowCount { get; private set; }
+
+    /// <summary>A time before which no row expires, or <see cref="long.MaxValue"/>. It is exact unless <see cref="IsReclaiming"/> is true.</summary>
+    public long NextExpiry => _byExpiry.Count == 0 ? long.MaxValue : _byExpiry[0].ExpiresAt;
+
+    /// <summary>The rows in key order. The view is valid until the next change.</summary>
+    public Tree<StoredItem> Current => _rows.Tree.Current;
+
+    // The tree's Weight is the total size of the rows' data, including that of detached rows.
+    public long HeapBytes => _rows.Tree.Weight + ((Count + _detachedCount) * RowOverhead) + ((long)(_byExpiry.Count + _byOwner.Count) * IndexOverhead);
+
+    public long TombstoneHeapBytes => _tombstoneBytes + ((long)_tombstonesByAge.Count * (RowOverhead + LookupOverhead));
+
+    private Dictionary<byte[], TableItem>.AlternateLookup<ReadOnlySpan<byte>> TombstonesBySpan =>
+        _tombstones.GetAlternateLookup<ReadOnlySpan<byte>>();
+
+    public Tree<StoredItem> Freeze() => _rows.Tree.Freeze();
+
+    public Tree<StoredItem> FreezeTombstones() => _tombstonesByAge.Tree.Freeze();
+
+    public TableItem? Find(ReadOnlySpan<byte> sortKey) => _rows.Find(sortKey);
+
+    public TableItem? FindOwnedRow(ulong owner) => _byOwner.FindFirstByRank(owner);
+
+    public TableItem? FindSuspendedRow(ulong owner) => _suspendedRows.FindFirstByRank(owner);
+
+    public TableItem? FindSuspendedRow(ReadOnlySpan<byte> sortKey) =>
+        TombstonesBySpan.TryGetValue(sortKey, out var tombstone) && tombstone.Owner != 0 ? tombstone : null;
+
+    /// <summary>Returns the row that has been overdue the longest, or null.</summary>
+    public TableItem? FindOverdueRow(long time)
+    {
+        while (NextExpiry <= time)
+        {
+            var row = _byExpiry[0];
+            if (!IsReclaiming || Find(row.KeyBytes) == row)
+                return row;
+            _byExpiry.Remove(row); // the row is detached
+        }
+
+        return null;
+    }
+
+    public void Unload()
+    {
+        foreach (var index in (RowIndex[])[_rows, _byExpiry, _byOwner, _suspendedRows, _tombstonesByAge])
+            index.Tree.Clear();
+        _tombstones.Clear();
+        _detachedRanges.Clear();
+        _tombstoneBytes = _detachedCount = 0;
+    }
+
+    /// <summary>Replaces the row or the tombstone of a key in all indexes. Returns the previous row, if the key had one.</summary>
+    public TableItem? Store(TableItem row)
+    {
+        var isLive = row.Kind == TableChangeKind.Set;
+        var oldRow = isLive ? _rows.Put(row) : _rows.Remove(row);
+        if (oldRow is not null)
+        {
+            _byExpiry.Remove(oldRow);
+            _byOwner.Remove(oldRow);
+            ExpiredRowCount += row.Kind == TableChangeKind.Expired ? 1 : 0;
+        }
+        else if (TombstonesBySpan.TryGetValue(row.KeyBytes, out var tombstone))
+        {
+            RemoveTombstone(tombstone);
+        }
+
+        if (isLive)
+        {
+            _byExpiry.Put(row);
+            _byOwner.Put(row);
+        }
+        else
+        {
+            _tombstones[row.KeyBytes.ToArray()] = row;
+            _tombstonesByAge.Put(row);
+            _suspendedRows.Put(row); // the index omits tombstones without an owner
+            _tombstoneBytes += row.Size;
+        }
+
+        return oldRow;
+    }
+
+    public void TrimTombstones()
+    {
+        while (_tombstones.Count > limits.MaxTombstones || _tombstoneBytes > TableLimits.MaxTombstoneBytes)
+        {
+            Horizon = Math.Max(Horizon, _tombstonesByAge[0].Revision);
+            RemoveTombstone(_tombstonesByAge[0]);
+        }
+
+        Invariant.Holds(_tombstones.Count == _tombstonesByAge.Count && _byExpiry.Count + _byOwner.Count <= Count + _detachedCount);
+    }
+
+    private static ulong? GetOwner(TableItem row) => row.Owner == 0 ? null : row.Owner;
+
+    private void RemoveTombstone(TableItem tombstone)
+    {
+        TombstonesBySpan.Remove(tombstone.KeyBytes);
+        _tombstonesByAge.Remove(tombstone);
+        _suspendedRows.Remove(tombstone);
+        _tombstoneBytes -= tombstone.Size;
+    }
+}

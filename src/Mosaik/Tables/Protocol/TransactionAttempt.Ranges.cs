@@ -1,0 +1,134 @@
+using System.Collections;
+using System.Runtime.CompilerServices;
+
+namespace Mosaik.Tables.Protocol;
+
+// The ranges that a transaction reads and removes. A read range becomes conditions only when the attempt closes, because only then is it
+// known which part the function has read.
+internal sealed partial class TransactionAttempt
+{
+    // These fields are null until their first use, so that a transaction without ranges does not allocate them.
+    private List<RangeRead>? _ranges;
+    private List<ReadCondition>? _removals;
+    private RowIndex? _view; // a copy-on-write view of the table with the attempt's writes applied
+    private int _writesAppliedToView;
+    private bool _hasLazyResult;
+
+    private int RemovalCount => _removals?.Count ?? 0;
+
+    public void RemoveRange((KeyBound From, KeyBound To) range)
+    {
+        ThrowIfClosed();
+        foreach (var (from, to) in SignedEnumOrder.GetStoredRanges(range.From, range.To))
+        {
+            TableLimits.Validate(store, Math.Max(from.Length, to.Length), TableLimits.MaxSortKeyBytes, "bytes in the bound of a range", "Use a shorter key");
+            AddWrite(new RowWrite(WriteKind.RemoveRange, from, to));
+        }
+    }
+
+    public RangeRead OpenRange((KeyBound From, KeyBound To) range, TableKeyEncoder encoder)
+    {
+        ThrowIfClosed();
+        TableLimits.Validate(store, (_ranges ??= []).Count + 1, MaxRows, "ranges read in a transaction", "Read a snapshot outside the transaction");
+        if (_view is null)
+        {
+            _view = RowIndex.CreateKeyIndex();
+            _view.Tree.Reset(state.Items);
+        }
+
+        for (; _writesAppliedToView < _writes.Count; _writesAppliedToView++)
+        {
+            var write = _writes[_writesAppliedToView];
+            if (write.Kind == WriteKind.Enqueue)
+                continue;
+            if (write.Kind == WriteKind.RemoveRange && _view.Tree.Current.LocateRange(write.Range) is var (start, count))
+                _view.Tree.RemoveRange(start, count);
+            else if (Read(write.SortKey) is { } writtenRow)
+                _view.Put(writtenRow);
+            else if (_view.Find(write.SortKey) is { } removedRow)
+                _view.Remove(removedRow);
+        }
+
+        _ranges.Add(new RangeRead(_view.Tree.Freeze(), range.From, range.To, encoder) { WriteCount = _writes.Count, RemovalCount = RemovalCount });
+        return _ranges[^1];
+    }
+
+    /// <summary>Looks for ranges and queries in the function's result, because the caller reads those only after the commit.</summary>
+    public void OnReturned<T>(T result)
+    {
+        if (_ranges is null)
+            return;
+        _hasLazyResult |= result is IEnumerator; // LINQ queries and iterator methods are their own enumerators
+        (result as ILazyRange)?.MarkAsRead();
+        for (var i = 0; result is ITuple tuple && i < tuple.Length; i++)
+            OnReturned(tuple[i]);
+    }
+
+    private static long GetCost(IEnumerable<ReadCondition> conditions) => conditions.Sum(static read => ReadCondition.GetCost(read.Count, read.IsCountOnly));
+
+    // Chooses the first of three plans that fits the limits. Only the last plan is necessary for serializability:
+    // 1. Like plan 2, but a range that the caller is likely to read after the commit is validated entirely.
+    // 2. Counted rows are validated like read rows, which needs no feature level.
+    // 3. Counted rows are validated only by their number.
+    private void CloseRanges(List<RangeRead> ranges, bool isReadOnly)
+    {
+        var isPlanned = TryPlan(range => _hasLazyResult || !range.IsUsed ? [range.Span] : range.GetSpans(includeCounted: true))
+            || TryPlan(static range => range.GetSpans(includeCounted: true));
+        if (isPlanned)
+            return;
+        foreach (var range in ranges)
+        {
+            var spans = range.GetSpans(includeCounted: false);
+            foreach (var condition in CreateConditions(range, spans, state.Revision).Concat(CreateConditions(range, range.CountedSpans, ReadCondition.AnyRevision)))
+                AddCondition(condition);
+            CloseRange(range, spans);
+        }
+
+        bool TryPlan(Func<RangeRead, List<RowSpan>> getSpans)
+        {
+            var plan = ranges.ConvertAll(range => (Range: range, Spans: getSpans(range)));
+            var conditions = plan.SelectMany(part => CreateConditions(part.Range, part.Spans, state.Revision)).Take(MaxRows + 1).ToList();
+            var cost = GetCost(conditions);
+            if (_readRowCount + cost > MaxRows || _commandBytes + conditions.Sum(static read => read.CountBytes()) > maxCommandBytes)
+                return false;
+            conditions.ForEach(AddCondition);
+
+            // A range that is read after the commit stops working at the limit, so only counted rows are exempt from the warning.
+            _optionalRowCount = _hasLazyResult ? 0 : Math.Min(cost, ranges.Sum(static range => range.CountUnreadRows()));
+            plan.ForEach(part => CloseRange(part.Range, part.Spans));
+            return true;
+        }
+
+        // A read-only transaction has run on a current state, so all of its rows are valid.
+        void CloseRange(RangeRead range, List<RowSpan> spans) => range.Close(isReadOnly ? [range.Span] : spans);
+    }
+
+    // The conditions omit the ranges that the attempt had removed before the read. A count also omits the keys that the attempt had written,
+    // because it would otherwise depend on which of those keys exist.
+    private IEnumerable<ReadCondition> CreateConditions(RangeRead range, IEnumerable<RowSpan> spans, ulong revision)
+    {
+        var ownWrites = revision == ReadCondition.AnyRevision
+            ? _writes.Take(range.WriteCount).Where(static write => write.Kind != WriteKind.Enqueue).Select(static write => write.Range)
+            : _removals?.Take(range.RemovalCount) ?? [];
+        foreach (var (from, to) in spans.SelectMany(range.GetStoredRanges))
+        {
+            var start = from;
+            var overlaps = ownWrites.Where(write => Compare(write.From, write.To) < 0 && Compare(write.From, to) < 0 && Compare(from, write.To) < 0).ToList();
+            overlaps.Sort(static (left, right) => Compare(left.From, right.From));
+            foreach (var write in overlaps)
+            {
+                if (Compare(start, write.From) < 0)
+                    yield return Create(start, write.From);
+                if (write.To is { } end && Compare(start, end) < 0)
+                    start = end;
+            }
+
+            if (Compare(start, to) < 0)
+                yield return Create(start, to);
+        }
+
+        ReadCondition Create(byte[] from, byte[] to) => new(from, to, (uint)(state.Items.FindPosition(to) - state.Items.FindPosition(from)), revision);
+
+        static int Compare(ReadOnlySpan<byte> left, ReadOnlySpan<byte> right) => left.SequenceCompareTo(right);
+    }
+}
