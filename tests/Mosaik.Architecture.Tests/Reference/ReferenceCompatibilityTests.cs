@@ -10,6 +10,7 @@ public sealed class ReferenceCompatibilityTests
     {
         ["api"] = ApiPage.Generate,
         ["cli"] = CliPage.Generate,
+        ["collections"] = CollectionsPage.Generate,
         ["configuration"] = ConfigurationPage.Generate,
         ["log-events"] = LogEventsPage.Generate,
         ["metrics"] = MetricsPage.Generate,

@@ -31,6 +31,32 @@ internal sealed partial class XmlDocumentation
         return Load(type).Summary($"P:{type.FullName}.{property.Name}").Replace($"`{type.Name.Split('`')[0]}.", "`", StringComparison.Ordinal);
     }
 
+    /// <summary>The summary of a method, or of a property whose getter is <paramref name="method"/>.</summary>
+    public static string Describe(MemberInfo member, MethodInfo method)
+    {
+        var type = member.DeclaringType!; // a member has a declaring type
+        var arity = method.IsGenericMethod ? FormattableString.Invariant($"``{method.GetGenericArguments().Length}") : "";
+        var parameters = string.Join(',', method.GetParameters().Select(static parameter => IdOf(parameter.ParameterType)));
+        var name = $"{(member is MethodInfo ? 'M' : 'P')}:{type.FullName}.{member.Name}{arity}{(parameters.Length > 0 ? $"({parameters})" : "")}";
+        var file = Load(type);
+        while (file._members[name].Element("summary") is null)
+        {
+            if (file._members[name].Element("inheritdoc")?.Attribute("cref")?.Value is not { } source || !file._members.ContainsKey(source))
+                return $"Implements `{OptionsPage.NameOf(type.GetInterfaces().First(contract => contract.GetMember(member.Name).Length > 0))}`.";
+            name = source;
+        }
+
+        return file.Summary(name);
+    }
+
+    /// <summary>Formats a parameter's type as the compiler does in the id of a member.</summary>
+    private static string? IdOf(Type type) => type switch
+    {
+        { IsGenericParameter: true } => FormattableString.Invariant($"{(type.IsGenericMethodParameter ? "``" : "`")}{type.GenericParameterPosition}"),
+        { IsGenericType: true } => $"{type.Namespace}.{type.Name.Split('`')[0]}{{{string.Join(',', type.GetGenericArguments().Select(IdOf))}}}",
+        _ => type.GetElementType() is { } element ? IdOf(element) + (type.IsByRef ? "@" : "[]") : type.FullName,
+    };
+
     private static XmlDocumentation Load(Type type) => Files.GetOrAdd(type.Assembly, static assembly => new XmlDocumentation(assembly));
 
     private string Summary(string name)
