@@ -53,6 +53,12 @@ internal static partial class Options
         DefaultValueFactory = _ => [Variable("RELAY") ?? ""],
     };
 
+    public static readonly Option<string[]> Dht = new("--dht")
+    {
+        Description = "Nodes of a Mainline DHT, HOST:PORT. Anyone who knows the network name can then look up this node's address.",
+        DefaultValueFactory = _ => [Variable("DHT") ?? ""],
+    };
+
     public static readonly Option<bool> NoRelay = new("--no-relay")
     {
         Description = "Disables relays, even if the environment sets some.",

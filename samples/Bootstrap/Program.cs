@@ -10,7 +10,7 @@ using Mosaik.Primitives;
 var command = new RootCommand("Runs a seed node through which other nodes join. Every option has a MOSAIK_BOOTSTRAP_* variable.")
 {
     Options.Secret, Options.Key, Options.PreviousKey, Options.Network, Options.Peers, Options.Tags, Options.Listen, Options.Relays,
-    Options.NoRelay, Options.Verbose, Options.Quiet,
+    Options.Dht, Options.NoRelay, Options.Verbose, Options.Quiet,
 };
 command.Validators.Add(Options.RefuseBoth);
 command.SetAction(async (given, end) =>
@@ -37,6 +37,7 @@ command.SetAction(async (given, end) =>
         PreviousKey = await Options.ReadSecretAsync(given, Options.PreviousKey, "PREVIOUS_KEY", end),
         BindAddresses = [NetworkOptions.ParseBindAddress(given.GetRequiredValue(Options.Listen))],
         Peers = peers,
+        DhtNodes = Options.ItemsOf(given.GetRequiredValue(Options.Dht)),
         Discovery = new DiscoveryOptions { Tags = [.. tags.Select(SettingText.Read).Select(Tag.From)] },
         Relay = RelayMode.FromSetting(relays),
         LoggerFactory = logging,

@@ -1,20 +1,19 @@
-// A publisher and two subscribers, each in its own process, stream a text file of this repository over encrypted QUIC.
-//
-//   dotnet run -c Release --project samples/QuickStart
-//
-// Without arguments the program starts itself three times; `publish` and `subscribe` are the roles of those processes.
-using QuickStart;
+using Mosaik;
 
-return args switch
-{
-    [] => await Conductor.RunAsync(),
-    ["publish", var file, .. var peers] => await Publisher.RunAsync(file, peers),
-    ["subscribe", var copy] => await Subscriber.RunAsync(copy),
-    _ => Usage(),
-};
+await using var network = await Network.StartAsync("house", Reach.ThisMachine);
 
-static int Usage()
+if (args is ["sensor"])
 {
-    Console.Error.WriteLine("usage: QuickStart [publish FILE PEER... | subscribe COPY]");
-    return 2;
+    await using var producer = network.Streams.Produce<Reading>();
+    for (var celsius = 20; celsius < 23; celsius++)
+        await producer.WriteAsync(new Reading("kitchen", celsius));    // waits for a consumer
+    await producer.FlushAsync();                                       // waits until the consumer has them
 }
+else
+{
+    await using var consumer = network.Streams.Consume<Reading>();
+    await foreach (var reading in consumer.ReadAllAsync().Take(3))
+        Console.WriteLine(reading);
+}
+
+internal sealed record Reading(string Room, double Celsius);

@@ -205,16 +205,6 @@ public sealed class CommandLineTests
         Assert.Equal(json.RootElement.GetProperty("id").GetString(), again.Output.Trim());
     }
 
-    [Fact]
-    public async Task The_quick_start_streams_a_file_to_two_processes()
-    {
-        await using var sample = ToolProcess.Sample("QuickStart");
-        Assert.Equal(0, await sample.ExitAsync());
-        Assert.Contains("subscriber 1: ", sample.Output, StringComparison.Ordinal);
-        Assert.Contains("subscriber 2: ", sample.Output, StringComparison.Ordinal);
-        Assert.Contains("both copies are identical", sample.Output, StringComparison.Ordinal);
-    }
-
     private static Dictionary<string, string> Bootstrap(params (string Name, string Value)[] variables) =>
         variables.ToDictionary(static v => "MOSAIK_BOOTSTRAP_" + v.Name, static v => v.Value, StringComparer.Ordinal);
 }

@@ -36,6 +36,15 @@ public sealed class DhtCommandTests
     }
 
     [Fact]
+    public async Task The_bootstrap_sample_publishes_its_address()
+    {
+        await using var server = OpenServer();
+        var dht = server.LocalEndPoint.ToString();
+        await using var sample = ToolProcess.Sample("Bootstrap", "--network-id", "e2e-dht", "--listen", "127.0.0.1:0", "--dht", dht);
+        await ListAsync(dht, "shared", ["1 healthy, 0 unhealthy"]);
+    }
+
+    [Fact]
     public async Task A_node_behind_a_relay_is_healthy_only_if_the_relay_is_specified()
     {
         await using var server = OpenServer();

@@ -15,10 +15,11 @@ public sealed class OrderBookTests
     }
 
     [Fact]
-    public void The_tutorial_lists_every_file_of_the_sample_unchanged()
+    public void The_tutorial_lists_or_copies_every_file_of_the_sample_unchanged()
     {
         var tutorial = File.ReadAllText(Repository.PathOf("docs", "start", "order-book.md")).ReplaceLineEndings("\n");
-        var files = Directory.GetFiles(Repository.PathOf("samples", "OrderBook"), "*.cs");
+        var files = Directory.GetFiles(Repository.PathOf("samples", "OrderBook"), "*.cs")
+            .Where(file => !tutorial.Contains($"$ cp samples/OrderBook/{Path.GetFileName(file)} ", StringComparison.Ordinal)).ToArray();
         Assert.Equal(files.Length, tutorial.Split("```csharp").Length - 1);
         foreach (var file in files)
         {

@@ -17,6 +17,7 @@ internal sealed class Terminal : IAsyncDisposable
         var start = new ProcessStartInfo(command[0], command[1..])
         {
             WorkingDirectory = directory,
+            RedirectStandardInput = true,
             RedirectStandardOutput = true,
             RedirectStandardError = true,
         };
@@ -27,6 +28,8 @@ internal sealed class Terminal : IAsyncDisposable
     }
 
     public int Id => _process.Id;
+
+    public Task TypeAsync(string line) => _process.StandardInput.WriteLineAsync(line);
 
     /// <summary>Reads output until a line matches.</summary>
     public async Task<Match> ExpectAsync(Regex line)

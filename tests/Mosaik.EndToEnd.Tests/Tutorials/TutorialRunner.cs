@@ -73,6 +73,8 @@ internal sealed partial class TutorialRunner : IAsyncDisposable
     {
         if (line.StartsWith("$ ", StringComparison.Ordinal))
             await RunAsync(terminal, [.. line[2..].Split(' ').Select(static word => word.Trim('"'))]);
+        else if (line.StartsWith("> ", StringComparison.Ordinal))
+            await _terminals[terminal].TypeAsync(line[2..]);
         else if (line == "^C")
             await _terminals[terminal].InterruptAsync();
         else
@@ -108,6 +110,9 @@ internal sealed partial class TutorialRunner : IAsyncDisposable
                 var arguments = GetProgramArguments(_projects[folder], options);
                 Start(terminal, ["dotnet", _projects[folder].Build(), .. arguments], _projects[folder].Folder);
                 break;
+            case ["cp", var file, var folder]:
+                _projects[folder].Write(Path.GetFileName(file), await File.ReadAllTextAsync(Repository.PathOf(file)));
+                break;
             case ["mosaik", .. var rest]:
                 Start(terminal, ["dotnet", Programs.Tool, .. rest, "--listen", "127.0.0.1:0", "--wait", "300s"]); // a busy machine exceeds the default
                 break;
@@ -140,6 +145,7 @@ internal sealed partial class TutorialRunner : IAsyncDisposable
         {
             ["ASPNETCORE_ENVIRONMENT"] = "Development", // the default launch profile sets this variable, and --environment overrides it
             ["Mosaik__Allow"] = "TemporaryDirectory",
+            ["HOME"] = _folder.FullName, // keeps simultaneous runs with Reach.ThisMachine apart
         }));
 
     private async Task KillAsync(Terminal terminal)

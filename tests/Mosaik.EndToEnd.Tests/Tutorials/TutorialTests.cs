@@ -4,7 +4,7 @@ namespace Mosaik.EndToEnd.Tests.Tutorials;
 [Slow]
 public sealed class TutorialTests
 {
-    [Theory, InlineData("shop.md"), InlineData("order-book.md")]
+    [Theory, InlineData("shop.md"), InlineData("order-book.md"), InlineData("bootstrap-node.md"), InlineData("group-chat.md")]
     public async Task Every_step_shows_what_the_page_says(string page)
     {
         await using var reader = new TutorialRunner();
