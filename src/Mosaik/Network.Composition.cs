@@ -10,6 +10,8 @@ using Mosaik.Discovery.Driver;
 using Mosaik.Discovery.Driver.Rust;
 using Mosaik.Discovery.Gossip;
 using Mosaik.Discovery.Gossip.Driver;
+using Mosaik.Functions;
+using Mosaik.Functions.Driver;
 using Mosaik.Groups;
 using Mosaik.Groups.Driver;
 using Mosaik.Jobs;
@@ -106,7 +108,7 @@ public sealed partial class Network
         .. network.CreatePeerSearches(),
         network.AddStreams(),
         network.AddGroups(),
-        network.AddProtocols(),
+        .. network.AddProtocolsAndFunctions(),
     ];
 
     private ILogger CreateLogger(string module) =>
@@ -232,11 +234,17 @@ public sealed partial class Network
         return subsystem;
     }
 
-    private ProtocolsSubsystem AddProtocols()
+    private ISubsystem[] AddProtocolsAndFunctions()
     {
         var subsystem = new ProtocolsSubsystem(Local, Discovery, CreateLogger("Protocols"));
         _protocols = new NetworkProtocols(subsystem);
-        return subsystem;
+        _functions = new NetworkFunctions(new FunctionsSubsystem(new FunctionsContext(subsystem, CreateLogger("Functions"))
+        {
+            DefaultFormat = _options.Format,
+            RejectsUnsafeTicketValidators = _options.Groups.Policy.IsStrict,
+            Meter = MosaikDiagnostics.GetMeter(_options.MeterFactory),
+        }));
+        return [subsystem, _functions.Subsystem];
     }
 
     /// <summary>Creates the Raft groups and the features that depend on them: backups, collections, work queues and monitoring.</summary>

@@ -44,6 +44,10 @@ public sealed partial class Network
     /// </remarks>
     private async Task StopAsync(bool isGraceful, Exception? cause)
     {
+        // Running calls may need every other subsystem, so they finish first, within the DrainTimeout of their handlers.
+        if (isGraceful && _functions?.Subsystem.Server is { } functions && functions.BeginLeaving())
+            await WaitOrAbandonAsync(RunStep("function calls", () => functions.DrainAsync(_abort.Token)), _abort.Token).ConfigureAwait(false);
+
         var startedAt = _options.TimeProvider.GetTimestamp();
         if (isGraceful && _streams is { } streams && streams.MustLinger())
         {

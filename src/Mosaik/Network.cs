@@ -5,6 +5,7 @@ using Mosaik.Diagnostics;
 using Mosaik.Diagnostics.Prometheus;
 using Mosaik.Discovery;
 using Mosaik.Discovery.Driver;
+using Mosaik.Functions;
 using Mosaik.Groups;
 using Mosaik.Jobs;
 using Mosaik.Monitoring;
@@ -53,6 +54,7 @@ public sealed partial class Network : IAsyncDisposable, IDisposable
     private NetworkDiscovery? _discovery;
     private NetworkStreams? _streams;
     private NetworkProtocols? _protocols;
+    private NetworkFunctions? _functions;
     private NetworkGroups? _groups;
     private NetworkCollections? _collections;
     private NetworkJobs? _jobs;
@@ -112,6 +114,10 @@ public sealed partial class Network : IAsyncDisposable, IDisposable
     /// <summary>Provides typed publish/subscribe streams and broadcasts.</summary>
     public NetworkStreams Streams =>
         _streams ?? throw new InvalidOperationException("This node was started without streams.");
+
+    /// <summary>Provides functions: typed remote procedure calls to whichever node serves them.</summary>
+    public NetworkFunctions Functions =>
+        _functions ?? throw new InvalidOperationException("This node was started without functions.");
 
     /// <summary>Provides custom point-to-point protocols, which exchange typed messages between two nodes.</summary>
     public NetworkProtocols Protocols =>

@@ -194,7 +194,7 @@ public sealed partial record NetworkOptions
 
     /// <summary>
     /// The time allowed for a graceful shutdown. Work that is still running afterwards is aborted. The default is 5
-    /// seconds.
+    /// seconds. The time starts after the running function calls have finished, which <c>HandlerOptions.DrainTimeout</c> limits.
     /// </summary>
     public TimeSpan ShutdownTimeout { get; init; } = TimeSpan.FromSeconds(5);
 

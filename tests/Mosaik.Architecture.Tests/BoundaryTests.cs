@@ -7,7 +7,8 @@ namespace Mosaik.Architecture.Tests;
 public sealed class BoundaryTests
 {
     [Theory]
-    [InlineData("Rust", "CanonicalCodec DiscoveryCore ICatchUpHost LogReplayCatchUp LogReplayProvider Network RaftCore RetainedSnapshot SnapshotProvider")]
+    [InlineData("Rust", "CallerDriver CanonicalCodec DiscoveryCore FunctionsSubsystem "
+        + "ICatchUpHost LogReplayCatchUp LogReplayProvider Network RaftCore RetainedSnapshot SnapshotProvider")]
     [InlineData("Available", "GroupDriver GroupInstance Leadership RaftCore Replicator")]
     [InlineData("Merging", "CollectionDivergence CollectionInstance CollectionMachine CollectionOptions ItemSnapshotStore MapDivergence "
         + "MapReader NetworkCollections PriorityQueueDivergence PriorityQueueReader Replica SetReader SnapshotCatchUp "

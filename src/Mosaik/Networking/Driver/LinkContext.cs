@@ -43,7 +43,7 @@ internal sealed class LinkContext(
         protocol == WireProtocol.Sync ? _syncBudget
         : protocol == WireProtocol.Streams ? _streamsBudget
         : protocol == WireProtocol.Groups ? _groupsBudget
-        : protocol.IsCustom ? _customProtocolsBudget
+        : protocol.IsCustom || protocol == WireProtocol.Functions ? _customProtocolsBudget
         : null;
 
     /// <summary>Counts a connection that was refused or closed because of a limit or a violation, and logs it with rate limiting.</summary>

@@ -132,8 +132,25 @@ internal sealed class WireProtocol
             MaxTotalConnections = 64,
         };
 
+    /// <summary>One function call from or to a Rust node. Each function sets its own payload limit.</summary>
+    public static WireProtocol Functions { get; } =
+        new("functions", "/mosaik/functions/1.0")
+        {
+            MaxConnectionsPerPeer = 1024,
+            MaxTotalConnections = 4096,
+            RefusalCode = new CloseCode(11509),
+        };
+
+    /// <summary>All function calls from one node to another. Rust nodes do not support it.</summary>
+    public static WireProtocol SharedFunctions { get; } =
+        new("shared functions", "/mosaik/functions/shared/1")
+        {
+            MaxConnectionsPerPeer = 16,
+        };
+
     /// <summary>All built-in protocols, in order of preference for ALPN negotiation.</summary>
-    public static ImmutableArray<WireProtocol> All { get; } = [Announce, Sync, Ping, Streams, SharedGroups, Groups, Status, Traces, Address, Cluster];
+    public static ImmutableArray<WireProtocol> All { get; } =
+        [Announce, Sync, Ping, Streams, SharedGroups, Groups, Status, Traces, Address, Cluster, SharedFunctions, Functions];
 
     private const int MiB = 1024 * 1024;
 

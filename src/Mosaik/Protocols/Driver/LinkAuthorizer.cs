@@ -93,7 +93,7 @@ internal sealed class LinkAuthorizer(
 
     private static PeerEntry SelectNewer(PeerEntry entry, PeerEntry? other) => other is not null && other.IsNewerThan(entry) ? other : entry;
 
-    private LinkAuthorization Evaluate(PeerEntry entry)
+    public LinkAuthorization Evaluate(PeerEntry entry)
     {
         var currentRtt = subsystem.Discovery.PreviewSmoothedRtt(entry.Id, sample: null);
         var peer = new PeerInfo(entry, currentRtt);

@@ -13,6 +13,8 @@ internal sealed class MessageCodec<T>(IDatumCodec<T>? codec) : IFrameCodec<T>
 {
     private readonly IDatumCodec<T> _codec = codec ?? DatumCodec.CreateDefault<T>();
 
+    public IDatumCodec<T> Inner => _codec;
+
     /// <summary>The layout (schema) of the messages, or null if the codec does not provide a layout.</summary>
     public Layout? Layout => (_codec as ILayoutSource)?.Layout;
 

@@ -1,0 +1,247 @@
+using System.Globalization;
+using Mosaik.Functions.Driver.Rust;
+using Mosaik.Functions.Protocol;
+using Mosaik.Networking;
+using Mosaik.Primitives;
+
+namespace Mosaik.Functions.Driver;
+
+/// <summary>
+/// Sends a node's calls of one function as <see cref="RoutingCore"/> decides. Members that do not acquire <see cref="FunctionClient.Lock"/>
+/// require it. A driver is active from its first use until it has been idle for some minutes.
+/// </summary>
+internal sealed partial class CallerDriver(FunctionClient client, CallerKey key, string name, FunctionCodecs codecs)
+{
+    private readonly RoutingCore _core = new();
+    private readonly List<OutgoingCall> _calls = [];
+    private long _succeededCount, _failedCount;
+
+    public FunctionClient Client => client;
+
+    public FunctionsContext Context => client.Context;
+
+    public CallerKey Key => key;
+
+    public string Name => name;
+
+    public FunctionCodecs Codecs => codecs;
+
+    public FunctionMetrics Metrics { get; } = new(client.Context, name, "caller", "ok", "error", "failed", "canceled", "not_started", "unknown");
+
+    public ValueTask<CallReply> CallAsync(byte[] request, CallerOptions options, CancellationToken cancellationToken)
+    {
+        cancellationToken.ThrowIfCancellationRequested();
+        OutgoingCall call;
+        OutboundSession? session;
+        bool isAlone;
+        lock (client.Lock)
+        {
+            call = new OutgoingCall(client.Activate(this), request, options.Timeout);
+            session = call.Caller.Add(call, options.MaxWaitingCalls);
+            isAlone = session is { IsAlone: true };
+        }
+
+        session?.Flush(isAlone);
+        call.Result.Token = cancellationToken;
+        call.Result.RegisterCancellation();
+        return call.Result.Task;
+    }
+
+    public void Cancel(OutgoingCall call, CancellationToken token)
+    {
+        lock (client.Lock)
+        {
+            if (!call.IsPending)
+                return;
+            var reason = DescribeWait(call);
+            Abandon(call);
+            Fail(call, "canceled", WaitReasons.CreateCanceled(reason, token));
+            Dispatch();
+        }
+    }
+
+    /// <summary>Handles the result of a call's current attempt. The application may resume on this thread when the calling method next awaits.</summary>
+    public void OnReply(OutgoingCall call, CallReply reply)
+    {
+        var route = (CallerRoute)call.Route!; // the call has an attempt
+        call.Attempt = null;
+        call.RustAttempt = null;
+        if (!reply.HasValue && reply.Body.Length > 0)
+            call.Problem = $"{route.Peer:N}: {FunctionWire.DecodeText(reply.Body)}";
+        var wasBusy = route.OfferedSlots == 0;
+        if (_core.OnReply(call, reply.Status))
+        {
+            if (!wasBusy && route.OfferedSlots == 0)
+                route.Session?.Send(FunctionFrameKind.Wait, route.BindingId);
+        }
+        else if (reply.HasValue)
+        {
+            _succeededCount++;
+            Remove(call, reply.Status == ReplyStatus.Response ? "ok" : "error");
+            call.Result.SucceedAndRunNext(reply);
+        }
+        else if (reply.Status == ReplyStatus.Failed)
+        {
+            Fail(call, "failed", new FunctionException($"The call of '{name}' has failed. {call.Problem}", CallOutcome.Failed));
+        }
+        else
+        {
+            FailWithoutResult(call, "was interrupted", reason: null);
+        }
+
+        Dispatch();
+    }
+
+    public void OnOffer(CallerRoute route, int slots)
+    {
+        route.OfferedSlots = slots;
+        Dispatch();
+        if (route.OfferedSlots == 0 && _core.Waiting.Count > 0)
+        {
+            route.Session?.Send(FunctionFrameKind.Wait, route.BindingId);
+            return;
+        }
+
+        if (route.OfferedSlots == slots)
+            route.Session?.Send(FunctionFrameKind.Decline, route.BindingId);
+        route.OfferedSlots = null;
+    }
+
+    public void OnHandlerSuspected(OutgoingCall call)
+    {
+        if (!_core.ShouldFailOver(call))
+            return;
+        CancelAttempt(call);
+        OnReply(call, CallReply.Explain(ReplyStatus.Interrupted, "The node does not respond."));
+    }
+
+    public CallerSnapshot GetSnapshot()
+    {
+        var handlers = _core.Routes.Count(static route => route.IsAvailable);
+        var waiting = _core.Waiting.Count;
+        var problem = handlers == 0 ? WaitReasons.Join(_core.DescribeRoutes()) : null;
+        return new CallerSnapshot(key.Id, name, handlers, waiting, _calls.Count - waiting, _succeededCount, _failedCount, problem)
+        {
+            OldestWait = waiting == 0 ? TimeSpan.Zero : Context.Now - _core.Waiting.Min(static call => ((OutgoingCall)call).StartedAt),
+        };
+    }
+
+    public void Close()
+    {
+        lock (client.Lock)
+        {
+            while (_calls is [.., var call])
+            {
+                Abandon(call);
+                Fail(call, "canceled", new NetworkClosedException(Context.Node.Failure));
+            }
+        }
+
+        _conditions?.Close(reason: null, () => new NetworkClosedException(Context.Node.Failure));
+    }
+
+    /// <summary>Starts the attempt that the core has assigned, and returns the session to flush.</summary>
+    private static OutboundSession? Send(OutgoingCall call, CallerRoute route, TimeSpan now)
+    {
+        if (route.Session is { } session)
+            session.EnqueueCall(call, route.BindingId, call.Deadline - now);
+        else
+            RustCaller.Start(call, route);
+        return route.Session;
+    }
+
+    private OutboundSession? Add(OutgoingCall call, int maxWaitingCalls)
+    {
+        _usedAt = call.StartedAt;
+        call.Index = _calls.Count;
+        _calls.Add(call);
+        Metrics.OnStarted();
+        client.ScheduleTick(call.Deadline);
+        if (!_core.TryAdd(call, maxWaitingCalls))
+        {
+            var limits = $"MaxWaitingCalls is {maxWaitingCalls}, and their requests are limited to {RoutingCore.MaxWaitingBytes >> 20} MiB";
+            FailWithoutResult(call, $"was refused, because {_core.Waiting.Count} calls already wait ({limits})", DescribeWait(call));
+        }
+
+        if (call.Route is CallerRoute route)
+            return Send(call, route, call.StartedAt);
+        Dispatch();
+        return null;
+    }
+
+    private void Dispatch()
+    {
+        while (_core.TakeNext() is OutgoingCall call)
+        {
+            var now = Context.Now;
+            if (call.Route is not CallerRoute route)
+            {
+                var reason = call.Problem is null ? $"The request of {call.Request.Length} bytes exceeds the MaxMessageBytes of the handlers." : null;
+                FailWithoutResult(call, "has no handler that can accept it", reason, isTransient: call.Outcome == CallOutcome.Unknown);
+            }
+            else if (call.Deadline <= now)
+            {
+                _core.OnReply(call, ReplyStatus.NotServed); // the attempt was never sent
+                Expire(call);
+            }
+            else
+            {
+                Send(call, route, now)?.Flush(isAlone: false);
+            }
+        }
+    }
+
+    private void Expire(OutgoingCall call)
+    {
+        var reason = DescribeWait(call);
+        Abandon(call);
+        FailWithoutResult(call, string.Create(CultureInfo.InvariantCulture, $"timed out after {(call.Deadline - call.StartedAt).TotalSeconds:0.###} s"), reason);
+    }
+
+    private string DescribeWait(OutgoingCall call) => call.Route switch
+    {
+        null => WaitReasons.Join(_core.DescribeRoutes()),
+        { IsSuspected: true } route => $"The call was sent to {route.Peer:N}, which does not respond.",
+        var route => $"The handler on {route.Peer:N} has not replied.",
+    };
+
+    private void Abandon(OutgoingCall call)
+    {
+        CancelAttempt(call);
+        _core.Abandon(call);
+    }
+
+    private void CancelAttempt(OutgoingCall call)
+    {
+        if (call.Attempt is var (session, id))
+            session.Cancel(id);
+        if (call.RustAttempt is { } cancellation)
+            Context.Tasks.Start(() => Waiting.NodeWork.CancelForApplicationAsync(cancellation));
+        call.Attempt = null;
+        call.RustAttempt = null;
+    }
+
+    private void FailWithoutResult(OutgoingCall call, string what, string? reason, bool isTransient = true)
+    {
+        var (label, outcome) = call.Outcome == CallOutcome.NotStarted
+            ? ("not_started", "The call has not started.")
+            : ("unknown", "Its outcome is unknown: the call may have run.");
+        var message = WaitReasons.Join($"The call of '{name}' {what}.", outcome, call.Problem, reason);
+        Fail(call, label, new FunctionException(message, call.Outcome, isTransient, call.IsIdempotent));
+    }
+
+    private void Fail(OutgoingCall call, string outcome, Exception error)
+    {
+        _failedCount++;
+        Remove(call, outcome);
+        call.Result.Fail(error);
+    }
+
+    private void Remove(OutgoingCall call, string outcome)
+    {
+        _calls[^1].Index = call.Index;
+        _calls[call.Index] = _calls[^1];
+        _calls.RemoveAt(_calls.Count - 1);
+        Metrics.OnFinished(outcome, call.StartedAt);
+    }
+}

@@ -1,0 +1,58 @@
+using System.Diagnostics.Metrics;
+using Microsoft.Extensions.Logging;
+using Mosaik.Discovery;
+using Mosaik.Discovery.Driver;
+using Mosaik.Networking;
+using Mosaik.Networking.Driver;
+using Mosaik.Networking.Protocol;
+using Mosaik.Primitives;
+using Mosaik.Protocols.Driver;
+using Mosaik.Streams.Protocol;
+using Mosaik.Waiting;
+
+namespace Mosaik.Functions.Driver;
+
+/// <summary>The services that the handlers and callers of a node share.</summary>
+internal sealed class FunctionsContext(ProtocolsSubsystem protocols, ILogger logger) : ModuleContext(protocols.Discovery, WireProtocol.Functions, logger)
+{
+    /// <summary>The interval at which failure detection and expirations are evaluated while any function is in use.</summary>
+    public static readonly TimeSpan TickInterval = TimeSpan.FromMilliseconds(250);
+
+    public required DatumFormat DefaultFormat { get; init; }
+
+    public required bool RejectsUnsafeTicketValidators { get; init; }
+
+    public required Meter Meter { get; init; }
+
+    public LocalNode Node { get; } = protocols.Node;
+
+    /// <summary>Wakes the subsystem's loop.</summary>
+    public Signal Changed { get; } = new(protocols.Scheduler, protocols.Time);
+
+    public TaskSet Tasks { get; } = new(protocols.Scheduler);
+
+    /// <summary>Starts a task that may run access rules or resume the application, and that must therefore stay off the standby thread.</summary>
+    public void StartApplicationCode(Func<Task> body) => Tasks.Start(async () =>
+    {
+        try
+        {
+            await Scheduler.StartApplicationCode(body).ConfigureAwait(false);
+        }
+        catch (Exception error)
+        {
+            Node.Fail("functions", error);
+        }
+    });
+
+    public LinkAuthorizer CreateAuthorizer(string function, IReadOnlyList<Func<PeerInfo, bool>> rules, IReadOnlyList<ITicketValidator> tickets)
+    {
+        if (RejectsUnsafeTicketValidators)
+            tickets.ThrowIfUnsafe();
+        return new LinkAuthorizer(protocols, $"of the function '{function}'", PeerPredicate.All(rules), tickets);
+    }
+
+    /// <summary>Whether the result of the access rules still applies to a peer.</summary>
+    public bool IsCurrent(LinkAuthorizer.LinkAuthorization authorization, PeerEntry entry) =>
+        ReferenceEquals(authorization.Entry, entry) && !authorization.DependsOnRtt
+        && (authorization.ValidUntil.Time is null || !authorization.ValidUntil.IsExpired(TimeProvider.GetUtcNow()));
+}
