@@ -82,7 +82,11 @@ public sealed partial class MosaikBuilder
     private static NodeComponent WithLeadership<TCommand, TQuery, TResult>(
         NodeComponent component, Func<IServiceProvider, Group<TCommand, TQuery, TResult>> resolveGroup) => component with
         {
-            ResolveLeadership = provider => new GroupLeadership(resolveGroup(provider).When, resolveGroup(provider).StepDownAsync),
+            ResolveLeadership = provider =>
+            {
+                var group = resolveGroup(provider);
+                return new GroupLeadership(group.When, group.StepDownAsync, () => group.LeadershipToken);
+            },
         };
 
     /// <summary>

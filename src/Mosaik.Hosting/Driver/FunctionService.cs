@@ -1,0 +1,78 @@
+using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Extensions.Hosting;
+using Mosaik.Functions;
+using Mosaik.Functions.Driver;
+
+namespace Mosaik.Hosting.Driver;
+
+/// <summary>Serves the functions of one node.</summary>
+/// <remarks>The handlers stop after the web server, because the requests that the server still drains may call them.</remarks>
+internal sealed class FunctionService(IServiceProvider provider, NodeRegistration node) : EagerBackgroundService, IHostedLifecycleService
+{
+    /// <summary>The fraction of the host's shutdown timeout after which calls are canceled, so that the node has time to leave.</summary>
+    private const double DrainFraction = 0.75;
+
+    private readonly List<FunctionHandler> _handlers = [];
+    private readonly CancellationTokenSource _stopped = new();
+    private Task _drainLimit = Task.CompletedTask;
+
+    public Task StartingAsync(CancellationToken cancellationToken) => Task.CompletedTask;
+
+    public override Task StartAsync(CancellationToken cancellationToken) => Task.CompletedTask;
+
+    /// <summary>Starts after all hosted services, on which the handlers may depend. A missing dependency fails the startup instead of every call.</summary>
+    public async Task StartedAsync(CancellationToken cancellationToken)
+    {
+        if (provider.IsDesignTime)
+            return;
+        var scope = provider.CreateAsyncScope();
+        await using (scope.ConfigureAwait(false))
+        {
+            foreach (var function in provider.GetKeyedServices<HostedFunction>(node))
+                scope.ServiceProvider.GetRequiredService(function.HandlerType);
+        }
+
+        await base.StartAsync(cancellationToken).ConfigureAwait(false);
+    }
+
+    public async Task StoppingAsync(CancellationToken cancellationToken)
+    {
+        await base.StopAsync(CancellationToken.None).ConfigureAwait(false); // the list of handlers is then final
+        if (provider.ShutdownTimeout != Timeout.InfiniteTimeSpan)
+            _drainLimit = LimitDrainAsync(provider.ShutdownTimeout * DrainFraction);
+    }
+
+    public override Task StopAsync(CancellationToken cancellationToken) =>
+        HandlerDriver.StopAllAsync(_handlers.ConvertAll(static handler => handler.Driver), cancellationToken);
+
+    public Task StoppedAsync(CancellationToken cancellationToken)
+    {
+        _stopped.Cancel();
+        return _drainLimit;
+    }
+
+    protected override async Task ExecuteAsync(CancellationToken stoppingToken)
+    {
+        try
+        {
+            while (await new DataReadiness(provider, node).WaitAsync(TimeSpan.FromMinutes(1), stoppingToken).ConfigureAwait(false) is { } reason)
+                HostingLog.WorkDelayed(provider.Logger, "The function handlers", reason);
+        }
+        catch (OperationCanceledException) when (stoppingToken.IsCancellationRequested)
+        {
+            return;
+        }
+
+        foreach (var function in provider.GetKeyedServices<HostedFunction>(node))
+            _handlers.Add(function.Serve(provider));
+    }
+
+    private async Task LimitDrainAsync(TimeSpan limit)
+    {
+        await Task.Delay(limit, provider.Clock, _stopped.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        await StopAsync(new CancellationToken(canceled: true)).ConfigureAwait(false);
+    }
+}
+
+/// <summary>A handler that has been added to a node.</summary>
+internal sealed record HostedFunction(Type HandlerType, Func<IServiceProvider, FunctionHandler> Serve);
