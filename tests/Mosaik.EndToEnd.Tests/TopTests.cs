@@ -68,7 +68,7 @@ public sealed class TopTests
         var screen = await terminal.WaitForTextAsync("prices      1");
         Assert.All(screen.Split('\n'), line => Assert.InRange(line.Length, 0, width));
         await terminal.PressAsync("e");
-        await terminal.WaitForTextAsync("EVENTS", " became the leader of prices");
+        await terminal.WaitForTextAsync("EVENTS", " became the leader of 'prices'");
         await terminal.PressAsync("q");
         await terminal.WaitForExitAsync();
     }

@@ -98,14 +98,14 @@ async function realNetwork(browser, faults) {
   audit.stdout.pause();
   const stream = async () => (await (await fetch(url + 'state.json')).json()).streams[0];
   for (const before = (await stream()).missed, end = Date.now() + Patience; (await stream()).missed === before && Date.now() < end;) await pause(100);
-  await says(page, 'audit-1 is too slow for prices and misses messages.', 'a slow consumer', Limit - 1);
+  await says(page, "audit-1 is too slow for 'prices' and misses messages.", 'a slow consumer', Limit - 1);
   await examine(page, 'slow', 'Speed up the consumer on audit-1', 3);
   audit.stdout.resume();
   await says(page, Well, 'it reads again');
   clearInterval(writing);
 
   await kill('orders-2', 'orders-3');
-  await says(page, 'carts has lost its quorum: 2 of 3 voters are unavailable.', 'two of three voters are killed');
+  await says(page, "'carts' has lost its quorum: 2 of 3 voters are unavailable.", 'two of three voters are killed');
   await examine(page, 'voters', 'Restart orders-2 and orders-3', 4);
   await Promise.all([startVoter('orders-2', 'fra'), startVoter('orders-3', 'ams')]);
   await says(page, Well, 'they run again');

@@ -70,7 +70,7 @@ public sealed class FaultDrillTests
         (string Setting, string Code, string Cause, string Fix)[] mistakes =
         [
             ("Mosaik:Replicas=5", "replicas-mismatch", "Replicas=5 on web-3", "set Mosaik:Replicas=3 on web-3, then restart it"),
-            ("Drill=changed-type", "definition-conflict", "stock is Map<String, Int64> on web-3", "Deploy a version that opens stock as Map<String, Int32> to web-3"),
+            ("Drill=changed-type", "definition-conflict", "'stock' is Map<String, Int64> on web-3", "Deploy a version that opens 'stock' as Map<String, Int32> to web-3"),
             ("Drill=faulty-migration", "migration-stopped", "the conversion has failed", "roll back"),
             ("Mosaik:Key=the key of another environment", "key-mismatch", "web-3 has a different network key", "on web-3 to the key of the other nodes"),
         ];
@@ -119,7 +119,7 @@ public sealed class FaultDrillTests
 
         await shop.StartAsync(1, "Mosaik:MemoryQuota=8MiB");
         await shop.SendAsync(1, "fill-table");
-        await shop.DiagnoseAsync("memory-quota", "Its largest group is orders", "Remove data", () => shop.SendAsync(1, "clear-table"));
+        await shop.DiagnoseAsync("memory-quota", "Its largest group is 'orders'", "Remove data", () => shop.SendAsync(1, "clear-table"));
 
         await shop.StartAsync(1, "Mosaik:DiskQuota=128MiB");
         await shop.SendAsync(1, "fill-table");
@@ -132,7 +132,7 @@ public sealed class FaultDrillTests
         await using var shop = new DrillCluster(1);
         await shop.StartAsync(1, "Drill=blocking-apply");
         await shop.SendAsync(1, "ready", "execute");
-        await shop.DiagnoseAsync("apply-blocked", "The state machine of ledger is blocked", "from Apply, and restart", async () =>
+        await shop.DiagnoseAsync("apply-blocked", "The state machine of 'ledger' is blocked", "from Apply, and restart", async () =>
         {
             await shop.KillAsync(1);
             await shop.StartAsync(1, "Drill=throwing-apply");

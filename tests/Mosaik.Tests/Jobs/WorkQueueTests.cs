@@ -186,7 +186,7 @@ public sealed partial class WorkQueueTests : IDisposable
         await PassAsync(5);
 
         Assert.Equal(
-            ["The consumer group away of the work queue jobs has no worker.", "The consumer group default of the work queue jobs has a growing backlog."],
+            ["The consumer group 'away' of the work queue 'jobs' has no worker.", "The consumer group 'default' of the work queue 'jobs' has a growing backlog."],
             watcher.Overview.Health.Problems.Select(static problem => problem.Summary).Order(StringComparer.Ordinal));
         await Assert.ThrowsAsync<InvalidOperationException>(() => queue.RemoveConsumerGroupAsync("default").AsTask());
         var bytes = queue.GetStatistics().Bytes;

@@ -155,7 +155,7 @@ public sealed class DetailsTests
             Assert.Contains(log.Lines, line => line.Text.StartsWith($"Group ledger ({ledger.Id:S}): {overview.GetNodeName(ledger.Leader.GetValueOrDefault())} (", StringComparison.Ordinal));
             Assert.Contains(log.Lines, line => line.Text.StartsWith($"Opened map salaries ({salaries.StoreId:S})", StringComparison.Ordinal));
             Assert.Equal(["Map", "ledger"], overview.Groups.Select(static group => group.Name).Order(StringComparer.Ordinal));
-            Assert.Contains(overview.Events, static item => item.Text == "north became the leader of Map");
+            Assert.Contains(overview.Events, static item => item.Text == "north became the leader of 'Map'");
             Assert.DoesNotContain("salaries", new DashboardFeed([]).CreateNextMessage(overview) + string.Concat(overview.Events.Select(static item => item.Data)), StringComparison.Ordinal);
             Assert.Equal("south", (await one.Monitor.AskAsync(two.Local.Id)).Name);
         });

@@ -17,7 +17,7 @@ namespace Mosaik.Tests.Monitoring;
 /// </summary>
 public sealed class DrillTests
 {
-    private const string Healthy = "The network is healthy.", Weak = "stock still accepts writes with 2 of 3 voters, but cannot lose another one.";
+    private const string Healthy = "The network is healthy.", Weak = "'stock' still accepts writes with 2 of 3 voters, but cannot lose another one.";
 
     private static readonly DateTimeOffset Now = new(2026, 1, 1, 12, 0, 0, TimeSpan.Zero);
     private static readonly PeerId[] Web = [.. Enumerable.Range(0, 5).Select(static n => SecretKey.FromText($"web-{n}").PeerId)];
@@ -85,23 +85,23 @@ public sealed class DrillTests
 
     [Fact]
     public void Two_of_three_voters_are_killed() => Expect(
-        Silent(OutageReason.PortClosed, 2, 3), Level.Unhealthy, "stock has lost its quorum: 2 of 3 voters are unavailable.", "the processes have exited", "Local reads still work on web-1.",
+        Silent(OutageReason.PortClosed, 2, 3), Level.Unhealthy, "'stock' has lost its quorum: 2 of 3 voters are unavailable.", "the processes have exited", "Local reads still work on web-1.",
         "Restart web-2 and web-3 with their data directories");
 
     [Fact]
     public void A_slow_consumer() => Expect(
         Shop with { Streams = [new("prices", "prices") { Producers = [Web[1]], Rate = 2000, Consumers = [new(Web[3], 20, 1024, 5000, (Now.AddSeconds(-9), Now))] }] },
-        Level.Degraded, "web-3 is too slow for prices and misses messages.", "about 20 of 2,000 messages per second", "not redelivered", "Speed up the consumer on web-3");
+        Level.Degraded, "web-3 is too slow for 'prices' and misses messages.", "about 20 of 2,000 messages per second", "not redelivered", "Speed up the consumer on web-3");
 
     [Fact]
     public void A_full_disk()
     {
         var stopped = new NodeEvent(NodeEventKind.GroupEnded, Web[3]) { Subject = Stock.Id, Number = 1 + (int)StorageProblem.Full };
         var overview = Shop with { Groups = [WithoutThird], Events = [new(1, Now, stopped, [Web[3]])] };
-        Expect(overview, Level.Degraded, "stock has stopped on web-3: its disk is full.", "cannot store", Weak, "Free up disk space on web-3, then restart it.");
+        Expect(overview, Level.Degraded, "'stock' has stopped on web-3: its disk is full.", "cannot store", Weak, "Free up disk space on web-3, then restart it.");
         Expect(
             overview with { Suspensions = [new(Web[3], "stock", new(Stock.Id, SuspensionCause.Rejoining, "the disk is full"))] },
-            Level.Degraded, "web-3 is waiting to rejoin stock.", "web-3 reports: the disk is full.", Weak, "free up space. It then rejoins without a restart.");
+            Level.Degraded, "web-3 is waiting to rejoin 'stock'.", "web-3 reports: the disk is full.", Weak, "free up space. It then rejoins without a restart.");
     }
 
     [Theory]
@@ -143,17 +143,17 @@ public sealed class DrillTests
             "let it finish. Otherwise set Mosaik:Replicas=3 on web-3");
         Expect(
             Shop with { Groups = [WithoutThird, Second with { TargetVoterCount = 5, BootstrapProgress = (1, 5) }] },
-            Level.Degraded, "web-3 has opened stock with a different Replicas setting.", "web-3 has Replicas=5; web-1 and web-2 have Replicas=3.", Weak, "Set Mosaik:Replicas=3 on web-3");
+            Level.Degraded, "web-3 has opened 'stock' with a different Replicas setting.", "web-3 has Replicas=5; web-1 and web-2 have Replicas=3.", Weak, "Set Mosaik:Replicas=3 on web-3");
     }
 
     [Fact]
     public void No_replica_count()
     {
-        const string what = "web-3 has opened stock with a different Replicas setting.", why = "web-3 has no Replicas setting", fix = "Set Mosaik:Replicas=3 on web-3";
-        Expect(Suspended(Stock.Type, 0), Level.Degraded, what, why, "Calls to stock fail on web-3.", fix);
+        const string what = "web-3 has opened 'stock' with a different Replicas setting.", why = "web-3 has no Replicas setting", fix = "Set Mosaik:Replicas=3 on web-3";
+        Expect(Suspended(Stock.Type, 0), Level.Degraded, what, why, "Calls to 'stock' fail on web-3.", fix);
         Expect(
             Shop with { Groups = [WithoutThird, Second with { TargetVoterCount = 0, BootstrapProgress = null, Leader = Web[3], CommitIndex = 900 }] },
-            Level.Unhealthy, what, why, "web-3 serves a separate copy of stock", fix);
+            Level.Unhealthy, what, why, "web-3 serves a separate copy of 'stock'", fix);
     }
 
     [Theory]
@@ -163,8 +163,8 @@ public sealed class DrillTests
         foreach (var overview in new[] { Suspended(type, 3), Shop with { Groups = [WithoutThird, Second with { Type = type }] } })
         {
             Expect(
-                overview, Level.Degraded, "web-3 has opened stock with a different type.", $"stock is {type} on web-3, and Map<String, Int32> on web-1 and web-2.", Weak,
-                "Deploy a version that opens stock as Map<String, Int32> to web-3.");
+                overview, Level.Degraded, "web-3 has opened 'stock' with a different type.", $"'stock' is {type} on web-3, and Map<String, Int32> on web-1 and web-2.", Weak,
+                "Deploy a version that opens 'stock' as Map<String, Int32> to web-3.");
         }
     }
 
@@ -179,10 +179,10 @@ public sealed class DrillTests
         FaultView[] faults = [.. Enumerable.Range(1, 3).Select(static n => Fault(n, ContactFaultKind.NameNotResolved, "dns:shop-node:7001"))];
         Expect(
             Shop with { Groups = [Second with { Members = Stock.Members }], Faults = faults, SeparateClusters = [[Web[1]], [Web[2]], [Web[3]]] },
-            Level.Unhealthy, "web-1, web-2 and web-3 do not know each other.", why, "stock cannot be bootstrapped.", fix);
+            Level.Unhealthy, "web-1, web-2 and web-3 do not know each other.", why, "'stock' cannot be bootstrapped.", fix);
         Expect(
             Shop with { Nodes = [Node(1)], Groups = [Second with { Members = [Member(1)] }], Faults = faults[..1] },
-            Level.Unhealthy, "web-1 cannot resolve its configured peers.", why, "stock cannot be bootstrapped.", fix);
+            Level.Unhealthy, "web-1 cannot resolve its configured peers.", why, "'stock' cannot be bootstrapped.", fix);
         Expect(Shop with { Faults = faults[..1] }, Level.Degraded, "web-1 cannot resolve its configured peers.", why, "after a restart", fix);
         Assert.Equal(Healthy, HealthAnalyzer.Analyze(Shop with { Nodes = [Node(1) with { Configuration = new() { SeedCount = 2 } }, Node(2), Node(3)], Faults = faults[..1] }).Headline);
     }
@@ -196,8 +196,8 @@ public sealed class DrillTests
     [Fact]
     public void A_voter_that_answers_has_not_left()
     {
-        Expect(Shop with { Groups = [WithoutThird] }, Level.Degraded, "stock has 2 of 3 voters.", "web-3 is running, but has not opened stock.", Weak, "check that the deployed version opens stock");
-        Expect(Shop with { Nodes = [Node(1), Node(2)], Groups = [WithoutThird] }, Level.Degraded, "stock has 2 of 3 voters.", "web-3 has left the network.", Weak, "Start the missing replica");
+        Expect(Shop with { Groups = [WithoutThird] }, Level.Degraded, "'stock' has 2 of 3 voters.", "web-3 is running, but has not opened 'stock'.", Weak, "check that the deployed version opens 'stock'");
+        Expect(Shop with { Nodes = [Node(1), Node(2)], Groups = [WithoutThird] }, Level.Degraded, "'stock' has 2 of 3 voters.", "web-3 has left the network.", Weak, "Start the missing replica");
     }
 
     [Fact]
@@ -233,7 +233,7 @@ public sealed class DrillTests
     public void A_group_that_a_roll_out_has_not_bootstrapped_yet_is_degraded()
     {
         var verdict = HealthAnalyzer.Analyze(Shop with { Groups = [Stock, Second with { Name = "orders", OriginalName = "orders", Store = "orders", LeaderlessSince = Now.AddMinutes(-5) }] });
-        Assert.Equal((Level.Degraded, "orders has not been bootstrapped yet."), (verdict.Level, Assert.Single(verdict.Problems).Summary));
+        Assert.Equal((Level.Degraded, "'orders' has not been bootstrapped yet."), (verdict.Level, Assert.Single(verdict.Problems).Summary));
         Assert.Equal("Let the roll-out continue, or start 2 more replicas.", verdict.Problems[0].Fix);
     }
 
@@ -243,10 +243,10 @@ public sealed class DrillTests
     {
         var verdict = HealthAnalyzer.Analyze(Shop with { Nodes = [.. zones.Select(static (zone, i) => Node(i + 1) with { Configuration = new() { Zone = $"{zone}".Trim('-') } })] });
         Assert.Equal((problems, notices), (verdict.Problems.Count, verdict.Notices.Count));
-        Assert.All(verdict.Problems.Concat(verdict.Notices), static found => Assert.Equal("Zone a holds a quorum of the voters of stock.", found.Summary));
+        Assert.All(verdict.Problems.Concat(verdict.Notices), static found => Assert.Equal("Zone a holds a quorum of the voters of 'stock'.", found.Summary));
     }
 
-    [Theory, InlineData(true, Healthy), InlineData(false, "stock changes its leader frequently.")]
+    [Theory, InlineData(true, Healthy), InlineData(false, "'stock' changes its leader frequently.")]
     public void The_leader_changes_of_a_rolling_update_are_no_problem(bool hasLeft, string headline)
     {
         NodeEvent[] change = [new(NodeEventKind.NewLeader, Web[1]) { OtherPeer = Web[2], Subject = Stock.Id }, new(NodeEventKind.Left, hasLeft ? Web[2] : Web[3])];

@@ -73,7 +73,7 @@ public sealed class FindingTests : IDisposable
         await _shop.DelayAsync(20);
         var health = (await _shop.WatchAsync()).Health;
         var problem = Assert.Single(health.Problems.Concat(health.Notices));
-        Assert.Equal("The migration to carts-2 has stopped.", problem.Summary);
+        Assert.Equal("The migration to 'carts-2' has stopped.", problem.Summary);
         Assert.Equal("carts-2: the conversion has failed, and nothing was changed. Reported by orders-4.", problem.Cause);
         Assert.Equal("See log event 5032, then correct the function or roll back.", problem.Fix);
         await next.DisposeAsync();
@@ -118,7 +118,7 @@ public sealed class FindingTests : IDisposable
         await _shop.DelayAsync(8);
         Assert.Empty(leader.GetFindings());
         await _shop.DelayAsync(4);
-        Assert.Equal("carts cannot commit writes.", Assert.Single(leader.GetFindings()).Summary);
+        Assert.Equal("'carts' cannot commit writes.", Assert.Single(leader.GetFindings()).Summary);
         Assert.Equal("disk-stalled", Assert.Single((await _shop.WatchAsync()).Health.Problems).Code);
         diskLatency = 0.001;
         await write;

@@ -40,12 +40,12 @@ public sealed class HealthAnalyzerTests
     [InlineData("", 3, false, 0, "The network is healthy.", "", "")]
     [InlineData("D", 3, false, 1, "d does not answer.", "No group depends on it.", "Restart d. It rejoins automatically.")]
     [InlineData("d", 3, false, 1, "d does not answer.", "No group depends on it.", "Check the process of d. Resume a process that is paused")]
-    [InlineData("B", 2, false, 1, "b does not answer.", "carts still accepts writes with 2 of 3 voters, but cannot lose another one.", "Restart b.")]
+    [InlineData("B", 2, false, 1, "b does not answer.", "'carts' still accepts writes with 2 of 3 voters, but cannot lose another one.", "Restart b.")]
     [InlineData("CDEF", 2, false, 1, "c, d and 2 more do not answer.", "with 2 of 3 voters", "They rejoin")]
-    [InlineData("BC", 1, true, 2, "carts has lost its quorum: 2 of 3 voters are unavailable.", "Local reads still work on a.", "Restart b and c with their data directories")]
-    [InlineData("BC", 1, false, 2, "carts has lost its quorum: 2 of 3 voters are unavailable.", "Writes wait or fail.", "a restart does not restore the quorum: keep a running, and run 'mosaik cluster recover'")]
-    [InlineData("bcD", 1, false, 2, "carts has lost its quorum: 2 of 3 voters are unavailable.", "Writes wait or fail.", "Check the processes of b and c.")]
-    [InlineData("ABC", 0, false, 2, "carts has lost its quorum: 3 of 3 voters are unavailable.", "carts has no other member.", "The state of a, b and c was held in memory only")]
+    [InlineData("BC", 1, true, 2, "'carts' has lost its quorum: 2 of 3 voters are unavailable.", "Local reads still work on a.", "Restart b and c with their data directories")]
+    [InlineData("BC", 1, false, 2, "'carts' has lost its quorum: 2 of 3 voters are unavailable.", "Writes wait or fail.", "a restart does not restore the quorum: keep a running, and run 'mosaik cluster recover'")]
+    [InlineData("bcD", 1, false, 2, "'carts' has lost its quorum: 2 of 3 voters are unavailable.", "Writes wait or fail.", "Check the processes of b and c.")]
+    [InlineData("ABC", 0, false, 2, "'carts' has lost its quorum: 3 of 3 voters are unavailable.", "'carts' has no other member.", "The state of a, b and c was held in memory only")]
     [InlineData("abcdef", 0, false, 1, "No node answers.", "is unknown", "Check the network connection of this host")]
     public void Silent_nodes_are_one_problem(string silent, int present, bool isStored, int level, string sentence, string impact, string fix)
     {
@@ -80,30 +80,30 @@ public sealed class HealthAnalyzerTests
     }
 
     [Theory]
-    [InlineData(1, 200, "d is too slow for prices and misses messages.")]
-    [InlineData(1, 640, "d is too slow for prices and misses messages.")]
-    [InlineData(30, 200, "d is too slow for prices and misses messages.")]
+    [InlineData(1, 200, "d is too slow for 'prices' and misses messages.")]
+    [InlineData(1, 640, "d is too slow for 'prices' and misses messages.")]
+    [InlineData(30, 200, "d is too slow for 'prices' and misses messages.")]
     [InlineData(4, 640, "The network is healthy.")]
     [InlineData(70, 200, "The network is healthy.")]
     public void A_consumer_is_too_slow_while_it_misses_items_or_falls_behind_again(int missedAgo, double taken, string sentence) =>
         Assert.Equal(sentence, HealthAnalyzer.Analyze(Healthy with { Streams = [Prices(missedAgo, taken)] }).Headline);
 
     [Theory]
-    [InlineData(nameof(NodeEventKind.TakenBack), 'a', 30, 1, "carts has lost writes.")]
+    [InlineData(nameof(NodeEventKind.TakenBack), 'a', 30, 1, "'carts' has lost writes.")]
     [InlineData(nameof(NodeEventKind.TakenBack), 'a', 70, 1, "The network is healthy.")]
     [InlineData(nameof(NodeEventKind.NewLeader), 'a', 500, 5, "The network is healthy.")]
-    [InlineData(nameof(NodeEventKind.NewLeader), 'a', 500, 6, "carts changes its leader frequently.")]
+    [InlineData(nameof(NodeEventKind.NewLeader), 'a', 500, 6, "'carts' changes its leader frequently.")]
     [InlineData(nameof(NodeEventKind.ClocksDiffer), 'x', 60, 2, "x cannot join because of clock skew.")]
     [InlineData(nameof(NodeEventKind.ClockIgnored), 'd', 60, 2, "The clock of d is skewed.")]
     [InlineData(nameof(NodeEventKind.ClockIgnored), 'd', 200, 1, "The network is healthy.")]
-    [InlineData(nameof(NodeEventKind.TimeAhead), 'd', 60, 1, "The agreed time of carts is in the future.")]
+    [InlineData(nameof(NodeEventKind.TimeAhead), 'd', 60, 1, "The agreed time of 'carts' is in the future.")]
     [InlineData(nameof(NodeEventKind.ClocksDiffer), 'd', 60, 1, "The network is healthy.")]
     [InlineData(nameof(NodeEventKind.OtherNetwork), 'x', 200, 1, "The network is healthy.")]
     [InlineData(nameof(NodeEventKind.IdentityShared), 'd', 900, 1, "d and the process at 10.0.0.9:7001 have the same identity.")]
     [InlineData(nameof(NodeEventKind.IdentityShared), 'd', 4000, 1, "The network is healthy.")]
-    [InlineData(nameof(NodeEventKind.GroupEnded), 'd', 900, 1, "carts has stopped on d: its state machine threw an exception.")]
+    [InlineData(nameof(NodeEventKind.GroupEnded), 'd', 900, 1, "'carts' has stopped on d: its state machine threw an exception.")]
     [InlineData(nameof(NodeEventKind.GroupEnded), 'c', 900, 1, "The network is healthy.")]
-    [InlineData(nameof(NodeEventKind.Undecodable), 'd', 100, 2, "b cannot deserialize messages of carts.")]
+    [InlineData(nameof(NodeEventKind.Undecodable), 'd', 100, 2, "b cannot deserialize messages of 'carts'.")]
     public void An_event_is_a_problem_while_it_holds(string kind, char peer, int secondsAgo, int times, string sentence)
     {
         var what = new NodeEvent(Enum.Parse<NodeEventKind>(kind), Ids[peer]) { Subject = Carts.Id, OtherPeer = Ids['c'], Text = "10.0.0.9:7001" };
@@ -113,13 +113,13 @@ public sealed class HealthAnalyzerTests
     }
 
     [Theory]
-    [InlineData(2, 0, null, null, "carts has 2 of 3 voters.")]
-    [InlineData(1, 0, 60, null, "carts has lost its quorum: 2 of 3 voters are unavailable.")]
-    [InlineData(1, 2, 60, null, "carts has lost its quorum: 2 of 3 voters have restarted without their state.")]
+    [InlineData(2, 0, null, null, "'carts' has 2 of 3 voters.")]
+    [InlineData(1, 0, 60, null, "'carts' has lost its quorum: 2 of 3 voters are unavailable.")]
+    [InlineData(1, 2, 60, null, "'carts' has lost its quorum: 2 of 3 voters have restarted without their state.")]
     [InlineData(3, 0, 3, null, "The network is healthy.")]
-    [InlineData(3, 0, 9, null, "carts has no leader and cannot accept writes.")]
+    [InlineData(3, 0, 9, null, "'carts' has no leader and cannot accept writes.")]
     [InlineData(3, 0, null, 5, "The network is healthy.")]
-    [InlineData(3, 0, null, 20, "c is not catching up with carts.")]
+    [InlineData(3, 0, null, 20, "c is not catching up with 'carts'.")]
     public void Groups_whose_nodes_all_answer(int present, int withoutState, int? leaderlessFor, int? stuckFor, string sentence)
     {
         var group = Carts with
@@ -139,10 +139,10 @@ public sealed class HealthAnalyzerTests
     {
         Assert.Single(HealthAnalyzer.Analyze(WithSilent("D") with { Streams = [Prices(1, 0)] }).Problems);
         var both = HealthAnalyzer.Analyze(WithSilent("BC") with { Groups = [Without("BC") with { PresentVoterCount = 1 }], Streams = [Prices(1, 0)] });
-        Assert.Equal(["carts has lost its quorum: 2 of 3 voters are unavailable.", "d is too slow for prices and misses messages."], both.Problems.Select(static p => p.Summary));
+        Assert.Equal(["'carts' has lost its quorum: 2 of 3 voters are unavailable.", "d is too slow for 'prices' and misses messages."], both.Problems.Select(static p => p.Summary));
         Assert.Equal((Level.Unhealthy, Level.Degraded, Level.Healthy), (both.GetLevel(Ids['b']), both.GetLevel(Ids['d']), both.GetLevel(Ids['a'])));
         var dry = HealthAnalyzer.Analyze(WithSilent("E") with { Streams = [Prices(600, 0)] });
-        Assert.Equal((Level.Unhealthy, "e does not answer.", "prices has no other producer."), (dry.Level, dry.Headline, dry.Problems[0].Impact));
+        Assert.Equal((Level.Unhealthy, "e does not answer.", "'prices' has no other producer."), (dry.Level, dry.Headline, dry.Problems[0].Impact));
     }
 
     [Fact]

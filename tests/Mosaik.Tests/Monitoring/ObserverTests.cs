@@ -89,10 +89,10 @@ public sealed class ObserverTests : IDisposable
         nodes[0].Collections.Map<string, int>("stock");
         await SecondsAsync(20);
         await using var watcher = await WatchAsync(1);
-        Assert.Equal((Level.Degraded, "stock has not been bootstrapped yet."), (watcher.Overview.Health.Level, Assert.Single(watcher.Overview.Health.Problems).Summary));
+        Assert.Equal((Level.Degraded, "'stock' has not been bootstrapped yet."), (watcher.Overview.Health.Level, Assert.Single(watcher.Overview.Health.Problems).Summary));
         nodes[1].Collections.Map<string, int>("stock");
         await nodes[2].Collections.Map<string, int>("stock").When.Online();
-        await UntilAsync(watcher, static overview => overview.Health is { Problems: [], Notices: [{ Summary: "Zone west holds a quorum of the voters of stock." }] });
+        await UntilAsync(watcher, static overview => overview.Health is { Problems: [], Notices: [{ Summary: "Zone west holds a quorum of the voters of 'stock'." }] });
     });
 
     [Theory, InlineData(0), InlineData(1), InlineData(2)]

@@ -41,7 +41,7 @@ public sealed class PreparedNetworkTests
         var killedAt = shop.World.Time.GetUtcNow();
         shop.World.Crash(shop["orders-2"]);
         var problem = await shop.WaitForHeadlineAsync("orders-2 does not answer.");
-        Assert.Equal("carts still accepts writes with 2 of 3 voters, but cannot lose another one.", problem?.Impact);
+        Assert.Equal("'carts' still accepts writes with 2 of 3 voters, but cannot lose another one.", problem?.Impact);
         Assert.InRange(problem?.Since ?? default, killedAt.AddSeconds(-1), killedAt.AddSeconds(1));
         var dead = shop.Overview.Nodes.Single(static node => node.Name == "orders-2");
         Assert.Equal((NodeState.Unresponsive, null, null, null), (dead.State, dead.Rtt, dead.Uptime, dead.Path));
@@ -81,10 +81,10 @@ public sealed class PreparedNetworkTests
         var leader = (await shop.WatchAsync()).GetNodeName(shop.Overview.Groups[0].Leader.GetValueOrDefault());
         await shop.DelayAsync(20);
         await shop[leader].DisposeAsync();
-        await shop.WaitForHeadlineAsync("carts has 2 of 3 voters.");
+        await shop.WaitForHeadlineAsync("'carts' has 2 of 3 voters.");
         await shop.DelayAsync(2);
         Assert.Contains(shop.Overview.Events, item => (item.Text, item.Reason) == ($"{leader} left", "It shut down gracefully."));
-        Assert.Equal($"The previous leader, {leader}, left.", shop.Overview.Events.First(static item => item.Text.EndsWith(" became the leader of carts", StringComparison.Ordinal)).Reason);
+        Assert.Equal($"The previous leader, {leader}, left.", shop.Overview.Events.First(static item => item.Text.EndsWith(" became the leader of 'carts'", StringComparison.Ordinal)).Reason);
     });
 
     [Fact]
@@ -95,7 +95,7 @@ public sealed class PreparedNetworkTests
         await Task.WhenAll(names.Select(async name => await node.Collections.Map<string, int>(name).When.Online()));
         var overview = await shop.WatchAsync();
         Assert.Equal(3, overview.Events.Count);
-        Assert.Equal("web-1 became the leader of carts, notes and stock", Assert.Single(overview.MergedEvents).Text);
+        Assert.Equal("web-1 became the leader of 'carts', 'notes' and 'stock'", Assert.Single(overview.MergedEvents).Text);
     });
 
     [Fact]
@@ -128,7 +128,7 @@ public sealed class PreparedNetworkTests
         var problem = await shop.WaitForHeadlineAsync("The network is partitioned: ams and fra cannot reach each other.");
         await shop.DelayAsync(45);
         Assert.Equal(problem?.Since, Assert.Single(shop.Overview.Health.Problems).Since);
-        Assert.Equal("sessions accepts writes on each side; they are merged when the partition heals. carts accepts writes only on the side that has a quorum.", shop.Overview.Health.Problems[0].Impact);
+        Assert.Equal("'sessions' accepts writes on each side; they are merged when the partition heals. 'carts' accepts writes only on the side that has a quorum.", shop.Overview.Health.Problems[0].Impact);
         Assert.StartsWith("Allow UDP between ams and fra", problem?.Fix, StringComparison.Ordinal);
         Assert.Equal(problem?.Summary, (await shop.WatchAsync(name: "late")).Health.Headline);
         shop.World.Heal();
@@ -163,14 +163,14 @@ public sealed class PreparedNetworkTests
         pause = 0.1;
         while (prices.Consumers.Count == 2 && prices.Consumers.All(static consumer => consumer.Dropped == 0))
             await shop.DelayAsync(0.1); // buffers on the way fill first
-        const string sentence = "audit-1 is too slow for prices and misses messages.";
+        const string sentence = "audit-1 is too slow for 'prices' and misses messages.";
         await shop.WaitForHeadlineAsync(sentence);
         await shop.DelayAsync(3);
         for (var i = 0; i < 20; i++)
             Assert.Equal(sentence, (await shop.Watcher.WaitForNextAsync(default)).Health.Headline);
         Assert.Contains("LagPolicy.SlowProducer", shop.Overview.Health.Problems[0].Fix, StringComparison.Ordinal);
         Assert.Equal(["audit-1"], shop.Overview.Streams[0].Consumers.Where(static c => c.MissedCount > 0).Select(c => shop.Overview.GetNodeName(c.Node)));
-        Assert.Single(shop.Overview.Events, static item => item.Text == "audit-1 missed messages of prices");
+        Assert.Single(shop.Overview.Events, static item => item.Text == "audit-1 missed messages of 'prices'");
 
         pause = 0;
         await shop.WaitForHeadlineAsync(Healthy);
@@ -200,7 +200,7 @@ public sealed class PreparedNetworkTests
         await shop.WatchAsync();
         shop.World.Crash(shop["orders-2"]);
         shop.World.Crash(shop["orders-3"]);
-        var problem = await shop.WaitForHeadlineAsync("carts has lost its quorum: 2 of 3 voters are unavailable.");
+        var problem = await shop.WaitForHeadlineAsync("'carts' has lost its quorum: 2 of 3 voters are unavailable.");
         Assert.Equal(
             (Level.Unhealthy, "Writes wait or fail. Local reads still work on orders-1. orders-2 and orders-3 had a data directory."),
             (problem?.Level, problem?.Impact));
@@ -222,7 +222,7 @@ public sealed class PreparedNetworkTests
         await shop.DelayAsync(8);
         foreach (var name in new[] { "orders-2", "orders-3" })
             (await shop.RestartAsync(name)).Collections.Map<string, int>("carts", WatchedShop.ThreeVoters);
-        var problem = await shop.WaitForHeadlineAsync("carts has lost its quorum: 2 of 3 voters have restarted without their state.");
+        var problem = await shop.WaitForHeadlineAsync("'carts' has lost its quorum: 2 of 3 voters have restarted without their state.");
         Assert.Contains("keep orders-1 running, and run 'mosaik cluster recover'", problem?.Fix, StringComparison.Ordinal);
     });
 
@@ -236,7 +236,7 @@ public sealed class PreparedNetworkTests
         shop.Disks[name].Capacity = 0;
         for (var i = 0; i < 200 && maps[victim - 1].MissingVoters is null; i++)
             await maps[0].SetAsync(new string('x', 50_000) + i, i);
-        var problem = await shop.WaitForHeadlineAsync($"{name} is waiting to rejoin carts.");
+        var problem = await shop.WaitForHeadlineAsync($"{name} is waiting to rejoin 'carts'.");
         Assert.Contains("free up space", problem?.Fix, StringComparison.Ordinal);
         shop.Disks[name].Capacity = long.MaxValue;
         await shop.WaitForHeadlineAsync(Healthy);
@@ -248,7 +248,7 @@ public sealed class PreparedNetworkTests
         (await shop.StartAsync("web-1")).Collections.MapReader<string, int>("settings");
         await shop.DelayAsync(10);
         await shop.WatchAsync();
-        Assert.StartsWith("If only readers are running, start a writer.", (await shop.WaitForHeadlineAsync("settings has no leader and cannot accept writes.", 0))?.Fix, StringComparison.Ordinal);
+        Assert.StartsWith("If only readers are running, start a writer.", (await shop.WaitForHeadlineAsync("'settings' has no leader and cannot accept writes.", 0))?.Fix, StringComparison.Ordinal);
         await (await shop.StartAsync("admin")).Collections.Map<string, int>("settings").When.Online();
         await shop.WaitForHeadlineAsync(Healthy);
     });
@@ -260,7 +260,7 @@ public sealed class PreparedNetworkTests
         (await shop.StartAsync("audit-1")).Streams.Consume<string>("prices");
         await shop.WatchAsync();
         await prices.WriteAsync(100);
-        Assert.Equal("The messages from prices-1 do not match the consumer's type.", (await shop.WaitForHeadlineAsync("audit-1 cannot deserialize messages of prices."))?.Cause);
+        Assert.Equal("The messages from prices-1 do not match the consumer's type.", (await shop.WaitForHeadlineAsync("audit-1 cannot deserialize messages of 'prices'."))?.Cause);
         await shop["audit-1"].DisposeAsync();
         (await shop.RestartAsync("audit-1")).Streams.Consume<byte>("prices");
         await shop.WaitForHeadlineAsync(Healthy);

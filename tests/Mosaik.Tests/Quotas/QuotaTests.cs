@@ -74,7 +74,7 @@ public sealed class QuotaTests : IDisposable
         await using var watcher = (await StartAsync("off")).Monitor.CreateWatcher(new WatchSettings());
         var problem = Assert.Single((await watcher.WaitUntilSettledAsync(TimeSpan.FromSeconds(30), default)).Health.Problems);
         Assert.Equal("The memory quota of node-2MiB is full or nearly full.", problem.Summary);
-        Assert.Contains("Its largest group is rows", problem.Cause, StringComparison.Ordinal);
+        Assert.Contains("Its largest group is 'rows'", problem.Cause, StringComparison.Ordinal);
         Assert.DoesNotContain("older releases", problem.Impact, StringComparison.Ordinal);
         await RemoveAsync(tables[0], 20);
         await WaitAsync(2);

@@ -41,7 +41,7 @@ internal sealed partial class JobDriver
 
     private IEnumerable<Finding> GetFindings()
     {
-        var queue = $"the work queue {(Options.Secret is null ? Name : $"{Group.Id:S}")}";
+        var queue = $"the work queue '{(Options.Secret is null ? Name : $"{Group.Id:S}")}'";
         foreach (var finding in GetRestoreFindings(queue))
             yield return finding;
         var (overdueCount, conflictingCount) = Schedules.ProblemCounts;
@@ -58,7 +58,7 @@ internal sealed partial class JobDriver
         if (Read(GetDefaultGroupApplications) is { Length: > 1 } applications)
         {
             yield return new(
-                "shared-default-group", FindingLevel.Degraded, $"Several applications share the consumer group default of {queue}.",
+                "shared-default-group", FindingLevel.Degraded, $"Several applications share the consumer group 'default' of {queue}.",
                 $"The workers belong to {string.Join(" and ", applications.Take(3))}.", "Each application receives only some of the jobs.",
                 "Give each service its own consumerGroup. If the applications should compete, set WorkerOptions.IsSharedByApplications.");
         }

@@ -91,8 +91,8 @@ internal sealed class MigrationReadiness(CollectionInstance target, MigrationHan
         var fix = parts is [_, var advice]
             ? $"{char.ToUpperInvariant(advice[0])}{advice[1..]}."
             : "Let the rollout continue on all replicas, or roll it back.";
-        var impact = warning is null ? $"Calls to {name} wait or fail on the reporting nodes." : $"{name} serves outdated data.";
-        return [new Finding(code, level, $"The migration to {name} {state}.", $"{name}: {parts[0]}.", impact, fix) { Group = target.Group.Id }];
+        var impact = warning is null ? $"Calls to '{name}' wait or fail on the reporting nodes." : $"'{name}' serves outdated data.";
+        return [new Finding(code, level, $"The migration to '{name}' {state}.", $"'{name}': {parts[0]}.", impact, fix) { Group = target.Group.Id }];
     }
 
     private static ComponentReadiness CheckDependency(CollectionInstance collection, string role, ReadinessContext context)

@@ -21,14 +21,14 @@ internal static class GroupFindings
         if (group.Context.ApplyWatchdog is { IsBuiltIn: true, BlockedCommandType: not null })
         {
             return Create(
-                "apply-blocked", $"The state machine of {name} is stalled.", "Applying a batch of commands has taken more than 5 s.",
+                "apply-blocked", $"The state machine of '{name}' is stalled.", "Applying a batch of commands has taken more than 5 s.",
                 "Give the reporting nodes more CPU or memory, and check their garbage collection pauses.");
         }
 
         if (group.Context.ApplyWatchdog.BlockedCommandType is { } command)
         {
             return Create(
-                "apply-blocked", $"The state machine of {name} is blocked.", $"Apply has not returned from a command of type {command.Name} for more than 5 s.",
+                "apply-blocked", $"The state machine of '{name}' is blocked.", $"Apply has not returned from a command of type {command.Name} for more than 5 s.",
                 "Remove the blocking call or the endless loop from Apply, and restart the reporting nodes.");
         }
 
@@ -43,21 +43,21 @@ internal static class GroupFindings
         if (status.State == GroupState.Diverged)
         {
             return Create(
-                "diverged", $"{name} has diverged.", "Committed entries were rolled back after a partition, and the state machine cannot be rebuilt.",
+                "diverged", $"'{name}' has diverged.", "Committed entries were rolled back after a partition, and the state machine cannot be rebuilt.",
                 "Restart the reporting nodes. To prevent this, set Mosaik:Replicas.");
         }
 
         if (status.Core.IsLeader && group.Statistics.CommitStallDuration >= CommitStallThreshold)
         {
             return Create(
-                "commit-stalled", $"{name} cannot commit writes.", "The leader has pending entries, and has committed none for more than 10 s.",
+                "commit-stalled", $"'{name}' cannot commit writes.", "The leader has pending entries, and has committed none for more than 10 s.",
                 "Check the disks, the CPU and the bandwidth of the voters, and restart a voter that hangs.");
         }
 
         if (group.Context.HasFailedSnapshot)
         {
             return Create(
-                "snapshot-failed", $"{name} cannot save a snapshot.", "The state machine's latest snapshot has failed with an exception (event 4045).",
+                "snapshot-failed", $"'{name}' cannot save a snapshot.", "The state machine's latest snapshot has failed with an exception (event 4045).",
                 "Fix the exception in the log of the reporting nodes.") with
             { Level = FindingLevel.Degraded, Impact = "New or lagging members cannot catch up from these nodes, and their log on disk keeps growing." };
         }
@@ -65,9 +65,9 @@ internal static class GroupFindings
         if (group.Context.Migrator is { } migrator && migrator.IsPending(status.Core))
         {
             return migrator.Failure?.Split("; ", 2) is [var cause, var fix]
-                ? Create("migration-stopped", $"The migration to {name} has stopped.", $"{name}: {cause}.", $"{char.ToUpperInvariant(fix[0])}{fix[1..]}.")
+                ? Create("migration-stopped", $"The migration to '{name}' has stopped.", $"'{name}': {cause}.", $"{char.ToUpperInvariant(fix[0])}{fix[1..]}.")
                 : Create(
-                    "migration-pending", $"The migration to {name} is not complete.", $"{name}: {UnavailabilityText.Describe(status.Core)}.",
+                    "migration-pending", $"The migration to '{name}' is not complete.", $"'{name}': {UnavailabilityText.Describe(status.Core)}.",
                     "Let the rollout continue on all replicas, or roll it back.") with
                 { Level = FindingLevel.Degraded };
         }
@@ -76,12 +76,12 @@ internal static class GroupFindings
         if (!status.Core.IsSealed || group.SealHolders.HasHolders || !group.Options.AffectsReadiness)
             return DiagnoseUnopenedData(group);
         return Create(
-            "migration-sealed", $"{name} is sealed by a migration.", $"Another replica has declared a migration from {name}, which makes it read-only.",
+            "migration-sealed", $"'{name}' is sealed by a migration.", $"Another replica has declared a migration from '{name}', which makes it read-only.",
             "Finish the rollout or the rollback on all replicas, and start all voters. Programs that only read need the new definition too.") with
-        { Level = FindingLevel.Degraded, Impact = $"Writes to {name} wait or fail on the reporting nodes, and reads miss the writes after the migration." };
+        { Level = FindingLevel.Degraded, Impact = $"Writes to '{name}' wait or fail on the reporting nodes, and reads miss the writes after the migration." };
 
         Finding Create(string code, string summary, string cause, string fix) =>
-            new(code, FindingLevel.Unhealthy, summary, cause, $"Writes to {name} wait or fail on the reporting nodes.", fix) { Group = group.GroupId };
+            new(code, FindingLevel.Unhealthy, summary, cause, $"Writes to '{name}' wait or fail on the reporting nodes.", fix) { Group = group.GroupId };
     }
 
     /// <summary>Returns a finding if the latest comparison has found members with different states, or null.</summary>
@@ -102,7 +102,7 @@ internal static class GroupFindings
         if (!isExact)
             fix += " If Save writes more than the replicated state, such as the time, implement IStateChecksum instead.";
         return new Finding(
-            "states-differ", isExact ? FindingLevel.Unhealthy : FindingLevel.Degraded, $"The members of {name} have different {(isExact ? "states" : "snapshots")}.",
+            "states-differ", isExact ? FindingLevel.Unhealthy : FindingLevel.Degraded, $"The members of '{name}' have different {(isExact ? "states" : "snapshots")}.",
             verdict.DescribeDifference(formatNames), "Results depend on the member that answers. A new member or a backup can copy either state.", fix)
         { Group = group.GroupId };
     }
@@ -115,10 +115,10 @@ internal static class GroupFindings
         var (name, setting) = (group.Statistics.SharedName, group.Options.Collection is null ? "Signature or options" : "Secret");
         var isEmpty = data.HasStartedEmpty || (group.Context.Variants is not null && group.Status.Current.Core.IsUnwritten);
         return new Finding(
-            "unopened-data", isEmpty ? FindingLevel.Degraded : FindingLevel.Notice, $"{name} may have left its earlier data behind.",
+            "unopened-data", isEmpty ? FindingLevel.Degraded : FindingLevel.Notice, $"'{name}' may have left its earlier data behind.",
             $"The data directory also has the group {storedGroup:S} with the same key or name, which nothing has opened. "
             + $"A release has probably changed its {setting}.",
-            $"{name} does not contain that data.",
+            $"'{name}' does not contain that data.",
             "If the application opens that group later, for example for another tenant or shard, set AllowEmptyStart and delete nothing. "
             + $"Otherwise restore the earlier {setting}, or declare a Migration. Only if the data is obsolete, stop the node and delete that group's directory.")
         { Group = group.GroupId };

@@ -13,7 +13,7 @@ internal static class ConsumerGroupHealth
     private static readonly TimeSpan StallThreshold = TimeSpan.FromMinutes(1);
 
     public static string FormatSubject(string queue, ConsumerGroupStatistics group) =>
-        group.Name.Length == 0 ? $"The work queue {queue}" : $"The consumer group {group.Name} of the work queue {queue}";
+        group.Name.Length == 0 ? $"The work queue '{queue}'" : $"The consumer group '{group.Name}' of the work queue '{queue}'";
 
     public static string DescribeBacklog(ConsumerGroupStatistics group) =>
         $"{Phrases.FormatCount(group.Waiting, "job")} {Phrases.Pluralize(group.Waiting, "is", "are")} waiting, "

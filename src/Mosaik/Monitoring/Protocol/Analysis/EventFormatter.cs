@@ -31,7 +31,7 @@ internal sealed class EventFormatter(NetworkOverview overview, IReadOnlyList<Eve
         var data = item.Data;
         var reporterNames = Phrases.FormatList(similarEvents.SelectMany(static other => other.Reporters).Select(overview.GetNodeName));
         var peer = data.Peer is { } id ? overview.GetNodeName(id) : "a node";
-        var subject = data.Subject is null ? "" : Phrases.FormatList(similarEvents.Select(other => GetSubjectName(overview, other.Data)));
+        var subject = data.Subject is null ? "" : Phrases.FormatQuotedList(similarEvents.Select(other => GetSubjectName(overview, other.Data)));
         var isReportedLocally = item.Reporters.Contains(localId);
 
         // The meaning of data.Text and data.Number depends on the kind (see NodeEventKind).

@@ -293,7 +293,7 @@ internal sealed partial class HealthAnalyzer
                     Level.Degraded, $"The clock of {_overview.GetNodeName(peer)} is skewed.", $"It is {item.Data.Text} the time of the voters.",
                     "Expiration and schedules ignore this clock, but times that the application reads from it are wrong.", ClockSkewFix)
                 : new Problem(
-                    Level.Degraded, $"The agreed time of {EventFormatter.GetSubjectName(_overview, item.Data)} is in the future.",
+                    Level.Degraded, $"The agreed time of '{EventFormatter.GetSubjectName(_overview, item.Data)}' is in the future.",
                     $"It cannot be set back, because {item.Data.Text}.", "Rows with an absolute lifetime expire early.", "Start and upgrade all members.")
                 { Code = "time-ahead" };
             _problems.Add(problem with { Since = item.At });

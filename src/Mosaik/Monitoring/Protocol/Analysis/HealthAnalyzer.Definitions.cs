@@ -90,7 +90,7 @@ internal sealed partial class HealthAnalyzer
         }
     }
 
-    private static string FormatOutlierNames(List<Conflict> conflicts) => Phrases.FormatList(conflicts.Select(static conflict => conflict.Outlier.Name));
+    private static string FormatOutlierNames(List<Conflict> conflicts) => Phrases.FormatQuotedList(conflicts.Select(static conflict => conflict.Outlier.Name));
 
     /// <summary>Reports one problem for conflicts that have the same outlier nodes and the same kind of difference.</summary>
     private void ReportConflicts(List<Conflict> conflicts)
@@ -132,8 +132,8 @@ internal sealed partial class HealthAnalyzer
         {
             (Difference.Type, { } other) => (
                 $"{nodes} {hasVerb} opened {names} with a different type.",
-                $"{outlier.Name} is {outlier.Type} on {nodes}, and {other.Type} on {peers}.",
-                $"Deploy a version that opens {outlier.Name} as {other.Type} to {nodes}. "
+                $"'{outlier.Name}' is {outlier.Type} on {nodes}, and {other.Type} on {peers}.",
+                $"Deploy a version that opens '{outlier.Name}' as {other.Type} to {nodes}. "
                     + "To change the type, open a collection with a new name and migrate the data."),
             (Difference.VoterCount, { } other) => (
                 $"{nodes} {hasVerb} opened {names} with a different Replicas setting.",
@@ -224,7 +224,7 @@ internal sealed partial class HealthAnalyzer
             _problems.Add(new Problem(
                 level,
                 $"Zone {zone.Key} holds a quorum of the voters of {FormatNames(groups)}.",
-                $"{voters.Count} of the {example.Voters.Count} voters of {example.Name} run in {zone.Key}: {FormatNames(voters)}.",
+                $"{voters.Count} of the {example.Voters.Count} voters of '{example.Name}' run in {zone.Key}: {FormatNames(voters)}.",
                 $"If zone {zone.Key} fails, {FormatGroupSentence(groups, "cannot accept writes.", "cannot accept writes.")}",
                 zoneCount >= MinZonesForRedundancy
                     ? "Run a member of the group in at least three zones, and check Mosaik:Zone on each. The leader then spreads the voters."

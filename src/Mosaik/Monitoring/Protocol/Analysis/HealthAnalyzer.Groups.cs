@@ -113,7 +113,7 @@ internal sealed partial class HealthAnalyzer
         {
             var nodeName = _overview.GetNodeName(suspensions.Key);
             var first = suspensions.MinBy(static entry => entry.Name, Phrases.NaturalOrder) ?? suspensions.First();
-            var groupNames = Phrases.FormatList(suspensions.Select(static entry => entry.Name));
+            var groupNames = Phrases.FormatQuotedList(suspensions.Select(static entry => entry.Name));
             var allRunElsewhere = suspensions.All(entry => _overview.Groups.Any(group => group.Id == entry.Data.Id));
             var problem = new Problem(
                 allRunElsewhere ? Level.Degraded : Level.Unhealthy,
@@ -151,7 +151,7 @@ internal sealed partial class HealthAnalyzer
         {
             var name = _overview.GetNodeName(grouping.Key.Node);
             var subjects = grouping.DistinctBy(static item => item.Data.Subject).ToList(); // one event per failed group
-            var groupNames = Phrases.FormatList(subjects.Select(item => EventFormatter.GetSubjectName(_overview, item.Data)));
+            var groupNames = Phrases.FormatQuotedList(subjects.Select(item => EventFormatter.GetSubjectName(_overview, item.Data)));
             var (reason, fix) = Phrases.DescribeGroupFailure(grouping.Key.FailureCode, name);
             var groups = subjects.Select(FindGroup).OfType<GroupView>().ToList();
             var groupsWithoutQuorum = groups.FindAll(LacksQuorum);
@@ -318,7 +318,7 @@ internal sealed partial class HealthAnalyzer
                 continue;
             _problems.Add(new Problem(
                 Level.Degraded,
-                $"{group.Name} has lost writes.",
+                $"'{group.Name}' has lost writes.",
                 $"After a partition, {FormatNames(item.Reporters)} rolled back {Phrases.FormatCount(item.Data.Number, "write")}.",
                 "These writes had been acknowledged. They are lost unless the application executes them again.",
                 "Set ReexecuteLostCommands, or use Safety.Majority, which never rolls back an acknowledged write.")
@@ -359,7 +359,7 @@ internal sealed partial class HealthAnalyzer
         foreach (var grouping in membersByGroup.GroupBy(members => DescribeSides([.. members]), StringComparer.Ordinal))
         {
             var sidesDescription = grouping.Key;
-            var names = Phrases.FormatList(grouping.Select(static members => members.First().DisplayName));
+            var names = Phrases.FormatQuotedList(grouping.Select(static members => members.First().DisplayName));
             var fencedNodes = grouping.SelectMany(static members => members).Where(static member => member.HasFlag(MemberReportFlags.IsFenced))
                 .Select(static member => member.Node).Distinct().ToList();
             var fencingImpact = fencedNodes.Count > 0 ? $"Calls fail on {FormatNames(fencedNodes)}." : "";

@@ -59,7 +59,7 @@ internal sealed partial class HealthAnalyzer
             FormatAcceptsWrites(splitCollections, "on each side; they are merged when the partition heals."),
             FormatAcceptsWrites(splitStateMachines, "on each side (split brain); only one side's writes will be kept."),
             FormatAcceptsWrites(partitionedGroups.FindAll(IsDegraded), "only on the side that has a quorum."),
-            streams.Count == 0 ? "" : $"Messages of {Phrases.FormatList(streams.Select(static s => s.Name))} do not reach the other side.");
+            streams.Count == 0 ? "" : $"Messages of {Phrases.FormatQuotedList(streams.Select(static s => s.Name))} do not reach the other side.");
 
         // Describe the cause. The values of OutageReason are ordered from vague to specific.
         var (summary, parties, isPartition) = DescribePartition(sides);
@@ -141,7 +141,7 @@ internal sealed partial class HealthAnalyzer
             .Where(stream => stream is { Producers.Count: > 0, Consumers.Count: > 0 } && stream.Producers.All(IsUnresponsive)).ToList();
 
         // Describe the outage and its consequences.
-        var streamNames = Phrases.FormatList(streamsWithoutProducer.Select(static stream => stream.Name));
+        var streamNames = Phrases.FormatQuotedList(streamsWithoutProducer.Select(static stream => stream.Name));
         var streamVerb = Phrases.Pluralize(streamsWithoutProducer.Count, "has", "have");
         var consequences = Phrases.JoinSentences(
             FormatGroupSentence(groupsWithoutMembers, "has no other member.", "have no other member."),

@@ -15,7 +15,7 @@ internal sealed partial class HealthAnalyzer
         if (queue.Bytes >= ConsumerGroupHealth.NearlyFullRatio * queue.MaxBytes)
         {
             yield return new Problem(
-                Level.Degraded, $"The work queue {name} is full or nearly full.",
+                Level.Degraded, $"The work queue '{name}' is full or nearly full.",
                 $"It uses {Phrases.FormatCount(queue.Bytes)} of {Phrases.FormatCount(queue.MaxBytes)} bytes.",
                 "Enqueuing waits and then fails when there is no room.", "Add workers, remove dead letters and unused consumer groups, or raise MaxBytes.")
             { Code = "queue-full" };
@@ -57,7 +57,7 @@ internal sealed partial class HealthAnalyzer
     /// <summary>Whether an earlier problem already gives a cause for the backlog of the consumer group with this display name.</summary>
     private bool IsBacklogExplained(string subject) => _problems.Exists(problem =>
         problem.Code is "jobs-failing" or "jobs-hung" or "jobs-paused" or "jobs-stalled"
-        && problem.Summary.StartsWith($"{subject} ", StringComparison.Ordinal));
+        && Phrases.RemoveQuotes(problem.Summary).StartsWith(Phrases.RemoveQuotes($"{subject} "), StringComparison.Ordinal));
 
     private void FindQueueProblems()
     {

@@ -28,7 +28,7 @@ internal sealed partial class HealthAnalyzer
         var olderReleasesText = olderReleaseNodes.Count > 0 ? $"Writes from older releases ignore quotas: {FormatNames(olderReleaseNodes)}." : "";
         var largestGroup = groups.MaxBy(static group => group.StateBytes);
         var largestGroupText = largestGroup is { StateBytes: > 0 and var bytes }
-            ? $"Its largest group is {largestGroup.Name}, with {Usage.FormatBytes(bytes)}."
+            ? $"Its largest group is '{largestGroup.Name}', with {Usage.FormatBytes(bytes)}."
             : "";
         _problems.Add(new Problem(
             Level.Degraded,

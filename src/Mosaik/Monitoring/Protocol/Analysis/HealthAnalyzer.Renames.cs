@@ -46,7 +46,7 @@ internal sealed partial class HealthAnalyzer
         {
             _problems.Add(new Problem(
                 Level.Healthy,
-                $"{first.View.Name} and {second.View.Name} may be one {(IsHub(first.View) ? "hub" : "message type")} under two names.",
+                $"'{first.View.Name}' and '{second.View.Name}' may be one {(IsHub(first.View) ? "hub" : "message type")} under two names.",
                 $"The first is open only on {FormatNames(first.Nodes)}, and the second only on {FormatNames(second.Nodes)}. "
                 + "Both are named after a class.",
                 "If a release has renamed or moved that class, these nodes do not receive each other's messages.",

@@ -47,7 +47,7 @@ internal sealed partial class HealthAnalyzer
                 : $"{name} is further behind than its producer allows.";
             _problems.Add(new Problem(
                 Level.Degraded,
-                $"{name} is too slow for {Phrases.FormatList(node.Select(static entry => entry.Stream.Name))} and misses messages.",
+                $"{name} is too slow for {Phrases.FormatQuotedList(node.Select(static entry => entry.Stream.Name))} and misses messages.",
                 Phrases.JoinSentences(cause, _nodes[node.Key].CpuPercent > BusyCpuPercent ? "Its CPU is saturated." : ""),
                 "Missed messages are not redelivered. Other consumers are not affected.",
                 $"Speed up the consumer on {name}, or filter the stream with Criteria. If no message may be missed, use LagPolicy.SlowProducer.")
@@ -69,7 +69,7 @@ internal sealed partial class HealthAnalyzer
                 continue;
             _problems.Add(new Problem(
                 Level.Unhealthy,
-                $"{FormatNames(consumers)} cannot deserialize messages of {EventFormatter.GetSubjectName(_overview, item.Data)}.",
+                $"{FormatNames(consumers)} cannot deserialize messages of '{EventFormatter.GetSubjectName(_overview, item.Data)}'.",
                 $"The messages from {_overview.GetNodeName(producer)} do not match the consumer's type.",
                 "The consumer drops these messages.",
                 "Use the same version of the type in the producer and the consumers. The consumer's log shows the mismatch (events 3013, 3016).")

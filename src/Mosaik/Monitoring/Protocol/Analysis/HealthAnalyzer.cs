@@ -87,7 +87,7 @@ internal sealed partial class HealthAnalyzer(NetworkOverview overview)
         return IsDegraded(group) ? group.TargetVoterCount - group.PresentVoterCount : 0;
     }
 
-    private static string FormatNames(IEnumerable<GroupView> groups) => Phrases.FormatList(groups.Select(static group => group.Name));
+    private static string FormatNames(IEnumerable<GroupView> groups) => Phrases.FormatQuotedList(groups.Select(static group => group.Name));
 
     private static (UniqueId, Level)[] ToSubjects(IEnumerable<GroupView> groups, Level level) => [.. groups.Select(group => ((UniqueId)group.Id, level))];
 
