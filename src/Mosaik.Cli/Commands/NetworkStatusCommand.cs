@@ -13,7 +13,7 @@ internal static class NetworkStatusCommand
     private static readonly TimeSpan DefaultWait = TimeSpan.FromSeconds(10);
 
     private static readonly Option<TimeSpan?> Wait = NodeOptions.CreateTimeoutOption(
-        "--wait", "The longest time to wait for the nodes to answer. Default: 10s.");
+        "--wait", "The longest time to wait for the nodes to answer. A node that stays silent for half of this time counts as down. Default: 10s.");
 
     public static Command Create()
     {
@@ -46,12 +46,18 @@ internal static class NetworkStatusCommand
 
     private static async Task<int> RunAsync(CommandContext context, CancellationToken cancellation)
     {
-        await using var watcher = WatchOptions.StartWatcher(context);
-        var overview = await WatchOptions.WaitForOverviewAsync(context, watcher, context.ParseResult.GetValue(Wait) ?? DefaultWait, cancellation);
+        var maxWait = context.ParseResult.GetValue(Wait) ?? DefaultWait;
+        await using var watcher = WatchOptions.StartWatcher(context, patience: maxWait / 2); // a verdict needs two reports from each node
+        var overview = await WatchOptions.WaitForOverviewAsync(context, watcher, maxWait, cancellation);
 
         // An incomplete view must not be reported as a healthy network.
+        var advice = overview.IsWatcherStarved ? "this host is overloaded, so allow more time with --wait"
+            : overview.Nodes.Any(static node => node.SlowResponse is not null) ? "some nodes are running but slow, so allow more time with --wait"
+            : "allow more time with --wait";
         if (overview is { IsSettled: false, Health.Level: Level.Healthy })
-            throw new ToolException("not all nodes have answered yet, so the health of the network is unknown; allow more time with --wait");
+            throw new ToolException($"not all nodes have answered yet, so the health of the network is unknown; {advice}");
+        if (!overview.IsSettled)
+            await context.ParseResult.InvocationConfiguration.Error.WriteLineAsync($"not all nodes have answered yet, so this report is incomplete; {advice}");
         var clusterId = context.Network.Groups.Context.Cluster.Id;
         var lines = context.IsJsonOutput
             ? [OverviewJson.Format(overview, isHealthOnly: true, clusterId)]

@@ -34,8 +34,8 @@ internal static class WatchOptions
 
     public static TimeSpan GetInterval(ParseResult parseResult) => parseResult.GetValue(Interval) ?? DefaultInterval;
 
-    public static Watcher StartWatcher(CommandContext context) =>
-        context.Network.Monitor.CreateWatcher(new WatchSettings { Interval = GetInterval(context.ParseResult), Names = context.ParseResult.GetValue(Names) ?? [] });
+    public static Watcher StartWatcher(CommandContext context, TimeSpan patience = default) => context.Network.Monitor.CreateWatcher(
+        new WatchSettings { Interval = GetInterval(context.ParseResult), Patience = patience, Names = context.ParseResult.GetValue(Names) ?? [] });
 
     /// <summary>Returns the network overview as soon as it is complete, or after <paramref name="timeout"/>.</summary>
     /// <exception cref="ToolException">No node was found.</exception>

@@ -94,7 +94,7 @@ public sealed class FaultDrillTests
 
         await shop.RunToolAsync("jobs", "pause", "mail");
         await shop.SendAsync(1, "enqueue");
-        await shop.DiagnoseAsync("jobs-paused", "mail is paused", "mosaik jobs resume", () => shop.RunToolAsync("jobs", "resume", "mail"));
+        await shop.DiagnoseAsync("jobs-paused", "'mail' is paused", "mosaik jobs resume", () => shop.RunToolAsync("jobs", "resume", "mail"));
 
         await shop.StartAsync(1, "Drill=hanging-handler");
         await shop.SendAsync(1, "enqueue");

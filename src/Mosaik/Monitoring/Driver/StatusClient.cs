@@ -9,14 +9,16 @@ using Mosaik.Waiting;
 namespace Mosaik.Monitoring.Driver;
 
 /// <summary>Requests status reports from other nodes.</summary>
-internal sealed class StatusClient(LocalNode node)
+/// <param name="node">The local node.</param>
+/// <param name="patience">Extends the timeout of each request to this duration.</param>
+internal sealed class StatusClient(LocalNode node, TimeSpan patience = default)
 {
     /// <summary>
     /// The maximum time for which a client keeps a link idle between requests. The remote node closes idle links after one minute.
     /// </summary>
     public static readonly TimeSpan MaxIdleTime = TimeSpan.FromSeconds(30);
 
-    private static readonly TimeSpan RequestTimeout = TimeSpan.FromSeconds(5);
+    private TimeSpan RequestTimeout => TimeMath.Max(TimeSpan.FromSeconds(5), patience);
 
     /// <summary>Opens a status link to a peer. The caller must dispose the link.</summary>
     public ValueTask<Link> OpenAsync(EndpointAddress peer, CancellationToken cancellationToken) => Deadline.RunAsync(

@@ -26,10 +26,10 @@ internal sealed class StatusPoller(
     private static readonly TimeSpan BackoffThreshold = TimeSpan.FromMinutes(1);
 
     private readonly Lock _lock = new();
-    private readonly StatusClient _client = new(node);
+    private readonly StatusClient _client = new(node, timing.Patience);
     private readonly CancellationTokenSource _stopSource = CancellationTokenSource.CreateLinkedTokenSource(node.Termination);
     private readonly Signal _retrySignal = new(node.Links.Scheduler, node.Links.TimeProvider);
-    private PollReachability _reachability = new(timing.Timeout);
+    private PollReachability _reachability = new(timing.Timeout) { Patience = timing.Patience };
     private TransportAddress? _path;
     private TimeSpan? _rtt;
     private bool _isOutageRecorded;
@@ -67,6 +67,8 @@ internal sealed class StatusPoller(
     }
 
     public void RecordFailure(OutageReason reason) => Update(reachability => reachability.WithFailure(reason));
+
+    public void RecordLocalStall(TimeSpan stall) => Update(reachability => reachability.WithLocalStall(stall, node.Now));
 
     /// <summary>Retries an unresponsive peer immediately. Called when discovery shows that the peer is running.</summary>
     public void RetryNow() => _retrySignal.Set();
@@ -176,4 +178,5 @@ internal sealed class StatusPoller(
 /// <param name="Interval">The delay between a response and the next request.</param>
 /// <param name="ReconnectInterval">The delay for peers that need a new connection for each request.</param>
 /// <param name="Timeout">The response time after which a peer is considered unresponsive.</param>
-internal sealed record PollTiming(TimeSpan Interval, TimeSpan ReconnectInterval, TimeSpan Timeout);
+/// <param name="Patience">See <see cref="WatchSettings.Patience"/>.</param>
+internal sealed record PollTiming(TimeSpan Interval, TimeSpan ReconnectInterval, TimeSpan Timeout, TimeSpan Patience = default);

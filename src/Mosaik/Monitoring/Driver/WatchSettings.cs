@@ -9,6 +9,9 @@ internal sealed record WatchSettings
     /// <summary>The longest time between two updates of <see cref="Watcher.Overview"/>.</summary>
     public TimeSpan MaxRefreshInterval { get; init; } = TimeSpan.FromMilliseconds(500);
 
+    /// <summary>The least time for which a node may stay silent before it counts as unresponsive. An explicit error counts sooner.</summary>
+    public TimeSpan Patience { get; init; }
+
     /// <summary>Whether to poll only the peers that share a group with the local node.</summary>
     public bool PollsOnlyMembers { get; init; }
 

@@ -17,6 +17,9 @@ internal sealed class Watcher : IAsyncDisposable
     private static readonly TimeSpan ReconnectInterval = TimeSpan.FromSeconds(5);
     private static readonly TimeSpan ResponseTimeout = TimeSpan.FromSeconds(2.5), PortProbeDelay = TimeSpan.FromMilliseconds(500);
 
+    /// <summary>A refresh that is this late shows that the local process is starved or was paused.</summary>
+    private static readonly TimeSpan MinStall = TimeSpan.FromMilliseconds(100);
+
     private readonly Lock _lock = new();
     private readonly NetworkDiscovery _discovery;
     private readonly LocalNode _node;
@@ -28,6 +31,7 @@ internal sealed class Watcher : IAsyncDisposable
     private readonly CancellationTokenSource _stopSource;
     private readonly TimeSpan _startedAt;
     private readonly Task _loop;
+    private TimeSpan _refreshedAt;
     private NetworkOverview _overview;
     private Completion _nextUpdate;
 
@@ -47,7 +51,7 @@ internal sealed class Watcher : IAsyncDisposable
         _core = new WatchCore(_node.NetworkId, _node.Id, _node.Name, settings.Names);
         _stopSource = CancellationTokenSource.CreateLinkedTokenSource(_node.Termination);
         _nextUpdate = new Completion(_node.Links.Scheduler);
-        _startedAt = _node.Now;
+        _startedAt = _refreshedAt = _node.Now;
         _overview = Refresh();
         _loop = _node.Links.Scheduler.Start(RunAsync);
     }
@@ -69,6 +73,8 @@ internal sealed class Watcher : IAsyncDisposable
     /// the tests continue between requests.
     /// </summary>
     private TimeSpan PeerConnectionTestDuration => _settings.ProbesPeers ? (2 * _settings.Interval) + ReconnectInterval : TimeSpan.Zero;
+
+    private TimeSpan RefreshInterval => TimeMath.Min(_settings.Interval, _settings.MaxRefreshInterval);
 
     /// <summary>Waits for the next overview.</summary>
     /// <exception cref="NetworkClosedException">The watcher or its node has stopped.</exception>
@@ -104,7 +110,7 @@ internal sealed class Watcher : IAsyncDisposable
         {
             while (true)
             {
-                await delayTimer.WaitAsync(TimeMath.Min(_settings.Interval, _settings.MaxRefreshInterval), _stopSource.Token).ConfigureAwait(false);
+                await delayTimer.WaitAsync(RefreshInterval, _stopSource.Token).ConfigureAwait(false);
                 Volatile.Write(ref _overview, Refresh());
                 Interlocked.Exchange(ref _nextUpdate, new Completion(_node.Links.Scheduler)).TrySetResult();
             }
@@ -125,6 +131,16 @@ internal sealed class Watcher : IAsyncDisposable
 
     private NetworkOverview Refresh()
     {
+        // The time is read first, so that a stall during this refresh cannot count against a node.
+        var (now, wallTime) = (_node.Now, _node.Links.TimeProvider.GetUtcNow());
+        var stall = now - _refreshedAt - RefreshInterval;
+        _refreshedAt = now;
+        if (stall >= MinStall)
+        {
+            foreach (var polledPeer in _polledPeers.Values)
+                polledPeer.Poller.RecordLocalStall(stall);
+        }
+
         var peers = _discovery.Catalog.Peers.OrderBy(static peer => peer.Id).ToList();
         var selectedIds = (_settings.PollsOnlyMembers ? SelectMembers(peers) : peers).Select(static peer => peer.Id).ToHashSet();
         foreach (var removedId in _polledPeers.Keys.Where(id => !selectedIds.Contains(id)).Order().ToList())
@@ -139,7 +155,6 @@ internal sealed class Watcher : IAsyncDisposable
             return new PeerObservation(peer.Entry, poller?.GetReachability(), _node.PathTo(peer.Id), peer.Rtt);
         });
         var localReport = ReadLocalReport();
-        var now = _node.Now;
         if (_settings.IncludesSelf)
         {
             var alwaysReachable = new PollReachability(ResponseTimeout).WithResponse(now);
@@ -148,8 +163,9 @@ internal sealed class Watcher : IAsyncDisposable
 
         lock (_lock)
         {
-            _core.OnReport(localReport, now);
-            var wallTime = _node.Links.TimeProvider.GetUtcNow();
+            _core.OnReport(localReport, _node.Now);
+            if (stall >= MinStall)
+                _core.OnLocalStall(stall, now);
             var otherNodesCatalogs = _discovery.Driver.Poller?.Catalogs; // only an observer (a read-only node) downloads these
             return _core.BuildOverview(observations, now, wallTime, otherNodesCatalogs);
         }
@@ -188,7 +204,7 @@ internal sealed class Watcher : IAsyncDisposable
         {
             if (_polledPeers.Count >= _settings.MaxPolledNodes)
                 return null;
-            var timing = new PollTiming(_settings.Interval, ReconnectInterval, ResponseTimeout);
+            var timing = new PollTiming(_settings.Interval, ReconnectInterval, ResponseTimeout, _settings.Patience);
             var poller = new StatusPoller(_node, peer.Id, timing, () => CreateRequest(peer.Id), OnReport);
             _polledPeers[peer.Id] = polledPeer = new PolledPeer(poller, peer.Entry);
             polledPeer.Poller.Start();

@@ -23,10 +23,10 @@ internal sealed partial class HealthAnalyzer
         _problems.Add(new Problem(
             Level.Degraded,
             "No node answers.",
-            $"All {nodes.Count} nodes have stopped answering. "
-                + $"It is more likely that {_overview.WatcherName} has lost its connection than that all of them have failed.",
+            $"All {nodes.Count} nodes have stopped answering. " + (_overview.IsWatcherStarved ? DescribeWatcherStall()
+                : $"It is more likely that {_overview.WatcherName} has lost its connection than that all of them have failed."),
             "The current state of the network is unknown.",
-            "Check the network connection of this host, or run the command on another host.")
+            AddOverloadAdvice("Check the network connection of this host, or run the command on another host."))
         { Code = "node-unreachable", Since = nodes.Max(static node => node.Outage?.Since) });
         return true;
     }
@@ -35,7 +35,7 @@ internal sealed partial class HealthAnalyzer
     private void FindPartition()
     {
         var failingProbes = _brokenPaths.FailingProbes;
-        if (failingProbes.All(path => _explainedNodes.Contains(path.From) || _explainedNodes.Contains(path.To)))
+        if (failingProbes.All(path => _explainedNodes.Contains(path.From) || _explainedNodes.Contains(path.To) || IsExplainedBySlowness(path)))
             return;
         var sides = _brokenPaths.FindPartitionSides(); // empty if the broken paths do not divide the nodes cleanly
         var partitionedGroups = _overview.Groups
@@ -184,10 +184,10 @@ internal sealed partial class HealthAnalyzer
     }
 
     // A paused process cannot be distinguished remotely from a failed or unreachable host, so the text covers all of these cases.
-    private string FormatUnresponsiveFix(IReadOnlyList<PeerId> unresponsiveNodes) =>
+    private string FormatUnresponsiveFix(IReadOnlyList<PeerId> unresponsiveNodes) => AddOverloadAdvice(
         $"Check the {Phrases.Pluralize(unresponsiveNodes.Count, "process", "processes")} of {FormatNames(unresponsiveNodes)}. "
         + "Resume a process that is paused (SIGSTOP, debugger, frozen container), "
-        + $"and restart one that hangs or has exited. If it runs normally, UDP does not reach it: {CheckNetworkHint}.";
+        + $"and restart one that hangs or has exited. If it runs normally, UDP does not reach it: {CheckNetworkHint}.");
 
     // A process has exited if its port is closed, or if another node now answers at its address.
     private bool HaveExited(IReadOnlyList<PeerId> nodes) =>
@@ -199,7 +199,8 @@ internal sealed partial class HealthAnalyzer
             .Select(grouping => $"{FormatNames(grouping)}: {Phrases.DescribeOutage(grouping.Key, grouping.Count())}.");
         var mayShareConnection = unresponsiveNodes.Count > 1 && !HaveExited(unresponsiveNodes);
         var tag = mayShareConnection ? FindDistinguishingTag(unresponsiveNodes, _nodes.Keys.Where(node => !IsUnresponsive(node))) : null;
-        return Phrases.JoinSentences([.. reasons, tag is null ? "" : $"They all have the tag {tag}, so the connection to {tag} may be down."]);
+        var stall = HaveExited(unresponsiveNodes) ? "" : DescribeWatcherStall();
+        return Phrases.JoinSentences([.. reasons, stall, tag is null ? "" : $"They all have the tag {tag}, so the connection to {tag} may be down."]);
     }
 
     private void FindUnreachableFromWatcher()

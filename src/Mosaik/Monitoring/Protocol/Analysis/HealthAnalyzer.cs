@@ -61,6 +61,7 @@ internal sealed partial class HealthAnalyzer(NetworkOverview overview)
             analyzer.AddRemainingFindings();
             analyzer.FindQueueProblems();
             analyzer.RunRule("node-unreachable", analyzer.FindUnreachableFromWatcher);
+            analyzer.RunRule("node-slow", analyzer.FindSlowNodes);
         }
 
         // A problem with the level Healthy is only informational.

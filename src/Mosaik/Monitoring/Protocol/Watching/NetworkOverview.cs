@@ -16,6 +16,11 @@ internal sealed record NetworkOverview(NetworkId Network, DateTimeOffset At)
 {
     public string WatcherName { get; init; } = "";
 
+    /// <summary>How long the watcher's own process has recently been starved or paused.</summary>
+    public TimeSpan WatcherStall { get; init; }
+
+    public bool IsWatcherStarved => WatcherStall >= TimeSpan.FromSeconds(3);
+
     public IReadOnlyList<NodeView> Nodes { get; init; } = [];
 
     /// <summary>Which node can reach which other node, as reported by the responsive nodes.</summary>
@@ -92,6 +97,9 @@ internal sealed record NodeView(PeerId Id, string Name, NodeState State)
 
     /// <summary>When and why the node stopped responding to the watcher, or null if it responds.</summary>
     public (DateTimeOffset Since, OutageReason Why)? Outage { get; init; }
+
+    /// <summary>The duration of the node's latest slow response, or null if the node responds promptly or not at all.</summary>
+    public TimeSpan? SlowResponse { get; init; }
 
     /// <summary>The node's advertised address, or null if it has none.</summary>
     public string? Address { get; init; }

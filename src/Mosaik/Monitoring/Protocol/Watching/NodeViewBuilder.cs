@@ -195,6 +195,7 @@ internal sealed class NodeViewBuilder(DateTimeOffset epoch, TimeSpan now, IReadO
             {
                 Path = path,
                 Rtt = rtt,
+                SlowResponse = reachability?.SlowResponse,
                 Uptime = status?.Uptime ?? entry.UptimeAt(Now),
                 CpuPercent = reportsCpuTime ? 100 * node.Samples.GetRate(static s => s.Report.Details?.CpuTime.TotalSeconds) : null,
                 Quotas = status?.Details?.Quotas,

@@ -1,4 +1,5 @@
 using Mosaik.Monitoring.Protocol.Details;
+using Mosaik.Primitives;
 
 namespace Mosaik.Monitoring.Protocol.Watching;
 
@@ -6,6 +7,12 @@ namespace Mosaik.Monitoring.Protocol.Watching;
 /// <param name="Timeout">How long a request may remain unanswered.</param>
 internal sealed record PollReachability(TimeSpan Timeout)
 {
+    /// <summary>A node counts as slow until it has sent this many prompt responses in a row.</summary>
+    private const int PromptResponsesToRecover = 3;
+
+    /// <summary>A response in this range is slow. A later response marks the end of an outage, unless <see cref="Patience"/> covers it.</summary>
+    private static readonly TimeSpan MinSlowResponse = TimeSpan.FromSeconds(2), MaxSlowResponse = TimeSpan.FromSeconds(10);
+
     /// <summary>
     /// The shorter timeout that applies after an explicit error, such as a refused connection. It is not zero, because a node that is
     /// shutting down gracefully refuses connections shortly before its leave notification arrives.
@@ -14,6 +21,15 @@ internal sealed record PollReachability(TimeSpan Timeout)
 
     /// <summary>Extra time for the first response, which needs a handshake with a process that may have just started.</summary>
     private static readonly TimeSpan FirstResponseGrace = TimeSpan.FromSeconds(1.5);
+
+    /// <summary>How long the user is willing to wait for a response before silence counts as an outage.</summary>
+    public TimeSpan Patience { get; init; }
+
+    /// <summary>The duration of the node's latest slow response, or null if the node responds promptly.</summary>
+    public TimeSpan? SlowResponse { get; private init; }
+
+    /// <summary>How long the local process was stalled while the pending request waited. That time says nothing about the node.</summary>
+    public TimeSpan LocalStall { get; private init; }
 
     /// <summary>The time of the oldest unanswered request, or null if there is none.</summary>
     public TimeSpan? PendingSince { get; private init; }
@@ -25,9 +41,28 @@ internal sealed record PollReachability(TimeSpan Timeout)
 
     private OutageReason Reason { get; init; } // NoResponse (the default) until an explicit error occurs
 
+    private int PromptResponses { get; init; }
+
+    private TimeSpan Grace => RespondedAt is null ? FirstResponseGrace : TimeSpan.Zero;
+
     public PollReachability WithRequest(TimeSpan now) => PendingSince is null ? this with { PendingSince = now } : this;
 
-    public PollReachability WithResponse(TimeSpan now, bool hasNoStatus = false) => new(Timeout) { RespondedAt = now, HasNoStatus = hasNoStatus };
+    public PollReachability WithResponse(TimeSpan now, bool hasNoStatus = false)
+    {
+        var next = new PollReachability(Timeout) { Patience = Patience, RespondedAt = now, HasNoStatus = hasNoStatus };
+        var waited = GetWaitingTime(now);
+        if (Reason == OutageReason.NoResponse && waited >= MinSlowResponse + Grace && (waited <= MaxSlowResponse || waited <= Patience))
+            return next with { SlowResponse = waited };
+        return PromptResponses + 1 < PromptResponsesToRecover ? next with { SlowResponse = SlowResponse, PromptResponses = PromptResponses + 1 } : next;
+    }
+
+    /// <summary>Records that the local process did not run for <paramref name="stall"/> before <paramref name="now"/>.</summary>
+    public PollReachability WithLocalStall(TimeSpan stall, TimeSpan now) => GetOutageReason(now - stall) is not null
+        ? this // the outage was established before the stall
+        : this with { LocalStall = LocalStall + TimeMath.Min(stall, GetWaitingTime(now)) };
+
+    /// <summary>Whether the pending request has waited longer than this node's responses usually take.</summary>
+    public bool IsOverdue(TimeSpan now) => GetWaitingTime(now) >= TimeMath.Max(Timeout + Grace, 2 * SlowResponse.GetValueOrDefault());
 
     /// <summary>Records a failed attempt. A mere timeout does not overwrite a more specific earlier reason.</summary>
     public PollReachability WithFailure(OutageReason reason) =>
@@ -38,8 +73,9 @@ internal sealed record PollReachability(TimeSpan Timeout)
     {
         if (PendingSince is not { } pendingSince)
             return null;
-        var responseTimeout = RespondedAt is null ? Timeout + FirstResponseGrace : Timeout;
-        var timeout = Reason == OutageReason.NoResponse ? responseTimeout : FailureTimeout;
-        return now - pendingSince >= timeout ? Reason : null;
+        var hasTimedOut = Reason == OutageReason.NoResponse ? IsOverdue(now) && GetWaitingTime(now) >= Patience : now - pendingSince >= FailureTimeout;
+        return hasTimedOut ? Reason : null;
     }
+
+    private TimeSpan GetWaitingTime(TimeSpan now) => (now - PendingSince - LocalStall) ?? TimeSpan.Zero;
 }

@@ -21,6 +21,13 @@ internal sealed class WatchCore(NetworkId network, PeerId localId, string localN
     /// <summary>If the wall clock and the monotonic uptime diverge by more than this, the wall clock is assumed to have jumped.</summary>
     private static readonly TimeSpan MaxClockDrift = TimeSpan.FromSeconds(2);
 
+    /// <summary>The local process has recovered after this time without a stall.</summary>
+    private static readonly TimeSpan StallMemory = TimeSpan.FromSeconds(10);
+
+    /// <summary>The longest time for which a patient watcher lets a node's timed-out probe of a running peer succeed after all.</summary>
+    private static readonly TimeSpan MaxProbePatience = TimeSpan.FromSeconds(10);
+
+    private readonly Queue<(TimeSpan EndedAt, TimeSpan Duration)> _stalls = [];
     private readonly Dictionary<UniqueId, string> _userSuppliedNames =
         userSuppliedNames.DistinctBy(UniqueId.From).ToDictionary(UniqueId.From, SettingText.Visible);
     private readonly Dictionary<PeerId, ObservedNode> _nodes = [];
@@ -54,6 +61,13 @@ internal sealed class WatchCore(NetworkId network, PeerId localId, string localN
         }
     }
 
+    /// <summary>Records that the local process did not run for <paramref name="stall"/>, so that it could not discover nodes either.</summary>
+    public void OnLocalStall(TimeSpan stall, TimeSpan now)
+    {
+        _stalls.Enqueue((now, stall));
+        _lastNodeAddedAt += stall;
+    }
+
     /// <summary>Builds the current overview.</summary>
     /// <param name="observations">The nodes in the catalog, and the local node if it should be shown.</param>
     /// <param name="now">The local node's uptime.</param>
@@ -69,6 +83,8 @@ internal sealed class WatchCore(NetworkId network, PeerId localId, string localN
             _wallTimeAtStart = wallTime - now;
         var builder = new NodeViewBuilder(_wallTimeAtStart, now, _userSuppliedNames);
         UpdateNodes(observations, builder, now);
+        while (_stalls.TryPeek(out var oldestStall) && now - oldestStall.EndedAt > StallMemory)
+            _stalls.Dequeue();
 
         // Name the nodes. An absent voter cannot report its name, but the other members of its group remember it.
         var knownNodes = _nodes.Values.OrderBy(static node => node.Id).ToList();
@@ -85,6 +101,7 @@ internal sealed class WatchCore(NetworkId network, PeerId localId, string localN
         var overview = new NetworkOverview(network, _wallTimeAtStart + now)
         {
             WatcherName = localName,
+            WatcherStall = TimeSpan.FromTicks(_stalls.Sum(static stall => stall.Duration.Ticks)),
             Nodes = [.. nodes.Select(static node => node.View)],
             Paths = paths,
             Streams = StreamViewBuilder.Build(nodes, builder),
@@ -95,7 +112,7 @@ internal sealed class WatchCore(NetworkId network, PeerId localId, string localN
             SeparateClusters = ConfigurationViewBuilder.FindClusters(nodes, catalogs ?? [], now),
             GetNodeName = id => names.GetValueOrDefault(id) ?? id.ToString("S", null),
             UserSuppliedNames = _userSuppliedNames,
-            IsSettled = nodes.Count > 0 && now - _lastNodeAddedAt >= SettleTime && nodes.TrueForAll(IsInitialPollingComplete),
+            IsSettled = nodes.Count > 0 && now - _lastNodeAddedAt >= SettleTime && nodes.TrueForAll(node => IsInitialPollingComplete(node, now)),
         };
 
         _lastOverview = AddEventsAndHealth(overview);
@@ -118,15 +135,20 @@ internal sealed class WatchCore(NetworkId network, PeerId localId, string localN
         return overview with { MergedEvents = mergedEvents, Health = health, LastProblemAt = new[] { lastProblemAt, lastBadEventAt }.Max() };
     }
 
-    private bool IsInitialPollingComplete(ObservedNode node) => node.View.State switch
+    private bool IsInitialPollingComplete(ObservedNode node, TimeSpan now) => node.View.State switch
     {
         NodeState.Unknown => node.PeerObservation.Reachability is null, // the node is not polled at all
+        NodeState.Up when node.PeerObservation.Reachability?.IsOverdue(now) == true => false, // the node may be slow or dead
         NodeState.Up => node.Samples.All.Count > 1 && !HasPendingProbe(node), // rates need two samples
         _ => true,
     };
 
     private bool HasPendingProbe(ObservedNode node) => node.CurrentSample?.Report.Details is { } details
-        && details.Probes.Any(probe => probe.State == PeerProbeState.Pending && _nodes.ContainsKey(probe.Peer));
+        && details.Probes.Any(probe => _nodes.TryGetValue(probe.Peer, out var target) && (probe.State == PeerProbeState.Pending || MayBeLate(probe, target)));
+
+    private static bool MayBeLate(PeerProbeResult probe, ObservedNode target) =>
+        probe is { State: PeerProbeState.Unresponsive, Reason: OutageReason.NoResponse } && target.View.State == NodeState.Up
+        && probe.Age < MaxProbePatience && probe.Age < target.PeerObservation.Reachability?.Patience;
 
     private void UpdateNodes(IReadOnlyList<PeerObservation> observations, NodeViewBuilder builder, TimeSpan now)
     {
