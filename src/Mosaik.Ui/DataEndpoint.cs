@@ -4,6 +4,7 @@ using Mosaik.Collections.Driver;
 using Mosaik.Collections.Protocol;
 using Mosaik.Monitoring.Protocol.Presentation;
 using Mosaik.Primitives;
+using Mosaik.Tables.Driver;
 using Mosaik.Tables.Protocol;
 
 namespace Mosaik.Ui;
@@ -15,7 +16,7 @@ namespace Mosaik.Ui;
 /// <param name="exposedNames">The collections that the application has exposed, or null for all open collections.</param>
 internal sealed class DataEndpoint(string[]? exposedNames)
 {
-    private const int MaxSearchLength = 256;
+    private const int MaxSearchLength = 256, MaxKeyLength = 8192;
 
     public Task HandleAsync(DashboardRequest request)
     {
@@ -34,11 +35,28 @@ internal sealed class DataEndpoint(string[]? exposedNames)
         if (wantsHtml)
             return request.WritePageAsync("data");
 
-        var (rows, nextPosition) = renderer.ReadPage(state, start, search);
+        var key = request.GetQueryText("key", MaxKeyLength);
+        var range = key is null ? (Start: 0, End: state.Items.Count) : Seek(renderer, state, key);
+
+        // "from" and "next" are relative to the range, so writes before the range do not shift its pages.
+        var (rows, nextPosition) = renderer.ReadPage(state, int.CreateSaturating((long)range.Start + start), search, range.End);
         return request.WriteAsync(new JsonTree()
+            .Add("selected", range.End - range.Start).Add("hasKeys", renderer.HasKeys).Add("isOrdered", state is TableState)
             .Add("count", state.Items.Count).Add("revision", state.Revision.ToString(CultureInfo.InvariantCulture)).Add("isOffline", !isOnline)
-            .Add("from", start).Add("next", nextPosition).Add("pageSize", ItemRenderer.RowsPerPage).AddList("columns", renderer.Columns)
+            .Add("from", start).Add("next", nextPosition - range.Start).Add("pageSize", ItemRenderer.RowsPerPage).AddList("columns", renderer.Columns)
             .AddList("rows", rows.Select(row => ToJson(state.Items[row.Position]).Add("position", row.Position).AddList("cells", row.Cells))));
+    }
+
+    private static (int Start, int End) Seek(ItemRenderer renderer, CollectionState state, string key)
+    {
+        try
+        {
+            return ItemSeek.FindRange(renderer, state, key);
+        }
+        catch (FormatException error)
+        {
+            throw new BadHttpRequestException($"The key is not valid: {error.Message}.", error);
+        }
     }
 
     private static JsonTree ToJson(StoredItem item)

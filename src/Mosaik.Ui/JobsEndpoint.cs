@@ -58,11 +58,19 @@ internal static class JobsEndpoint
     private static JsonTree ListJobs(DashboardRequest request, JobDriver queue)
     {
         var state = ParseStateParameter(request) ?? JobState.Waiting;
-        var page = queue.GetJobs(state, request.GetQueryText("group"), PageSize, request.GetQueryText("after", MaxTokenLength));
-        var rows = page.Jobs.Select(job => ToJson(job)
+        bool? isRetry = request.GetQueryText("attempt") switch
+        {
+            null => null,
+            "first" => false,
+            "retry" => true,
+            _ => throw new BadHttpRequestException("The parameter 'attempt' must be first or retry."),
+        };
+        var filter = new JobFilter(state, request.GetQueryText("group"), request.GetQueryText("type"), request.GetQueryText("search"), isRetry);
+        var page = filter.ReadPage(queue, queue.PayloadFormatter, PageSize, request.GetQueryText("after", MaxTokenLength), limitsScan: true);
+        var rows = page.Jobs.Select(job => ToJson(queue, job)
             .Add("error", JobText.Truncate(job.LastError ?? "", PreviewLength))
             .Add("payload", job.Payload.Length > MaxPreviewBytes ? "…" : JobText.Truncate(FormatPayload(queue, job), PreviewLength)));
-        return ToJson(queue).Add("state", state.ToString()).Add("next", page.ContinuationToken).AddList("rows", rows);
+        return ToJson(queue).Add("state", state.ToString()).Add("canFilter", true).Add("next", page.ContinuationToken).AddList("rows", rows);
     }
 
     private static JsonTree FindJob(DashboardRequest request, JobDriver queue)
@@ -80,7 +88,7 @@ internal static class JobsEndpoint
 
         if (job is null)
             return ToJson(queue);
-        return ToJson(queue).Add("job", ToJson(job)
+        return ToJson(queue).Add("job", ToJson(queue, job)
             .Add("error", job.LastError).Add("payload", ItemRenderer.Truncate(FormatPayload(queue, job)))
             .Add("bytes", job.Payload.Length).Add("orderingKey", job.Key)
             .AddList("headers", job.Headers.Select(static header => new JsonTree().Add("name", header.Key).Add("value", header.Value))));
@@ -118,7 +126,8 @@ internal static class JobsEndpoint
         .Add("waiting", group.Waiting).Add("delayed", group.Delayed).Add("running", group.Running).Add("dead", group.DeadLetters)
         .Add("enqueued", group.Enqueued).Add("completed", group.Completed).Add("failed", group.Failed);
 
-    private static JsonTree ToJson(JobStatus job) => new JsonTree()
+    private static JsonTree ToJson(JobDriver queue, JobStatus job) => new JsonTree()
+        .Add("type", JobText.Truncate(queue.PayloadFormatter.ReadTypeName(job.Payload) ?? "", PreviewLength)).Add("isRetry", job.IsRetry)
         .Add("number", job.Number).Add("state", job.State.ToString()).Add("group", job.ConsumerGroup).Add("id", job.Id)
         .Add("attempts", job.Attempts).Add("time", job.Time).Add("node", job.Node);
 

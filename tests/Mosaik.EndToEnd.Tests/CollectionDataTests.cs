@@ -53,6 +53,20 @@ public sealed class CollectionDataTests : IAsyncLifetime
     }
 
     [Fact]
+    public async Task Rows_are_found_by_prefix_and_text_and_printed_without_controls()
+    {
+        var shifts = Node.Collections.Table<(DayOfWeek, int), string>("shifts", Quorum);
+        await shifts.SetAsync((DayOfWeek.Monday, -1), "ж");
+        await shifts.SetAsync((DayOfWeek.Friday, -1), "ж\u009b\u202e");
+        await shifts.SetAsync((DayOfWeek.Friday, 1), "other");
+        const string Row = """{"key":{"Item1":"Friday","Item2":-1},"value":"ж\u009B\u202E""";
+
+        Assert.Equal(Row + "\"}\n", (await SucceedAsync("table", "export", "shifts", "-", "--prefix", """["Friday", -1]""")).Output);
+        var found = await PrintAsync("table", "dump", "shifts", "--prefix", "friday", "--search", "Ж", "--json");
+        Assert.StartsWith(Row, Assert.Single(found.TrimEnd().Split('\n')), StringComparison.Ordinal);
+    }
+
+    [Fact]
     public async Task A_table_keeps_its_order_and_expiration_times_through_export_import_and_backup()
     {
         var (source, target) = (Node.Collections.Table<Place, int[]>("source", Quorum), Node.Collections.Table<Place, int[]>("target", Quorum));

@@ -10,9 +10,10 @@ const [shop, browser] = await Promise.all([startShop(program, 'web-1', settings)
 
 await shop.post('imports', { count: 100_000 });
 await shop.post('stock', { count: 120 });
+await shop.post('shifts', { count: 420, text: 'Жук 🐞 <b>\u009b\u202e' });
 await shop.post('orders', { key: UNSAFE }, { [UNSAFE]: UNSAFE, long: 'x'.repeat(30_000) });
 const revision = await shop.post('orders', { key: 'order/1', ttl: 36_000 }, '{"id":9007199254740993,"lines":[{"sku":"a, {b}"}]}');
-await shop.post('mail', { id: UNSAFE, tenant: UNSAFE }, { to: `${UNSAFE}@example.invalid` });
+await shop.post('mail', { id: UNSAFE, tenant: UNSAFE }, { $type: UNSAFE, to: `${UNSAFE}@example.invalid` });
 await shop.post('mail', { id: 'welcome' });
 await shop.post('mail', { id: 'endless' }, { ms: -1 });
 await shop.post('mail', { id: 'reminder', delay: 86_400 });
@@ -61,6 +62,7 @@ async function testLayoutAndInertData() {
     streams: ['streams', '#stream-list', 'prices'],
     data: ['data', '#group-list', 'Browse'],
     items: ['data?collection=orders', '#item-list', 'onerror'],
+    seek: ['data?collection=shifts&key=Friday', '#item-list', '<b>\\u009B\\u202E'],
     queues: ['jobs', '#queue-list', '100,000'],
     waiting: ['jobs?queue=imports', '#job-list'],
     dead: ['jobs?queue=mail&state=DeadLetter', '#job-list .bad', ESCAPED],
@@ -174,6 +176,62 @@ async function testJobActions() {
   check((await page.textContent('.tabs')).includes('Dead letters0Completed2'), 'jobs are canceled, paused, requeued, resumed and deleted');
 }
 
+async function search(label, text) {
+  await page.getByLabel(label, { exact: true }).fill(text);
+  await page.keyboard.press('Enter');
+}
+
+async function testSeeks() {
+  await visit('data?collection=shifts', '#item-list');
+  await search('Key or prefix', 'Fryday');
+  await waitFor('.alert', 'Friday');
+  check(!await page.locator('#item-list').count(), 'an invalid key is explained, and shows no rows');
+  await search('Key or prefix', 'friday');
+  await waitFor('.pager', '1–50 of 60');
+  await page.getByRole('link', { name: 'Next' }).click();
+  await waitFor('.pager', '51–60 of 60');
+  const [key, value] = await page.locator('#item-list code').allInnerTexts();
+  await search('Key or prefix', key);
+  await waitFor('.pager', '1–1 of 1');
+  for (const text of [key, value]) await visit(`data?collection=shifts&search=${encodeURIComponent(text)}`, '.pager', '1 found in 1–420');
+  check(value.includes('Жук 🐞'), 'a key or value that is copied from the page finds its row');
+
+  const held = new Promise(resolve => page.route(/search=slow/, resolve, { times: 1 }));
+  await search('Contains text', 'slow');
+  const request = await held;
+  check(!await page.locator('#item-list').count() && !(await page.textContent('.pager')).includes('found'), 'a slow search hides the previous result');
+  await request.continue();
+  await waitFor('.pager', '0 found');
+
+  await page.route(/key=Monday/, route => route.fulfill({ json: { count: 1, from: 0, columns: ['key'], rows: [{ cells: ['1'] }] } }), { times: 1 });
+  await visit('data?collection=shifts&key=Monday', '.alert', 'older Mosaik version');
+}
+
+async function testJobSelection() {
+  for (const $type of ['invoice', 'invoice', 'invoice', 'receipt']) await shop.post('mail', { delay: 86_400 }, { $type });
+  await visit('jobs?queue=mail&state=Delayed&attempt=retry', '.empty', 'matches the filter');
+  await visit('jobs?queue=mail&state=Delayed', '.pager', '4 of 4 jobs');
+  await click('Cancel all');
+  await visit('jobs?queue=mail&state=Delayed&attempt=first', '.pager', '4 found');
+  check(!await page.locator('dialog[open]').count(), 'navigation closes a confirmation');
+  await page.getByRole('link', { name: 'invoice' }).first().click();
+  await waitFor('.pager', '3 found');
+  check(!await page.getByRole('button', { name: 'Cancel all' }).count(), 'a filtered list offers no action on all jobs');
+  await page.getByLabel('Select this page').check();
+  await page.locator('#job-list input').first().uncheck();
+  if (screenshots) await page.screenshot({ path: `${screenshots}/1400-selection.png` });
+  await confirm('Cancel 2 selected');
+  await waitFor('#outcome', 'Canceled 2 jobs.');
+  await visit('jobs?queue=mail&state=Delayed', '.pager', '2 of 2 jobs');
+  check((await page.locator('#job-list .type').allInnerTexts()).join() === 'invoice,receipt', 'only the selected jobs are canceled');
+}
+
+async function testLinks() {
+  const links = await page.evaluate(() => createNameLinker()("The node's mail on web-1: the consumer group 'stock' of 'mail' imports orders.")
+    .flat().filter(part => part.tag).map(link => link.attributes.href));
+  check(links.join() === '#nodes?find=web-1,#jobs?find=mail', 'ordinary words are not links');
+}
+
 async function testSchedulesAndBackups() {
   await visit('schedules', '#schedule-list');
   const row = page.locator('tr', { hasText: 'onerror' });
@@ -214,7 +272,8 @@ async function testDirectRoutesAndOutage() {
 
 try {
   for (const test of [
-    testAuthorization, testLayoutAndInertData, testData, testKeyboard, testForgedRequest, testJobActions, testSchedulesAndBackups, testLiveGraph, testDirectRoutesAndOutage,
+    testAuthorization, testLayoutAndInertData, testData, testKeyboard, testForgedRequest, testJobActions,
+    testSeeks, testJobSelection, testLinks, testSchedulesAndBackups, testLiveGraph, testDirectRoutesAndOutage,
   ]) await test();
 } catch (error) {
   faults.push(error.stack, (await page.innerText('body')).slice(0, 1500));

@@ -36,7 +36,7 @@ generateTraffic(shop);
 
 const browser = await launchBrowser(executablePath), faults = [];
 const page = await openPage(browser, `${shop.url}/mosaik#jobs?queue=mail&state=DeadLetter`, faults);
-await page.setViewportSize({ width: 1300, height: 840 });
+await page.setViewportSize({ width: 1300, height: 890 });
 await pause(30_000); // the charts need some history
 
 const top = await promisify(execFile)('dotnet', [tool, 'top', '--once', '-n', 'shop', '--node-name', 'admin', '-l', '127.0.0.1:0', '-p', shop.address, '--wait', '60s']);
@@ -46,7 +46,7 @@ await terminal.locator('pre').evaluate((pre, text) => { pre.textContent = text; 
 await save(terminal.locator('pre'), 'top.png');
 
 for (const [index, customer] of customers.entries()) {
-  await shop.post('mail', { id: `receipt/${1040 + index}` }, { to: `${customer}@example.invalid`, template: 'receipt' });
+  await shop.post('mail', { id: `receipt/${1040 + index}` }, { $type: 'receipt', to: `${customer}@example.invalid` });
   await pause(4000);
 }
 await save(page.locator('body'), 'dashboard-jobs.png');

@@ -59,7 +59,14 @@ internal static class CollectionCommands
 
     private static readonly Option<string> PrefixOption = new("--prefix")
     {
-        Description = "Selects the string keys that start with this text, or the tuple and record keys whose first member is this text. Default: all keys.",
+        Description = "Selects rows by key: the start of a string key, the value of the key's first member, or its leading members as a JSON array or object. "
+            + "Default: all keys.",
+    };
+
+    private static readonly Option<string> SearchOption = new("--search")
+    {
+        HelpName = "TEXT",
+        Description = "Prints only the items whose key or value contains this text, ignoring case, JSON escapes and indentation.",
     };
 
     private static readonly Option<TimeSpan?> TtlOption = NodeOptions.CreateDurationOption("--ttl", "The time to live of the row. Default: the row never expires.");
@@ -129,6 +136,8 @@ internal static class CollectionCommands
             command.Options.Add(option);
         if (kind == "table" && verb.Name is "set" or "dump" or "export")
             command.Options.Add(verb.IsWrite ? TtlOption : PrefixOption);
+        if (verb == Dump)
+            command.Options.Add(SearchOption);
         if (verb == Export)
             command.Options.Add(StaleExport.From);
         Secret.AddTo(command);
@@ -231,7 +240,7 @@ internal static class CollectionCommands
         else if (verb == Export)
             ItemExport.Write(parseResult, collection.ExportedRows, collection.Reader.State.Items.Count, cancellation);
         else if (verb == Dump)
-            printer.PrintAll();
+            printer.PrintAll(context.ParseResult.GetValue(SearchOption));
         else
             printer.PrintItem(values.FirstOrDefault(""));
         return ExitCode.Success;

@@ -6,10 +6,13 @@ namespace Mosaik.Cli.Collections;
 /// <summary>Prints the items of an open collection.</summary>
 internal sealed class CollectionPrinter(CommandContext context, string title, TextCollection collection)
 {
-    public void PrintAll()
+    public void PrintAll(string? searchText)
     {
-        foreach (var row in collection.Rows)
+        var search = new JsonSearch(searchText ?? "");
+        foreach (var row in collection.Rows.Where(row => Array.Exists(row.Fields, IsMatch)))
             Console.WriteLine(FormatRow(row));
+
+        bool IsMatch(TextField field) => field.Name is not ("index" or "revision" or "ephemeral" or TextField.ExpiryFieldName) && search.IsMatch(field.Json);
     }
 
     /// <summary>Prints one item, or throws if it does not exist.</summary>
@@ -42,6 +45,6 @@ internal sealed class CollectionPrinter(CommandContext context, string title, Te
         var fields = row.Fields.Select(static column => $"\"{column.Name}\":{(column.IsStructured ? column.Json : JsonText.Quote(column.Text))}");
         if (change is not null)
             fields = fields.Prepend($"\"change\":\"{change}\"");
-        return "{" + string.Join(',', fields) + "}";
+        return JsonText.EscapeForTerminal("{" + string.Join(',', fields) + "}");
     }
 }

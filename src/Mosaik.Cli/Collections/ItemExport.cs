@@ -3,6 +3,7 @@ using System.CommandLine;
 using System.Text;
 using Mosaik.Cli.DataDirectories;
 using Mosaik.Cli.Groups;
+using Mosaik.Codecs.Json;
 
 namespace Mosaik.Cli.Collections;
 
@@ -28,7 +29,7 @@ internal static class ItemExport
                 cancellation.ThrowIfCancellationRequested();
                 progress.Report(++count);
                 var columns = row.Fields.Where(static column => column.Name != "index"); // the line order implies a list's indexes
-                return "{" + string.Join(',', columns.Select(static column => $"\"{column.Name}\":{column.Json}")) + "}";
+                return JsonText.EscapeForTerminal("{" + string.Join(',', columns.Select(static column => $"\"{column.Name}\":{column.Json}")) + "}");
             });
             if (path != "-")
             {

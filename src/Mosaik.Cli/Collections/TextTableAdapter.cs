@@ -2,7 +2,9 @@ using System.Globalization;
 using System.Text.Json;
 using Mosaik.Codecs.Json;
 using Mosaik.Collections;
+using Mosaik.Postcard;
 using Mosaik.Postcard.Layouts;
+using Mosaik.Primitives;
 using Mosaik.Tables.Protocol;
 
 namespace Mosaik.Cli.Collections;
@@ -14,24 +16,33 @@ internal sealed class TextTableAdapter<TKey, TValue>(Table<TKey, TValue> table, 
     where TKey : notnull
     where TValue : notnull
 {
+    private KeyTextParser _keyParser = null!; // ApplyLayout runs before any row is read
+
     public override IEnumerable<TextRow> Rows => SelectedRows.Select(CreateRow);
 
     // Ephemeral rows are not exported, because they exist only as long as the process that wrote them.
     public override IEnumerable<TextRow> ExportedRows => SelectedRows.Where(static row => !row.IsEphemeral)
         .Select(row => new TextRow([keyType.ToField("key", row.Key), valueType.ToField("value", row.Value), .. TextField.CreateExpiryFields(row.Item)]));
 
-    private TableSnapshot<TKey, TValue> SelectedRows
+    private IEnumerable<TableRow<TKey, TValue>> SelectedRows
     {
         get
         {
+            var rows = table.Snapshot();
+            if (opener.Prefix is not { } text)
+                return rows;
             try
             {
-                return opener.Prefix is { } prefix ? table.StartingWith(prefix) : table.Snapshot();
+                // The CLI prints string keys without quotes, so their prefix is always literal.
+                return typeof(TKey) == typeof(string) ? rows.StartingWith(text) : Select(_keyParser.ParsePrefix(text, prefix => Select(prefix).Any()));
             }
-            catch (ArgumentException)
+            catch (FormatException error)
             {
-                throw new ToolException($"--prefix needs keys that are strings or whose first member is a string, but the keys are of type {keyType.Name}");
+                throw new ToolException($"--prefix is not valid for keys of type {keyType.Name}: {error.Message}");
             }
+
+            // The command has just downloaded all rows, so comparing their bytes adds little.
+            IEnumerable<TableRow<TKey, TValue>> Select(byte[] prefix) => rows.Where(row => row.Item.KeyBytes.StartsWith(prefix));
         }
     }
 
@@ -41,18 +52,15 @@ internal sealed class TextTableAdapter<TKey, TValue>(Table<TKey, TValue> table, 
     /// </summary>
     public override void ApplyLayout(Layout? layout)
     {
-        if (keyType is not RawType)
-            return;
-        if (layout?.FindRole("key") is { } keySchema)
-            table.Codec.KeyEncoder = new TableKeyEncoder(layout, keySchema.Type);
-        else if (WireNameLayouts.Parse(keyType.WireName) is { } layoutFromTypeName)
-            table.Codec.KeyEncoder = TableKeyEncoder.Create(layoutFromTypeName);
-        else if (keyType.WireName == Primitives.WireNames.Of<Primitives.PeerId>())
-            table.Codec.KeyEncoder = TableKeyEncoder.Create<Primitives.PeerId>();
-        else if (keyType.WireName == Primitives.WireNames.Of<Primitives.UniqueId>())
-            table.Codec.KeyEncoder = TableKeyEncoder.Create<Primitives.UniqueId>();
-        else
-            throw new ToolException($"the members have not described the key type {keyType.Name}; use 'mosaik group export' on a data directory");
+        var isId = keyType.WireName == WireNames.Of<PeerId>() || keyType.WireName == WireNames.Of<UniqueId>();
+        var keyLayout = layout?.FindRole("key") is not null ? layout
+            : isId ? Layout.Create(("key", LayoutUse.Key, PostcardSerializer.Default.GetConverter<UniqueId>()))
+            : WireNameLayouts.Parse(keyType.WireName)
+            ?? throw new ToolException($"the members have not described the key type {keyType.Name}; use 'mosaik group export' on a data directory");
+        var type = (keyLayout.FindRole("key") ?? keyLayout.Roles[0]).Type;
+        if (keyType is RawType)
+            table.Codec.KeyEncoder = new TableKeyEncoder(keyLayout, type);
+        _keyParser = new KeyTextParser(keyLayout, type);
     }
 
     public override TextRow? Find(string key) => table.Find(ParseKey(key)) is { } row ? CreateRow(row) : null;

@@ -21,6 +21,12 @@ internal static partial class JobsCommand
     private static readonly Option<string?> IdOption = new("--id") { HelpName = "ID", Description = "Selects the job with this id." };
     private static readonly Option<string?> PageTokenOption =
         new("--after") { HelpName = "TOKEN", Description = "The token that was printed after the previous page." };
+    private static readonly Option<string?> TypeOption =
+        new("--type") { HelpName = "NAME", Description = "Selects the jobs whose payload has this derived type, such as a JsonDerivedType name." };
+    private static readonly Option<string?> SearchOption =
+        new("--search") { HelpName = "TEXT", Description = "Selects the jobs whose id, payload or last error contains this text." };
+    private static readonly Option<string?> AttemptOption =
+        new Option<string?>("--attempt") { Description = "Selects first attempts, or retries after a failure. Default: both." }.AcceptOnlyFromAmong("first", "retry");
     private static readonly Argument<string> StateArgument =
         new Argument<string>("STATE") { Description = "The state of the jobs. Finished jobs are kept only if they have an id." }
             .AcceptOnlyFromAmong(Array.ConvertAll(Enum.GetValues<JobState>(), JobsText.FormatState));
@@ -84,26 +90,34 @@ internal static partial class JobsCommand
     {
         var state = context.ParseResult.GetRequiredValue(StateArgument);
         var consumerGroup = ValidateGroup(queue, context.ParseResult.GetValue(ConsumerGroupOption));
+        var filter = new JobFilter(
+            ParseState(state), consumerGroup, context.ParseResult.GetValue(TypeOption), context.ParseResult.GetValue(SearchOption),
+            context.ParseResult.GetValue(AttemptOption) is { } attempt ? attempt == "retry" : null);
+        var codec = await CreateTranscoderAsync(queue);
         JobPage page;
         try
         {
             var pageSize = context.ParseResult.GetValue(Limit) ?? 100;
-            page = queue.GetJobs(ParseState(state), consumerGroup, pageSize, context.ParseResult.GetValue(PageTokenOption));
+            page = filter.ReadPage(queue, codec, pageSize, context.ParseResult.GetValue(PageTokenOption), limitsScan: false);
         }
         catch (ArgumentException)
         {
             throw new ToolException("--after must be a token that 'jobs show' has printed for the same state");
         }
 
-        await PrintJobsAsync(context, queue, page.Jobs, $"there are no {state} jobs");
+        var isUnfiltered = filter is { Type: null, Search: null, IsRetry: null };
+        await PrintJobsAsync(context, queue, page.Jobs, isUnfiltered ? $"there are no {state} jobs" : $"no {state} job matches the filter");
         if (page.ContinuationToken is { } token)
             await context.ParseResult.InvocationConfiguration.Error.WriteLineAsync($"for the next page, add --after {token}");
     }
 
+    // The CLI lacks the payload's .NET type, so it decodes payloads with the schema (layout) that a member provides.
+    private static async Task<JsonTranscoder> CreateTranscoderAsync(JobDriver queue) =>
+        JsonTranscoder.Create(queue.Identity.Type, "value", await queue.Group.GetPeerLayoutAsync());
+
     private static async Task PrintJobsAsync(CommandContext context, JobDriver queue, IEnumerable<JobStatus> jobs, string emptyMessage)
     {
-        // The CLI lacks the payload's .NET type, so it decodes payloads with the schema (layout) that a member provides.
-        var codec = JsonTranscoder.Create(queue.Identity.Type, "value", await queue.Group.GetPeerLayoutAsync());
+        var codec = await CreateTranscoderAsync(queue);
         await WriteLinesAsync(context, [.. jobs.SelectMany(job => JobsText.FormatJob(job, codec, context.IsJsonOutput))], emptyMessage);
     }
 

@@ -45,7 +45,8 @@ internal static partial class JobsCommand
             static (context, queue, _) => PrintRunningOrDeadAsync(context, queue, showsDeadLetters: true)),
         WithQueueAction(new("export", "Writes all jobs of a queue, including its dead letters, as JSON Lines.")
             { Queue, ItemExport.DestinationArgument, StaleExport.From }, ExportAsync),
-        WithQueueAction(new("show", "Prints one page of the jobs in a state.") { Queue, StateArgument, ConsumerGroupOption, Limit, PageTokenOption },
+        WithQueueAction(new("show", "Prints one page of the jobs in a state.")
+            { Queue, StateArgument, ConsumerGroupOption, TypeOption, AttemptOption, SearchOption, Limit, PageTokenOption },
             static (context, queue, _) => PrintPageAsync(context, queue)),
         WithQueueAction(new("status", "Prints the job with an id.") { Queue, IdArgument },
             static (context, queue, _) => PrintStatusAsync(context, queue)),

@@ -45,6 +45,7 @@ internal static class JobsText
         var timeText = OverviewJson.FormatTime(job.Time);
         var value = hasPayload ? codec.ToJson(job.Payload.ToArray()) : null;
         var base64 = hasPayload && value is null ? Convert.ToBase64String(job.Payload) : null; // for a payload that cannot be decoded
+        var type = codec.ReadTypeName(job.Payload);
         var headerNodes = job.Headers.Select(static header => KeyValuePair.Create(header.Key, (JsonNode?)header.Value));
         var headers = job.Headers.Count == 0 ? null : new JsonObject(headerNodes).ToJsonString();
         if (isJson)
@@ -52,22 +53,23 @@ internal static class JobsText
             var error = job.State == JobState.DeadLetter ? job.LastError ?? "" : job.LastError;
             var line = JsonLine.Format(
                 ("job", job.Number), ("group", job.ConsumerGroup), ("state", FormatState(job.State)), ("id", job.Id), ("key", job.Key),
-                ("attempt", (long)job.Attempts), ("since", timeText), ("node", job.Node), ("error", error), ("valueBase64", base64));
+                ("attempt", (long)job.Attempts), ("since", timeText), ("node", job.Node), ("error", error), ("valueBase64", base64),
+                ("type", type), ("retry", job.IsRetry ? true : null));
             // The headers and the value are already JSON, so insert them before the closing brace.
-            return [line[..^1] + PrefixIfPresent(",\"headers\":", headers) + PrefixIfPresent(",\"value\":", value) + "}"];
+            return [JsonText.EscapeForTerminal(line[..^1] + PrefixIfPresent(",\"headers\":", headers) + PrefixIfPresent(",\"value\":", value) + "}")];
         }
 
         var stateText = job.State switch
         {
             JobState.DeadLetter => "failed at",
             JobState.Running => $"on {job.Node} since",
-            JobState.Delayed => "delayed until",
+            JobState.Delayed => job.IsRetry ? "retry delayed until" : "delayed until",
             JobState.Waiting => "waiting since",
             _ => $"{FormatState(job.State)} at",
         };
         var groupText = PrefixIfPresent("  group ", job.ConsumerGroup);
         var heading = string.Create(CultureInfo.InvariantCulture, $"job {job.Number}{groupText}  attempt {job.Attempts}  {stateText} {timeText}")
-            + PrefixIfPresent("  id ", job.Id) + PrefixIfPresent("  key ", job.Key);
+            + PrefixIfPresent("  id ", job.Id) + PrefixIfPresent("  key ", job.Key) + PrefixIfPresent("  type ", type);
         var errorLines = job.LastError?.Split(['\r', '\n'], StringSplitOptions.RemoveEmptyEntries) ?? [];
         string?[] details = [value, PrefixIfPresent("base64:", base64), PrefixIfPresent("headers ", headers), .. errorLines];
         return details.OfType<string>().Select(static line => $"  {line}").Prepend(heading).Select(static line => UntrustedText.SanitizeLine(line));

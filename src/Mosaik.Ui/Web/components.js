@@ -32,18 +32,22 @@ function renderToggle(key, ...content) {
 
 /** Renders [label, address] pairs as buttons. A button without an address is disabled, but keeps the keyboard focus. */
 function renderPager(summary, links, ...tools) {
-  return h('div.pager', tools, h('nav.buttons', { 'aria-label': 'Pages' }, h('span.muted', summary),
-    links.map(([label, href]) => h('a.button', { href: href || null, role: 'link', tabindex: href ? 0 : -1, 'aria-disabled': !href }, label))));
+  return h('div.pager', tools, h('nav.buttons', { 'aria-label': 'Pages' }, h('span.muted', !loaded.isOutdated && summary),
+    links.map(([label, href]) => [label, !loaded.isOutdated && href]).map(([label, href]) =>
+      h('a.button', { href: href || null, role: 'link', tabindex: href ? 0 : -1, 'aria-disabled': !href }, label))));
 }
 
-function renderSearch(parameter, label, getAddress) {
+/** Renders a form with one box for each [parameter, label, maxlength]. Submitting it opens the first page of the result. */
+function renderSearch(fields, action = 'Search') {
   const submit = event => {
     event.preventDefault();
-    location.hash = getAddress(event.target.elements[0].value);
+    const previous = location.hash;
+    location.hash = changeAddress({ from: null, after: null, ...Object.fromEntries(fields.map(([name], index) => [name, event.target.elements[index].value || null])) });
+    if (location.hash === previous) loadView();
   };
-  return h('form', { role: 'search', onsubmit: submit },
-    h('input', { type: 'search', value: route[parameter] ?? '', maxlength: 256, placeholder: label, 'aria-label': label, 'aria-keyshortcuts': '/' }),
-    h('button.button', 'Search'));
+  return h('form', { key: action, role: 'search', onsubmit: submit },
+    fields.map(([name, label, maxlength = 256]) => h('input', { key: name, type: 'search', value: route[name] ?? '', maxlength, placeholder: label, 'aria-label': label })),
+    h('button.button', action));
 }
 
 /**
@@ -51,6 +55,7 @@ function renderSearch(parameter, label, getAddress) {
  * With details(row), the first cell expands the row. Columns in which every value is unknown are omitted.
  */
 function renderTable({ id, rows, columns, details, empty, isPaged }) {
+  if (isPaged && loaded.isOutdated) return loaded.isBusy && renderEmpty('Loading…');
   if (!rows.length) return renderEmpty(route.find ? `Nothing matches “${route.find}”.` : empty);
   const visible = columns.filter(column => rows.some(row => column.cell(row) !== UNKNOWN));
   const isLong = !isPaged && rows.length > SHORT_TABLE_ROWS;

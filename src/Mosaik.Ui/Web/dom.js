@@ -45,7 +45,7 @@ function patchNode(node, description) {
   for (const name in { ...previous.attributes, ...description.attributes }) {
     const value = description.attributes[name];
     if (value === previous.attributes[name]) continue;
-    if (name.startsWith('on') || name === 'value') node[name] = value;
+    if (name.startsWith('on') || name === 'value' || name === 'checked') node[name] = value;
     else if (isKnown(value)) node.setAttribute(name, escapeControls(String(value)));
     else node.removeAttribute(name);
   }

@@ -40,6 +40,12 @@ function formatClock(time) {
   return (day === new Date().toDateString() ? '' : day.slice(4, 11)) + date.toTimeString().slice(0, 8);
 }
 
+/** The server escapes characters beyond U+FFFF as surrogate pairs. This function restores the visible ones. */
+const showEmoji = token => token.replace(/\\\\|\\uD[89AB][\dA-F]{2}\\uD[C-F][\dA-F]{2}/gi, escape => {
+  const character = JSON.parse(`"${escape}"`);
+  return /[\\\p{C}]/u.test(character) ? escape : character;
+});
+
 /** Highlights and optionally indents JSON. JSON.parse is avoided, because it rounds 64-bit integers and rejects truncated values. */
 function formatJson(text, isIndented) {
   let depth = 0;
@@ -50,6 +56,6 @@ function formatJson(text, isIndented) {
     if (token === '}' || token === ']') { depth--; return breakLine() + token; }
     if (token === ',') return token + breakLine();
     if (token === ':') return ': ';
-    return h('span', { class: tokens[index + 1] === ':' ? 'json-name' : token[0] === '"' ? 'json-string' : 'json-literal' }, token);
+    return h('span', { class: tokens[index + 1] === ':' ? 'json-name' : token[0] === '"' ? 'json-string' : 'json-literal' }, showEmoji(token));
   });
 }

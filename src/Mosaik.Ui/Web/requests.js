@@ -2,8 +2,8 @@
 
 const POLL_INTERVAL_MS = 2000, REQUEST_TIMEOUT_MS = 60_000;
 
-/** The current view's last response, and the error of the last request if that request failed. */
-const loaded = { value: null, error: null, isBusy: false, timer: 0, generation: 0 };
+/** The current view's last response, and the error of the last request if that request failed. An outdated response is for another address. */
+const loaded = { value: null, error: null, isBusy: false, isOutdated: false, timer: 0, generation: 0 };
 
 /** The outcome of the operator's last action, as { text, isError }. */
 let outcome = null;
@@ -24,6 +24,11 @@ async function request(url, parameters, method = 'GET') {
   throw new Error(isDenied ? 'You are not authorized for this part of the dashboard. Sign in again, or ask for access.' : `The server responded with status ${response.status}.`);
 }
 
+/** An older replica ignores the filters that it does not know, and its unfiltered rows must not pass for a result. */
+function refuseOlderReplica() {
+  throw new Error('A replica with an older Mosaik version has answered, and it does not support this filter. Retry after the rolling update.');
+}
+
 /** Loads the current view's data. A response is discarded if a newer request has started in the meantime. */
 async function loadView() {
   const view = getView(), generation = ++loaded.generation;
@@ -31,8 +36,8 @@ async function loadView() {
   const result = await Promise.resolve(view.load?.()).then(value => ({ value, error: null }), error => ({ error: error.message }));
   if (generation !== loaded.generation) return;
 
-  // After a failed navigation, the previous response belongs to another address and must not be shown.
-  if (result.error && loaded.isBusy) result.value = null;
+  // After a failed navigation, the previous response belongs to another address. It keeps the search form visible, but not its rows.
+  loaded.isOutdated &&= Boolean(result.error);
   Object.assign(loaded, result, { isBusy: false });
   const poll = () => { loaded.timer = setTimeout(() => document.hidden ? poll() : loadView(), view.pollMs); };
   if (view.pollMs) poll();
@@ -54,13 +59,27 @@ function confirmAction(label, question, consequence) {
   return new Promise(resolve => { dialog.onclose = () => dialog.open || resolve(dialog.returnValue === 'confirmed'); });
 }
 
-/** Renders a button that changes a work queue. If a question is given, the operator must confirm the action first. */
+const post = parameters => request(sources.jobs[0], { view: 'outcome', ...parameters }, 'POST').catch(error => ({ text: error.message, isError: true }));
+
+/** Sends one request for each selected job, which replicas of every release understand, and summarizes the outcomes. */
+async function postEach(requests) {
+  const results = await Promise.all(requests.map(post)), errors = results.filter(result => result.isError);
+  const changes = results.filter(result => !result.isError && result.text.endsWith(' 1 job.')), missing = results.length - errors.length - changes.length;
+  const sentences = [
+    changes[0]?.text.replace('1 job', formatPlural(changes.length, 'job')),
+    missing && `${formatPlural(missing, 'job')} had already left this state.`,
+    errors.length && `${formatPlural(errors.length, 'request')} failed: ${errors[0].text}`,
+  ];
+  return { text: sentences.filter(Boolean).join(' '), isError: errors.length > 0 };
+}
+
+/** Renders a button that changes a work queue with one request or an array of requests. If a question is given, the operator must confirm the action first. */
 function renderAction(label, parameters, question, consequence) {
   const perform = async () => {
     if (question && !await confirmAction(label, question, consequence)) return;
     outcome = { text: 'Waiting for the cluster…' };
     render();
-    outcome = await request(sources.jobs[0], { view: 'outcome', ...parameters }, 'POST').catch(error => ({ text: error.message, isError: true }));
+    outcome = await (Array.isArray(parameters) ? postEach(parameters) : post(parameters));
     await loadView();
   };
   return h('button.button', { onclick: perform }, label);

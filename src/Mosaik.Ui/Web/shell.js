@@ -83,7 +83,7 @@ function render() {
       renderHeading(view, health),
       feed.isLost && renderAlert(cluster ? `The status shown is from ${formatClock(cluster.at)}.` : 'The status of the cluster is unavailable.',
         ' The dashboard keeps reconnecting. If that fails, check its server or sign in again.'),
-      loaded.error && renderAlert(loaded.error, loaded.value && ' The data below may be stale.'),
+      loaded.error && renderAlert(loaded.error, loaded.value && !loaded.isOutdated && ' The data below may be stale.'),
       view.render(loaded.value) || !loaded.error && !feed.isLost && renderEmpty('Loading…')),
     h('div', { id: 'outcome', role: 'status' }, outcome && h('p', { class: outcome.isError && 'bad' }, outcome.text, h('button.button', { onclick: dismiss }, 'Dismiss'))),
   ]);
@@ -114,7 +114,11 @@ function navigate(home) {
     expandedKeys.clear();
     scrollTo(0, 0);
   }
-  Object.assign(loaded, { error: null, isBusy: true });
+
+  // A confirmation or a selection refers to the rows of the previous address.
+  document.getElementById('confirmation').close();
+  selectedJobs.clear();
+  Object.assign(loaded, { error: null, isBusy: true, isOutdated: true });
   render();
   loadView();
 }
@@ -131,7 +135,7 @@ addEventListener('DOMContentLoaded', () => {
   addEventListener('hashchange', () => navigate(home));
   addEventListener('keydown', event => {
     const search = document.querySelector('input[type=search]');
-    if (event.key !== '/' || !search || event.target === search) return;
+    if (event.key !== '/' || !search || event.target.type === 'search') return;
     event.preventDefault();
     search.focus();
   });

@@ -16,9 +16,11 @@ async function loadCollections() {
 }
 
 async function loadItems() {
-  const { collection, search, from } = route;
+  const { collection, key, search, from } = route;
   const url = sources.data.length > 1 && (await loadCollections()).get(collection) || sources.data[0];
-  return request(url, { view: 'items', collection, search, from });
+  const page = await request(url, { view: 'items', collection, key, search, from });
+  if (key && !isKnown(page.selected)) refuseOlderReplica();
+  return page;
 }
 
 function describeMember({ role, node, behind }) {
@@ -79,7 +81,9 @@ function renderItems(page) {
     renderFacts([...row.cells.slice(0, -1).map((cell, index) => [titles[index], h('code', cell)]), ['Position', row.position], ['Expires', row.expires && formatUtc(row.expires)]]),
     renderJson(row.cells.at(-1)),
   ];
-  const end = page.next ?? page.count, range = `${formatCount(Math.min(page.from + 1, end))}–${formatCount(end)} of ${formatCount(page.count)}`;
+  const total = page.selected ?? page.count, end = page.next ?? total;
+  const range = `${formatCount(Math.min(page.from + 1, end))}–${formatCount(end)} of ${formatCount(total)}`;
+  const keyField = (page.hasKeys || route.key) && ['key', page.isOrdered ? 'Key or prefix' : 'Key', 8192];
   return [
     page.isOffline && renderAlert('This replica is offline, so the items may be stale.'),
     h('section.card', renderFacts([
@@ -90,7 +94,7 @@ function renderItems(page) {
         ['First', page.from && changeAddress({ from: null })],
         ['Previous', page.from && !route.search && changeAddress({ from: Math.max(0, page.from - page.pageSize) })],
         [route.search ? 'Continue the search' : 'Next', page.next && changeAddress({ from: page.next })],
-      ], renderSearch('search', 'Key or value', search => changeAddress({ search, from: null })),
+      ], renderSearch([keyField, ['search', 'Contains text']].filter(Boolean)),
       h('button.button', { onclick: loadView }, 'Refresh'), h('span.muted', `Read at ${formatClock(page.now)}`)),
       renderTable({ id: 'item-list', rows, columns, details, isPaged: true, empty: page.count ? 'No item was found in this range.' : 'The collection is empty.' })),
   ];

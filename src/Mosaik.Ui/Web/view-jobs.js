@@ -11,7 +11,7 @@ const JOB_STATES = {
   Discarded: { label: 'Discarded', time: 'Finished', tone: 'warn' },
   Unknown: { label: 'Unknown outcome', time: 'Time' },
 };
-const MAX_REMEMBERED_PAGES = 1000;
+const MAX_REMEMBERED_PAGES = 1000, FILTERED_POLL_INTERVAL_MS = 4000; // a filter makes the server examine many jobs
 const MAP_JOBS_CALL = 'app.MapMosaikJobs().RequireAuthorization(…)';
 
 /** The series of the selected queue. They are sampled from the queue's counters while the queue is shown. */
@@ -20,22 +20,29 @@ let queueHistory = {};
 /** Maps the continuation token of each visited page to the token of the page before, because the server pages only forward. */
 const previousTokens = new Map();
 
+/** The keys of the selected jobs, which are always on the current page. */
+const selectedJobs = new Set();
+
+const getJobKey = job => `${job.group}/${job.number}/${job.id}`;
+const hasJobFilter = () => Boolean(route.type || route.search || route.attempt);
+
 function getJobsView() {
-  const { queue, group, state, job, id } = route, pollMs = POLL_INTERVAL_MS;
+  const { queue, group, job, id } = route, pollMs = POLL_INTERVAL_MS;
   if (!sources.jobs.length) return { render: renderQueues, hasFilter: true };
   if (!queue) return { load: () => request(sources.jobs[0], { view: 'queues' }), pollMs, render: renderQueues, hasFilter: true };
-  if (!job && !id) return { load: loadJobs, pollMs, render: page => page && renderQueue(page), trail: [[queue]] };
+  if (!job && !id) return { load: loadJobs, pollMs: hasJobFilter() ? FILTERED_POLL_INTERVAL_MS : pollMs, render: page => page && renderQueue(page), trail: [[queue]] };
   return {
     load: () => request(sources.jobs[0], { view: 'job', queue, group, job, id }),
     pollMs,
-    render: page => page && renderJob(page),
-    trail: [[queue, createAddress('jobs', { queue, group, state })], [id ?? `#${job}`]],
+    render: page => page && !loaded.isOutdated && renderJob(page),
+    trail: [[queue, changeAddress({ job: null, id: null })], [id ?? `#${job}`]],
   };
 }
 
 async function loadJobs() {
-  const { queue, group, state, after } = route;
-  const page = await request(sources.jobs[0], { view: 'jobs', queue, group, state, after });
+  const { queue, group, state, after, type, search, attempt } = route;
+  const page = await request(sources.jobs[0], { view: 'jobs', queue, group, state, after, type, search, attempt });
+  if ((type || search || attempt) && !page.canFilter) refuseOlderReplica();
   page.totals = Object.fromEntries(['waiting', 'delayed', 'running', 'dead', 'enqueued', 'completed', 'failed'].map(counter =>
     [counter, sum(page.groups.filter(candidate => !group || candidate.name === group), candidate => candidate[counter])]));
   sampleQueue(JSON.stringify([queue, group]), page.totals);
@@ -93,7 +100,7 @@ const renderOfflineAlert = page => page.isOffline && renderAlert('This replica i
 
 function renderQueue(page) {
   const tabs = Object.entries(JOB_STATES).map(([state, { label, counter, tone }]) =>
-    h('a', { href: changeAddress({ state, after: null }), 'aria-current': state === page.state ? 'page' : null },
+    h('a', { href: changeAddress({ state, after: null }), 'aria-current': state === (route.state ?? 'Waiting') ? 'page' : null },
       label, counter && renderBadge(formatCount(page.totals[counter]), page.totals[counter] && tone)));
   return [
     renderOfflineAlert(page),
@@ -118,7 +125,23 @@ function renderQueueSummary(page) {
   ]));
 }
 
-const describeScope = () => route.group ? `the consumer group ${route.group} of ${route.queue}` : `the queue ${route.queue}`;
+const describeScope = () => route.group ? `the consumer group '${route.group}' of '${route.queue}'` : `the queue '${route.queue}'`;
+
+function renderJobFilters() {
+  const attempts = [[undefined, 'All'], ['first', 'First attempts'], ['retry', 'Retries']].map(([attempt, label]) =>
+    h('a.button', { href: changeAddress({ attempt, after: null }), 'aria-current': attempt === route.attempt || null }, label));
+  return h('div.filters', renderSearch([['search', 'Payload or error'], ['type', 'Job type']], 'Filter'),
+    h('nav.buttons', { 'aria-label': 'Attempts' }, attempts), renderSearch([['id', 'Job id']], 'Open'));
+}
+
+function renderCheckbox(label, jobs) {
+  const keys = jobs.map(getJobKey), checked = keys.every(key => selectedJobs.has(key));
+  const toggle = () => {
+    for (const key of keys) checked ? selectedJobs.delete(key) : selectedJobs.add(key);
+    render();
+  };
+  return h('input', { type: 'checkbox', checked, 'aria-label': label, onchange: toggle });
+}
 
 function renderJobList(page) {
   const state = JOB_STATES[page.state], total = state.remove && page.totals[state.counter];
@@ -126,30 +149,40 @@ function renderJobList(page) {
     h('b', job.number > 0 && `#${job.number}`), job.id && h('small.preview', job.id));
   const renderContent = job => job.payload || job.error ? [job.payload && renderPreview(job.payload), job.error && h('span.preview.bad', job.error.split(/\r?\n/)[0])] : UNKNOWN;
   const columns = [
-    { title: 'Job', cell: renderLink },
+    { title: 'Job', cell: job => h('div.selectable', state.remove && renderCheckbox(`Select job ${job.number}`, [job]), renderLink(job)) },
+    { title: 'Type', cell: job => job.type ? h('a.preview.type', { href: changeAddress({ type: job.type, after: null }), title: 'Show only this type' }, job.type) : UNKNOWN },
     { title: 'Payload and last error', class: 'wide', cell: renderContent },
     { title: 'Group', cell: job => !route.group && page.groups.length > 1 && job.group || UNKNOWN },
     { title: 'Node', cell: job => job.node ?? UNKNOWN },
-    { title: 'Attempts', class: 'number', cell: job => job.attempts },
+    { title: 'Attempts', class: 'number', cell: job => [job.isRetry && state.remove === 'Cancel' && [renderBadge('Retry', 'warn'), ' '], job.attempts] },
     { title: state.time, cell: job => renderTime(job.time, page.now) },
     { title: 'Actions', class: 'actions', cell: job => state.remove ? renderJobActions(job, page) : UNKNOWN },
   ];
-  const renderBulkAction = (action, consequence) => total > 0 && state[action] && renderAction(`${state[action]} all`,
+
+  // An action on all jobs ignores the filters, so a filtered list offers only actions on selected jobs.
+  const selection = page.rows.filter(job => selectedJobs.has(getJobKey(job)));
+  for (const key of selectedJobs) selection.some(job => getJobKey(job) === key) || selectedJobs.delete(key);
+  const renderSelectionAction = (action, consequence) => renderAction(`${state[action]} ${selection.length} selected`,
+    selection.map(job => createJobRequest(action, job)), `${state[action]} ${formatPlural(selection.length, 'selected job')}?`, consequence + describeActivation(page, page.state));
+  const renderBulkAction = (action, consequence) => !hasJobFilter() && renderAction(`${state[action]} all`,
     createJobRequest(action, { group: route.group, state: page.state, number: 0 }),
     `${state[action]} all ${state.label.toLowerCase()}${page.state === 'DeadLetter' ? '' : ' jobs'} in ${describeScope()}?`,
     `This affects ${formatPlural(total, 'job')}, and any job that reaches this state before you confirm. ${consequence}${describeActivation(page, page.state)}`);
-  if (page.next && !loaded.isBusy) previousTokens.set(page.next, route.after);
+  if (page.next && !loaded.isOutdated) previousTokens.set(page.next, route.after);
   if (previousTokens.size > MAX_REMEMBERED_PAGES) previousTokens.delete(previousTokens.keys().next().value);
+  const actions = Object.entries({ requeue: 'The jobs run as soon as workers are free.', remove: 'You cannot undo this.' })
+    .map(([action, consequence]) => state[action] && (selection.length ? renderSelectionAction : renderBulkAction)(action, consequence));
   return [
-    renderPager(state.remove ? `${page.rows.length} of ${formatPlural(total, 'job')}` : 'Only recent jobs with an id are listed.', [
+    renderJobFilters(),
+    renderPager(state.remove ? `${page.rows.length} ${hasJobFilter() ? 'found on this page, of' : 'of'} ${formatPlural(total, 'job')}` : 'Only recent jobs with an id are listed.', [
       ['First', route.after && changeAddress({ after: null })],
       ['Previous', previousTokens.has(route.after) && changeAddress({ after: previousTokens.get(route.after) })],
-      ['Next', page.next && changeAddress({ after: page.next })],
-    ], renderSearch('id', 'Job id', id => changeAddress({ id: id || null, after: null })),
-    renderBulkAction('requeue', 'The jobs run as soon as workers are free.'), renderBulkAction('remove', 'You cannot undo this.')),
+      [hasJobFilter() ? 'Continue the search' : 'Next', page.next && changeAddress({ after: page.next })],
+    ], state.remove && page.rows.length > 0 && !loaded.isOutdated && [h('label.selectable', renderCheckbox('Select this page', page.rows), 'Select this page'), actions]),
     renderTable({
-      id: 'job-list', rows: page.rows.map(job => ({ ...job, key: `${job.group}/${job.number}/${job.id}` })), columns, isPaged: true,
-      empty: route.after ? 'There are no further jobs.' : 'No job is listed in this state.',
+      id: 'job-list', rows: page.rows.map(job => ({ ...job, key: getJobKey(job) })), columns, isPaged: true,
+      empty: page.next ? 'No job has matched so far. Continue the search.' : route.after ? 'There are no further jobs.'
+        : hasJobFilter() ? 'No job in this state matches the filter.' : 'No job is listed in this state.',
     }),
   ];
 }
@@ -174,7 +207,7 @@ function renderJobActions(job, page) {
     remove: job.state === 'Running' ? 'The handler is asked to stop, but may still complete the job.' : 'The job will not run, and its payload is deleted. You cannot undo this.',
   };
   return Object.entries(consequences).map(([action, consequence]) => state[action] && renderAction(state[action] + (state[action] === 'Cancel' ? ' job' : ''),
-    createJobRequest(action, job), `${state[action]} job ${job.id ?? '#' + job.number}?`, consequence + describeActivation(page, job.state)));
+    createJobRequest(action, job), `${state[action]} job ${job.id ? `'${job.id}'` : '#' + job.number}?`, consequence + describeActivation(page, job.state)));
 }
 
 function renderJob(page) {
@@ -186,7 +219,7 @@ function renderJob(page) {
     renderCard(job.number ? `Job #${job.number}` : 'Job', renderJobActions(job, page), renderFacts([
       ['State', renderBadge(job.state === 'DeadLetter' ? 'Dead letter' : job.state, state.tone)],
       [state.time, job.time ? [formatRelative(job.time, page.now), h('small', formatUtc(job.time))] : null],
-      ['Attempts', job.attempts], ['Consumer group', job.group], ['Id', job.id], ['Ordering key', job.orderingKey], ['Node', job.node],
+      ['Type', job.type], ['Attempts', job.attempts], ['Consumer group', job.group], ['Id', job.id], ['Ordering key', job.orderingKey], ['Node', job.node],
     ])),
     job.error && renderCard('Last error', null, h('pre', { id: 'error' }, job.error.split(/(\r?\n[^]*)/).map((part, index) => index ? part : h('b.bad', part)))),
     job.payload && renderCard('Payload', formatBytes(job.bytes), renderJson(job.payload)),

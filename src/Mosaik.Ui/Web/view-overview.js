@@ -23,11 +23,18 @@ function summarizeCluster() {
     cluster.quietSince && ` No problem has occurred since ${formatClock(cluster.quietSince)}.`];
 }
 
-/** Returns a function that turns the names of nodes, groups and streams in a sentence into links. */
+/** Returns a function that turns the names of nodes, groups and streams in a sentence into links. Only node names are unquoted. */
 function createNameLinker() {
-  const rowsBySection = { streams: cluster.streams, data: cluster.groups, jobs: cluster.jobs, nodes: cluster.nodes };
+  const rowsBySection = { streams: cluster.streams, data: cluster.groups, jobs: cluster.jobs };
   const sections = new Map(Object.entries(rowsBySection).flatMap(([section, rows]) => rows.map(row => [row.name, section])));
-  return text => text?.split(/([\p{L}\p{N}_.-]*[\p{L}\p{N}])/u).map(word => sections.has(word) ? h('a', { href: createAddress(sections.get(word), { find: word }) }, word) : word);
+
+  // A node name that has only letters or no letter could be an ordinary word or number of the sentence.
+  const nodes = new Set(cluster.nodes.map(node => node.name).filter(name => /\p{L}/u.test(name) && /\P{L}/u.test(name)));
+  const renderLink = (section, name) => h('a', { href: createAddress(section, { find: name }) }, name);
+  return text => text?.split(/(consumer group '[^']*'|(?<!\S)'[^']*'|"[^"]*"|[\p{L}\p{N}_.-]*[\p{L}\p{N}])/u).map(part => {
+    const [, quote, name] = part.match(/^(['"])(.*)\1$/) ?? [];
+    return sections.has(name) ? [quote, renderLink(sections.get(name), name), quote] : nodes.has(part) ? renderLink('nodes', part) : part;
+  });
 }
 
 function renderProblem(problem, linkNames) {

@@ -23,7 +23,7 @@ function renderSchedules(page) {
   const rows = page.rows.map(schedule => ({ ...schedule, key: `${schedule.queue}/${schedule.name}` })), end = page.from + rows.length;
   return [
     renderOfflineAlert(page),
-    renderCard('Recurring jobs', renderSearch('search', 'Schedule name', search => changeAddress({ search, from: null })),
+    renderCard('Recurring jobs', renderSearch([['search', 'Schedule name']]),
       rows.length < page.count && renderPager(`${formatCount(page.from + 1)}–${formatCount(end)} of ${formatCount(page.count)}`, [
         ['Previous', page.from && changeAddress({ from: Math.max(0, page.from - page.pageSize) })],
         ['Next', end < page.count && changeAddress({ from: end })],
@@ -34,7 +34,7 @@ function renderSchedules(page) {
 
 function renderScheduleActions({ queue, name, isPaused, isDeclared, level }) {
   const renderButton = (label, consequence) =>
-    renderAction(label, { action: `${label.toLowerCase()}-schedule`, queue, schedule: name }, consequence && `${label} the schedule ${name}?`, consequence + describeActivation({ level }));
+    renderAction(label, { action: `${label.toLowerCase()}-schedule`, queue, schedule: name }, consequence && `${label} the schedule '${name}'?`, consequence + describeActivation({ level }));
   return [
     !isDeclared && renderButton('Remove', 'The schedule enqueues no further jobs. You cannot undo this.'),
     renderButton('Trigger', 'One additional job is enqueued now.'),

@@ -62,6 +62,9 @@ public sealed class JobStatus
     /// <summary>Gets the name of the node that runs the job, or null if the job is not running.</summary>
     public string? Node { get; }
 
+    /// <summary>Whether the job's next, running or last attempt follows a failed attempt.</summary>
+    internal bool IsRetry => Attempts > (State is JobState.Delayed or JobState.Waiting ? 0 : 1);
+
     internal bool IsInOutbox => Number == 0 && State <= JobState.Waiting;
 
     internal ReadOnlySpan<byte> Payload => new JobBody(_body).Payload;

@@ -62,6 +62,8 @@ public sealed class JobsCommandTests
         var token = (await RunAsync("show", "mails", "delayed", "--limit", "2")).Errors.Split("--after ")[1].Split()[0];
         var last = JsonElement.Parse((await RunAsync("show", "mails", "delayed", "--after", token, "--json")).Output);
         Assert.Equal("cy", last.GetProperty("headers").GetProperty("tenant").GetString());
+        var found = JsonElement.Parse((await RunAsync("show", "mails", "delayed", "--attempt", "first", "--search", "\"To\": \"bob\"", "--json")).Output);
+        Assert.Equal("bob", found.GetProperty("id").GetString());
         Assert.Equal("requeued 1 delayed job\n", (await RunAsync("requeue", "mails", "--id", "ann", "--state", "delayed")).Output);
         await RunAsync("cancel", "mails", "bob");
         Assert.Contains("canceled at", (await RunAsync("status", "mails", "bob")).Output, StringComparison.Ordinal);

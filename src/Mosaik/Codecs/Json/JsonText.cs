@@ -1,4 +1,5 @@
 using System.Buffers;
+using System.Globalization;
 using System.Text;
 using System.Text.Encodings.Web;
 using System.Text.Json;
@@ -24,6 +25,23 @@ internal static class JsonText
     }
 
     public static string Quote(string text) => Write(writer => writer.WriteStringValue(text));
+
+    /// <summary>Escapes the characters in one line of JSON that a terminal would obey or hide, such as U+202E. The value stays the same.</summary>
+    public static string EscapeForTerminal(string json)
+    {
+        if (!json.AsSpan().ContainsAnyExceptInRange(' ', '~'))
+            return json;
+        var result = new StringBuilder(json.Length);
+        foreach (var character in json)
+        {
+            if (char.GetUnicodeCategory(character) is UnicodeCategory.Control or UnicodeCategory.Format or UnicodeCategory.LineSeparator or UnicodeCategory.ParagraphSeparator)
+                result.Append(CultureInfo.InvariantCulture, $"\\u{(int)character:X4}");
+            else
+                result.Append(character);
+        }
+
+        return result.ToString();
+    }
 
     /// <summary>Parses one JSON value.</summary>
     /// <exception cref="FormatException">The text is not JSON.</exception>

@@ -1,5 +1,6 @@
 using System.Text;
 using System.Text.Json;
+using Mosaik.Postcard;
 using Mosaik.Postcard.Layouts;
 using Mosaik.Primitives;
 
@@ -52,6 +53,9 @@ internal abstract class JsonTranscoder
     /// <exception cref="FormatException">The JSON is not a value of the type.</exception>
     public abstract byte[] FromJson(JsonElement json);
 
+    /// <summary>Returns the name of a polymorphic value's derived type, or null if the value names none.</summary>
+    public virtual string? ReadTypeName(ReadOnlySpan<byte> bytes) => null;
+
     protected abstract string? Decode(ReadOnlyMemory<byte> bytes);
 
     private sealed class OpaqueTranscoder : JsonTranscoder
@@ -64,6 +68,23 @@ internal abstract class JsonTranscoder
 
     private sealed class StoredJsonTranscoder(Layout? schema) : JsonTranscoder
     {
+        public override string? ReadTypeName(ReadOnlySpan<byte> bytes)
+        {
+            var discriminator = schema?.Nodes[schema.Roles[0].Type] is { Kind: NodeKind.Union } union ? union.Name : "$type";
+            var reader = new Utf8JsonReader(bytes);
+            try
+            {
+                // The serializer writes the discriminator as the first property.
+                return !bytes.IsEmpty && reader.Read() && reader.Read() && reader.TokenType == JsonTokenType.PropertyName && reader.ValueTextEquals(discriminator)
+                    ? JsonText.Unquote(JsonElement.ParseValue(ref reader))
+                    : null;
+            }
+            catch (Exception error) when (error is JsonException or FormatException or InvalidOperationException)
+            {
+                return null; // the caller shows a malformed value as bytes
+            }
+        }
+
         public override byte[] FromJson(JsonElement json)
         {
             if (json.ValueKind == JsonValueKind.Null)
@@ -92,6 +113,11 @@ internal abstract class JsonTranscoder
     private sealed class PostcardTranscoder(Layout layout, int typeIndex) : JsonTranscoder
     {
         public override bool IsJsonString => layout.Nodes[typeIndex] is var node && (node.IsEnum || JsonScalarConverter.Find(node) is { IsJsonString: true });
+
+        public override string? ReadTypeName(ReadOnlySpan<byte> bytes) =>
+            layout.Nodes[typeIndex] is { Kind: NodeKind.Union } union && new PostcardReader(bytes).TryReadUInt32(out var tag)
+                ? union.Members.FirstOrDefault(member => member.Tag == tag)?.Name
+                : null;
 
         public override byte[] FromJson(JsonElement json) => new LayoutEncoder(layout).Encode(json, typeIndex);
 

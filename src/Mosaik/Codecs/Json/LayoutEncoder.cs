@@ -40,7 +40,7 @@ internal sealed class LayoutEncoder(Layout layout, bool allowsRemovedMembers = f
         }
     }
 
-    private static LayoutMember GetMember(LayoutNode node, string name) =>
+    public static LayoutMember GetMember(LayoutNode node, string name) =>
         node.Members.FirstOrDefault(member => member.Name == name)
         ?? node.Members.FirstOrDefault(member => member.Name.Equals(name, StringComparison.OrdinalIgnoreCase))
         ?? throw new FormatException(

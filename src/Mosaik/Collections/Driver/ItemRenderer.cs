@@ -30,28 +30,36 @@ internal sealed class ItemRenderer(IReadOnlyList<(string Role, string TypeName, 
 
     public IEnumerable<string> Columns => parts.Select(static part => part.Role);
 
+    /// <summary>The schema of the keys or of a set's elements, or null if the collection has neither.</summary>
+    public Layout? KeyLayout { get; } =
+        parts.FirstOrDefault(static part => part.Role is "key" or "element").Converter is { } converter ? Layout.Create(("key", LayoutUse.Key, converter)) : null;
+
+    public bool HasKeys => KeyLayout is not null;
+
     /// <summary>
-    /// Returns the next page of rows, from item position <paramref name="start"/>, that contain <paramref name="search"/> in any column,
-    /// ignoring case.
+    /// Returns the next page of rows, from item position <paramref name="start"/>, that contain <paramref name="search"/> in any column.
+    /// The page stops before the position <paramref name="end"/>.
     /// </summary>
     /// <returns>The rows with their positions, and the position at which the next page starts, or null at the end.</returns>
-    public (List<(int Position, string[] Cells)> Rows, int? Next) ReadPage(CollectionState state, int start, string search)
+    public (List<(int Position, string[] Cells)> Rows, int? Next) ReadPage(CollectionState state, int start, string search, int end = int.MaxValue)
     {
+        end = Math.Min(end, state.Items.Count);
+        var matcher = new JsonSearch(search);
         List<(int, string[])> rows = [];
         var position = start;
         var scannedBytes = 0L;
-        for (; position < state.Items.Count && rows.Count < RowsPerPage; position++)
+        for (; position < end && rows.Count < RowsPerPage; position++)
         {
             if (position - start >= MaxScannedItems || scannedBytes >= MaxScannedBytes)
                 break;
             var item = state.Items[position];
             string[] cells = [.. _transcoders.Select((transcoder, part) => FormatCell(transcoder, item.GetPart(part).ToArray()))];
             scannedBytes += item.Bytes.Length;
-            if (Array.Exists(cells, cell => cell.Contains(search, StringComparison.OrdinalIgnoreCase)))
+            if (Array.Exists(cells, matcher.IsMatch))
                 rows.Add((position, Array.ConvertAll(cells, Truncate)));
         }
 
-        return (rows, position < state.Items.Count ? position : null);
+        return (rows, position < end ? position : null);
     }
 
     public static string FormatCell(JsonTranscoder transcoder, byte[] bytes) => transcoder.ToJson(bytes) ?? $"base64:{Convert.ToBase64String(bytes)}";

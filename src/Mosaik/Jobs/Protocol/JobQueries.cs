@@ -45,15 +45,20 @@ internal static class JobQueries
     /// <summary>Returns the jobs after a continuation token. The token is a sort key, so changes between two calls do not shift the pages.</summary>
     public static JobPage GetPage(QueueReplicaCore replica, JobState state, string? group, int limit, string? continuationToken)
     {
-        var previousKey = continuationToken is null ? new SortKey(Time: long.MinValue, Number: 0, Name: "") : SortKey.Parse(continuationToken);
-
-        // Each list is sorted already, so merging the first rows of each suffices. One extra row shows whether another page follows.
-        var count = int.CreateSaturating(limit + 1L);
-        var rows = GetSortedLists(replica, state, group, previousKey)
-            .SelectMany(list => list.SkipWhile(row => SortKey.Comparer.Compare(row.Key, previousKey) <= 0).Take(count))
-            .OrderBy(static row => row.Key, SortKey.Comparer).Take(count).ToList();
+        var rows = ReadRows(replica, state, group, int.CreateSaturating(limit + 1L), continuationToken); // an extra row shows that a page follows
         var nextToken = rows.Count > limit ? rows[limit - 1].Key.Format() : null;
         return new JobPage([.. rows.Take(limit).Select(static row => row.Status)], nextToken);
+    }
+
+    /// <summary>Returns the jobs after a continuation token, each with the key from which a list can continue.</summary>
+    public static List<(SortKey Key, JobStatus Status)> ReadRows(QueueReplicaCore replica, JobState state, string? group, int count, string? continuationToken)
+    {
+        var previousKey = continuationToken is null ? new SortKey(Time: long.MinValue, Number: 0, Name: "") : SortKey.Parse(continuationToken);
+
+        // Each list is sorted already, so merging the first rows of each suffices.
+        return [.. GetSortedLists(replica, state, group, previousKey)
+            .SelectMany(list => list.SkipWhile(row => SortKey.Comparer.Compare(row.Key, previousKey) <= 0).Take(count))
+            .OrderBy(static row => row.Key, SortKey.Comparer).Take(count)];
     }
 
     /// <summary>Returns the lists that hold the jobs in a state. A list may still include rows up to <paramref name="start"/>.</summary>
@@ -110,7 +115,7 @@ internal static class JobQueries
         return new JobStatus(state, group, job, node, error);
     }
 
-    private readonly record struct SortKey(long Time, long Number, string Name)
+    public readonly record struct SortKey(long Time, long Number, string Name)
     {
         public static Comparer<SortKey> Comparer { get; } = Comparer<SortKey>.Create(static (left, right) =>
         {

@@ -1,6 +1,7 @@
 using System.Text;
 using System.Text.Encodings.Web;
 using System.Text.Json;
+using Mosaik.Codecs.Json;
 using Mosaik.Diagnostics;
 
 namespace Mosaik.Monitoring.Protocol.Presentation;
@@ -15,7 +16,7 @@ internal static class JsonLine
         using var buffer = new MemoryStream();
         using (var writer = new Utf8JsonWriter(buffer, new() { Encoder = encoder }))
             WriteObject(writer, properties);
-        return Encoding.UTF8.GetString(buffer.GetBuffer(), 0, (int)buffer.Length);
+        return JsonText.EscapeForTerminal(Encoding.UTF8.GetString(buffer.GetBuffer(), 0, (int)buffer.Length));
     }
 
     private static void WriteObject(Utf8JsonWriter writer, ReadOnlySpan<(string Name, object? Value)> properties)
