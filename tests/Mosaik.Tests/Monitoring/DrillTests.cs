@@ -124,7 +124,7 @@ public sealed class DrillTests
             Groups = [Stock with { Members = [Member(3)], Leader = null, PresentVoterCount = 1 }],
             Faults = [Fault(3, ContactFaultKind.DifferentKey, "10.0.0.1:7001", Unknown)],
         },
-        Level.Unhealthy, "web-3 does not have the same network key as 10.0.0.1:7001.", "fail the key check", "stock has no quorum", "Set the same Mosaik:Key");
+        Level.Unhealthy, "web-3 does not have the same network key as 10.0.0.1:7001.", "fail the key check", "'stock' has no quorum", "Set the same Mosaik:Key");
 
     [Theory]
     [InlineData(9, 0), InlineData(60, 1)]

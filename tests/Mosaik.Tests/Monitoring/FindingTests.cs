@@ -74,7 +74,7 @@ public sealed class FindingTests : IDisposable
         var health = (await _shop.WatchAsync()).Health;
         var problem = Assert.Single(health.Problems.Concat(health.Notices));
         Assert.Equal("The migration to 'carts-2' has stopped.", problem.Summary);
-        Assert.Equal("carts-2: the conversion has failed, and nothing was changed. Reported by orders-4.", problem.Cause);
+        Assert.Equal("'carts-2': the conversion has failed, and nothing was changed. Reported by orders-4.", problem.Cause);
         Assert.Equal("See log event 5032, then correct the function or roll back.", problem.Fix);
         await next.DisposeAsync();
         await _shop.WaitForHeadlineAsync(Healthy, 20);
