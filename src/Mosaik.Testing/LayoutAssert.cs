@@ -30,8 +30,8 @@ public static class LayoutAssert
         Check<T>(path, LayoutUse.Value, serializer, sourceFile);
 
     /// <summary>
-    /// Checks a key, set element or priority type against a layout file. The check is stricter than <see cref="Compatible{T}"/>: only
-    /// renaming is a compatible change.
+    /// Checks a key or set element type against a layout file. The check is stricter than <see cref="Compatible{T}"/>: a record cannot
+    /// gain or lose members. The check accepts new enum members and wider integers, which a priority queue refuses in its priorities.
     /// </summary>
     /// <inheritdoc cref="Compatible{T}"/>
     public static void CompatibleKey<T>(string path, PostcardSerializer? serializer = null, [CallerFilePath] string sourceFile = "") =>
@@ -50,7 +50,7 @@ public static class LayoutAssert
         }
 
         var recordedLayout = Read(path);
-        if (currentLayout.FindConflict(recordedLayout) is { } conflict)
+        if (currentLayout.FindConflict(recordedLayout, keysMayGrow: true) is { } conflict)
             throw new InvalidOperationException($"{typeof(T).GetDisplayName()} is incompatible with the release recorded in '{path}'. {conflict}");
 
         var nameLine = File.ReadLines(path).LastOrDefault(static line => line.StartsWith(WireNamePrefix, StringComparison.Ordinal));

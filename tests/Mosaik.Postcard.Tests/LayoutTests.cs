@@ -46,7 +46,7 @@ public sealed class LayoutTests
     }
 
     [Fact]
-    public void A_key_may_only_be_renamed()
+    public void A_fixed_key_may_only_be_renamed()
     {
         Assert.Null(Of<Customer>(LayoutUse.Key).FindConflict(Of<Renamed>(LayoutUse.Key)));
         foreach (var changed in (Layout[])[Of<WithEmail>(LayoutUse.Key), Of<Widened>(LayoutUse.Key), Of<WithMoreTiers>(LayoutUse.Key)])

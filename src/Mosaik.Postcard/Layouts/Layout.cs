@@ -49,8 +49,11 @@ internal sealed class Layout : IEquatable<Layout>
     /// Checks whether <paramref name="other"/> is compatible with this layout. Returns null if so, or else an error message that names the
     /// conflicting member and suggests a fix. For <see cref="LayoutUse.Message"/> roles, <paramref name="other"/> describes the sender.
     /// Roles that exist in only one layout are ignored.
+    /// With <paramref name="keysMayGrow"/>, a key may also change in ways that alter no encoded key. That is safe only where the layouts of
+    /// all releases are merged, so that a number cannot get two meanings.
     /// </summary>
-    public string? FindConflict(Layout other) => Equals(other) ? null : new LayoutCompatibilityChecker(this, other).FindConflict();
+    public string? FindConflict(Layout other, bool keysMayGrow = false) =>
+        Equals(other) ? null : new LayoutCompatibilityChecker(this, other, keysMayGrow).FindConflict();
 
     /// <summary>
     /// Returns a copy of this layout that also includes all members that exist only in <paramref name="other"/>. The layouts must be

@@ -7,7 +7,7 @@ namespace Mosaik.Postcard.Layouts;
 /// <remarks>
 /// <para>A layout has one node per type. The check pairs the roles, which are the named top-level types such as "key" and "value", and then
 /// the types nested in them. The other layout is untrusted, so the traversal is iterative and its work is bounded.</para>
-/// <para>Each role has a <see cref="LayoutUse"/>, which selects the rules. In a Key, only names may change. A Value is stored, so
+/// <para>Each role has a <see cref="LayoutUse"/>, which selects the rules. A Key must keep its encoding. A Value is stored, so
 /// each release must be able to read the other's data. A Message is sent by the other release, so only this release must read it.</para>
 /// <para>Fields are encoded by position, without names. For example, a stored Order(Id) may become Order(Id, Note = null), but not
 /// Order(Note, Id). Only the outermost record can gain or lose fields, because only the end of the data reveals a missing field.</para>
@@ -15,24 +15,27 @@ namespace Mosaik.Postcard.Layouts;
 /// </remarks>
 /// <param name="localLayout">This release's layout.</param>
 /// <param name="otherLayout">The layout that was stored with the data or received from a peer.</param>
-internal sealed class LayoutCompatibilityChecker(Layout localLayout, Layout otherLayout)
+/// <param name="keysMayGrow">Whether a key may gain or lose enum members and subclasses, and change the width of its integers.</param>
+internal sealed class LayoutCompatibilityChecker(Layout localLayout, Layout otherLayout, bool keysMayGrow)
 {
     // The maximum number of member comparisons. Even the largest legitimate layouts stay far below this limit.
     private const int MaxComparisons = 1 << 18;
 
     private const string MigrationAdvice = "or move the data to a new name.";
-    private const string KeyAdvice = $"A key is compared by its bytes, so only its names may change. Restore the type, {MigrationAdvice}";
+    private const string KeyAdvice = $"A key is compared by its bytes, so its encoding must not change. Restore the type, {MigrationAdvice}";
+    private const string FixedKeyAdvice = $"A key of a cache, or a priority, can only be renamed. Restore the type, {MigrationAdvice}";
 
     private readonly Queue<TypePair> _pendingPairs = new();
-    private readonly HashSet<(int, int, LayoutUse, bool)> _visitedPairs = [];
+    private readonly HashSet<(int, int, LayoutUse, bool, bool)> _visitedPairs = [];
 
     public string? FindConflict()
     {
         foreach (var role in localLayout.Roles)
         {
-            // A role stores its use in the Tag field.
+            // A role stores its use in the Tag field. A priority cannot grow, because every replica must decode it to sort the entries.
+            var isFixed = (LayoutUse)role.Tag == LayoutUse.Key && (!keysMayGrow || role.Name == "priority");
             if (otherLayout.FindRole(role.Name) is { } otherRole)
-                EnqueueOnce(new TypePair(role.Type, otherRole.Type, (LayoutUse)role.Tag, IsOutermost: true, $"the {role.Name}"));
+                EnqueueOnce(new TypePair(role.Type, otherRole.Type, (LayoutUse)role.Tag, IsOutermost: true, isFixed, $"the {role.Name}"));
         }
 
         var comparisonCount = 0;
@@ -51,7 +54,7 @@ internal sealed class LayoutCompatibilityChecker(Layout localLayout, Layout othe
 
     private void EnqueueOnce(TypePair pair)
     {
-        if (_visitedPairs.Add((pair.LocalType, pair.OtherType, pair.Use, pair.IsOutermost)))
+        if (_visitedPairs.Add((pair.LocalType, pair.OtherType, pair.Use, pair.IsOutermost, pair.IsFixed)))
             _pendingPairs.Enqueue(pair);
     }
 
@@ -68,8 +71,8 @@ internal sealed class LayoutCompatibilityChecker(Layout localLayout, Layout othe
         if (localNode.Kind == NodeKind.Record)
             return CompareRecords(pair, localNode, otherNode);
 
-        // Size is an inline array's length, which must match, or an integer's width, which may change except in a key.
-        var maySizeChange = localNode.IsInteger && pair.Use != LayoutUse.Key;
+        // Size is an inline array's length, which must match, or an integer's width, which does not affect its encoding.
+        var maySizeChange = localNode.IsInteger && !pair.IsFixed;
         var isCompatible = localNode.Kind == NodeKind.Scalar
             ? localNode.Name == otherNode.Name
             : localNode.Size == otherNode.Size || maySizeChange;
@@ -143,7 +146,7 @@ internal sealed class LayoutCompatibilityChecker(Layout localLayout, Layout othe
                     + $"were written without this member would change their meaning. Restore the default, {MigrationAdvice}";
             }
 
-            EnqueueOnce(new TypePair(member.Type, otherMember.Type, pair.Use, IsOutermost: false, $"{localNode.Name}.{member.Name}"));
+            EnqueueOnce(new TypePair(member.Type, otherMember.Type, pair.Use, IsOutermost: false, pair.IsFixed, $"{localNode.Name}.{member.Name}"));
         }
 
         return null;
@@ -224,25 +227,31 @@ internal sealed class LayoutCompatibilityChecker(Layout localLayout, Layout othe
                 continue;
             if (!unchangedTags.Contains(member.Tag) && member.IsRemoved != otherMember.IsRemoved)
                 return DescribeReuse(localNode, member, otherMember);
+            if (!unchangedTags.Contains(member.Tag) && pair.Use == LayoutUse.Key && (member.MayBeAbsent || otherMember.MayBeAbsent))
+            {
+                return $"{localNode.Name}.{member.Name} has the number {LayoutText.FormatTag(member.Tag)}, which the other release has added as {otherMember.Name}, "
+                    + $"so their keys would be confused. Give {member.Name} an unused number. To rename an enum member, declare both names for one release.";
+            }
+
             if (localNode.Kind == NodeKind.Union)
                 EnqueueOnce(pair with { LocalType = member.Type, OtherType = otherMember.Type });
         }
 
-        return pair.Use == LayoutUse.Key ? FindUnmatchedKeyTag(localNode, otherNode) : null;
+        return pair.IsFixed ? FindUnmatchedKeyTag(localNode, otherNode) : null;
     }
 
-    // An enum or union in a key may neither gain nor lose a tag.
+    // An enum or union in a fixed key may neither gain nor lose a tag.
     private static string? FindUnmatchedKeyTag(LayoutNode localNode, LayoutNode otherNode)
     {
         var otherTags = otherNode.Members.Select(static member => member.Tag).ToHashSet();
         var localTags = localNode.Members.Select(static member => member.Tag).ToHashSet();
         if (localNode.Members.FirstOrDefault(member => !otherTags.Contains(member.Tag)) is { } addedMember)
-            return $"{localNode.Name}.{addedMember.Name} exists only in this release. {KeyAdvice}";
+            return $"{localNode.Name}.{addedMember.Name} exists only in this release. {FixedKeyAdvice}";
         if (otherNode.Members.FirstOrDefault(member => !localTags.Contains(member.Tag)) is { } removedMember)
-            return $"{localNode.Name}.{removedMember.Name} exists only in the other release. {KeyAdvice}";
+            return $"{localNode.Name}.{removedMember.Name} exists only in the other release. {FixedKeyAdvice}";
         return null;
     }
 
     /// <summary>Two corresponding types to compare, as a node index in each layout. Path names their location, such as "Order.Lines".</summary>
-    private readonly record struct TypePair(int LocalType, int OtherType, LayoutUse Use, bool IsOutermost, string Path);
+    private readonly record struct TypePair(int LocalType, int OtherType, LayoutUse Use, bool IsOutermost, bool IsFixed, string Path);
 }

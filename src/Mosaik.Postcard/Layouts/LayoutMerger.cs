@@ -8,7 +8,7 @@ namespace Mosaik.Postcard.Layouts;
 /// <remarks>
 /// A layout is a graph with one node per type. A node has members, such as fields or enum values, and a member's Type is the index of a
 /// node. A member that exists only in the other layout is added and marked IsRemoved. A record field that is missing from either layout
-/// is marked MayBeAbsent.
+/// is marked MayBeAbsent. So is such an enum member or union case of a key, which tells two additions with one number from a rename.
 /// </remarks>
 /// <param name="localLayout">This release's layout, which supplies the names and integer widths.</param>
 /// <param name="otherLayout">
@@ -23,8 +23,11 @@ internal sealed class LayoutMerger(Layout localLayout, Layout otherLayout)
     private readonly List<(int Local, int Other)> _sourcePairs = [(0, 0)];
     private readonly Dictionary<(int, int), int> _mergedIndexByPair = [];
 
+    private readonly HashSet<LayoutNode> _keyNodes = new(ReferenceEqualityComparer.Instance);
+
     public Layout Run()
     {
+        FindKeyNodes();
         var nodes = ImmutableArray.CreateBuilder<LayoutNode>();
         // _sourcePairs grows during the loop, because building a node appends the pairs of its members' types.
         while (nodes.Count < _sourcePairs.Count)
@@ -39,6 +42,18 @@ internal sealed class LayoutMerger(Layout localLayout, Layout otherLayout)
         }
 
         return new Layout(nodes.ToImmutable());
+    }
+
+    private void FindKeyNodes()
+    {
+        var pending = new Stack<LayoutMember>(localLayout.Roles.Where(static role => (LayoutUse)role.Tag == LayoutUse.Key));
+        while (pending.TryPop(out var member))
+        {
+            if (member.Type == None || !_keyNodes.Add(localLayout.Nodes[member.Type]))
+                continue;
+            foreach (var child in localLayout.Nodes[member.Type].Members)
+                pending.Push(child);
+        }
     }
 
     private int GetOrAddNodeIndex(int localType, int otherType)
@@ -63,7 +78,7 @@ internal sealed class LayoutMerger(Layout localLayout, Layout otherLayout)
     {
         if (localNode.Kind != otherNode.Kind && !(localNode.IsEnum && otherNode.IsEnum))
             return Copy(localNode, isLocal: true); // only message types can differ in kind; messages are never stored, so no merge is needed
-        var isRecord = localNode.Kind == NodeKind.Record;
+        var tracksAbsence = localNode.Kind == NodeKind.Record || _keyNodes.Contains(localNode);
         var otherMembersByKey = Enumerable.Range(0, otherNode.Members.Length).ToLookup(i => GetMemberKey(otherNode, i), i => otherNode.Members[i]);
         var localKeys = Enumerable.Range(0, localNode.Members.Length).Select(i => GetMemberKey(localNode, i)).ToHashSet();
 
@@ -73,12 +88,12 @@ internal sealed class LayoutMerger(Layout localLayout, Layout otherLayout)
             if (otherMembersByKey[GetMemberKey(localNode, position)].FirstOrDefault() is { } other)
                 members.Add(member with { Type = GetOrAddNodeIndex(member.Type, other.Type), MayBeAbsent = member.MayBeAbsent || other.MayBeAbsent });
             else
-                members.Add(Copy(member, isLocal: true) with { MayBeAbsent = isRecord });
+                members.Add(Copy(member, isLocal: true) with { MayBeAbsent = tracksAbsence });
         }
 
         var removedMembers = otherMembersByKey.Where(group => !localKeys.Contains(group.Key)).SelectMany(static group => group);
         foreach (var member in removedMembers)
-            members.Add(Copy(member, isLocal: false) with { MayBeAbsent = isRecord, IsRemoved = true });
+            members.Add(Copy(member, isLocal: false) with { MayBeAbsent = tracksAbsence, IsRemoved = true });
         return localNode with { Members = [.. members] };
     }
 

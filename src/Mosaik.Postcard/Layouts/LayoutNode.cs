@@ -54,7 +54,7 @@ internal enum LayoutUse : byte
     /// <summary>The type is stored or replicated, so all application releases must be able to read each other's values.</summary>
     Value = 0,
 
-    /// <summary>Values are compared by their encoded bytes, so renaming is the only change allowed.</summary>
+    /// <summary>Values are compared by their encoded bytes, so no change may alter those bytes.</summary>
     Key = 1,
 
     /// <summary>Values are sent but never stored, so only the receiver must be able to read the sender's values.</summary>

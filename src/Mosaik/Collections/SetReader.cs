@@ -72,5 +72,6 @@ public class SetReader<T> : CollectionReader, IReadOnlySet<T>
 
     IEnumerator IEnumerable.GetEnumerator() => GetEnumerator();
 
-    private SetSnapshot<T> GetSnapshot(CollectionState state) => state.GetOrCreateView(DecodedCache, static (s, cache) => new SetSnapshot<T>(s, cache));
+    private SetSnapshot<T> GetSnapshot(CollectionState state) =>
+        state.GetOrCreateView(this, static (s, set) => new SetSnapshot<T>(s, set.DecodedCache, set.StoreId));
 }

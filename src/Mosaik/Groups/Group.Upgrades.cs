@@ -51,7 +51,7 @@ public partial class Group<TCommand, TQuery, TResult>
         var merged = layouts.FirstOrDefault();
         foreach (var layout in layouts)
         {
-            if (merged is null || merged.FindConflict(layout) is not null)
+            if (merged is null || merged.FindConflict(layout, keysMayGrow: true) is not null)
                 return null;
             merged = merged.Merge(layout);
         }

@@ -30,6 +30,7 @@ public sealed class TableRow<TKey, TValue>
     }
 
     /// <summary>Gets the key.</summary>
+    /// <exception cref="CollectionDecodingException">The key has an enum member or a number that only another release knows.</exception>
     public TKey Key => FindDecoded(ref _key, isKey: true) is TKey key ? key : Memoize(ref _key, DecodeKey());
 
     /// <summary>
@@ -72,8 +73,8 @@ public sealed class TableRow<TKey, TValue>
     }
 
     private TKey DecodeKey() => _bypassesDecodeCache
-        ? CanonicalCodec<TKey>.Instance.Decode(Item.GetPart(KeyPart))
-        : StoredItemReader.DecodeKey<TKey>(Item, KeyPart, _codec.Cache);
+        ? CanonicalCodec<TKey>.Instance.DecodeKey(Item.GetPart(KeyPart), _codec.Store)
+        : StoredItemReader.DecodeKey<TKey>(Item, KeyPart, _codec.Cache, _codec.Store);
 
     private TValue DecodeValue()
     {

@@ -1,5 +1,6 @@
 using System.Runtime.CompilerServices;
 using Mosaik.Codecs.Protocol.Rust;
+using Mosaik.Collections;
 using Mosaik.Postcard;
 using Mosaik.Primitives;
 
@@ -64,6 +65,9 @@ internal abstract class CanonicalCodec(int bitWidth)
     /// </summary>
     public abstract ReadOnlySpan<byte> Normalize(ReadOnlySpan<byte> value);
 
+    /// <summary>Whether a key fails to decode at an enum member, subclass or wide integer that another release may have added.</summary>
+    public abstract bool IsFromOtherRelease(ReadOnlySpan<byte> key);
+
     /// <summary>Writes the bytes that Rust nodes hash to order the keys in a snapshot. Null if those bytes are unknown for this type.</summary>
     public abstract HashInputWriter? RustHashInput { get; }
 }
@@ -122,7 +126,23 @@ internal sealed class CanonicalCodec<T>() : CanonicalCodec(GetBitWidth())
             ? (byte[])[.. canonical, .. value[knownLength..]]
             : value;
 
+    public override bool IsFromOtherRelease(ReadOnlySpan<byte> key) =>
+        !IsSimpleType && Converter.TryDecode(key, out _, PostcardForm.Canonical).Error is PostcardError.InvalidVariant or PostcardError.VarintRange;
+
     public T Decode(ReadOnlySpan<byte> bytes) => Converter.Decode(bytes);
+
+    /// <exception cref="CollectionDecodingException">Only another release can decode the key.</exception>
+    public T DecodeKey(ReadOnlySpan<byte> bytes, StoreId store)
+    {
+        try
+        {
+            return Converter.Decode(bytes);
+        }
+        catch (PostcardDecodeException error)
+        {
+            throw new CollectionDecodingException(store, typeof(T), error);
+        }
+    }
 
     /// <summary>
     /// Encodes a value and verifies that it can be decoded. Otherwise, a value that the type's constructor rejects would be unreadable on

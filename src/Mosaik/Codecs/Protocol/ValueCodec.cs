@@ -8,8 +8,10 @@ using Mosaik.Primitives;
 namespace Mosaik.Codecs.Protocol;
 
 /// <summary>The non-generic base of the codec for the values of one collection or cache. Replicas store the encoded bytes unchanged.</summary>
-internal abstract class ValueCodec(DatumFormat format)
+internal abstract class ValueCodec(DatumFormat format, StoreId store)
 {
+    public StoreId Store => store;
+
     public DatumFormat Format => format;
 
     /// <summary>The node's cache for the decoded keys and values of this collection; null if they are not cached.</summary>
@@ -45,7 +47,7 @@ internal abstract class ValueCodec(DatumFormat format)
 }
 
 /// <summary>Encodes, decodes and compares the values of one collection or cache. The store id is for error messages.</summary>
-internal abstract class ValueCodec<T>(DatumFormat format, StoreId store) : ValueCodec(format)
+internal abstract class ValueCodec<T>(DatumFormat format, StoreId store) : ValueCodec(format, store)
 {
     public sealed override Type Type => typeof(T);
 
@@ -59,7 +61,12 @@ internal abstract class ValueCodec<T>(DatumFormat format, StoreId store) : Value
     {
         if (value is null && !typeof(T).IsValueType)
             throw new InvalidDataException("A value must not be null.");
-        var bytes = Serialize(value);
+        return Verify(value, Serialize(value));
+    }
+
+    /// <summary>Returns the bytes, or throws if they cannot be decoded to the value.</summary>
+    protected byte[] Verify(T value, byte[] bytes)
+    {
         if (TryDecode(bytes, out var copy))
         {
             VerifyRoundTrip(value, copy, bytes);
@@ -84,7 +91,7 @@ internal abstract class ValueCodec<T>(DatumFormat format, StoreId store) : Value
     /// <param name="bytes">The stored value.</param>
     /// <param name="key">The value's key or index, or null if the collection holds a single value.</param>
     public CollectionDecodingException CreateDecodingException(ReadOnlySpan<byte> bytes, object? key) =>
-        new(store, key, typeof(T), Format, GetDecodeError(bytes));
+        new(Store, key, typeof(T), Format, GetDecodeError(bytes));
 
     /// <summary>
     /// Whether stored bytes represent the same value as <paramref name="encoded"/>, ignoring fields that this application version does not

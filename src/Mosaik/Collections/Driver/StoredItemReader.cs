@@ -5,6 +5,7 @@ using Mosaik.Codecs.Protocol;
 using Mosaik.Collections.Persistent;
 using Mosaik.Collections.Protocol;
 using Mosaik.Postcard;
+using Mosaik.Primitives;
 
 namespace Mosaik.Collections.Driver;
 
@@ -18,18 +19,18 @@ internal static class StoredItemReader
     private const int StackBufferSize = 256;
     private const long SizeCapBaseBytes = 64 * 1024, SizeCapPerEncodedByte = 1024;
 
-    public static T DecodeKey<T>(StoredItem item, int partIndex, DecodedValueCache? cache)
+    public static T DecodeKey<T>(StoredItem item, int partIndex, DecodedValueCache? cache, StoreId store)
     {
         if (!RuntimeHelpers.IsReferenceOrContainsReferences<T>())
-            return CanonicalCodec<T>.Instance.Decode(item.GetPart(partIndex));
-        return item.FindHot(isKey: true) is T hotValue ? hotValue : ReadCold(item, partIndex, cache);
+            return CanonicalCodec<T>.Instance.DecodeKey(item.GetPart(partIndex), store);
+        return item.FindHot(isKey: true) is T hotValue ? hotValue : ReadCold(item, partIndex, cache, store);
 
-        static T ReadCold(StoredItem item, int partIndex, DecodedValueCache? cache)
+        static T ReadCold(StoredItem item, int partIndex, DecodedValueCache? cache, StoreId store)
         {
             if (cache?.Promote(item, isKey: true) is T cachedValue)
                 return cachedValue;
             var allocatedBefore = GC.GetAllocatedBytesForCurrentThread();
-            var key = CanonicalCodec<T>.Instance.Decode(item.GetPart(partIndex));
+            var key = CanonicalCodec<T>.Instance.DecodeKey(item.GetPart(partIndex), store);
             AddToCache(cache, item, isKey: true, key, allocatedBefore);
             return key;
         }

@@ -70,9 +70,9 @@ internal ref struct CommandReader
     [MethodImpl(MethodImplOptions.AggressiveOptimization)]
     public ReadOnlySpan<byte> ReadValue() => IsValid && _reader.TryReadBytes(out var value) ? value : default;
 
-    /// <summary>Reads a length-prefixed key, set element or priority.</summary>
+    /// <summary>Reads a length-prefixed key, set element or priority. The key of another release is kept as written, unless it must be decoded.</summary>
     [MethodImpl(MethodImplOptions.AggressiveOptimization)]
-    public ReadOnlySpan<byte> ReadKey(CanonicalCodec codec)
+    public ReadOnlySpan<byte> ReadKey(CanonicalCodec codec, bool mustDecode = false)
     {
         if (!IsValid || !_reader.TryReadBytes(out var value))
             return default;
@@ -80,6 +80,8 @@ internal ref struct CommandReader
             return value;
         if (!codec.TryCanonicalize(value, out var canonical))
         {
+            if (!mustDecode && codec.IsFromOtherRelease(value))
+                return value;
             MarkMalformed();
             return default;
         }

@@ -75,7 +75,7 @@ internal sealed class QueueCore(PriorityOrdering ordering, CanonicalCodec keyCod
     public override StoredItem? ReadItem(ref CommandReader reader, out ulong rank)
     {
         var start = reader.Position;
-        var priority = reader.ReadKey(ordering.Codec);
+        var priority = reader.ReadKey(ordering.Codec, mustDecode: true);
         var key = reader.ReadKey(keyCodec);
         var value = reader.ReadValue();
         rank = 0;
@@ -140,7 +140,7 @@ internal sealed class QueueCore(PriorityOrdering ordering, CanonicalCodec keyCod
                 break;
             case Command.UpdatePriority:
                 var keyToReprioritize = command.ReadKey(keyCodec);
-                var priority = command.ReadKey(ordering.Codec);
+                var priority = command.ReadKey(ordering.Codec, mustDecode: true);
                 if (command.ShouldApply && Find(keyToReprioritize) is { } existingItem)
                     Set(CreateItem(ref command, CommandReader.NotContiguous, priority, keyToReprioritize, existingItem.GetPart(ValuePart)));
                 break;
@@ -272,7 +272,7 @@ internal sealed class QueueCore(PriorityOrdering ordering, CanonicalCodec keyCod
             return isEnd ? _priorityIndex.Count : 0;
         if (boundKind > (uint)BoundKind.Unbounded)
             command.MarkMalformed();
-        var priority = command.ReadKey(ordering.Codec);
+        var priority = command.ReadKey(ordering.Codec, mustDecode: true);
         if (!command.IsValid)
             return 0;
         var tieBreaker = ordering.ComputeSortKey(priority, out var rank);

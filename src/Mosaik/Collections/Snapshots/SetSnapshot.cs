@@ -3,6 +3,7 @@ using Mosaik.Codecs.Decoding;
 using Mosaik.Collections.Driver;
 using Mosaik.Collections.Persistent;
 using Mosaik.Collections.Protocol;
+using Mosaik.Primitives;
 
 namespace Mosaik.Collections;
 
@@ -19,8 +20,9 @@ public sealed class SetSnapshot<T> : IReadOnlySet<T>
 {
     private readonly CollectionState _state;
     private readonly DecodedValueCache _cache;
+    private readonly StoreId _store;
 
-    internal SetSnapshot(CollectionState state, DecodedValueCache cache) => (_state, _cache) = (state, cache);
+    internal SetSnapshot(CollectionState state, DecodedValueCache cache, StoreId store) => (_state, _cache, _store) = (state, cache, store);
 
     /// <summary>Gets the revision of this snapshot.</summary>
     public Revision Revision => new(_state.Revision);
@@ -66,7 +68,7 @@ public sealed class SetSnapshot<T> : IReadOnlySet<T>
             .Select(c => new SetChange<T>(DecodeElement(c.LatestItem), c.After is not null)),
     ];
 
-    private T DecodeElement(StoredItem item) => StoredItemReader.DecodeKey<T>(item, 0, _cache);
+    private T DecodeElement(StoredItem item) => StoredItemReader.DecodeKey<T>(item, 0, _cache, _store);
 
     private static IEnumerable<T> RequireNotNull(IEnumerable<T> other) => other ?? throw new ArgumentNullException(nameof(other));
 

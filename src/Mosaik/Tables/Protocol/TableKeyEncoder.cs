@@ -183,7 +183,7 @@ internal sealed class TableKeyEncoder
         var field = (node.Kind, node.Name) switch
         {
             (NodeKind.Signed, _) => CreateNumberField<Int128>("integer", static number => number),
-            (NodeKind.Unsigned or NodeKind.Enum or NodeKind.Flags, _) => CreateUnsignedField(node.IsEnum ? "enum" : "integer"),
+            (NodeKind.Unsigned or NodeKind.Enum or NodeKind.Flags, _) => CreateUnsignedField(node.IsEnum ? $"enum {node.Name}" : "integer"),
             (NodeKind.Option, _) => CreateOptionalField(CreateFields(layout, node.Members[0].Type)),
             (NodeKind.Sequence, _) when layout.Nodes[node.Members[0].Type] is { Kind: NodeKind.Scalar, Name: "byte" } => CreateStringField("bytes"),
             (NodeKind.Scalar, "string" or "char") => CreateStringField("string"),

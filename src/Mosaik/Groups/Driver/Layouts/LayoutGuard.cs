@@ -20,6 +20,9 @@ namespace Mosaik.Groups.Driver.Layouts;
 /// </remarks>
 internal sealed class LayoutGuard(GroupContext context, GroupLayouts localLayouts)
 {
+    // The connected members and voters whose version of this library would stop at a key that it cannot decode.
+    private readonly List<PeerId> _fixedKeyMembers = [];
+
     private GroupId _group = context.GroupId;
     private string? _lastLoggedConflict;
 
@@ -67,7 +70,7 @@ internal sealed class LayoutGuard(GroupContext context, GroupLayouts localLayout
     /// </summary>
     public bool AcceptStoredLayout(Layout storedLayout)
     {
-        if (Record.Layout.FindConflict(storedLayout) is { } conflict)
+        if (Record.Layout.FindConflict(storedLayout, keysMayGrow: true) is { } conflict)
         {
             SetConflict(CreateSuspension("its data directory was written by a release", conflict));
             IsDirectoryIncompatible = true;
@@ -84,7 +87,8 @@ internal sealed class LayoutGuard(GroupContext context, GroupLayouts localLayout
 
     /// <summary>Returns why this release would misread a backup with the given layout, or null if the layout is compatible or unknown.</summary>
     public string? FindBackupConflict(string? layout) =>
-        !string.IsNullOrEmpty(layout) && LayoutRecord.Parse(layout) is { } backupLayout && Record.Layout.FindConflict(backupLayout) is { } conflict
+        !string.IsNullOrEmpty(layout) && LayoutRecord.Parse(layout) is { } backupLayout
+        && Record.Layout.FindConflict(backupLayout, keysMayGrow: true) is { } conflict
             ? CreateSuspension("its backup was written by a release", conflict).Cause
             : null;
 
@@ -96,20 +100,23 @@ internal sealed class LayoutGuard(GroupContext context, GroupLayouts localLayout
     }
 
     public LayoutClaim CreateClaim(LocalProgress progress, int memberCount) =>
-        new(Record.Layout, progress, memberCount) { Query = localLayouts.Query, Result = localLayouts.Result };
+        new(Record.Layout, progress, memberCount) { Query = localLayouts.Query, Result = localLayouts.Result, KeysMayGrow = true };
 
     /// <summary>Checks the layouts in the handshake of an authenticated peer. A peer that sends no layout is trusted.</summary>
     /// <returns>True if the layouts are compatible, so that the two nodes may connect.</returns>
     public bool CheckCompatibility(SignedPeerEntry peer, BondExtension? extension, LayoutClaim local)
     {
+        _fixedKeyMembers.Remove(peer.Id);
         if (extension?.Layouts is not { } claim)
         {
             Members.Set(peer.Id, undecodableParts: null, queryConflict: null);
             return true;
         }
 
-        if (Record.Layout.FindConflict(claim.Data) is not { } conflict)
+        if (FindConflict(peer.Id, claim) is not { } conflict)
         {
+            if (!claim.KeysMayGrow)
+                _fixedKeyMembers.Add(peer.Id);
             Record = Record.Merge(claim.Data);
             Members.Set(peer.Id, localLayouts.FindUnreadableParts(claim), localLayouts.FindQueryConflict(claim));
             return true;
@@ -147,6 +154,23 @@ internal sealed class LayoutGuard(GroupContext context, GroupLayouts localLayout
             if (!bonds.TryGet(member, out _) && !IsVoter(core, member))
                 Members.Set(member, undecodableParts: null, queryConflict: null);
         }
+
+        for (var i = _fixedKeyMembers.Count - 1; i >= 0; i--)
+        {
+            if (!bonds.TryGet(_fixedKeyMembers[i], out _) && !IsVoter(core, _fixedKeyMembers[i]))
+                _fixedKeyMembers.RemoveAt(i);
+        }
+    }
+
+    // A third member counts too, because this node would pass the peer's keys on to that member.
+    private string? FindConflict(PeerId peer, LayoutClaim claim)
+    {
+        if (Record.Layout.FindConflict(claim.Data, keysMayGrow: true) is { } conflict)
+            return conflict;
+        if ((claim.KeysMayGrow && _fixedKeyMembers.Count == 0) || Record.Layout.FindConflict(claim.Data) is null)
+            return null;
+        return $"The key type has grown, but {(claim.KeysMayGrow ? _fixedKeyMembers[0] : peer):N} runs a version of Mosaik that does not support that. "
+            + "Upgrade Mosaik on all members first, and change the key type in a later release.";
     }
 
     private void SetConflict(GroupSuspension? conflict, (PeerId Peer, long Start)? untilExitOf = null)

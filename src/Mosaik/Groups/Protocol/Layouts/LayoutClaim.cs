@@ -20,6 +20,9 @@ internal sealed record LayoutClaim(Layout Data, LocalProgress Progress, int Memb
     /// <inheritdoc cref="GroupLayouts.Result"/>
     public Layout? Result { get; init; }
 
+    /// <summary>Whether the sender's version of this library replicates keys that it cannot decode.</summary>
+    public bool KeysMayGrow { get; init; }
+
     /// <summary>
     /// Decodes the announcement, or returns null if it is malformed or unsupported. Trailing bytes are ignored, so that later releases can
     /// add fields.
@@ -33,8 +36,9 @@ internal sealed record LayoutClaim(Layout Data, LocalProgress Progress, int Memb
             return null;
         if (!reader.TryReadBytes(out var data) || !reader.TryReadBytes(out var query) || !reader.TryReadBytes(out var result))
             return null;
+        var keysMayGrow = reader.TryReadByte(out var flags) && (flags & 1) != 0;
         return Layout.Decode(data) is { } layout
-            ? new LayoutClaim(layout, (LocalProgress)progress, (int)members) { Query = Layout.Decode(query), Result = Layout.Decode(result) }
+            ? new LayoutClaim(layout, (LocalProgress)progress, (int)members) { Query = Layout.Decode(query), Result = Layout.Decode(result), KeysMayGrow = keysMayGrow }
             : null;
     }
 
@@ -45,6 +49,7 @@ internal sealed record LayoutClaim(Layout Data, LocalProgress Progress, int Memb
         writer.WriteCount(MemberCount);
         foreach (var layout in (ReadOnlySpan<Layout?>)[Data, Query, Result])
             writer.WriteBytes(layout is null ? [] : layout.Encoded.Span);
+        writer.WriteBool(KeysMayGrow);
         return writer.ToArrayAndDispose();
     }
 
