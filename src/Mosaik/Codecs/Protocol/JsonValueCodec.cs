@@ -24,6 +24,19 @@ internal sealed class JsonValueCodec<T>(DatumFormat format, JsonDatumCodec<T> co
         MaxDepth = codec.Options.MaxDepth,
     };
 
+    public override byte[] Encode(T value)
+    {
+        try
+        {
+            return base.Encode(value);
+        }
+        catch (Exception error) when (error is not OutOfMemoryException && value is not null)
+        {
+            // A converter that reads raw JSON text notices the removed escapes. Any other error occurs again.
+            return Verify(value, codec.Encode(value));
+        }
+    }
+
     public override bool TryDecode(ReadOnlySpan<byte> bytes, [MaybeNullWhen(false)] out T value) =>
         codec.TryDecode(bytes, out value) && (typeof(T).IsValueType || value is not null);
 
@@ -44,8 +57,8 @@ internal sealed class JsonValueCodec<T>(DatumFormat format, JsonDatumCodec<T> co
         return CanDecode(mergedJson) ? mergedJson : throw new InvalidDataException(
             "The update cannot keep the properties of another release. Replace the value with SetAsync to discard them.", GetDecodeError(mergedJson));
 
-        byte[] Merge(bool includesCustomConverters) =>
-            new UnknownPropertyPreserver(includesCustomConverters).Preserve(storedView, CreateView(replacement, replacement), codec.Options);
+        byte[] Merge(bool includesCustomConverters) => JsonEscapes.Minimize(
+            new UnknownPropertyPreserver(includesCustomConverters).Preserve(storedView, CreateView(replacement, replacement), codec.Options));
     }
 
     public override Layout? CreateLayout((string, LayoutUse, PostcardConverter)[] keys) =>
@@ -53,7 +66,7 @@ internal sealed class JsonValueCodec<T>(DatumFormat format, JsonDatumCodec<T> co
 
     protected override void VerifyRoundTrip(T value, T copy, byte[] bytes) => RoundTripVerifier.Verify(value, copy, codec.UnderlyingReadContract);
 
-    protected override byte[] Serialize(T value) => codec.Encode(value);
+    protected override byte[] Serialize(T value) => JsonEscapes.Minimize(codec.Encode(value));
 
     /// <summary>Whether <paramref name="value"/>, decoded from <paramref name="stored"/>, equals the value in <paramref name="encoded"/>.</summary>
     protected override bool IsEquivalent(T value, ReadOnlySpan<byte> stored, ReadOnlySpan<byte> encoded)

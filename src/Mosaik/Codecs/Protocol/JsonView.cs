@@ -1,4 +1,5 @@
 using System.Runtime.InteropServices;
+using System.Text;
 using System.Text.Json;
 using System.Text.Json.Serialization.Metadata;
 using Mosaik.Primitives;
@@ -54,7 +55,7 @@ internal sealed class JsonView
         JsonValueKind.Object => $"{{{string.Join(',', KnownProperties.Select(FormatProperty).Order(StringComparer.Ordinal))}}}",
         JsonValueKind.Array => $"[{string.Join(',', Elements.Select(static element => element.Fingerprint))}]",
         JsonValueKind.Undefined => "",
-        _ => _roundTripJson.GetRawText(),
+        _ => Encoding.UTF8.GetString(JsonEscapes.Minimize(JsonMarshal.GetRawUtf8Value(_roundTripJson).ToArray())),
     };
 
     /// <summary>The fingerprint of the property <c>Id</c>, by which an update recognizes an object that has moved. Null if there is none.</summary>
