@@ -49,7 +49,7 @@ internal static class Modules
         ["Aspire"] = "Primitives Networking Mosaik",
         ["DistributedLock"] = "Waiting Postcard Quic Primitives Networking Discovery Groups Services Mosaik Hosting",
         ["Orleans"] = $"Waiting Postcard Primitives Diagnostics Networking Discovery {Replication} Collections Tables Mosaik Hosting",
-        ["Testing"] = "Waiting Postcard Quic Primitives Networking Discovery Streams Groups Mosaik",
+        ["Testing"] = "Waiting Postcard Quic Primitives Networking Discovery Streams Groups Services Collections Jobs Mosaik",
     }.ToDictionary(static entry => entry.Key, static entry => entry.Value.Split(' '));
 
     /// <summary>The modules whose public types are in the namespace <c>Mosaik.Collections</c>.</summary>

@@ -130,7 +130,7 @@ public sealed class DevelopmentTests : ClusterHosts
     {
         using var first = await StartAsync("Development", builder => AddApplication(builder));
         var error = await Assert.ThrowsAnyAsync<Exception>(() => StartAsync("Development", builder => AddApplication(builder)));
-        Assert.Contains("is in use by another node", error.Message, StringComparison.Ordinal);
+        Assert.Matches($"^Mosaik:DataDirectory .* is in use by another node, in process {Environment.ProcessId} .*$", error.ToString());
         Assert.True(File.Exists(Path.Combine(Root.FullName, ".mosaik", "shop", "address")));
         await Get<Table<string, int>>(first).SetAsync("apple", 3);
     }

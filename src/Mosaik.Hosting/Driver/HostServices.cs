@@ -15,7 +15,10 @@ internal static class HostServices
     {
         public TimeProvider Clock => provider.GetService<TimeProvider>() ?? TimeProvider.System;
 
-        public bool IsDevelopment => provider.GetService<IHostEnvironment>()?.IsDevelopment() == true;
+        public ITestCluster? TestCluster => provider.GetService<ITestCluster>();
+
+        /// <summary>Whether the node gets the defaults of the Development environment, as a test's node does in every environment.</summary>
+        public bool IsDevelopment => provider.TestCluster is not null || provider.GetService<IHostEnvironment>()?.IsDevelopment() == true;
 
         /// <summary>Whether a build tool runs the host. The node is then empty and is discarded afterwards, so no background work may start.</summary>
         public bool IsDesignTime => DesignTime.IsTool(provider.GetService<EntryAssembly>()?.Name ?? Assembly.GetEntryAssembly()?.GetName().Name);

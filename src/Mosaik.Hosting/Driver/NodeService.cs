@@ -19,6 +19,7 @@ internal sealed class NodeService(IServiceProvider provider, NodeRegistration re
         // With the Development defaults of AddMosaikCluster, write the node's address to a file for the CLI, and log the start.
         if (Starter is { Development: { } development, Options: { } options })
             await development.OnOpenedAsync(Starter.Network, options, cancellationToken).ConfigureAwait(false);
+        provider.TestCluster?.OnOpened(Starter.Network);
         await base.StartAsync(cancellationToken).ConfigureAwait(false);
     }
 

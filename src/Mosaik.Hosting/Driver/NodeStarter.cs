@@ -130,7 +130,14 @@ internal sealed class NodeStarter(IServiceProvider provider, NodeRegistration re
         Options = ApplyPresets(name, options with { Policy = policy });
         if (AcceptsUnknownPeers(Options) && !Options.Allow.HasFlag(Allowances.OpenNetwork))
             HostingLog.NoNetworkKey(provider.Logger, registration.Section);
-        return await Network.StartAsync(name, Options, _startCancellation.Token).ConfigureAwait(false);
+        try
+        {
+            return await Network.StartAsync(name, Options, _startCancellation.Token).ConfigureAwait(false);
+        }
+        catch (MosaikConfigurationException error) when (error.LockedDirectory is { } directory)
+        {
+            throw SecondInstance.Refuse($"{registration.Section}:{nameof(settings.DataDirectory)}", directory);
+        }
     }
 
     private NetworkOptions CreateOptions(NodeSettings settings)
@@ -188,11 +195,14 @@ internal sealed class NodeStarter(IServiceProvider provider, NodeRegistration re
     {
         if (provider.IsDesignTime) // a build tool runs the host
             return DesignTime.Isolate(options);
-        if (!registration.IsCluster)
+        if (provider.TestCluster is { } cluster)
+            options = cluster.Isolate(network, options);
+        else if (!registration.IsCluster)
             return options;
         options.Validate();
         Development = provider.IsDevelopment ? new DevelopmentNode(provider, network) : null;
-        return ClusterPreset.Apply(Development?.AddDefaults(options) ?? options, provider, registration);
+        options = Development?.AddDefaults(options) ?? options;
+        return registration.IsCluster ? ClusterPreset.Apply(options, provider, registration) : options;
     }
 
     /// <summary>Whether other hosts can reach a node and join without a network key. Custom transports are not checked.</summary>

@@ -17,4 +17,10 @@ public sealed class MosaikConfigurationException : MosaikException
 
     /// <summary>The name of the invalid option, such as <c>NetworkOptions.OnlineTimeout</c>.</summary>
     public string Property { get; }
+
+    /// <summary>The data directory, if the problem is that another node uses it. A stack trace would only hide that message.</summary>
+    internal string? LockedDirectory { get; init; }
+
+    /// <inheritdoc/>
+    public override string ToString() => LockedDirectory is null ? base.ToString() : Message;
 }

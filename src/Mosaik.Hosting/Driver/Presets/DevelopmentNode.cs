@@ -33,8 +33,9 @@ internal sealed partial class DevelopmentNode(IServiceProvider provider, string 
     /// <c>WebApplicationFactory</c> uses the Development environment and the project's content root, but tests must not share data with
     /// each other or with the developer's own node.
     /// </summary>
-    private bool IsTest => ClusterPreset.IsFakeClock(provider.Clock.GetType()) || AppDomain.CurrentDomain.GetAssemblies().Any(assembly =>
-        assembly != Assembly.GetEntryAssembly() && assembly.GetName().Name == _environment.ApplicationName && assembly.EntryPoint is not null);
+    private bool IsTest => provider.TestCluster is not null || ClusterPreset.IsFakeClock(provider.Clock.GetType())
+        || AppDomain.CurrentDomain.GetAssemblies().Any(assembly =>
+            assembly != Assembly.GetEntryAssembly() && assembly.GetName().Name == _environment.ApplicationName && assembly.EntryPoint is not null);
 
     public NetworkOptions AddDefaults(NetworkOptions options)
     {

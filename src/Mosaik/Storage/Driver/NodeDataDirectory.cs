@@ -61,8 +61,11 @@ internal sealed class NodeDataDirectory(
             disk ??= path is null ? null : new SystemDisk(path);
             if (disk is null)
                 return null;
-            directoryLock = disk.TryLock()
-                ?? throw CreateConfigurationError(disk, "is in use by another node; give each node its own data directory");
+            directoryLock = disk.TryLock() ?? throw new MosaikConfigurationException(
+                OptionName, $"'{disk.Path}' is in use by another node; give each node its own data directory")
+            {
+                LockedDirectory = disk.Path,
+            };
             key = LoadOrCreateIdentity(disk, network, key, random);
             var groupsDirectory = disk.OpenDirectory(GroupsDirectoryName);
 

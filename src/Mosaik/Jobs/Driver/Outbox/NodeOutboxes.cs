@@ -42,11 +42,12 @@ internal sealed class NodeOutboxes
         }
     }
 
-    public List<OutboxLane> GetLanes(JobDriver queue, bool isJobUnknown)
+    public IOutboxStore[] GetStores()
     {
-        IOutboxStore[] stores;
         lock (_lock)
-            stores = [.. _stores.Keys];
-        return [.. stores.SelectMany(store => store.GetAddresses(queue, isJobUnknown), (store, address) => GetLane(store, address, queue.Context))];
+            return [.. _stores.Keys];
     }
+
+    public List<OutboxLane> GetLanes(JobDriver queue, bool isJobUnknown) =>
+        [.. GetStores().SelectMany(store => store.GetAddresses(queue, isJobUnknown), (store, address) => GetLane(store, address, queue.Context))];
 }
