@@ -22,7 +22,8 @@ var json = new JsonSerializerOptions { IncludeFields = true, Converters = { new 
 // One replica needs no settings in development. Properties/launchSettings.json has the settings for three.
 builder.AddMosaikCluster(builder.Environment.ApplicationName)
     .UseFormat(DatumFormat.Json(json))
-    .AddMap<string, int>("stock")
+    .UseReadYourWrites() // each request sees all earlier writes, or gets 503 while the replicas have no leader
+    .AddTable<string, int>("stock")
     .AddRateLimits(answerTimeout: TimeSpan.FromSeconds(10)) // an order waits for the other replicas anyway
     .AddWorkQueue<Delivery>("deliveries")
     .AddWorker<Restocker>()
@@ -41,7 +42,6 @@ builder.Services.AddRateLimiter(limits =>
 });
 
 var app = builder.Build();
-app.UseMosaikExceptionHandler(); // 503 with Retry-After while the replicas have no leader
 app.UseRateLimiter();
 app.MapMosaikHealthChecks(); // /live and /ready
 app.MapHub<ShopHub>("/hub");
@@ -50,7 +50,7 @@ if (app.Environment.IsDevelopment())
 
 app.MapGet("/", () => Results.Stream(typeof(ShopHub).Assembly.GetManifestResourceStream("index.html")!, "text/html")); // embedded by the project file
 
-app.MapGet("/replica", (Network node, Map<string, int> stock) => new
+app.MapGet("/replica", (Network node, Table<string, int> stock) => new
 {
     node.Local.Name,
     Online = stock.When.Online().IsMet,
@@ -58,33 +58,32 @@ app.MapGet("/replica", (Network node, Map<string, int> stock) => new
     HasDashboard = app.Environment.IsDevelopment(),
 });
 
-app.MapGet("/stock", async (Map<string, int> stock, CancellationToken end) =>
-{
-    await stock.CatchUpAsync(end); // without this, a read can briefly miss a write that another replica has acknowledged
-    return stock.ToDictionary();
-});
+app.MapGet("/stock", (Table<string, int> stock) => stock.ToDictionary(row => row.Key, row => row.Value));
 
-app.MapGet("/stock/{item}", (string item, Map<string, int> stock) =>
+app.MapGet("/stock/{item}", (string item, Table<string, int> stock) =>
     stock.TryGetValue(item, out var count) ? Results.Ok(count) : Results.NotFound());
 
-app.MapPut("/stock/{item}", async (string item, int count, Map<string, int> stock, Network node, IHubContext<ShopHub> hub, CancellationToken end) =>
+app.MapPut("/stock/{item}", async (string item, int count, Table<string, int> stock, Network node, IHubContext<ShopHub> hub, CancellationToken end) =>
 {
-    await stock.SetAsync(item, count, end); // returns when the write is committed
+    await stock.SetAsync(item, count, cancellationToken: end); // returns when the write is committed
     await hub.Clients.All.SendAsync("news", $"{item}: {count} in stock", node.Local.Name, end);
     return Results.NoContent();
 });
 
-app.MapPost("/orders/{item}", async (string item, Map<string, int> stock, Network node, IHubContext<ShopHub> hub, CancellationToken end) =>
+app.MapPost("/orders/{item}", async (string item, Table<string, int> stock, Network node, IHubContext<ShopHub> hub, CancellationToken end) =>
 {
-    while (stock.TryGetValue(item, out var count) && count > 0)
+    var left = await stock.TransactAsync(transaction => // runs again if another order changes the count
     {
-        if (!await stock.TryCompareExchangeAsync(item, count, count - 1, end))
-            continue; // another order changed the count, so retry
-        await hub.Clients.All.SendAsync("news", $"{item}: one sold, {count - 1} left", node.Local.Name, end);
-        return Results.Ok(count - 1);
-    }
-
-    return Results.Conflict("sold out");
+        var count = transaction.Find(item)?.Value ?? 0;
+        if (count <= 0)
+            return (int?)null;
+        transaction.Set(item, count - 1);
+        return count - 1;
+    }, end);
+    if (left is null)
+        return Results.Conflict("sold out");
+    await hub.Clients.All.SendAsync("news", $"{item}: one sold, {left} left", node.Local.Name, end);
+    return Results.Ok(left);
 }).RequireRateLimiting("orders");
 
 app.MapPost("/deliveries", async (int count, WorkQueue<Delivery> deliveries, CancellationToken end) =>
@@ -104,12 +103,12 @@ await app.RunAsync();
 internal sealed record Delivery(int Count);
 
 /// <summary>One replica runs each delivery. Another replica runs it again if that replica crashes.</summary>
-internal sealed class Restocker(Map<string, int> stock, Network node, IHubContext<ShopHub> hub) : IWorker<Delivery>
+internal sealed class Restocker(Table<string, int> stock, Network node, IHubContext<ShopHub> hub) : IWorker<Delivery>
 {
     public async Task RunAsync(Job<Delivery> job, CancellationToken cancellationToken)
     {
         await stock.CatchUpAsync(cancellationToken);
-        await stock.SetManyAsync([.. stock.Keys.Select(item => KeyValuePair.Create(item, job.Value.Count))], cancellationToken);
+        await Task.WhenAll(stock.Select(row => stock.SetAsync(row.Key, job.Value.Count, cancellationToken: cancellationToken).AsTask()));
         await hub.Clients.All.SendAsync("news", $"delivered: {job.Value.Count} of everything", node.Local.Name, cancellationToken);
     }
 }

@@ -29,8 +29,7 @@ public static class MosaikApplicationBuilderExtensions
     public static IApplicationBuilder UseMosaikExceptionHandler(this IApplicationBuilder app)
     {
         ArgumentNullException.ThrowIfNull(app);
-        var logger = app.ApplicationServices.GetRequiredService<ILoggerFactory>().CreateLogger("Mosaik.AspNetCore");
-        return app.Use(next => new UnavailableMiddleware(next, logger).InvokeAsync);
+        return app.Use(new UnavailableHandler(app.ApplicationServices.GetRequiredService<ILoggerFactory>()).InvokeAsync);
     }
 
     /// <summary>
@@ -54,7 +53,7 @@ public static class MosaikApplicationBuilderExtensions
         ArgumentNullException.ThrowIfNull(endpoints);
         ArgumentException.ThrowIfNullOrEmpty(live);
         ArgumentException.ThrowIfNullOrEmpty(ready);
-        var probeGroup = endpoints.MapGroup("");
+        var probeGroup = endpoints.MapGroup("").AllowStaleReads();
         probeGroup.MapHealthChecks(live, new HealthCheckOptions { Predicate = static check => check.Tags.Contains("live") });
 
         // MapHealthChecks runs only the application's checks. ReadinessProbe wraps it and first runs Mosaik's checks, without error logs.

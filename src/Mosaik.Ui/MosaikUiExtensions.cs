@@ -3,6 +3,7 @@ using Microsoft.AspNetCore.Routing;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;
 using Mosaik;
+using Mosaik.Collections;
 using Mosaik.Monitoring.Driver;
 using Mosaik.Ui;
 
@@ -35,7 +36,7 @@ public static class MosaikUiExtensions
         this IEndpointRouteBuilder endpoints, [StringSyntax("Route")] string pattern = "/mosaik", string? key = null)
     {
         RequireNode(endpoints, pattern, key, nameof(MapMosaikUi));
-        var group = endpoints.MapGroup(pattern);
+        var group = endpoints.MapGroup(pattern).WithMetadata(new AllowStaleReadsAttribute()); // operators must be able to sign in without a quorum
         var dashboard = new DashboardEndpoints(key);
         group.MapGet("/", dashboard.WithAccessCheck(DashboardEndpoints.WritePageAsync));
         group.MapGet("/state.json", dashboard.WithAccessCheck(DashboardEndpoints.WriteStateAsync));

@@ -18,7 +18,10 @@ namespace Mosaik.Collections;
 /// stale. They take no lock, never wait, and work while offline and after the handle is closed. If the collection has failed on this node,
 /// reads throw <see cref="CollectionClosedException"/>.
 /// </summary>
-/// <remarks>Handles are thread-safe. The node leaves the collection when its last handle is disposed.</remarks>
+/// <remarks>
+/// In a web request under <c>UseReadYourWrites</c>, synchronous reads are current and need a quorum. Handles are thread-safe. The node leaves
+/// the collection when its last handle is disposed.
+/// </remarks>
 public abstract partial class CollectionReader : IAsyncDisposable, IDisposable
 {
     // Despite its name, this class also has the write path of the read-write subclasses. Every Submit method takes the same steps:
@@ -85,7 +88,14 @@ public abstract partial class CollectionReader : IAsyncDisposable, IDisposable
     private RetrySettings WriteRetry => new(_handle.Options.WriteTimeout, RetryPolicy.IfNotExecuted, IsCumulative: HasCumulativeWrites);
 
     /// <summary>The local state for an application's read. Unlike <c>Instance.PublishedState</c>, it throws if reads are not allowed.</summary>
-    internal CollectionState State => Instance.ReadState();
+    internal CollectionState State
+    {
+        get
+        {
+            ReadScope.Enforce(Instance.ReadBarrier);
+            return Instance.ReadState();
+        }
+    }
 
     private protected DecodedValueCache DecodedCache => _handle.Collections.DecodedCache;
 

@@ -20,9 +20,19 @@ internal sealed class ReadBarrier(CollectionInstance instance, GroupsContext con
     // Each caller has its own timeout, so the shared query waits for a leader until the collection is closed.
     private static readonly CallOptions NoTimeoutOptions = new() { Timeout = Timeout.InfiniteTimeSpan };
 
+    private static readonly TimeSpan MinScopeTimeout = TimeSpan.FromSeconds(5), BlockingRetryDelay = TimeSpan.FromSeconds(1);
+
+    // Rounds are numbered across all barriers of the process, so that a ReadScope can record its start without knowing what it will read.
+    private static long RoundCounter;
+
     private readonly Lock _lock = new();
-    private Completion<LogIndex>? _nextRound;
+    private Completion<(LogIndex Index, long Number)>? _nextRound;
     private bool _isRunning;
+    private long _appliedRound; // the number of a round whose index this replica has applied
+    private volatile Outage? _outage;
+
+    /// <summary>Every round with a higher number starts after this property was read.</summary>
+    public static long LastStartedRound => Volatile.Read(ref RoundCounter);
 
     public long RoundCount { get; private set; }
 
@@ -37,9 +47,10 @@ internal sealed class ReadBarrier(CollectionInstance instance, GroupsContext con
         using var deadline = new Deadline(context.TimeProvider, TimeMath.Max(timeout, queryTimeout), "The read", cancellationToken: cancellationToken);
         try
         {
-            var index = await JoinNextRound().WaitAsync(deadline.Token).ConfigureAwait(false);
+            var (index, number) = await JoinNextRound().WaitAsync(deadline.Token).ConfigureAwait(false);
             if (!HasApplied(Status.Current, index))
                 await Status.WaitAsync(status => HasApplied(status, index), deadline.Token).ConfigureAwait(false);
+            RecordApplied(number);
         }
         catch (OperationCanceledException) when (deadline.IsExpired && group.TimeoutsStartAt > startedAt)
         {
@@ -62,21 +73,70 @@ internal sealed class ReadBarrier(CollectionInstance instance, GroupsContext con
         }
     }
 
+    /// <summary>
+    /// Whether a scope that started after the given round must wait before it reads. Closed collections are exempt. So are the collections
+    /// that the integrations read while offline, such as live settings.
+    /// </summary>
+    public bool MustWait(long startRound) =>
+        Volatile.Read(ref _appliedRound) <= startRound && instance is { HandleCount: > 0, Successor: null, Options.AllowsEarlyReads: false };
+
+    /// <summary>
+    /// Waits on behalf of a <see cref="ReadScope"/>, long enough for a failover. After a failed wait, further waits fail immediately until
+    /// the group is online again, so that requests do not pile up during an outage.
+    /// </summary>
+    /// <returns>The failure, or null.</returns>
+    public async ValueTask<CollectionOfflineException?> TryWaitAsync(CancellationToken cancellationToken)
+    {
+        if (_outage is { } outage && Status.Current is { IsOnline: false } status && status.OnlineTransitionCount == outage.Status.OnlineTransitionCount)
+            return outage.Error;
+        var timeout = TimeMath.Max(MinScopeTimeout, 3 * instance.Group.Options.Consensus.ElectionTimeout);
+        try
+        {
+            await WaitAsync(TimeMath.Min(timeout, instance.Options.WriteTimeout), cancellationToken).ConfigureAwait(false);
+            return null;
+        }
+        catch (CollectionOfflineException error)
+        {
+            _outage = new Outage(context.Now, Status.Current, error);
+            return error;
+        }
+    }
+
+    /// <summary>Like <see cref="TryWaitAsync"/>, but blocks and throws. It does not hold a thread to repeat a wait that has just failed.</summary>
+    public void Wait()
+    {
+        instance.ThrowIfFailed();
+        var failure = _outage is { } outage && context.Now - outage.DetectedAt < BlockingRetryDelay
+            ? outage.Error
+            : NodeWork.Block(() => TryWaitAsync(CancellationToken.None));
+        if (failure is not null)
+            throw new CollectionOfflineException<Unit>(instance.StoreId, default, failure.Reason, instance.Group.MissingVoters, failure);
+    }
+
     // The index alone is not enough: under Safety.Available, an offline member may have a divergent log with the same indexes.
     private static bool HasApplied(GroupStatus status, LogIndex index) => status.IsOnline && status.Committed.Index >= index;
 
-    private Completion<LogIndex> JoinNextRound()
+    private void RecordApplied(long round)
+    {
+        if (Volatile.Read(ref _appliedRound) >= round)
+            return;
+        lock (_lock)
+            Volatile.Write(ref _appliedRound, Math.Max(_appliedRound, round));
+        _outage = null;
+    }
+
+    private Completion<(LogIndex Index, long Number)> JoinNextRound()
     {
         lock (_lock)
         {
             if (!_isRunning)
                 context.Scheduler.Post(RunAsync);
             _isRunning = true;
-            return _nextRound ??= new Completion<LogIndex>(context.Scheduler);
+            return _nextRound ??= new(context.Scheduler);
         }
     }
 
-    private Completion<LogIndex>? TakeRound()
+    private Completion<(LogIndex Index, long Number)>? TakeRound()
     {
         lock (_lock)
         {
@@ -100,9 +160,10 @@ internal sealed class ReadBarrier(CollectionInstance instance, GroupsContext con
         while (TakeRound() is { } round)
         {
             RoundCount++;
+            var number = Interlocked.Increment(ref RoundCounter);
             try
             {
-                round.TrySetResult((await QueryAsync().ConfigureAwait(false)).Position);
+                round.TrySetResult(((await QueryAsync().ConfigureAwait(false)).Position, number));
             }
             catch (Exception error) when (error is MosaikException or ObjectDisposedException)
             {
@@ -110,4 +171,6 @@ internal sealed class ReadBarrier(CollectionInstance instance, GroupsContext con
             }
         }
     }
+
+    private sealed record Outage(TimeSpan DetectedAt, GroupStatus Status, CollectionOfflineException Error);
 }

@@ -1,5 +1,6 @@
 using System.Security.Cryptography;
 using System.Text.Json.Nodes;
+using Microsoft.AspNetCore.Diagnostics;
 using Microsoft.AspNetCore.Http;
 using Microsoft.AspNetCore.Mvc;
 using Microsoft.Extensions.DependencyInjection;
@@ -15,29 +16,46 @@ namespace Mosaik.AspNetCore;
 /// Responds with 503 when Mosaik is unavailable on this replica. The exception's message is logged but not sent to the client, because it
 /// reveals node and group names.
 /// </summary>
-internal sealed partial class UnavailableMiddleware(RequestDelegate next, ILogger logger)
+internal sealed partial class UnavailableHandler(ILoggerFactory loggers) : IExceptionHandler, IDeveloperPageExceptionFilter
 {
     private const string Title = "Service Unavailable", SafeToRepeatProperty = "safeToRepeat";
 
     /// <summary>The retry delay is short, because a leader election is usually almost complete by the time a call fails.</summary>
     private const string RetryAfterSeconds = "1";
 
-    public async Task InvokeAsync(HttpContext context)
+    private readonly ILogger _logger = loggers.CreateLogger("Mosaik.AspNetCore");
+
+    public async Task InvokeAsync(HttpContext context, RequestDelegate next)
     {
         try
         {
             await next(context).ConfigureAwait(false);
         }
-        catch (Exception exception) when (FindMosaikCause(exception) is { } error && IsUnavailability(error) && !context.Response.HasStarted)
+        catch (Exception exception) when (FindMosaikCause(exception) is not null)
         {
-            LogRefused(logger, error.Message);
-            var isSafeToRepeat = IsIdempotent(context.Request.Method) || error.IsSafeToRepeat;
-            context.Response.Clear();
-            context.Response.StatusCode = StatusCodes.Status503ServiceUnavailable;
-            if (isSafeToRepeat)
-                context.Response.Headers.RetryAfter = RetryAfterSeconds;
-            await WriteProblemAsync(context, isSafeToRepeat).ConfigureAwait(false);
+            if (!await TryHandleAsync(context, exception, context.RequestAborted).ConfigureAwait(false))
+                throw;
         }
+    }
+
+    public async Task HandleExceptionAsync(ErrorContext errorContext, Func<ErrorContext, Task> next)
+    {
+        if (!await TryHandleAsync(errorContext.HttpContext, errorContext.Exception, errorContext.HttpContext.RequestAborted).ConfigureAwait(false))
+            await next(errorContext).ConfigureAwait(false);
+    }
+
+    public async ValueTask<bool> TryHandleAsync(HttpContext httpContext, Exception exception, CancellationToken cancellationToken)
+    {
+        if (FindMosaikCause(exception) is not { } error || !IsUnavailability(error) || httpContext.Response.HasStarted)
+            return false;
+        LogRefused(_logger, error.Message);
+        var isSafeToRepeat = IsIdempotent(httpContext.Request.Method) || error.IsSafeToRepeat;
+        httpContext.Response.Clear();
+        httpContext.Response.StatusCode = StatusCodes.Status503ServiceUnavailable;
+        if (isSafeToRepeat)
+            httpContext.Response.Headers.RetryAfter = RetryAfterSeconds;
+        await WriteProblemAsync(httpContext, isSafeToRepeat).ConfigureAwait(false);
+        return true;
     }
 
     /// <summary>Includes groups and collections that have stopped on this node, because other replicas still serve them.</summary>

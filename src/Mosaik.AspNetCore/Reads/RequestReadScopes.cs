@@ -1,0 +1,66 @@
+using System.Collections.Concurrent;
+using System.Runtime.CompilerServices;
+using Microsoft.AspNetCore.Builder;
+using Microsoft.AspNetCore.Hosting;
+using Microsoft.AspNetCore.Http;
+using Microsoft.AspNetCore.Routing;
+using Microsoft.AspNetCore.Routing.Matching;
+using Mosaik.Collections;
+using Mosaik.Collections.Driver;
+
+namespace Mosaik.AspNetCore.Reads;
+
+/// <summary>
+/// Runs each request in a <see cref="ReadScope"/>. As a startup filter, this class precedes all of the application's middleware. As a matcher
+/// policy, it runs as soon as routing has found the endpoint. The order of the middleware therefore does not matter.
+/// </summary>
+internal sealed class RequestReadScopes : MatcherPolicy, IEndpointSelectorPolicy, IStartupFilter
+{
+    private const int MaxSegments = 1024, MaxSegmentLength = 64;
+
+    private readonly ConditionalWeakTable<Endpoint, ReadProfile> _endpointProfiles = [];
+
+    // Reads that precede routing, or have no endpoint, are predicted from the first segment of the path. Clients choose the paths, so the
+    // segments beyond the limit share a profile.
+    private readonly ConcurrentDictionary<string, ReadProfile> _segmentProfiles = new(StringComparer.Ordinal);
+    private readonly ReadProfile _sharedProfile = new();
+    private int _segmentCount;
+
+    public override int Order => int.MaxValue; // after the policies that reject or replace candidates
+
+    public Action<IApplicationBuilder> Configure(Action<IApplicationBuilder> next) => app => next(app.UseMosaikExceptionHandler().Use(InvokeAsync));
+
+    public bool AppliesToEndpoints(IReadOnlyList<Endpoint> endpoints) => true;
+
+    public Task ApplyAsync(HttpContext httpContext, CandidateSet candidates)
+    {
+        for (var i = 0; i < candidates.Count; i++) // the best candidate comes first
+        {
+            if (!candidates.IsValidCandidate(i) || ReadScope.Current is not { } scope)
+                continue;
+            var endpoint = candidates[i].Endpoint;
+            var isExempt = endpoint.Metadata.GetMetadata<AllowStaleReadsAttribute>() is not null;
+            return scope.PrepareAsync(isExempt ? null : _endpointProfiles.GetValue(endpoint, static _ => new()), httpContext.RequestAborted);
+        }
+
+        return Task.CompletedTask;
+    }
+
+    private async Task InvokeAsync(HttpContext context, RequestDelegate next)
+    {
+        using var scope = ReadScope.Begin();
+        await scope.PrepareAsync(GetProfile(context.Request.Path.Value), context.RequestAborted).ConfigureAwait(false);
+        await next(context).ConfigureAwait(false);
+    }
+
+    private ReadProfile GetProfile(ReadOnlySpan<char> path)
+    {
+        path = path.TrimStart('/');
+        var segment = path[..Math.Min(path.IndexOf('/') is >= 0 and var end ? end : path.Length, MaxSegmentLength)];
+        if (_segmentProfiles.GetAlternateLookup<ReadOnlySpan<char>>().TryGetValue(segment, out var profile))
+            return profile;
+        return _segmentCount < MaxSegments && Interlocked.Increment(ref _segmentCount) <= MaxSegments
+            ? _segmentProfiles.GetOrAdd(segment.ToString(), static _ => new())
+            : _sharedProfile;
+    }
+}
