@@ -26,15 +26,18 @@ internal sealed class JsonValueCodec<T>(DatumFormat format, JsonDatumCodec<T> co
 
     public override byte[] Encode(T value)
     {
-        try
-        {
+        if (value is null)
             return base.Encode(value);
-        }
-        catch (Exception error) when (error is not OutOfMemoryException && value is not null)
-        {
-            // A converter that reads raw JSON text notices the removed escapes. Any other error occurs again.
-            return Verify(value, codec.Encode(value));
-        }
+        var escaped = codec.Encode(value);
+        var minimal = JsonEscapes.Minimize(escaped);
+        if (minimal == escaped || !TryDecode(minimal, out var copy))
+            return Verify(value, escaped);
+
+        // A converter that keeps raw JSON, such as a signed document, would return other text. Its value must keep the escapes.
+        if (codec.Encode(copy).AsSpan().Count(@"\u"u8) < escaped.AsSpan().Count(@"\u"u8))
+            return Verify(value, escaped);
+        VerifyRoundTrip(value, copy, minimal);
+        return minimal;
     }
 
     public override bool TryDecode(ReadOnlySpan<byte> bytes, [MaybeNullWhen(false)] out T value) =>
