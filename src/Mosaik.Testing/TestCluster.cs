@@ -43,6 +43,15 @@ public sealed class TestCluster : ITestCluster
         ArgumentOutOfRangeException.ThrowIfGreaterThan(_lag, TimeSpan.FromSeconds(1), nameof(lag));
     }
 
+    bool ITestCluster.IsAwaitingReplicas
+    {
+        get
+        {
+            lock (_lock)
+                return _replicas > 1 && _members.Count < _replicas;
+        }
+    }
+
     /// <summary>Makes a host a replica of this cluster. The host registers Mosaik as usual, before or after this call.</summary>
     /// <param name="services">The host's services.</param>
     public void AddReplica(IServiceCollection services) => services.AddSingleton<ITestCluster>(this);

@@ -260,7 +260,7 @@ internal sealed partial class KeyRepository(IServiceProvider provider, string na
         {
             // While the first release that uses the map rolls out, too few replicas have opened it to elect a leader. Fail fast, because
             // waiting would block the host's startup, and afterwards one thread per request.
-            if (map.IsAwaitingReplicas)
+            if (map.IsAwaitingReplicas || provider.TestCluster is { IsAwaitingReplicas: true })
                 throw new KeysUnavailableException($"The map \"{name}\" has no Data Protection keys, because too few replicas have opened it: {map.MissingVoters}.");
             if (TimeProvider.System.GetElapsedTime(startedAt) >= _keyWaitTimeout)
                 throw new TimeoutException($"The map \"{name}\" contains no Data Protection keys and has had no leader for {_keyWaitTimeout}. {map.MissingVoters}".TrimEnd());
