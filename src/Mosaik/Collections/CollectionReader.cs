@@ -48,7 +48,14 @@ public abstract partial class CollectionReader : IAsyncDisposable, IDisposable
     public GroupId GroupId => Instance.Group.Id;
 
     /// <summary>Gets the revision that local reads currently see.</summary>
-    public Revision Revision => new(Instance.PublishedState.Revision);
+    public Revision Revision
+    {
+        get
+        {
+            ReadScope.Enforce(Instance.ReadBarrier);
+            return LocalRevision;
+        }
+    }
 
     /// <summary>Gets the number of items. It is 0 until this node has received the collection's state.</summary>
     public int Count => State.Items.Count;
@@ -96,6 +103,9 @@ public abstract partial class CollectionReader : IAsyncDisposable, IDisposable
             return Instance.ReadState();
         }
     }
+
+    /// <summary>The revision for the result of a write, which must not wait for a <see cref="ReadScope"/>.</summary>
+    private protected Revision LocalRevision => new(Instance.PublishedState.Revision);
 
     private protected DecodedValueCache DecodedCache => _handle.Collections.DecodedCache;
 
@@ -217,7 +227,7 @@ public abstract partial class CollectionReader : IAsyncDisposable, IDisposable
     {
         ArgumentNullException.ThrowIfNull(items);
         IReadOnlyList<T> list = [.. items];
-        return list.Count == 0 ? new ValueTask<Revision>(Revision) : ExecuteAsync(Encode(encode, list), list, cancellationToken, list.Count);
+        return list.Count == 0 ? new ValueTask<Revision>(LocalRevision) : ExecuteAsync(Encode(encode, list), list, cancellationToken, list.Count);
     }
 
     private protected ValueTask<Revision> SubmitManyAsync<T, TValue>(

@@ -164,7 +164,7 @@ public sealed partial class Table<TKey, TValue> : CollectionReader, IReadOnlyCol
         // Unknown fields are copied from the expected row. The caller may have read that row on another node, so catch up first if
         // necessary.
         var sortKey = Codec.EncodeSortKey(key);
-        if (expected > Revision)
+        if (expected > LocalRevision)
             await WaitUntilCurrentAsync(cancellationToken).ConfigureAwait(false);
         var write = Codec.EncodeSet(sortKey, key, value, lifetime, FindOriginalRow(Instance, sortKey, expected));
         var revision = await WriteAsync(write, expected, cancellationToken).ConfigureAwait(false);
@@ -198,7 +198,7 @@ public sealed partial class Table<TKey, TValue> : CollectionReader, IReadOnlyCol
     public async ValueTask<Revision> ClearAsync(CancellationToken cancellationToken = default)
     {
         await CommitAsync(TableWriter.ClearSentinel, _writeTimeout, cancellationToken).ConfigureAwait(false);
-        return Revision;
+        return LocalRevision;
     }
 
     /// <summary>Removes a row if its revision equals the expected revision.</summary>

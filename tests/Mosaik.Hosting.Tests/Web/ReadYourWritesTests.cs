@@ -1,5 +1,6 @@
 using System.Collections.Concurrent;
 using System.Net;
+using System.Net.Http.Json;
 using System.Text.Encodings.Web;
 using Microsoft.AspNetCore.Authentication;
 using Microsoft.AspNetCore.Builder;
@@ -42,6 +43,8 @@ public sealed class ReadYourWritesTests : IAsyncDisposable
             Assert.Equal((path, $"{count}"), (path, (await _client.GetStringAsync(Url(path))).Trim('[', ']')));
         }
 
+        var revision = await Stock(0).SetAsync("apple", count);
+        Assert.True(await _client.GetFromJsonAsync<ulong>(Url("/revision")) >= revision.Value);
         Assert.Equal([true, false], _wouldBlock);
         var barrier = Stock(2).SharedInstance.ReadBarrier;
         var rounds = barrier.RoundCount;
@@ -136,6 +139,7 @@ public sealed class ReadYourWritesTests : IAsyncDisposable
         app.MapGet("/lazy", () => heldTable.Select(static row => row.Value));
         app.MapGet("/signed-in", static (HttpRequest request) => request.HttpContext.Items["count"]);
         app.MapGet("/awaited", async () => (await heldTable.GetAsync("apple"))?.Value);
+        app.MapGet("/revision", () => heldTable.Revision.Value);
         app.MapGet("/stale", () => Read(app.Services)).AllowStaleReads();
         app.MapGet("/nothing", () => { _finishedRequest = ExecutionContext.Capture(); });
     }
