@@ -74,4 +74,5 @@ internal sealed record NodeComponent(string Kind, string Name, Type Type, Func<I
 /// <summary>Non-generic access to the leadership of a group.</summary>
 /// <param name="When">Provides awaitable conditions for the group's state, such as leadership.</param>
 /// <param name="StepDownAsync">Transfers leadership to another member.</param>
+/// <param name="GetToken">Returns a token that is canceled unless this node is the leader.</param>
 internal sealed record GroupLeadership(GroupWhen When, Func<CancellationToken, ValueTask<bool>> StepDownAsync, Func<CancellationToken> GetToken);
