@@ -21,6 +21,7 @@ return args switch
     ["soak", var time] when int.TryParse(time, CultureInfo.InvariantCulture, out var seconds) && seconds > 0 => await ThrottledSoak.RunAsync(seconds),
     ["capacity", .. var rest] when CapacityBench.Parse(rest) is { } capacity => await capacity.RunAsync(),
     ["capacity-node", var phase, var directory, .. var rest] when CapacityBench.Parse(rest) is { } capacity => await capacity.RunNodeAsync(phase, directory),
+    ["ranges"] => await RangeBench.RunAsync(),
     ["hashing", var type and ("map" or "table" or "queue")] => await StateHashBench.RunAsync(type),
     ["node", var role] => await NodeAsync(role),
     _ => Usage(),
@@ -38,6 +39,7 @@ static int Usage()
         unshare --net mosaik-bench lines [--megabits n] [--seconds n] [--round-trip ms] [--seed n]
         mosaik-bench soak <seconds>
         mosaik-bench capacity <heap MiB> <payload MiB> <value bytes>
+        mosaik-bench ranges
         mosaik-bench hashing map|table|queue
         mosaik-bench compare --baseline file new1 [new2] [--require must]
         mosaik-bench table file…
