@@ -15,18 +15,21 @@ internal sealed class TableWorld : NodeWorld
 
     private readonly RandomSource _script;
     private readonly TableHistory _history;
+    private readonly RangeWorkload? _ranges;
     private readonly CollectionOptions _options;
     private readonly List<Replica> _running = [];
     private int _starts;
     private bool _hadOutage;
 
-    public TableWorld(ulong seed, RunOptions options)
+    public TableWorld(ulong seed, RunOptions options, bool hasRanges = false)
         : base(seed, options)
     {
         (_script, _history) = (RandomOf("script"), new TableHistory(Fail));
+        _ranges = hasRanges ? new RangeWorkload(RandomOf("ranges"), Time, Fail) : null;
         _options = new CollectionOptions
         {
-            StateMachineSettings = new TableLimits(MaxTombstones: _script.Pick(1, 3, 1000), MaxSweepRows: _script.Pick(1, 1024), MaxRetainedCommands: _script.Pick(2, 1000)),
+            StateMachineSettings = new TableLimits(
+                MaxTombstones: _script.Pick(1, 3, 1000), MaxSweepRows: _script.Pick(1, 1024), MaxRetainedCommands: _script.Pick(2, 1000), MaxFeedChanges: 4),
             WriteTimeout = TimeSpan.FromSeconds(_script.Pick(2, 15, 15)),
         };
         Transports.Links.Default = Links(TimeSpan.FromMilliseconds(_script.Pick(2, 10, 25)), 0);
@@ -63,10 +66,13 @@ internal sealed class TableWorld : NodeWorld
             () => _running.TrueForAll(r => _history.WatchersHave(r.Client.Dump())),
             60, "a watcher has the table's content", "all replicas and watchers agree", TimeSpan.FromSeconds(1));
         _history.Check(_running[0].Client.Dump());
+        foreach (var replica in _running)
+            await (replica.Ranges?.CheckAsync() ?? Task.CompletedTask);
     }
 
     private Task SettleAsync() => UntilAsync(
-        () => _running.TrueForAll(r => _history.Registered.Contains(r.Name) && r.Network.CheckReadiness().IsReady && r.Table.SharedInstance.Group.When.RosterComplete().IsMet),
+        () => _running.TrueForAll(r => _history.Registered.Contains(r.Name) && r.Network.CheckReadiness().IsReady && r.Table.SharedInstance.Group.When.RosterComplete().IsMet
+            && r.Ranges?.Table.SharedInstance.Group.When.RosterComplete().IsMet != false),
         90, "the table recovers", "all replicas are ready", TimeSpan.FromMilliseconds(100));
 
     /// <summary>Replaces replicas one by one: on their own disks, or with a surge replica on a new disk.</summary>
@@ -132,6 +138,9 @@ internal sealed class TableWorld : NodeWorld
         var replica = new Replica(slot, name, address, disk, network, table, client);
         _running.Add(replica);
         replica.Calls = RunUntilClosedAsync(replica, () => client.RunAsync(longestPause: 700, () => IsStopping));
+        replica.Ranges = _ranges?.Open(network, _options, isNewRelease: _starts > Replicas && !_script.OneIn(4)); // some updates are rolled back
+        if (replica.Ranges is { } ranges)
+            replica.Calls = Task.WhenAll(replica.Calls, RunUntilClosedAsync(replica, () => ranges.RunAsync(() => IsStopping)));
         return replica;
     }
 
@@ -183,6 +192,8 @@ internal sealed class TableWorld : NodeWorld
 
     private sealed record Replica(int Slot, string Name, IPAddress Address, NodeDisk Disk, Network Network, Table<string, string> Table, TableClient Client)
     {
+        public RangeWorkload.Client? Ranges { get; set; }
+
         public Task Calls { get; set; } = Task.CompletedTask;
     }
 }
