@@ -92,6 +92,7 @@ public sealed class TableRangeTests : IDisposable
         Assert.Equal((1, 0), await RaceAsync(1, static range => range.Select(static row => row.Value).First()));
         Assert.Equal((2, Rows), await RaceAsync(Rows, static range => range.Last().Value));
         Assert.Equal(Rows + 1, await table.TransactAsync(static t => t.Range(0, int.MaxValue).Count));
+        Assert.Null(await table.CompareAndSetAsync(0, new Revision(ReadCondition.AnyRevision), 0));
         Assert.True(table.SharedInstance.Group.When.Status.Current.Core.ActiveLevel <= 1);
 
         Assert.Equal((1, 1000), await RaceAsync(5000, static range => range.Reverse().Skip(11_000).Take(1).Single().Value));
@@ -164,6 +165,22 @@ public sealed class TableRangeTests : IDisposable
             return feed.Current.ToString();
         }
     });
+
+    [Fact]
+    public void Replaying_a_backup_frees_removed_ranges_and_finds_their_jobs()
+    {
+        var (table, ledger) = (new TableCore(new TableLimits(MaxFeedChanges: 0)), new OutboxLedger("q", since: 0));
+        RowWrite[] rows = [.. Enumerable.Range(0, 100).Select(static i => new RowWrite(WriteKind.Set, [(byte)i], TableItem.EncodeContent([], new byte[100])))];
+        for (var number = 1UL; number <= 20; number++)
+        {
+            var proposal = new Proposal([], [.. rows, new(WriteKind.RemoveRange, [0], [100]), TableOutbox.CreateWrite("q", number, [42])]);
+            var command = new TableCommand.BatchWithRanges(new(7, number, 0), [proposal]).Encode();
+            table.Apply(command, term: 1, time: 1);
+            ledger.Apply(command, time: 1);
+            Assert.True(ledger.Contains(number) && table.Count == 0 && table.Revision == number);
+            Assert.InRange(table.Rows.HeapBytes, 10_000, 30_000);
+        }
+    }
 
     [Fact]
     public void A_full_table_can_replace_a_range() => _world.Run(async () =>

@@ -25,7 +25,7 @@ internal readonly ref struct EncodedProposal
         for (var i = 0; i < conditionCount && reader.IsValid(); i++)
         {
             var condition = new EncodedCondition(ref reader);
-            readRowCount += ReadCondition.GetCost(condition.ExpectedRowCount, allowsRanges && condition.Revision == ReadCondition.AnyRevision);
+            readRowCount += ReadCondition.GetCost(condition.ExpectedRowCount, allowsRanges && condition is { IsRange: true, Revision: ReadCondition.AnyRevision });
         }
 
         reader.Require(readRowCount <= TableLimits.MaxTransactionRows);

@@ -56,7 +56,7 @@ internal readonly record struct ReadCondition(byte[] From, byte[]? To, uint Coun
 
     private const int CountedRowsPerReadRow = 100;
 
-    internal bool IsCountOnly => Revision == AnyRevision; // a public property would be serialized
+    internal bool IsCountOnly => Revision == AnyRevision && To is not null; // a public property would be serialized
 
     /// <summary>Returns a condition's share of the limit on rows read. A count is not free, because its rows are checked for expiration.</summary>
     public static long GetCost(uint count, bool isCountOnly) =>
