@@ -4,6 +4,7 @@ using System.Diagnostics;
 using System.Net;
 using System.Runtime.CompilerServices;
 using Mosaik;
+using Mosaik.Functions;
 using Mosaik.Groups;
 using Mosaik.Native;
 using Mosaik.Primitives;
@@ -38,10 +39,28 @@ await lines.UpdateAsync("first", static line => line! with { Count = line.Count 
 var isLineRight = (await lines.GetAsync("first")).Value is { Count: 4 };
 var areRowsRight = await IsKeptAsync(Guid.NewGuid()) && await IsKeptAsync(DateOnly.MaxValue) && await IsKeptAsync(OrderKind.Sell)
     && await IsKeptAsync(("a", OrderKind.Sell, Guid.NewGuid()));
+var areCallsRight = await IsCalledAsync(DatumFormat.Postcard, order) && await IsCalledAsync(DatumFormat.Json(NativeJson.Default), order.Lines[0]);
 
 Console.WriteLine($"{(RuntimeFeature.IsDynamicCodeSupported ? "with the runtime" : "native")}: received {order}, the sum is {sum}");
 Console.WriteLine($"the first node ran {started.TotalMilliseconds:F0} ms after the start of the process");
-return isOrderRight && isLineRight && areRowsRight && sum == 80 ? 0 : 1;
+return isOrderRight && isLineRight && areRowsRight && areCallsRight && sum == 80 ? 0 : 1;
+
+async Task<bool> IsCalledAsync<T>(DatumFormat format, T value)
+{
+    var echo = new FunctionDefinition<T, T>($"echo.{format}") { Format = format };
+    var refuse = new FunctionDefinition<T, ValueTuple, T>($"refuse.{format}") { Format = format };
+    await using var echoHandler = shop.Functions.Serve(echo, static (request, _) => request);
+    await using var refuseHandler = shop.Functions.Serve(refuse, static (request, _) => throw new FunctionException<T>(request));
+    try
+    {
+        await store.Functions.Caller(refuse).CallAsync(await store.Functions.Caller(echo).CallAsync(value));
+        return false;
+    }
+    catch (FunctionException<T> refusal)
+    {
+        return $"{refusal.Error}" == $"{value}";
+    }
+}
 
 async Task<bool> IsKeptAsync<TKey>(TKey key)
     where TKey : notnull

@@ -68,6 +68,8 @@ public sealed class CatalogueTests : IDisposable
         var jobs = node.Jobs.WorkQueue<int>("jobs", new() { Safety = Safety.Majority(1), WriteTimeout = TimeSpan.FromMinutes(1) });
         _ = jobs.ProcessAsync(static (_, _) => Task.CompletedTask);
         await jobs.EnqueueAsync(1);
+        node.Functions.Serve(Functions.FunctionWorld.Sleep, static (_, _) => "");
+        await node.Functions.Caller(Functions.FunctionWorld.Sleep).CallAsync(0);
         await _world.Nodes.DelayAsync(2);
 
         var listed = MetricTable.Read();

@@ -1,0 +1,77 @@
+using System.Threading.Channels;
+using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Extensions.Hosting;
+using Mosaik.Functions;
+
+namespace Mosaik.Hosting.Tests;
+
+public sealed class FunctionTests
+{
+    private static readonly FunctionDefinition<string> Work = new("work");
+    private static readonly CallerOptions Patient = new() { Timeout = TimeSpan.FromMinutes(5) };
+
+    private readonly Channel<Handler> _started = Channel.CreateUnbounded<Handler>();
+
+    [Theory, InlineData(null), InlineData("leaders")]
+    public async Task Each_call_has_its_own_scope_and_finishes_before_the_host_stops(string? leaderOf)
+    {
+        using var host = Build(leaderOf);
+        await host.StartAsync();
+        using var client = Hosts.Build(static services => services.AddMosaik("functions", Hosts.FastShutdown).AddFunction(Work, Patient), $"Peers={Hosts.AddressOf(host)}");
+        await client.StartAsync();
+        var caller = client.Services.GetRequiredService<Caller<string, ValueTuple>>();
+        var calls = Task.WhenAll(caller.CallAsync("a").AsTask(), caller.CallAsync("b").AsTask());
+        Handler[] handlers = [await _started.Reader.ReadAsync(), await _started.Reader.ReadAsync()];
+        await caller.When.Available();
+
+        var stop = host.StopAsync();
+        await caller.When.Unavailable();
+        Array.ForEach(handlers, static handler => handler.Release.SetResult());
+        await Task.WhenAll(calls, stop);
+
+        Assert.NotSame(handlers[0], handlers[1]);
+        Assert.All(handlers, static handler => Assert.True(handler.IsDisposed));
+    }
+
+    [Fact]
+    public async Task A_call_is_canceled_when_the_host_stops_waiting()
+    {
+        using var host = Build(leaderOf: null);
+        await host.StartAsync();
+        var caller = host.Services.GetRequiredKeyedService<Caller<string, ValueTuple>>("work");
+        var call = caller.CallAsync("a").AsTask();
+        await _started.Reader.ReadAsync();
+
+        await host.StopAsync(new CancellationToken(canceled: true));
+
+        Assert.False((await Assert.ThrowsAnyAsync<Primitives.MosaikException>(() => call)).IsSafeToRepeat);
+    }
+
+    [Fact]
+    public async Task Mistakes_fail_the_startup()
+    {
+        Assert.Contains("AddGroup", Assert.Throws<ArgumentException>(() => Build("unknown")).Message, StringComparison.Ordinal);
+        using var host = Hosts.Build(static services => services.AddMosaik("functions", Hosts.FastShutdown).AddFunction(Work).AddHandler<Handler>());
+        Assert.Contains("Channel", (await Assert.ThrowsAsync<InvalidOperationException>(() => host.StartAsync())).Message, StringComparison.Ordinal);
+    }
+
+    private IHost Build(string? leaderOf) => Hosts.Build(
+        services => services.AddSingleton(_started).AddMosaik("functions", Hosts.FastShutdown).AddGroup("leaders", Hosts.FastElection)
+            .AddFunction(Work, Patient).AddHandler<Handler>(leaderOf: leaderOf),
+        $"Groups:leaders:Key={Hosts.GroupKey}");
+
+    private sealed class Handler(Channel<Handler> started) : IFunctionHandler<string>, IDisposable
+    {
+        public TaskCompletionSource Release { get; } = new(TaskCreationOptions.RunContinuationsAsynchronously);
+
+        public bool IsDisposed { get; private set; }
+
+        public async Task HandleAsync(string request, CallContext context)
+        {
+            await started.Writer.WriteAsync(this);
+            await Release.Task.WaitAsync(context.CancellationToken);
+        }
+
+        public void Dispose() => IsDisposed = true;
+    }
+}
