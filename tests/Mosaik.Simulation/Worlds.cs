@@ -10,6 +10,7 @@ using Mosaik.Simulation.Deployments;
 using Mosaik.Simulation.Deployments.Disasters;
 using Mosaik.Simulation.Deployments.Scenarios;
 using Mosaik.Simulation.Discovery;
+using Mosaik.Simulation.Functions;
 using Mosaik.Simulation.Groups;
 using Mosaik.Simulation.Groups.Calm;
 using Mosaik.Simulation.Jobs;
@@ -38,7 +39,7 @@ internal static class Worlds
         new OutboxWorldKind(hasNodes: false), new OutboxWorldKind(hasNodes: true), new BacklogWorld.Kind(), new CancellationWorld.Kind(),
         new DisastersWorldKind(), new DeploymentsWorldKind(stopsOnlyHolder: true), new HealthWorldKind(),
         BarrierScenarios.World, RestorePlanScenarios.World, RestoreCrossingScenarios.World,
-        new ApplicationWorldKind(),
+        new ApplicationWorldKind(), new FunctionsWorld.Kind(),
         FaultyStoreScenario.World, RestoreScenarios.World, RollbackScenarios.World, BackupIncidentScenarios.World,
         LevelScenarios.World, HistoryScenarios.World, ClusterIdScenarios.World, EvidenceScenarios.World, StartOrderScenarios.World,
         SelectionWorldKind.Choices, SelectionWorldKind.SilentVoter, SelectionWorldKind.CutOffVoter, SelectionWorldKind.PartlyConnectedVoter,
