@@ -52,14 +52,14 @@ internal sealed partial class JobDriver
             yield return new(
                 "copy-paused", FindingLevel.Notice, $"The copy of {queue} is paused.", "The queue was restored from the backup of a network with another name.",
                 "Its jobs and schedules do not run, and neither do the jobs from outboxes.",
-                "Remove unwanted jobs with 'mosaik jobs remove', and then run 'mosaik jobs resume'.");
+                $"Remove unwanted jobs with 'mosaik jobs remove', and then run 'mosaik jobs resume {(Options.Secret is null ? Name : "QUEUE")}'.");
         }
 
         if (_restoreMismatch is not null)
         {
             yield return new(
                 "restore-mismatch", FindingLevel.Degraded, $"The restore of {queue} is not exact.",
-                "The backup of a table ends at another time, or cannot be read. Log event 9171 has the details.",
+                "The queue and a table have returned to different times, or could not be compared. Log event 9171 has the details.",
                 "The queue may lack jobs, or have jobs of lost transactions.",
                 "Restore all groups to a time that 'mosaik backup list' shows for each of them. To accept the result instead, restart this node.");
         }

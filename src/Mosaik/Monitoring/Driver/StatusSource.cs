@@ -139,7 +139,11 @@ internal sealed class StatusSource(
                 // A job can hang indefinitely only on a worker that has no timeout.
                 var hungAfter = queue.HasWorkerWithoutTimeout(consumerGroup.Name) ? hungJobThreshold : default(TimeSpan?);
                 foreach (var finding in ConsumerGroupHealth.Evaluate(shownName, shownGroup, hungAfter))
-                    yield return finding with { Group = queue.Group.Id };
+                    yield return finding with
+                    {
+                        Group = queue.Group.Id,
+                        Cause = finding.Code == "jobs-paused" && queue.IsPausedCopy ? "The queue is a copy from another network's backup, and a copy starts paused." : finding.Cause,
+                    };
             }
         }
     }

@@ -54,7 +54,7 @@ internal static class ConsumerGroupHealth
             yield return new Finding(
                 "jobs-paused", group.Waiting > 0 ? FindingLevel.Degraded : FindingLevel.Notice, $"{subject} is paused.",
                 "An operator or the application has paused it.",
-                group.Waiting > 0 ? DescribeBacklog(group) : "New jobs will wait.", "Run 'mosaik jobs resume'.");
+                group.Waiting > 0 ? DescribeBacklog(group) : "New jobs will wait.", $"Run 'mosaik jobs resume {queue}'.");
         }
         else if (group.FailuresSinceCompletion >= MinConsecutiveFailures && (hasJobs || group.FailedPerSecond > 0))
         {
