@@ -201,7 +201,7 @@ public sealed class DrillTests
     }
 
     [Fact]
-    public void A_running_restore_is_one_notice_and_hides_no_other_fault()
+    public void A_running_restore_is_one_problem_and_hides_no_other_fault()
     {
         var loading = new SuspensionView(Web[3], "stock", new SuspendedGroup(Stock.Id, SuspensionCause.Restoring, "it loads"));
         var overview = Shop with
@@ -211,8 +211,7 @@ public sealed class DrillTests
             Nodes = [Node(1), Node(2), Node(3) with { Findings = [RestoreFindings.Running("3 of 9 objects are loaded.")] }],
         };
         var health = HealthAnalyzer.Analyze(overview);
-        Assert.Empty(health.Problems);
-        Assert.Single(health.Notices, static notice => notice.Code == "restore-running");
+        Assert.True(health.Problems is [{ Code: "restore-running", Level: Level.Degraded }]);
 
         var interrupted = overview with { Nodes = [Node(1), Node(2), Node(3) with { Findings = [RestoreFindings.Interrupted(1)] }] };
         Assert.Equal("restore-interrupted", Assert.Single(HealthAnalyzer.Analyze(interrupted).Problems).Code);

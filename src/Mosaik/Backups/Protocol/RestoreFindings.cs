@@ -13,8 +13,8 @@ internal static class RestoreFindings
         "Stop this cluster. To keep this cluster instead, stop the other cluster, and delete the objects that log event 9242 names.");
 
     public static Finding Running(string progress) => new(
-        RunningCode, FindingLevel.Notice, "A restore is running.", progress, "Calls to these groups wait or fail until the restore is complete.",
-        "No action is needed.");
+        RunningCode, FindingLevel.Degraded, "A restore is running.", progress, "Calls to these groups wait or fail until the restore is complete.",
+        "Wait for the restore. If 'mosaik backup restore --all' has exited early, run it again, or pass --undo.");
 
     public static Finding Interrupted(long targetTime) => new(
         InterruptedCode, FindingLevel.Unhealthy, "A restore was interrupted.", "No 'mosaik backup restore' command is in contact with the replicas.",

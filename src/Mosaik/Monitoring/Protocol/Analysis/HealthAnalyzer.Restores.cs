@@ -25,7 +25,7 @@ internal sealed partial class HealthAnalyzer
         var groups = _overview.Groups
             .Where(group => causes[group.Id].All(static cause => cause == SuspensionCause.Restoring) && !HasUnexplainedOutage(group))
             .Where(group => causes.Contains(group.Id) || (group.Voters.Count < Math.Max(1, group.TargetVoterCount) && nodes.Exists(node => IsMember(group, node.Id))));
-        var level = worst.Level == FindingLevel.Notice ? Level.Healthy : Level.Unhealthy;
+        var level = worst.Code == RestoreFindings.RunningCode ? Level.Degraded : Level.Unhealthy;
         var progress = findings.Where(finding => finding.Code == worst.Code).Select(static finding => finding.Cause).Distinct(StringComparer.Ordinal).Take(3);
         _problems.Add(new Problem(level, worst.Summary, string.Join(' ', progress), worst.Impact, worst.Fix)
         {
