@@ -31,7 +31,7 @@ internal static class BackupCommands
 
     public static Command Create() => new("backup", "Inspects a continuous backup, and restores a running cluster to a point in time.")
     {
-        Create("list", "Lists the periods to which each group can be restored.", verifiesData: false),
+        Create("list", "Lists the periods to which each group can be restored. A period ends with its last write, whose state a later time restores too.", verifiesData: false),
         Create("verify", "Downloads and checks the whole backup. Exits with 1 if an object is missing or damaged.", verifiesData: true),
         BackupRestoreCommand.Create(),
     };
@@ -55,7 +55,7 @@ internal static class BackupCommands
             throw new ToolException("the URL holds no backup of that group; omit --group to list the names");
         if (groups.Count == 0)
             throw new ToolException("the URL holds no backup; check the path, and check that the cluster has written data");
-        ClusterCommands.PrintTable(parseResult, ["group", "type", "from", "to", "bytes", "directory"], [.. groups.SelectMany(CreateRows)]);
+        ClusterCommands.PrintTable(parseResult, ["group", "type", "from", "to", "bytes", "directory"], [.. groups.SelectMany(group => CreateRows(group, repeatsBytes: parseResult.GetValue(NodeOptions.Json)))]);
         var stderr = parseResult.InvocationConfiguration.Error;
         foreach (var line in groups.SelectMany(static group => group.Problems.Select(problem => $"{group.Name}: {problem.Message}")))
             await stderr.WriteLineAsync(UntrustedText.SanitizeLine(line));
@@ -87,10 +87,13 @@ internal static class BackupCommands
         }
     }
 
-    private static IEnumerable<string[]> CreateRows(BackedUpGroup group)
+    private static IEnumerable<string[]> CreateRows(BackedUpGroup group, bool repeatsBytes)
     {
         var periods = group.Ranges.Select(static range => (FormatTime(range.From), FormatTime(range.To))).DefaultIfEmpty(("-", "-"));
-        foreach (var (start, end) in periods)
-            yield return [UntrustedText.SanitizeLine(group.Name), GroupCommands.FormatForDisplay(group.Label), start, end, $"{group.Bytes}", UntrustedText.SanitizeLine(group.GroupDirectory)];
+        foreach (var (i, (start, end)) in periods.Index())
+        {
+            var bytes = i == 0 || repeatsBytes ? $"{group.Bytes}" : "-"; // the size belongs to the whole group
+            yield return [UntrustedText.SanitizeLine(group.Name), GroupCommands.FormatForDisplay(group.Label), start, end, bytes, UntrustedText.SanitizeLine(group.GroupDirectory)];
+        }
     }
 }
