@@ -27,6 +27,11 @@ internal static class BackupRestoreCommand
 
     private static readonly Option<bool> UndoOption = new("--undo") { Description = "Returns all groups of an interrupted restore to their state before that restore." };
 
+    private static readonly Option<bool> IgnoreOutboxOption = new("--ignore-outbox")
+    {
+        Description = "Restores one table or work queue although it uses an outbox. Jobs can be lost, or belong to discarded transactions.",
+    };
+
     private static readonly Option<string> TargetTimeOption = new("--to")
     {
         Description = "The time to return to, with its time zone, such as 2026-12-27T10:00Z. Required, except with --undo.",
@@ -41,6 +46,7 @@ internal static class BackupRestoreCommand
         command.Options.Add(TargetTimeOption);
         command.Options.Add(AllOption);
         command.Options.Add(UndoOption);
+        command.Options.Add(IgnoreOutboxOption);
         command.Validators.Add(static result =>
         {
             var hasTime = result.GetResult(TargetTimeOption) is not null;
@@ -66,6 +72,7 @@ internal static class BackupRestoreCommand
         {
             FindBlocker = session.FindBlocker,
             OnProgress = stderr.WriteLine,
+            IgnoresOutbox = parseResult.GetValue(IgnoreOutboxOption),
         };
         var groups = await session.QueryMembersAsync(parseResult.GetValue(GroupArgument), cancellation);
         var plan = await restore.PlanAsync(groups, time, parseResult.GetValue(AllOption), cancellation);

@@ -11,8 +11,6 @@ namespace Mosaik.Cli.Cluster;
 /// </summary>
 internal static class ClusterRecoverCommand
 {
-    private const int MaxConcurrentComparisons = 8;
-
     private static readonly Option<bool> IgnoreBackupOption = new("--ignore-backup")
     {
         Description = "Keeps the survivor's copy even if the continuous backup is newer or cannot be read.",
@@ -30,7 +28,7 @@ internal static class ClusterRecoverCommand
     {
         var context = session.Context;
         List<GroupRecovery> recoveries = [];
-        foreach (var batch in (await PlanAsync(session, cancellation)).Chunk(MaxConcurrentComparisons))
+        foreach (var batch in (await PlanAsync(session, cancellation)).Chunk(ClusterRequest.MaxConcurrency))
             recoveries.AddRange(await Task.WhenAll(batch.Select(recovery => CompareWithBackupAsync(session, recovery, cancellation))));
         var rows = recoveries.ConvertAll(recovery => FormatRow(session, recovery));
         ClusterCommands.PrintTable(context.ParseResult, ["group", "id", "survivor", "disk", "last", "committed", "backup", "action"], rows);
@@ -49,7 +47,8 @@ internal static class ClusterRecoverCommand
         // Plan again, because missing voters may have come back while the confirmation prompt was open.
         var currentPlans = await PlanAsync(session, cancellation);
         var recoveredGroups = new List<GroupId>();
-        foreach (var (survivor, usesBackup) in recoverableGroups.Select(static recovery => (recovery.Member, recovery.UsesBackup)))
+        foreach (var (survivor, usesBackup) in recoverableGroups.OrderBy(static recovery => RecoveryPlan.GetOrder(recovery.Member))
+            .Select(static recovery => (recovery.Member, recovery.UsesBackup)))
         {
             var isUnchanged = currentPlans.Exists(recovery => recovery.Blocker is null && IsSameMemberAndLog(recovery.Member, survivor));
 
@@ -107,9 +106,11 @@ internal static class ClusterRecoverCommand
     private static string[] FormatRow(ClusterSession session, GroupRecovery recovery)
     {
         string[] groupCells = [recovery.Member.DisplayName, $"{recovery.Member.Group:S}"];
+        var note = recovery.Backup?.Note is { } text ? $"; {text}" : "";
         var action = (recovery.Blocker ?? recovery.BackupRefusal) is { } blocker ? $"none: {blocker}"
-            : recovery.UsesBackup ? $"recover from the backup, which is newer{(recovery.Backup?.Note is { } note ? $"; {note}" : "")}"
-            : "recover";
+            : !recovery.UsesBackup ? $"recover{note}"
+            : recovery.Backup?.LastIndex > recovery.Member.LastLogPosition.Index ? $"recover from the backup, which is newer{note}"
+            : $"recover with the backup{note}";
         var backup = recovery.Backup is { LastIndex: { IsZero: false } index } ? $"{index}" : "-";
         if (recovery.Plan.Survivor is not { } survivor)
             return [.. groupCells, "-", "-", "-", "-", backup, action];
@@ -125,6 +126,8 @@ internal static class ClusterRecoverCommand
         yield return $"Acknowledged writes that reached only the missing voters{voterList} will be lost. Their jobs may run again.";
         if (recoveries.Exists(static recovery => recovery.Backup is null))
             yield return "Not every survivor was compared with the continuous backup. If there is a backup, check with 'mosaik backup list' that it is not newer.";
+        if (recoveries.Exists(static recovery => recovery.Member.HasFlag(MemberReportFlags.UsesOutbox) && recovery.Backup is null or { LastIndex.IsZero: true }))
+            yield return "Without the backup, a work queue is not reconciled with its outboxes. It may lack jobs, or have jobs of lost transactions.";
         yield return "If the missing voters are still running behind a network partition, stop them first: their writes are discarded when it heals.";
         if (recoveries.Exists(static recovery => recovery.Member.CommitIndex < recovery.Member.LastLogPosition.Index))
             yield return "The entries after COMMITTED will be applied, even if their callers received an error.";

@@ -1,4 +1,7 @@
+using Mosaik.Backups.Driver;
 using Mosaik.Backups.Protocol;
+using Mosaik.Diagnostics;
+using Mosaik.Groups.Protocol.Histories;
 using Mosaik.Monitoring.Driver.Operations;
 using Mosaik.Monitoring.Protocol.Operations;
 using Mosaik.Simulation.Deployments;
@@ -23,7 +26,7 @@ internal sealed partial class ApplicationWorld
         for (var rounds = _random.Pick(1, 2); rounds > 0; rounds--)
         {
             await RunOneOfAsync(DeployAsync, MigrateAsync, FillQuotaAsync, RaiseLevelAsync, ShiftClockAsync);
-            await RunOneOfAsync(LoseEverythingAsync, LoseEverythingAsync, RollBackAsync, RollBackAsync, RestoreToPointAsync, RecoverAsync);
+            await RunOneOfAsync(LoseEverythingAsync, LoseEverythingAsync, RollBackAsync, RollBackAsync, RestoreToPointAsync, RecoverAsync, RecoverAsync, CrashAtBarrierAsync);
         }
     }
 
@@ -59,9 +62,13 @@ internal sealed partial class ApplicationWorld
 
     private async Task ReplaceAsync(ShopPod pod)
     {
-        await StartPodsAsync(1);
+        // A pod with a volume is restarted, as in a StatefulSet.
+        if (_hasVolumes)
+            await StopAsync([pod], crashes: false);
+        await StartPodsAsync(1, restarted: [pod]);
         await EventuallyAsync(() => _pods[^1].Node.CheckReadiness().IsReady, "the application recovers", "the new pod is ready");
-        await StopAsync([pod], crashes: false);
+        if (!_hasVolumes)
+            await StopAsync([pod], crashes: false);
     }
 
     private async Task MigrateAsync()
@@ -106,8 +113,7 @@ internal sealed partial class ApplicationWorld
         {
             if (!_random.OneIn(3))
             {
-                var directory = BackupNames.GetGroupDirectory(_random.Pick(_pods[0].Node.Groups.Drivers).Context.Definition.IdWithoutSafety);
-                _store.IsDown = name => name.Contains(directory, StringComparison.Ordinal);
+                FailOneBackup();
                 await PassAsync(4 * _random.NextDouble());
             }
 
@@ -150,16 +156,15 @@ internal sealed partial class ApplicationWorld
     private async Task RollBackAsync()
     {
         await using var node = await StartNodeAsync("operator", new NetworkOptions(), []);
-        await SyncAsync(node, _pods[0].Node);
-        var client = new ClusterClient(node.Local, static _ => ShopPod.MachineKey);
-        var restore = new ClusterRestore(client, SurveyAsync);
+        var client = await ConnectAsync(node);
+        var restore = new ClusterRestore(client, token => SurveyAsync(client, token));
         await UnderLoadAsync(async () =>
         {
             _hasSlowHandlers = true; // a job that is running at the point completes during the restore
             await PassAsync(0.5);
             await MarkAsync();
             var point = PickPoint();
-            var plan = await restore.PlanAsync(await SurveyAsync(default), point.Time, isAll: true, default);
+            var plan = await restore.PlanAsync(await SurveyAsync(client, default), point.Time, isAll: true, default);
             var inDoubt = _submitted.Except(_acknowledged.Keys).ToList();
             var firstLater = _nextNumber;
             var run = restore.RunAsync(plan, TimeSpan.FromMinutes(2), default);
@@ -175,15 +180,71 @@ internal sealed partial class ApplicationWorld
                 Fail(Exact, $"{failure} ({string.Join(", ", plan.Steps.Select(static step => step.Text))}). {Describe()}");
         });
         await CheckAsync();
+    }
 
-        async Task<List<MemberReport[]>> SurveyAsync(CancellationToken cancellationToken)
+    // All replicas and the command die during a restore. The operator resumes the restore on the volumes, or else uses RestoreFrom.
+    private async Task CrashAtBarrierAsync()
+    {
+        await UnderLoadAsync(async () =>
         {
-            var reports = await Task.WhenAll(_pods.Select(pod => client.ListGroupsAsync(pod.Node.Local.Address, cancellationToken)));
-            return [.. reports.SelectMany(static list => list).GroupBy(static report => report.Group).Select(static members => members.ToArray())];
+            await MarkAsync();
+            await PassAsync(1);
+        });
+        await ExpectBackedUpAsync();
+        await using var node = await StartNodeAsync("operator", new NetworkOptions(), []);
+        using var interruption = new CancellationTokenSource();
+        var (client, point, keepsVolumes) = (await ConnectAsync(node), _points[^1], _hasVolumes && _replicas > 1 && !_random.OneIn(4));
+        var earlierCommits = CountCommits();
+        var restore = new ClusterRestore(client, token => SurveyAsync(client, token))
+        {
+            OnProgress = text =>
+            {
+                if (text.StartsWith("backing up", StringComparison.Ordinal))
+                    FailOneBackup();
+            },
+        };
+        Task run = RestoreAsync(restore, interruption.Token);
+        await UntilAsync(
+            () => _pods.Exists(pod => pod.Node.Groups.Drivers.Any(driver => driver.Status.Current.Core.History?.ActiveHold?.State == HoldState.Restored)) && (keepsVolumes || CountCommits() > earlierCommits),
+            150, Exact, "the restore reaches the barrier", TimeSpan.FromMilliseconds(keepsVolumes ? 5 : 100));
+        await PassAsync(_random.Pick(0.05, 0.5, 3) * _random.NextDouble());
+
+        // A pod that has just discarded all its old histories knows no hold. The status reports its suspended groups instead.
+        if (_pods.Exists(static pod => pod.Findings.All(static finding => finding.Level == FindingLevel.Notice)
+            && !pod.Node.Groups.Drivers.All(static driver => driver.Status.Current.Core is { History: null, Suspension: not null } or { IsSealed: true })))
+            Fail(Works, $"a held pod reports no problem. {Describe()}");
+
+        List<ShopPod> crashed = [.. _pods];
+        interruption.Cancel();
+        await StopAsync(crashed, crashes: true);
+        await run.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing | ConfigureAwaitOptions.ContinueOnCapturedContext);
+        _store.IsDown = static _ => false;
+        await (keepsVolumes ? StartPodsAsync(_replicas, restarted: crashed) : StartPodsAsync(_replicas, Url));
+        if (keepsVolumes)
+        {
+            Steps.Add("Resume");
+            await PassAsync(2);
+            await EventuallyAsync(
+                () => _pods.TrueForAll(static pod => pod.Node.Groups.Drivers.All(static driver => driver.Status.Current.Core is { Leader: not null, IsVoterSetComplete: true })),
+                "the application recovers", "all held groups have their voters");
+            await ConnectAsync(node);
+            await RestoreAsync(new ClusterRestore(client, token => SurveyAsync(client, token)), default);
+        }
+
+        (_acknowledged, _submitted) = (new(point.Acknowledged), [.. point.Submitted]);
+        await CheckAsync();
+
+        int CountCommits() => _store.Objects.Keys.Count(static name => name.StartsWith("restores/", StringComparison.Ordinal));
+
+        async Task RestoreAsync(ClusterRestore command, CancellationToken token)
+        {
+            var plan = await command.PlanAsync(await SurveyAsync(client, token), point.Time, isAll: true, token);
+            if (await command.RunAsync(plan, TimeSpan.FromMinutes(2), token) is { } failure && !token.IsCancellationRequested)
+                Fail(Exact, $"{failure} ({string.Join(", ", plan.Steps.Select(static step => step.Text))}). {Describe()}");
         }
     }
 
-    // The survivor has all writes. A recovery from a survivor that lags does not reconcile a table with its queue.
+    // Runs 'mosaik cluster recover'. The survivor, the backup of one group, or both may lag.
     private async Task RecoverAsync()
     {
         if (_replicas == 1)
@@ -192,17 +253,81 @@ internal sealed partial class ApplicationWorld
             return;
         }
 
-        await PassAsync(0.3);
-        await StopAsync(_pods[1..], crashes: true);
-        await PassAsync(15);
-        foreach (var driver in _pods[0].Node.Groups.Drivers)
+        var lostSince = Now;
+        await UnderLoadAsync(async () =>
         {
-            if (await driver.RecoverAsync() is { } refusal)
-                Fail("the application recovers", $"the recovery is refused: {refusal}");
+            var survivor = _pods[_random.NextBelow(_pods.Count)];
+            var lost = _pods.FindAll(pod => pod != survivor);
+            if (!_random.OneIn(3))
+                FailOneBackup();
+            await PassAsync(2 * _random.NextDouble());
+            var copiedUntil = Now - TimeSpan.FromMilliseconds(100);
+            if (!_random.OneIn(3))
+            {
+                Steps.Add("Lagging");
+                Transports.Links.Partition([survivor.Address], lost.Select(static pod => pod.Address));
+                await PassAsync(5 * _random.NextDouble());
+            }
+
+            var backedUpUntil = Now - _pods.Max(static pod => pod.BackupLag) - TimeSpan.FromMilliseconds(50);
+            await StopAsync(lost, crashes: true);
+            _store.IsDown = static _ => false;
+            var earlierWrites = _acknowledged.ToList();
+            await EventuallyAsync(() => survivor.Node.Groups.Drivers.All(static driver => driver.Bonds.Count == 0), "the application recovers", "the survivor is alone");
+            await PassAsync(3);
+            lostSince = await TryRecoverAsync() && copiedUntil > backedUpUntil ? copiedUntil : backedUpUntil;
+            earlierWrites.FindAll(write => write.Value >= lostSince).ForEach(write => _acknowledged.Remove(write.Key));
+        });
+        await CheckAsync(lostSince);
+    }
+
+    // Returns false if the plan advises RestoreFrom, which the operator then uses.
+    private async Task<bool> TryRecoverAsync()
+    {
+        await using var node = await StartNodeAsync("operator", new NetworkOptions(), []);
+        var client = await ConnectAsync(node);
+        var survivors = (await SurveyAsync(client, default)).Select(static members => RecoveryPlan.FromReports(members))
+            .Select(static plan => plan.Survivor ?? throw new InvalidOperationException($"The verdict is {plan.Verdict}.")).OrderBy(RecoveryPlan.GetOrder).ToList();
+        List<(ClusterReply.RestorePlan? Plan, string? Refusal)> plans = [];
+        foreach (var batch in survivors.Chunk(ClusterRequest.MaxConcurrency))
+            plans.AddRange(await Task.WhenAll(batch.Select(survivor => client.PlanRecoveryAsync(survivor, default))));
+        if (plans.Exists(static answer => answer.Plan?.Note?.Contains("RestoreFrom", StringComparison.Ordinal) == true))
+        {
+            Steps.Add("NotComparable");
+            await StopAsync([.. _pods], crashes: true);
+            await StartPodsAsync(_replicas, Url);
+            return false;
+        }
+
+        foreach (var (survivor, (plan, refusal)) in survivors.Zip(plans))
+        {
+            if (plan?.Note is not null)
+                Steps.Add("Adjusted");
+            if ((refusal ?? await (plan is { Time: > 0 } ? client.RecoverFromBackupAsync(survivor, default) : client.RecoverAsync(survivor, default))) is { } failure)
+                Fail("the application recovers", $"the recovery of {survivor.DisplayName} is refused: {failure}. {Describe()}");
         }
 
         await StartPodsAsync(_replicas - 1);
-        await CheckAsync();
+        return true;
+    }
+
+    private void FailOneBackup()
+    {
+        var groups = _pods[0].Node.Groups.Drivers.Where(static driver => !driver.Status.Current.Core.IsSealed && driver.Backup is { Rollback.IsExcluded: false, IsStateless: false }).ToArray();
+        var directory = BackupNames.GetGroupDirectory(_random.Pick(groups).Context.Definition.IdWithoutSafety);
+        _store.IsDown = name => name.Contains(directory, StringComparison.Ordinal);
+    }
+
+    private async Task<ClusterClient> ConnectAsync(Network node)
+    {
+        await SyncAsync(node, _pods[0].Node);
+        return new ClusterClient(node.Local, static _ => ShopPod.MachineKey);
+    }
+
+    private async Task<List<MemberReport[]>> SurveyAsync(ClusterClient client, CancellationToken cancellationToken)
+    {
+        var reports = await Task.WhenAll(_pods.Select(pod => client.ListGroupsAsync(pod.Node.Local.Address, cancellationToken)));
+        return [.. reports.SelectMany(static list => list).GroupBy(static report => report.Group).Select(static members => members.ToArray())];
     }
 
     private Point PickPoint()

@@ -5,12 +5,13 @@ using Mosaik.Primitives;
 using Mosaik.Quic;
 using Mosaik.Simulation.Backups;
 using Mosaik.Simulation.Deployments;
+using Mosaik.Storage.Driver;
 
 namespace Mosaik.Simulation.Applications;
 
 /// <summary>
-/// Runs a whole application (<see cref="ShopPod"/>) through changes and disasters. This part has the pods, the clients and the checks. The pods
-/// have no volumes, and half of the seeds have one replica, which keeps a seed cheap.
+/// Runs a whole application (<see cref="ShopPod"/>) through changes and disasters. This part has the pods, the clients and the checks. Half of
+/// the seeds have one replica, and half have volumes.
 /// </summary>
 internal sealed partial class ApplicationWorld : NodeWorld
 {
@@ -23,6 +24,7 @@ internal sealed partial class ApplicationWorld : NodeWorld
     private readonly SimulatedStore _store;
     private readonly BackupLimits _limits;
     private readonly int _replicas;
+    private readonly bool _hasVolumes;
     private readonly List<ShopPod> _pods = [];
 
     // The numbers that the application may have, and those that it must have, with the time of their acknowledgement.
@@ -40,12 +42,19 @@ internal sealed partial class ApplicationWorld : NodeWorld
         _store = new(Time, RandomOf("store")) { MaxLatencyMs = _random.Pick(5, 40, 200) };
         _limits = _random.OneIn(2) ? new() { SnapshotThresholdBytes = _random.Pick(1, 2) * LogChain.RequestCostBytes, TargetChunkBytes = 4096 } : new();
         _replicas = _random.Pick(1, 3);
+        _hasVolumes = RandomOf("volumes").OneIn(2);
         Transports.Links.Default = Links(TimeSpan.FromMilliseconds(_random.Pick(2, 10)), 0);
     }
 
     public List<string> Steps { get; } = [];
 
-    protected override string Describe() => $"{_replicas} replicas, {string.Join(' ', Steps)}" + string.Concat(_pods.Select(static pod => $"\n    {pod}"));
+    public override void OnError(string node, string message, Exception? exception)
+    {
+        if (!NodeDisk.IsCausedByCrash(exception))
+            base.OnError(node, message, exception);
+    }
+
+    protected override string Describe() => $"{_replicas} replicas, volumes {_hasVolumes}, {string.Join(' ', Steps)}" + string.Concat(_pods.Select(static pod => $"\n    {pod}"));
 
     private Task PassAsync(double seconds) => DelayAsync(TimeSpan.FromSeconds(seconds));
 
@@ -59,11 +68,12 @@ internal sealed partial class ApplicationWorld : NodeWorld
             Fail(invariant, $"{what}: {text}. {Describe()}");
     }
 
-    private async Task StartPodsAsync(int count, string? restoreFrom = null)
+    private async Task StartPodsAsync(int count, string? restoreFrom = null, List<ShopPod>? restarted = null)
     {
         for (var i = 0; i < count; i++)
         {
             var (address, clock) = (new IPAddress([10, 8, 0, (byte)++_starts]), new ShiftedClock(Time));
+            var disk = restarted?[i].Disk ?? (_hasVolumes ? new NodeDisk(this, _starts, slowestFlush: 3) : null);
             var node = await StartNodeAsync($"n{_starts}", new NetworkOptions
             {
                 Replicas = _replicas,
@@ -77,9 +87,10 @@ internal sealed partial class ApplicationWorld : NodeWorld
                 Peers = [$"dns:shop:{Port}"],
                 HostLookup = (_, _) => Task.FromResult<IPAddress[]>([.. _pods.Select(static pod => pod.Address).Append(address).Distinct()]),
                 PortProbe = (at, _) => Task.FromResult(Transports.FindTransport(at) is null),
+                Disk = disk?.Mount(isEmpty: false, Time) ?? new DiskOverrides(),
                 AdjustBackup = settings => settings with { Limits = _limits, StoreFactory = _ => _store },
             }, []);
-            var pod = new ShopPod(node, address, clock, _isMigrated);
+            var pod = new ShopPod(node, address, clock, _isMigrated) { Disk = disk };
             _pods.Add(pod);
             _ = Spawn("a worker", async () =>
             {
@@ -97,6 +108,7 @@ internal sealed partial class ApplicationWorld : NodeWorld
         {
             Faults.Count(FaultKind.Crash);
             Transports.Crash(pod.Address);
+            pod.Disk?.Crash();
             pod.Node.Abort();
         }
 

@@ -4,7 +4,7 @@ internal sealed class ApplicationWorldKind : IWorld
 {
     public string Name => "application";
 
-    public int Plan => 1;
+    public int Plan => 2;
 
     public string Summary => "tables, outboxes, a queue and a state machine are restored and recovered, between deployments, migrations, full quotas and wrong clocks";
 

@@ -42,6 +42,8 @@ internal sealed class ShopPod
 
     public ShiftedClock Clock { get; }
 
+    public NodeDisk? Disk { get; init; }
+
     public Table<int, string>[] Tables { get; }
 
     public WorkQueue<int> Queue { get; }

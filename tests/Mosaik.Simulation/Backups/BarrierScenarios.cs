@@ -1,6 +1,8 @@
 using Mosaik.Backups.Driver;
 using Mosaik.Collections;
 using Mosaik.Groups.Protocol.Histories;
+using Mosaik.Monitoring.Driver.Operations;
+using Mosaik.Monitoring.Protocol.Operations;
 using Mosaik.Simulation.Deployments;
 
 namespace Mosaik.Simulation.Backups;
@@ -13,7 +15,8 @@ internal static class BarrierScenarios
 
     public static IWorld World { get; } = new BackupWorldKind(
         "restore-barriers", "all groups of a running cluster are restored as one operation",
-        ShipRestoredOrdersAsync, ResumeAsync, UndoAsync, UndoAfterFailureAsync, ExceedQuotaAsync, UndoCompletedRestoreAsync, UndoWithoutUploadsAsync);
+        ShipRestoredOrdersAsync, ResumeAsync, UndoAsync, UndoAfterFailureAsync, ExceedQuotaAsync, UndoCompletedRestoreAsync, UndoWithoutUploadsAsync,
+        UndoWithoutQuorumAsync, UndoCommittedRestoreAsync);
 
     private static async Task ShipRestoredOrdersAsync(BackupWorld world)
     {
@@ -33,7 +36,10 @@ internal static class BarrierScenarios
         world.Store.BeforeRead = name => slow.Exists(group => group is { IsLoading: true } && name.Contains(group.GroupDirectory, StringComparison.Ordinal))
             ? world.PassAsync(4)
             : Task.CompletedTask;
-        var restore = (await RestoreOperator.ConnectAsync(world, cluster)).RestoreAsync(time);
+        var tool = await RestoreOperator.ConnectAsync(world, cluster);
+        foreach (var name in (string[])["orders", "shipping"])
+            world.Require((await tool.RestoreAsync(time, name))?.Contains("--ignore-outbox", StringComparison.Ordinal) == true, Ships, $"{name} is restored alone");
+        var restore = tool.RestoreAsync(time);
         await Task.WhenAll(Enumerable.Range(0, 3).Select(async pod =>
         {
             for (; !restore.IsCompleted; await world.PassAsync(0.3))
@@ -146,6 +152,33 @@ internal static class BarrierScenarios
         await MarkAsync(world);
         world.Require(await tool.RestoreAsync(DateTimeOffset.FromUnixTimeMilliseconds(undoTime)) is null, Resumes, "the undo has failed");
         await ExpectAsync(world, cluster, mistaken, "mistaken");
+    }
+
+    private static async Task UndoWithoutQuorumAsync(BackupWorld world)
+    {
+        var (cluster, tool, time, _, _) = await MakeMistakeAsync(world, replicas: 3);
+        var leader = cluster.First(static pod => pod.Status.IsLeader);
+        await tool.Client.SendRestoreStepAsync(MemberReports.Create(leader.Driver), ClusterOperation.Hold, restoreId: 7, time, default);
+        await world.StopAsync(cluster.FindAll(pod => pod != leader), crashes: true);
+        cluster.RemoveAll(pod => pod != leader);
+        await world.PassAsync(20);
+        var failure = await tool.RestoreAsync(time: null);
+        world.Require(failure?.Contains("not every group has a leader", StringComparison.Ordinal) == true, Resumes, $"the result is '{failure}'");
+    }
+
+    private static async Task UndoCommittedRestoreAsync(BackupWorld world)
+    {
+        var (cluster, tool, time, good, _) = await MakeMistakeAsync(world, world.Random.Pick(1, 3));
+        using var interruption = new CancellationTokenSource();
+        Task restore = tool.RestoreAsync(time, interruption: interruption.Token);
+        await world.UntilAsync(() => world.Store.Objects.Keys.Any(static name => name.StartsWith("restores/", StringComparison.Ordinal)), 60, Resumes, "the restore commits");
+        interruption.Cancel();
+        await restore.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing | ConfigureAwaitOptions.ContinueOnCapturedContext);
+        await world.PassAsync(10);
+        var failure = await tool.RestoreAsync(time: null);
+        world.Require(failure?.Contains("can only be resumed", StringComparison.Ordinal) == true, Resumes, $"the result is '{failure}'");
+        world.Require(await tool.RestoreAsync(time) is null, Resumes, "the restore has failed");
+        await ExpectAsync(world, cluster, good, "good");
     }
 
     private static async Task ExceedQuotaAsync(BackupWorld world)

@@ -13,7 +13,17 @@ internal static class RestorePlanScenarios
 
     public static IWorld World { get; } = new BackupWorldKind(
         "restore-plans", "restores meet a running cluster, a stale survivor or a migration",
-        LeaveSettingBehindAsync, ReplaceIdleClusterAsync, RecoverStaleSurvivorAsync, RecoverCurrentSurvivorAsync, RestoreBeforeMigrationAsync);
+        LeaveSettingBehindAsync, ReplaceIdleClusterAsync, RecoverStaleSurvivorAsync, RecoverCurrentSurvivorAsync, RestoreBeforeMigrationAsync, EnableVersioningAsync);
+
+    private static async Task EnableVersioningAsync(BackupWorld world)
+    {
+        const string Reported = "a store with versioning is reported";
+        world.Settings = world.Settings with { Replicas = 1 };
+        var pod = (await world.DeployAsync())[0];
+        world.Require(!pod.Reports("backup-versioning"), Reported, "a store without versioning is reported");
+        world.Store.EnableVersioning();
+        world.Require(pod.Reports("backup-versioning") && pod.IsReady, Reported, "the notice is missing");
+    }
 
     private static async Task LeaveSettingBehindAsync(BackupWorld world)
     {

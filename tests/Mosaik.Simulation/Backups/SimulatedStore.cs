@@ -30,6 +30,8 @@ internal sealed class SimulatedStore(TimeProvider time, RandomSource random) : B
 
     public int Deletions { get; private set; }
 
+    public void EnableVersioning() => IsVersioned = true;
+
     /// <summary>Returns a store without faults that has the current objects.</summary>
     public SimulatedStore Copy() => new(time, random) { Objects = new(Objects, StringComparer.Ordinal) };
 

@@ -41,6 +41,7 @@ public sealed class BackupDestinationTests : IDisposable
         Assert.Empty(_store.GetFileSystemInfos());
 
         _store.CreateSubdirectory("lost+found");
+        _store.CreateSubdirectory("archive");
         await WaitAsync();
         Assert.False(node.CheckReadiness().IsReady);
 
@@ -54,6 +55,31 @@ public sealed class BackupDestinationTests : IDisposable
         await node.Collections.Map<int, int>("stock").SetAsync(1, 1);
         await WaitAsync();
         Assert.Empty(GetFindings(node));
+    });
+
+    [Fact]
+    public void A_backup_beside_the_data_directory_needs_no_marker() => _world.Run(async () =>
+    {
+        var options = Options with { Backup = Options.Backup + "/shop", DataDirectory = Path.Combine(_store.FullName, "data/"), Allow = Allowances.TemporaryDirectory };
+        await using var node = await _world.StartAsync("shop", ApplySafeDefaults(options));
+        await node.Collections.Map<int, int>("orders").SetAsync(1, 1);
+        await WaitAsync();
+        Assert.Empty(GetFindings(node));
+    });
+
+    [Fact]
+    public void RestoreFrom_refuses_a_snapshot_that_exceeds_the_quota() => _world.Run(async () =>
+    {
+        await using (var original = await _world.StartAsync("shop", Options))
+        {
+            await original.Collections.Map<int, byte[]>("orders").SetAsync(1, new byte[1_500_000]);
+            await WaitAsync();
+        }
+
+        await using var node = await _world.StartAsync("shop", new() { Replicas = 1, RestoreFrom = Options.Backup, MemoryQuota = "1MiB" });
+        node.Collections.Map<int, byte[]>("orders");
+        await WaitAsync();
+        Assert.Contains("raise Mosaik:MemoryQuota", Assert.Single(GetFindings(node)).Cause, StringComparison.Ordinal);
     });
 
     [Fact]

@@ -139,6 +139,25 @@ public sealed class QueueRestoreTests : IDisposable
             Assert.True(await queues[i].CancelAsync($"{99 - i}"));
     });
 
+    [Fact]
+    public void A_queue_reports_a_table_that_was_restored_alone() => _world.Run(async () =>
+    {
+        var node = await _world.StartAsync("shop", Options);
+        var (orders, mails) = (node.Collections.Table<int, int>("orders"), node.Jobs.WorkQueue<int>("mails"));
+        var time = _world.Time.GetUtcNow().AddSeconds(15);
+        for (var i = 0; i < 4; i++, await WaitAsync(10))
+            await orders.TransactAsync(t => t.Enqueue(mails, i));
+
+        var client = new ClusterClient((await _world.StartAsync("shop", new NetworkOptions())).Local, static _ => null);
+        await client.ListGroupsAsync(node.Local.Address, default);
+        await WaitAsync(3);
+        Assert.Null(await client.RestoreAsync(MemberReports.Create(orders.SharedInstance.Group.Driver), time, default));
+        await WaitAsync(3);
+        await orders.TransactAsync(t => t.Enqueue(mails, 4));
+        await WaitAsync(3);
+        Assert.Contains("restore-mismatch", GetFindings(node));
+    });
+
     private static IEnumerable<string> GetFindings(Network node) => node.Local.Findings.GetFindings().Select(static finding => finding.Code);
 
     // Commits 100 orders, and crashes. The objects that one group has uploaded after the order lastUploadAt never arrive.

@@ -40,6 +40,19 @@ public sealed class RestorePlanCoreTests
         Assert.False(RestorePlanCore.IsReplaced(point.Index, Blue.ConfirmAndSupersede([Green.Id])));
     }
 
+    [Fact]
+    public void An_epoch_of_an_earlier_release_neither_sets_nor_lifts_a_fence()
+    {
+        var index = CreatePoint(Blue, Green).Index;
+        var bytes = index.Epochs[1].Record.Encode();
+        Assert.True(EpochRecord.Decode(bytes)?.FencesPredecessors);
+        Assert.True(RestorePlanCore.MustFence(index, Blue));
+
+        index.Epochs[1] = index.Epochs[1] with { Record = Assert.IsType<EpochRecord>(EpochRecord.Decode(bytes.AsSpan()[..^1])) };
+        Assert.False(RestorePlanCore.MustFence(index, Blue));
+        Assert.True(RestorePlanCore.MustFence(index, Blue.WithHold(new(HoldState.Replaced, 0, 0))));
+    }
+
     private static LogCursor At(ulong term, ulong index) => new(new Term(term), new LogIndex(index));
 
     private static RestorePoint CreatePoint(params GroupHistory[] histories)

@@ -66,6 +66,14 @@ public sealed class ClusterRestorePlanTests
         Assert.Equal(plan, ClusterReply.Decode(plan.Encode()));
     }
 
+    [Theory, InlineData(false), InlineData(true)]
+    public void One_side_of_an_outbox_is_restored_only_on_request(bool ignoresOutbox)
+    {
+        MemberReport[] members = [Report("a", Plain) with { Flags = Leader | MemberReportFlags.UsesOutbox }];
+        var plan = ClusterRestorePlan.Create([members], Time, isAll: false) with { IgnoresOutbox = ignoresOutbox };
+        Assert.Equal(ignoresOutbox ? RestoreStepKind.Load : RestoreStepKind.Refuse, plan.PlanGroup(members).Kind);
+    }
+
     private static MemberReport Report(string group, GroupHistory history) =>
         new(SecretKey.FromText("node").PeerId, group, Leader | MemberReportFlags.SupportsHolds) { History = history };
 

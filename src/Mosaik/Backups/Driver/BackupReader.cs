@@ -44,6 +44,15 @@ internal sealed partial class BackupReader(BackupClient client)
         return owner with { ClusterIds = [.. owner.ClusterIds.Union(addedIds.OfType<Guid>())] };
     }
 
+    /// <summary>Returns when a restore of all groups was committed, or null if it was not.</summary>
+    public async Task<long?> ReadCommitTimeAsync(ulong restoreId, CancellationToken cancellationToken)
+    {
+        var name = BackupNames.GetCommitName(restoreId);
+        var (exists, body) = await client.ReadAsync(name, cancellationToken).ConfigureAwait(false);
+        var time = body is null ? null : RestoreCommit.Decode(body.Bytes.Span);
+        return exists && time is null ? throw BackupException.Damaged(DescribeDamage(name, exists), lastUsableTime: null) : time;
+    }
+
     public async Task<BackupIndex> ReadIndexAsync(string directory, CancellationToken cancellationToken) =>
         await ReadIndexAsync(directory, long.MaxValue, cancellationToken).ConfigureAwait(false);
 
@@ -120,6 +129,9 @@ internal sealed partial class BackupReader(BackupClient client)
             if (nextIndex <= log.LastIndex)
                 yield break; // the remaining entries are newer than the restore point
         }
+
+        if (point.Tail.Count > 0)
+            yield return point.Tail;
     }
 
     /// <summary>Whether a snapshot has an intact manifest and all of its chunks. The method does not read the chunks.</summary>
@@ -209,6 +221,13 @@ internal sealed partial class BackupReader(BackupClient client)
         if (index.FindBaseSnapshot(maxTime) is not { } candidate)
             return PlanEmptyStart(index, maxTime) with { LastWriteTime = lastWriteTime, TimeWarning = index.FindTimeWarning(maxTime) };
         await CheckForLostSnapshotAsync(index, candidate, maxTime, cancellationToken).ConfigureAwait(false);
+
+        // A committed restore of all groups also applies to a group that had not uploaded its restored state yet.
+        foreach (var rollback in index.Rollbacks.Where(rollback => rollback.Epoch >= candidate.Epoch.Number && rollback.TargetTime < maxTime).Reverse())
+        {
+            if (await ReadCommitTimeAsync(rollback.RestoreId, cancellationToken).ConfigureAwait(false) <= maxTime)
+                return await PlanAsync(directory, rollback.TargetTime, cancellationToken).ConfigureAwait(false);
+        }
 
         // A wrong clock may have dated the candidate, so the search for a requested time starts at least one snapshot earlier.
         var snapshots = index.Snapshots.Where(s => s.Epoch == candidate.Epoch).ToList();

@@ -14,6 +14,9 @@ internal sealed record BackupSettings(BackupLocation? Backup, BackupLocation? Re
     /// <inheritdoc cref="DirectoryBackupStore.RequiresMountProof"/>
     public bool RequiresMountProof { get; init; }
 
+    /// <inheritdoc cref="DirectoryBackupStore.DataDirectory"/>
+    public string? DataDirectory { get; init; }
+
     /// <summary>Why the destination will not last, as a sentence fragment, or null.</summary>
     public string? DestinationRisk { get; init; }
 

@@ -27,6 +27,9 @@ internal sealed class DirectoryBackupStore(string path, TaskScheduler scheduler)
     /// <summary>Whether requests fail while the directory looks like a mount point without its volume.</summary>
     public bool RequiresMountProof { get; set; }
 
+    /// <summary>The node's data directory, or null. A backup that the node creates beside that directory has no volume of its own.</summary>
+    public string? DataDirectory { get; set; }
+
     public override Task<bool> TryCreateAsync(string name, ReadOnlyMemory<byte> content, CancellationToken cancellationToken) => RunAsync(
         () =>
         {
@@ -90,6 +93,12 @@ internal sealed class DirectoryBackupStore(string path, TaskScheduler scheduler)
 
     public override void Dispose() => _workers.Close();
 
+    private static bool HasBackup(string directory) =>
+        File.Exists(Path.Combine(directory, BackupNames.OwnerObject)) || Directory.Exists(Path.Combine(directory, BackupNames.IndexRootPrefix));
+
+    private bool IsBackupVolume(string directory) => File.Exists(Path.Combine(directory, MarkerFile)) || Directory.EnumerateDirectories(directory).Any(HasBackup)
+        || (DataDirectory is { Length: > 0 } data && directory != Path.GetPathRoot(directory) && directory == Path.GetFullPath(Path.Combine(data, "..")));
+
     // File.Exists and Directory.Exists cannot be used instead, because they also return false if access is denied.
     private static T? IgnoreMissing<T>(Func<T> request)
         where T : class
@@ -105,16 +114,18 @@ internal sealed class DirectoryBackupStore(string path, TaskScheduler scheduler)
     }
 
     /// <summary>
-    /// An unused mount point has no subdirectory, whereas a backup has several. A new volume looks the same, so the operator must mark it.
+    /// Only a backup proves that its volume is mounted. A new volume looks like an unused mount point, so the operator must mark it.
     /// The mount table cannot decide this, because a container also mounts a host directory whose own volume is missing.
     /// </summary>
     private void ThrowIfUnmounted()
     {
-        var directory = Directory.Exists(_root) ? _root : Path.GetDirectoryName(_root) ?? _root;
+        var hasRoot = Directory.Exists(_root);
+        var directory = hasRoot ? _root : Path.GetDirectoryName(_root) ?? _root;
         var marker = Path.Combine(directory, MarkerFile);
 
-        // A blank ext4 volume has one directory.
-        if (!File.Exists(marker) && Directory.EnumerateDirectories(directory).All(static path => Path.GetFileName(path) == "lost+found"))
+        // The staging directory is the first part of a backup. An unrelated directory may have that name, so the volume's marker must exist too.
+        var isNewBackup = hasRoot && Directory.Exists(GetPath(StagingDirectory));
+        if (!File.Exists(marker) && !HasBackup(directory) && !((isNewBackup || !hasRoot) && IsBackupVolume(Path.GetDirectoryName(_root) ?? _root)))
         {
             throw new BackupException(BackupProblem.Unreachable,
                 $"'{directory}' looks like a mount point without its volume; mount the backup volume, or create the empty file '{marker}' if the volume is new");

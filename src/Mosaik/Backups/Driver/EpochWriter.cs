@@ -23,6 +23,12 @@ internal sealed class EpochWriter(GroupBackup group, BackupReader reader)
     public async Task<(BackupIndex Index, BackupEpoch Epoch)> ClaimAsync(GroupHistory history, CancellationToken stopToken)
     {
         await ClaimDestinationAsync(stopToken).ConfigureAwait(false);
+        if (history.Hold is { State: HoldState.Restored } hold)
+        {
+            // This one object switches the backups of all groups to the restored state, before the first group has a new epoch.
+            await _metadataClient.CreateIfAbsentAsync(BackupNames.GetCommitName(hold.RestoreId), RestoreCommit.Encode(group.UnixTimeMs), stopToken).ConfigureAwait(false);
+        }
+
         var index = await reader.ReadIndexAsync(group.GroupDirectory, stopToken).ConfigureAwait(false);
         if (index.CanStartEpoch(history, group.IsStateless))
         {

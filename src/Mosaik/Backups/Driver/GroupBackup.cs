@@ -68,6 +68,9 @@ internal sealed class GroupBackup : IGroupBackup
 
     public bool IsRollingBack => Rollback.IsActive;
 
+    /// <summary>Whether this member leads the group, and the store has all its writes. Thread-safe.</summary>
+    public bool IsUploaded => _uploader is { IsClosed: false, BehindSince: null };
+
     /// <summary>A snapshot that lacks a chunk in the store, and that the next uploader must therefore replace.</summary>
     public SnapshotName? DamagedSnapshot { get; set; }
 
@@ -101,7 +104,8 @@ internal sealed class GroupBackup : IGroupBackup
 
     public void MarkAsMigrationTarget(Func<bool> isMigrationPending)
     {
-        IsMigrationPending = isMigrationPending;
+        // A restore holds only a target that is in the backup. A replica that starts at the barrier cannot read the migration's progress.
+        IsMigrationPending = () => Raft is not { IsHeld: true } && isMigrationPending();
         Rollback.IsMigrationTarget = true;
     }
 
@@ -273,8 +277,8 @@ internal sealed class GroupBackup : IGroupBackup
         if (localLog.History is not { } history)
             return null;
 
-        // Until a restore releases its groups, the backup ends with the state before the restore. An undo or a total loss returns to that state.
-        if (history.Hold is { IsUnused: true })
+        // Until a restore commits, the backup ends with the state before the restore. An undo or a total loss returns to that state.
+        if (history.Hold is { IsUnused: true } hold && hold.RestoreId != Rollback.CommittedRestoreId)
             return null;
 
         // A newly bootstrapped history without writes may still lose against a concurrent bootstrap, so it must not occupy the store yet.

@@ -31,6 +31,7 @@ internal sealed class GroupRestore(GroupBackup groupBackup, RestorePlanner plann
     private (RestoredState State, RestorePoint Point)? _loadResult;
     private ExceptionDispatchInfo? _failure;
     private BackupOwner? _predecessor;
+    private LogIndex? _unsavedIndex;
     private volatile string? _waitReason;
     private volatile int _loadedObjects, _totalObjects;
     private long _loadedAtTicks; // 0 unless the other voters still have to copy the loaded state
@@ -70,7 +71,12 @@ internal sealed class GroupRestore(GroupBackup groupBackup, RestorePlanner plann
     }
 
     /// <summary>Discards the result of the lookup when the local member restarts, because the backup may have changed in the meantime.</summary>
-    public void Reset() => (_decision, _nextLookupAt) = (PendingDecision, TimeSpan.Zero);
+    public void Reset()
+    {
+        (_decision, _nextLookupAt) = (PendingDecision, TimeSpan.Zero);
+        if (_unsavedIndex is not null)
+            (_unsavedIndex, IsLoading) = (null, false);
+    }
 
     /// <summary>Starts a lookup if one is due, and returns the latest result: restore, wait, or null to bootstrap empty.</summary>
     public BackupLookupResult? GetDecision()
@@ -131,6 +137,8 @@ internal sealed class GroupRestore(GroupBackup groupBackup, RestorePlanner plann
     /// <exception cref="BackupException">The point cannot be restored. The exception stops the group.</exception>
     public void CompleteIfLoaded(HistoryGate gate, RaftEffects effects)
     {
+        if (_unsavedIndex <= groupBackup.Raft?.DurableIndex)
+            (_unsavedIndex, IsLoading) = (null, false);
         if (_loadResult is not null && !groupBackup.Rollback.Accepts(_loadResult.Value.State))
             (_loadResult, _failure) = (null, ExceptionDispatchInfo.Capture(new BackupException(BackupProblem.Mismatch, RestorePlanCore.ExceedsQuota)));
         if (_failure is not null && groupBackup.Rollback.AbandonsOnDownloadFailure)
@@ -151,15 +159,18 @@ internal sealed class GroupRestore(GroupBackup groupBackup, RestorePlanner plann
             return;
         var context = groupBackup.Context;
         var history = point.CreateHistory(state.LastTerm, UniqueId.Random(context.Random), context.TimeProvider.GetUtcNow());
-        var servesAlone = groupBackup.Rollback.IsRecovery;
+        var (servesAlone, othersHaveData) = (groupBackup.Rollback.IsRecovery, groupBackup.Rollback.AbandonsOnDownloadFailure);
         history = groupBackup.Rollback.Complete(history); // unchanged unless this restore is a rollback
         if (state.IsCopy)
             history = history with { CopiedAt = history.StartedAt };
         gate.StartRestored(history, state.AppliedPosition, state.Log, state.RecoveryEntry, context.Now, effects, servesAlone);
+
+        // The other voters set their data aside when they see the new history, so this member stays disconnected until its disk has that history.
+        _unsavedIndex = othersHaveData && groupBackup.Raft is { } raft && raft.DurableIndex < raft.LogPosition.Index ? raft.LogPosition.Index : null;
         Volatile.Write(ref _loadedAtTicks, servesAlone ? 0 : context.Now.Ticks);
         DownloadError = null;
         _loadResult = null;
-        IsLoading = false;
+        IsLoading = _unsavedIndex is not null;
         BackupLog.Restored(context.Logger, context.GroupId, DateTimeOffset.FromUnixTimeMilliseconds(point.Time));
     }
 

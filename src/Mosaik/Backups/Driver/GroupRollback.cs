@@ -20,7 +20,7 @@ namespace Mosaik.Backups.Driver;
 /// <param name="group">Coordinates the group's backup.</param>
 internal sealed partial class GroupRollback(GroupBackup group)
 {
-    private static readonly TimeSpan PollInterval = TimeSpan.FromMilliseconds(500), UploadTimeout = TimeSpan.FromSeconds(90);
+    private static readonly TimeSpan PollInterval = TimeSpan.FromMilliseconds(500), UploadTimeout = TimeSpan.FromSeconds(90), CommitRetryTime = TimeSpan.FromSeconds(15);
 
     private Request? _request;
     private volatile RecoveryWatch? _recoveryWatch;
@@ -35,6 +35,9 @@ internal sealed partial class GroupRollback(GroupBackup group)
     public bool IsActive => _request is not null;
 
     public bool IsRecovery => _request is { Plan.IsRecovery: true };
+
+    /// <summary>The restore whose history this leader uploads although the history is still held, or 0.</summary>
+    public ulong CommittedRestoreId { get; private set; }
 
     /// <summary>The restore time that undoes this node's last rollback, in Unix milliseconds, or 0. Thread-safe.</summary>
     public long UndoTime { get => Volatile.Read(ref field); private set => Volatile.Write(ref field, value); }
@@ -59,6 +62,8 @@ internal sealed partial class GroupRollback(GroupBackup group)
         // A history that still waits at the barrier has no backup of its own.
         var isUnused = status.History?.Hold is { IsUnused: true };
         var (reader, upload) = (GetReader(), GetUploadStatus());
+        if (time is null && status.History?.ActiveHold is { } hold)
+            Require(await reader.ReadCommitTimeAsync(hold.RestoreId, cancellationToken).ConfigureAwait(false) is null, "the restore is committed, so it can only be resumed");
         var age = (DateTimeOffset.FromUnixTimeMilliseconds(group.UnixTimeMs + 1) - time) ?? TimeSpan.Zero;
         Require(age >= TimeSpan.Zero, "the time is in the future; check its time zone");
         var hasReachedTime = isUnused || (upload is { Error: null, Lag: { } lag } && lag <= age);
@@ -70,21 +75,27 @@ internal sealed partial class GroupRollback(GroupBackup group)
         return CreatePlan(facts, RestorePlanCore.Decide(facts)) with { IsUndo = time is null };
     }
 
-    /// <summary>Compares the backup with this survivor of a lost quorum. The plan has a point only if the backup is newer. Changes nothing.</summary>
+    /// <summary>Compares the backup with this survivor of a lost quorum. The plan has a point only if the copy must be replaced. Changes nothing.</summary>
     /// <exception cref="BackupException">The backup cannot be read, or is newer and cannot be loaded.</exception>
     public async Task<RollbackPlan> PlanRecoveryAsync(RaftStatus status, CancellationToken cancellationToken)
     {
         if (group.NodeBackup.Destination is not { } reader || group.IsStateless)
             return new RollbackPlan(Point: null, ExclusionReason: null);
         var facts = await RestoreSurvey.ObserveAsync(group, reader, time: null, isRunning: true, cancellationToken).ConfigureAwait(false);
-        if (facts.Point is not { Snapshot: var (snapshot, manifest) } point)
+        if (facts.Point is not { Snapshot: not null } point)
             return new RollbackPlan(Point: null, ExclusionReason: null);
 
-        // Only the entries themselves have their terms. Committed entries cannot differ, so the snapshot's term suffices for those.
-        var end = new LogCursor(manifest.Term, new LogIndex(point.Logs is [.., var log] ? log.LastIndex : snapshot.Index));
-        if (end.Index > status.Committed.Index && await reader.ReadEntriesAsync(point, cancellationToken).LastOrDefaultAsync(cancellationToken).ConfigureAwait(false) is [.., var last])
-            end = new LogCursor(last.Term, end.Index);
-        facts = facts with { Survivor = new SurvivorFacts(status.History, status.LastLogEntry, end), Writer = WriterActivity.Unknown };
+        var end = await FindEndAsync(point, status.Committed.Index, cancellationToken).ConfigureAwait(false);
+        var survivor = new SurvivorFacts(status.History, status.LastLogEntry, end);
+        string? note = null;
+        if (group.NodeBackup.CreateAdjuster?.Invoke(group, reader) is { } adjuster)
+        {
+            var recovered = await ExtendAsync(point, cancellationToken).ConfigureAwait(false);
+            (var needsAdjustment, note) = await adjuster.CompareSurvivorAsync(recovered ?? point, isComplete: recovered is not null).ConfigureAwait(false);
+            (facts, survivor) = (facts with { Point = recovered ?? point }, survivor with { NeedsAdjustment = needsAdjustment });
+        }
+
+        facts = facts with { Survivor = survivor, Writer = WriterActivity.Unknown };
 
         // The recovery continues the watch of its plan. Otherwise each group would wait for another interval, one after the other.
         var watch = _recoveryWatch is { } known && known.LastEntry == status.LastLogEntry ? known.Watch : new WriterWatchCore(group.NodeBackup.Settings.Interval);
@@ -96,7 +107,36 @@ internal sealed partial class GroupRollback(GroupBackup group)
             facts = facts with { Writer = await RestoreSurvey.ObserveWriterAsync(group, watch, reader, point.Index, cancellationToken).ConfigureAwait(false) };
         }
 
-        return CreatePlan(facts, decision) with { IsRecovery = true, LastIndex = end.Index };
+        return CreatePlan(facts, decision) with { IsRecovery = true, LastIndex = end.Index, Note = note ?? decision.Reason };
+    }
+
+    /// <summary>
+    /// Returns the state from which a recovery continues: the end of the backup, and this survivor's later entries. Returns null if another
+    /// voter may have more entries, or if the local log does not reach back to the backup.
+    /// </summary>
+    public async Task<RestorePoint?> ExtendAsync(RestorePoint point, CancellationToken cancellationToken)
+    {
+        var end = await FindEndAsync(point, committed: LogIndex.Zero, cancellationToken).ConfigureAwait(false);
+        RestorePoint? extended = null;
+        await group.Context.Loop.RunAsync(() => extended = Extend(point, end)).ConfigureAwait(false);
+        return extended;
+    }
+
+    /// <summary>Records in the backup that this group takes part in a restore of all groups.</summary>
+    public Task PrepareAsync(RestorePoint point, ulong restoreId, long time, CancellationToken cancellationToken) =>
+        GetReader().Client.UnencryptedClient.WriteAsync(BackupNames.GetRollbackName(point.Index.Epochs[^1].Name, restoreId, time), body: default, cancellationToken);
+
+    /// <summary>Uploads a restored history that is still held.</summary>
+    /// <exception cref="BackupException">The upload keeps failing, or the leader has changed.</exception>
+    public async Task CommitAsync(RaftStatus status, CancellationToken cancellationToken)
+    {
+        var deadline = group.Context.Now + CommitRetryTime;
+        await group.Context.Loop.RunAsync(() => CommittedRestoreId = status.History?.ActiveHold?.RestoreId ?? 0).ConfigureAwait(false);
+        while (!group.IsUploaded && GetUploadStatus() is { ExclusionReason: null } upload)
+        {
+            Require(upload is { Error: null, Lag: not null } || group.Context.Now < deadline, upload.Error ?? "its leader has changed");
+            await GetReader().Client.DelayAsync(PollInterval, cancellationToken).ConfigureAwait(false);
+        }
     }
 
     /// <summary>Waits until the backup has every write of a held history, so that the restore can be undone without a loss.</summary>
@@ -203,6 +243,37 @@ internal sealed partial class GroupRollback(GroupBackup group)
 
     [LoggerMessage(9241, LogLevel.Warning, "Group {Group:N}: the restore has failed, so this node copies the current data from the other members again.")]
     private static partial void LogAbandoned(ILogger logger, Exception cause, GroupId group);
+
+    // Only the entries themselves have their terms. Committed entries cannot differ, so the snapshot's term suffices for those.
+    private async Task<LogCursor> FindEndAsync(RestorePoint point, LogIndex committed, CancellationToken cancellationToken)
+    {
+        if (point.Snapshot is not var (snapshot, manifest))
+            return LogCursor.Zero;
+        var index = new LogIndex(point.Logs is [.., var log] ? log.LastIndex : snapshot.Index);
+        var entries = index > committed ? await GetReader().ReadEntriesAsync(point, cancellationToken).LastOrDefaultAsync(cancellationToken).ConfigureAwait(false) : null;
+        return new LogCursor(entries is [.., var last] ? last.Term : manifest.Term, index);
+    }
+
+    private RestorePoint? Extend(RestorePoint point, LogCursor end)
+    {
+        if (group.Raft is not { CanVote: true, CanReachQuorum: false, Status.QuorumStatus.PresentCount: <= 1 } raft || group.History is not { } history)
+            return null;
+        if (RestorePlanCore.IsNewerThan(point, new SurvivorFacts(history, raft.LogPosition, end)))
+            return point;
+        if (history.Id != point.Epoch.Record.History.Id)
+            return null;
+
+        // A log that is not behind a committed entry contains that entry, so the tail continues the backup.
+        List<LogEntry> tail = [];
+        for (var index = end.Index.Next; index <= raft.LogPosition.Index; index = index.Next)
+        {
+            if (!group.Components.Log.TryGet(index, out var entry))
+                return null;
+            tail.Add(new LogEntry(entry.Term, entry.Bytes.ToArray()));
+        }
+
+        return point with { Tail = tail };
+    }
 
     private RollbackPlan CreatePlan(RestoreFacts facts, RestoreDecision decision)
     {

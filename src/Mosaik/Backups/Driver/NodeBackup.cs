@@ -33,7 +33,7 @@ internal sealed class NodeBackup : INodeBackup
         WarningLimiter = new LogLimiter(Context.TimeProvider, TimeSpan.FromMinutes(1));
         Destination = OpenStore(settings.Backup, nameof(settings.Backup));
         if (Destination?.Client.Store is DirectoryBackupStore directory)
-            directory.RequiresMountProof = settings.RequiresMountProof;
+            (directory.RequiresMountProof, directory.DataDirectory) = (settings.RequiresMountProof, settings.DataDirectory);
         Source = OpenStore(settings.RestoreFrom, nameof(settings.RestoreFrom));
     }
 
@@ -77,6 +77,11 @@ internal sealed class NodeBackup : INodeBackup
             Interlocked.Decrement(ref _mergeCount);
         }
     }
+
+    /// <summary>Returns the largest snapshot that fits the quotas even if all other groups become empty.</summary>
+    public long GetMaxSnapshotBytes(GroupBackup group) => _groups.Find(group.Context.GroupId) is { IsBuiltInMachine: true } driver
+        ? driver.QuotaPort.GetMaxRestoredBytes(countsOtherGroups: false)
+        : long.MaxValue; // the quotas may not count an application's state machine
 
     /// <summary>Returns the backups of the groups that are open on this node.</summary>
     public List<GroupBackup> GetOpenGroups() => [.. _groups.Drivers.Select(static driver => driver.Backup).OfType<GroupBackup>()];

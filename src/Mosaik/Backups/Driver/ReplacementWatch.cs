@@ -33,7 +33,7 @@ internal sealed partial class ReplacementWatch(GroupBackup group, BackupReader d
 
         if (index is null)
             return null;
-        var isReplaced = RestorePlanCore.IsReplaced(index, history);
+        var isReplaced = RestorePlanCore.MustFence(index, history);
         if (isReplaced && history.ActiveHold is null)
             LogReplaced(group.Context.Logger, group.Context.GroupId, index.Epochs[^1].Name.IndexPrefix);
         return isReplaced;

@@ -19,7 +19,7 @@ internal static class RestoreSurvey
         GroupBackup group, BackupReader reader, DateTimeOffset? time, bool isRunning, CancellationToken cancellationToken)
     {
         var point = await reader.FindRestorePointAsync(group.GroupDirectory, time, cancellationToken).ConfigureAwait(false);
-        var facts = new RestoreFacts(point, time?.ToUnixTimeMilliseconds(), group.Components.Settings.MaxLevel);
+        var facts = new RestoreFacts(point, time?.ToUnixTimeMilliseconds(), group.Components.Settings.MaxLevel) { MaxSnapshotBytes = group.NodeBackup.GetMaxSnapshotBytes(group) };
         if (point?.Snapshot is not null)
             return facts with { MayGapBeEmpty = point.PrecedesGap && await reader.HasLeaderChangedAfterAsync(point, cancellationToken).ConfigureAwait(false) };
 

@@ -33,6 +33,11 @@ internal sealed class BackupIndex
                 retentionFloor = (epoch, logIndex);
                 HasRetentionFloor = true;
             }
+            else if (kind == "rollback" && fields is [_, var targetText, var idText])
+            {
+                if (BackupNames.ParseTime(targetText) is { } target && BackupNames.ParseNumber(idText) is { } id)
+                    Rollbacks.Add((epoch, id, target));
+            }
             else if (kind == "state" && fields is [_, var timeText, var history, var nonceText])
             {
                 if (BackupNames.ParseTime(timeText) is { } time && BackupNames.ParseNumber(nonceText) is { } nonce)
@@ -60,6 +65,9 @@ internal sealed class BackupIndex
 
     /// <summary>The index objects below the floor that have not been deleted yet.</summary>
     public List<string> ExpiredObjects { get; } = [];
+
+    /// <summary>The restores of all groups that began to replace an epoch, whether or not they were committed.</summary>
+    public List<(ulong Epoch, ulong RestoreId, long TargetTime)> Rollbacks { get; } = [];
 
     public IReadOnlyList<ulong> EpochNumbers { get; }
 

@@ -49,6 +49,13 @@ internal static class BackupNames
 
     public static string GetEpochRecordName(string directory, ulong epoch) => GetEpochPrefix(directory, epoch) + "history";
 
+    /// <summary>Names the object which states that a restore of all groups returns this group to a time, if that restore commits.</summary>
+    public static string GetRollbackName(EpochName epoch, ulong restoreId, long time) =>
+        string.Create(CultureInfo.InvariantCulture, $"{epoch.IndexPrefix}rollback-to-{time:x12}-{restoreId:x16}");
+
+    /// <summary>Names the object that commits a restore of all groups. Its body is the time of the commit.</summary>
+    public static string GetCommitName(ulong restoreId) => string.Create(CultureInfo.InvariantCulture, $"restores/{restoreId:x16}");
+
     public static string GetDataPrefix(string directory) => $"data/{directory}/";
 
     public static string Abbreviate(UniqueId id) => Convert.ToHexStringLower(id.AsSpan()[..8]);

@@ -54,13 +54,15 @@ internal sealed record BackupOwner(UniqueId Id, UniqueId Network, long CreatedAt
 /// <param name="AppliedRestoreDigest">
 /// The <see cref="BackupLocation.Digest"/> of the writer's <c>RestoreFrom</c> setting, or zero. It prevents the same restore from being repeated.
 /// </param>
-internal sealed record EpochRecord(GroupHistory History, long CreatedAt, string Name, string Label, UniqueId AppliedRestoreDigest)
+/// <param name="FencesPredecessors">Whether the replaced histories must stop serving. Earlier releases omit the field.</param>
+internal sealed record EpochRecord(GroupHistory History, long CreatedAt, string Name, string Label, UniqueId AppliedRestoreDigest, bool FencesPredecessors = true)
 {
     public static EpochRecord? Decode(ReadOnlySpan<byte> body)
     {
         var reader = new PostcardReader(body);
         var record = GroupHistory.Decode(reader.ReadBytes()) is not { } history ? null : new EpochRecord(
-            history, (long)reader.ReadUInt64(BackupNames.MaxTime), reader.ReadString(body.Length), reader.ReadString(body.Length), reader.ReadId());
+            history, (long)reader.ReadUInt64(BackupNames.MaxTime), reader.ReadString(body.Length), reader.ReadString(body.Length), reader.ReadId(),
+            FencesPredecessors: !reader.IsAtEnd && reader.ReadBool());
         return reader.IsValid() ? record : null;
     }
 
@@ -72,6 +74,7 @@ internal sealed record EpochRecord(GroupHistory History, long CreatedAt, string 
         writer.WriteString(Name);
         writer.WriteString(Label);
         writer.WriteRaw(AppliedRestoreDigest.ToByteArray());
+        writer.WriteBool(FencesPredecessors);
         return writer.ToArrayAndDispose();
     }
 }
@@ -109,6 +112,24 @@ internal sealed record SnapshotManifest(
         writer.WriteUInt64(PreviousEndIndex);
         writer.WriteCount(ChunkCount);
         writer.WriteUInt64((ulong)TotalBytes);
+        return writer.ToArrayAndDispose();
+    }
+}
+
+/// <summary>The time at which a restore of all groups was committed, in Unix milliseconds.</summary>
+internal static class RestoreCommit
+{
+    public static long? Decode(ReadOnlySpan<byte> body)
+    {
+        var reader = new PostcardReader(body);
+        var time = (long)reader.ReadUInt64(BackupNames.MaxTime);
+        return reader.IsValid() ? time : null;
+    }
+
+    public static byte[] Encode(long time)
+    {
+        var writer = new PostcardWriter([]);
+        writer.WriteUInt64((ulong)time);
         return writer.ToArrayAndDispose();
     }
 }

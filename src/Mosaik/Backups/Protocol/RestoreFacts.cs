@@ -21,6 +21,9 @@ internal sealed record RestoreFacts(RestorePoint? Point, long? RequestedTime, in
     /// </summary>
     public bool MayGapBeEmpty { get; init; }
 
+    /// <summary>The largest snapshot that can fit the quotas.</summary>
+    public long MaxSnapshotBytes { get; init; } = long.MaxValue;
+
     public WriterActivity Writer { get; init; }
 
     /// <summary>For a recovery, the copy that the group keeps unless the backup is newer.</summary>
@@ -28,4 +31,5 @@ internal sealed record RestoreFacts(RestorePoint? Point, long? RequestedTime, in
 }
 
 /// <summary>The copy of a group that has survived the loss of its quorum, and the last entry of the backup.</summary>
-internal sealed record SurvivorFacts(GroupHistory? History, LogCursor LastEntry, LogCursor LastBackupEntry);
+/// <remarks><c>NeedsAdjustment</c> means that the copy disagrees with another group, and must be loaded again (<see cref="RestorePoint.Tail"/>).</remarks>
+internal sealed record SurvivorFacts(GroupHistory? History, LogCursor LastEntry, LogCursor LastBackupEntry, bool NeedsAdjustment = false);

@@ -14,7 +14,7 @@ internal static class RestorePlanCore
 
     public static RestoreDecision Decide(RestoreFacts facts)
     {
-        if (facts.Survivor is { } survivor && !IsNewerThan(facts.Point, survivor))
+        if (facts.Survivor is { NeedsAdjustment: false } survivor && !IsNewerThan(facts.Point, survivor))
             return new(RestoreAction.KeepSurvivor);
         if (FindRefusal(facts) is { } refusal)
             return new(RestoreAction.Refuse, refusal);
@@ -37,8 +37,12 @@ internal static class RestorePlanCore
     public static bool IsReplaced(BackupIndex index, GroupHistory history) =>
         index.Epochs is [.., var latest] && latest.Record.History.Supersedes(history.Id) && !index.CanStartEpoch(history, isStateless: false);
 
+    /// <summary>Whether a history must stop serving. An upgrade must not turn a conflict that an earlier release only reported into an outage.</summary>
+    public static bool MustFence(BackupIndex index, GroupHistory history) =>
+        IsReplaced(index, history) && (index.Epochs[^1].Record.FencesPredecessors || history.ActiveHold is { State: HoldState.Replaced });
+
     // Within one history, Raft's comparison applies: a longer log from an earlier term ends with entries that were never committed.
-    private static bool IsNewerThan(RestorePoint? point, SurvivorFacts survivor) => point is { Snapshot: not null, Epoch.Record.History: var stored }
+    public static bool IsNewerThan(RestorePoint? point, SurvivorFacts survivor) => point is { Snapshot: not null, Epoch.Record.History: var stored }
         && (survivor.History is not { } history || history.Id == stored.Id
             ? survivor.LastEntry.IsBehind(survivor.LastBackupEntry)
             : IsReplaced(point.Index, history));
@@ -57,6 +61,7 @@ internal static class RestorePlanCore
             $"the backup has a gap at that time; choose {BackupLocation.FormatTime(point.Time)}, or another time that 'mosaik backup list' shows",
         { Point.Snapshot.Manifest.FeatureLevel: var level } when level > facts.MaxFeatureLevel =>
             "the backup uses a feature level that this release does not support; run a later release",
+        { Point.Snapshot.Manifest.TotalBytes: var bytes } when bytes > facts.MaxSnapshotBytes => ExceedsQuota,
         _ => null,
     };
 }

@@ -27,6 +27,9 @@ internal sealed record RestorePoint(BackupIndex Index, BackupEpoch Epoch, long T
     /// <summary>The log objects after the snapshot. The last object may contain entries after <see cref="Time"/>.</summary>
     public IReadOnlyList<LogObjectName> Logs { get; init; } = [];
 
+    /// <summary>In a recovery, the survivor's entries that follow the end of the backup.</summary>
+    public List<LogEntry> Tail { get; init; } = [];
+
     /// <summary>Whether the entries after this point were never uploaded, and may include writes before the requested time.</summary>
     public bool PrecedesGap { get; init; }
 

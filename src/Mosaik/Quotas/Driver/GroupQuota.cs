@@ -104,20 +104,18 @@ internal sealed partial class GroupQuota(GroupContext context, NodeBudget budget
         return _suspension;
     }
 
-    // Describes the quota that this node would exceed if the group had the given size, or returns null. A small group (up to 1/16 of the
-    // memory quota, or 1/64 of the disk quota) always passes, because suspending it would save very little.
+    // Describes the quota that this node would exceed if the group had the given size, or returns null.
     private string? DescribeShortage(GroupSize size)
     {
         var otherGroupsMemory = Budget.State.Bytes - _stateBytes + Budget.IncomingState.Bytes - _incomingBytes;
         var requiredMemory = otherGroupsMemory + size.Memory;
-        if (size.Memory > Budget.MemoryQuota / 16 && !QuotaRules.Fits(requiredMemory, Budget.MemoryQuota) && requiredMemory > Budget.Memory.Limit)
+        if (size.Memory > QuotaRules.GetMaxStateBytes(Budget.MemoryQuota, otherGroupsMemory) && requiredMemory > Budget.Memory.Limit)
             return Describe("memory", requiredMemory, Budget.MemoryQuota, "raise its memory limit or Mosaik:MemoryQuota");
 
-        // A replica can operate if its disk fits two snapshots. The disk quota then prevents further growth.
-        var requiredDisk = 2 * (Budget.Snapshots.Bytes - _snapshotBytes + size.SnapshotBytes);
+        var otherSnapshots = Budget.Snapshots.Bytes - _snapshotBytes;
         var diskQuota = Budget.Disk.Limit;
-        if (IsStoredOnDisk && size.SnapshotBytes > diskQuota / 64 && requiredDisk > diskQuota)
-            return Describe("disk", requiredDisk, diskQuota, "enlarge its volume or Mosaik:DiskQuota");
+        if (IsStoredOnDisk && size.SnapshotBytes > QuotaRules.GetMaxSnapshotBytes(diskQuota, otherSnapshots))
+            return Describe("disk", 2 * (otherSnapshots + size.SnapshotBytes), diskQuota, "enlarge its volume or Mosaik:DiskQuota");
         return null;
 
         static string Describe(string resource, long requiredBytes, long quota, string fix) =>

@@ -64,7 +64,7 @@ internal static class QuotaRules
         new(Math.Max((isRelaxed ? 2 : DiskAmplification) * snapshotBytes, fileBytes + snapshotBytes) + Math.Min(DiskReserve, limit / 8), limit);
 
     /// <summary>
-    /// Returns by how much a write may exceed a limit. The full reserve is the tolerance of <see cref="Fits"/>. It leaves room after the
+    /// Returns by how much a write may exceed a limit. The full reserve is the tolerance of <see cref="GetMaxStateBytes"/>. It leaves room after the
     /// first quarter is used and the caches have claimed their minimum (<see cref="GetMinSpareBytes"/>).
     /// </summary>
     public static long GetReserveBytes(QuotaReserve reserve, long limit, bool isAlone) => (reserve, isAlone) switch
@@ -88,10 +88,13 @@ internal static class QuotaRules
         wasRelaxed ? allData.Percent >= Usage.WarningPercent : -initialData.FreeBytes > initialData.Limit / 64;
 
     /// <summary>
-    /// Returns whether data fits within a quota, with a tolerance of one eighth. The tolerance lets a new replica join members that have
-    /// the same quota and have slightly exceeded it.
+    /// Returns the largest state that a replica copies. A tolerance of one eighth lets a new replica join members that have the same quota and
+    /// have slightly exceeded it. A small group always passes, because suspending it would save very little.
     /// </summary>
-    public static bool Fits(long requiredBytes, long quota) => requiredBytes <= quota + (quota / 8);
+    public static long GetMaxStateBytes(long memoryQuota, long otherGroupsBytes) => Math.Max(memoryQuota / 16, memoryQuota + (memoryQuota / 8) - otherGroupsBytes);
+
+    /// <summary>Like <see cref="GetMaxStateBytes"/>, for the disk. A replica can operate if its disk fits two snapshots of each group.</summary>
+    public static long GetMaxSnapshotBytes(long diskQuota, long otherGroupsBytes) => Math.Max(diskQuota / 64, (diskQuota / 2) - otherGroupsBytes);
 
     /// <summary>
     /// Returns whether the local state is much smaller than the state size that another member announced. Small differences are ignored,

@@ -1,5 +1,6 @@
 using Mosaik.Backups.Driver;
 using Mosaik.Backups.Protocol;
+using Mosaik.Collections.Driver;
 using Mosaik.Jobs.Driver;
 using Mosaik.Jobs.Driver.Outbox;
 using Mosaik.Jobs.Protocol;
@@ -19,6 +20,7 @@ internal sealed class QueueRestore(GroupBackup group, BackupReader reader, Queue
     private readonly List<Source> _sources = [];
     private readonly List<(OutboxReceipt Receipt, OutboxRow[] Rows)> _missingBatches = [];
     private long _ledgersStartAt;
+    private bool _isPlanning, _hasMismatch;
 
     private JobDriver Queue => instance.Driver;
 
@@ -27,10 +29,30 @@ internal sealed class QueueRestore(GroupBackup group, BackupReader reader, Queue
     public static IRestoreAdjuster? Create(GroupBackup group, BackupReader reader) =>
         group.Context.Options.OwningService is QueueInstance instance ? new QueueRestore(group, reader, instance) : null;
 
+    /// <summary>Whether a service is a table that has committed jobs, or a work queue that has received jobs from an outbox.</summary>
+    public static bool UsesOutbox(object? service) => service switch
+    {
+        QueueInstance { Driver: { } queue } => queue.Read(static replica => replica.Receipts.Bytes > 0),
+        CollectionInstance { CustomStateMachine: TableMachine table } => table.Driver.ReadLocked(static core => core.Outbox.HasQueues),
+        _ => false,
+    };
+
+    public async Task<(bool NeedsAdjustment, string? Note)> CompareSurvivorAsync(RestorePoint point, bool isComplete)
+    {
+        _isPlanning = true;
+        var (_, lastIndex) = await ChoosePointAsync(point).ConfigureAwait(false);
+        await ReadMissingDataAsync().ConfigureAwait(false);
+        var needsAdjustment = isComplete && (lastIndex != ulong.MaxValue || _missingBatches.Count > 0 || _hasMismatch);
+        var isUncertain = _sources.Exists(source => source.Ledger.Cursor is not null && (!isComplete || (source.MayBeAhead && FindOpenTable(source.Point) is not null)));
+        return (needsAdjustment, isUncertain
+            ? "it cannot be compared with its tables, so it may lack jobs or have jobs of lost transactions; Mosaik:RestoreFrom avoids that"
+            : needsAdjustment ? "its jobs are adjusted to its tables" : null);
+    }
+
     public async Task<(RestorePoint Point, ulong LastIndex)> ChoosePointAsync(RestorePoint plannedPoint)
     {
         var tables = await reader.ListGroupsOfTypeAsync(TableKind.Instance.Name, group.StopToken).ConfigureAwait(false);
-        Queue.ReportRestoreMismatch(null);
+        Report(null);
         _ledgersStartAt = plannedPoint.Time - (2 * QueueLogTail.MaxTruncationMs);
         foreach (var batch in tables.Chunk(BackupReader.MaxParallelRequests))
         {
@@ -38,16 +60,15 @@ internal sealed class QueueRestore(GroupBackup group, BackupReader reader, Queue
             _sources.AddRange((await Task.WhenAll(reads).ConfigureAwait(false)).OfType<Source>());
         }
 
-        // If a running cluster loads the end of its backup, as in a recovery, a surviving table may be ahead of its own backup.
-        var mayTablesBeAhead = group.IsRollingBack && plannedPoint.RequestedTime is null;
-        if (_sources.Count == 0 || mayTablesBeAhead || plannedPoint.Snapshot is null)
+        var exactSources = _sources.FindAll(static source => !source.MayBeAhead);
+        if (exactSources.Count == 0 || plannedPoint.Snapshot is null)
             return (plannedPoint, ulong.MaxValue);
         var tail = new QueueLogTail(NormalLagMs);
         var segments = await ReadTailAsync(plannedPoint, tail).ConfigureAwait(false);
-        if (_sources.Min(source => tail.FindFirstDiscarded(source.Point.Index.GroupDirectory, source.Ledger)) is not var (index, time))
+        if (exactSources.Min(source => tail.FindFirstDiscarded(source.Point.Index.GroupDirectory, source.Ledger)) is not var (index, time))
             return (plannedPoint, ulong.MaxValue);
         if (plannedPoint.Time - time > 2 * NormalLagMs)
-            Queue.ReportRestoreMismatch($"the backup of a table ends early, so the queue has returned to {BackupLocation.FormatTime(time)} too");
+            Report($"the backup of a table ends early, so the queue has returned to {BackupLocation.FormatTime(time)} too");
         return (segments.First(segment => segment.Snapshot?.Name.Index < index), index - 1);
     }
 
@@ -75,7 +96,7 @@ internal sealed class QueueRestore(GroupBackup group, BackupReader reader, Queue
         if (ledger.FindMissingBatches(receipt) is { } batches)
             _missingBatches.AddRange(batches);
         else
-            Queue.ReportRestoreMismatch($"the backups of the queue and of the table \"{name}\" are too far apart");
+            Report($"the backups of the queue and of the table \"{name}\" are too far apart");
     }
 
     /// <summary>Reads the end of the queue's log, and returns its segments, newest first.</summary>
@@ -112,8 +133,13 @@ internal sealed class QueueRestore(GroupBackup group, BackupReader reader, Queue
         Source? source = null;
         await TryReadAsync(name, async () =>
         {
-            if (await reader.FindRestorePointAsync(directory, time, group.StopToken).ConfigureAwait(false) is { } point)
-                source = new Source(name, point, await ReadLedgerAsync(point).ConfigureAwait(false));
+            if (await reader.FindRestorePointAsync(directory, time, group.StopToken).ConfigureAwait(false) is not { } point)
+                return;
+
+            // If a running cluster loads the end of its backup, as in a recovery, a surviving table may be ahead of its own backup.
+            var exact = time is not null || !(_isPlanning || group.IsRollingBack) ? point
+                : FindOpenTable(point) is { } table ? await table.Rollback.ExtendAsync(point, group.StopToken).ConfigureAwait(false) : null;
+            source = new Source(name, point, await ReadLedgerAsync(exact ?? point).ConfigureAwait(false)) { MayBeAhead = exact is null };
         }).ConfigureAwait(false);
         return source;
     }
@@ -137,9 +163,21 @@ internal sealed class QueueRestore(GroupBackup group, BackupReader reader, Queue
         }
         catch (Exception error) when (error is BackupException { IsTransient: false } or PostcardDecodeException)
         {
-            Queue.ReportRestoreMismatch($"the backup of \"{name}\" could not be compared ({error.Message})");
+            Report($"the backup of \"{name}\" could not be compared ({error.Message})");
         }
     }
 
-    private sealed record Source(string Name, RestorePoint Point, OutboxLedger Ledger);
+    private GroupBackup? FindOpenTable(RestorePoint point) => group.NodeBackup.GetOpenGroups().Find(other => other.GroupDirectory == point.Index.GroupDirectory);
+
+    private void Report(string? mismatch)
+    {
+        _hasMismatch = mismatch is not null;
+        if (!_isPlanning)
+            Queue.ReportRestoreMismatch(mismatch);
+    }
+
+    private sealed record Source(string Name, RestorePoint Point, OutboxLedger Ledger)
+    {
+        public bool MayBeAhead { get; init; }
+    }
 }

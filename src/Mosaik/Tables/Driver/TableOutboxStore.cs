@@ -99,7 +99,11 @@ internal sealed partial class TableOutboxStore(TableDriver driver, CollectionIns
         // Job control acknowledges too, and must not retry into a restored history either (see RunInEachHistoryAsync).
         using var historyEnd = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken, driver.HistoryDiscarded);
         await driver.Writer.Group.ExecuteAsync(new TableCommand.Acknowledge(ack).Encode(), IdempotentRetry, historyEnd.Token).ConfigureAwait(false);
-        return driver.ReadLocked(core => core.Outbox.WasRestoreDetected(ack));
+        if (!driver.ReadLocked(core => core.Outbox.WasRestoreDetected(ack)))
+            return false;
+        services.GetInstances<QueueInstance>().Find(queue => IsAddressedTo(ack.Queue, queue.Driver))?.Driver
+            .ReportRestoreMismatch($"the queue and {Name} disagree about the last forwarded jobs");
+        return true;
     }
 
     // Unlike the group's id, IdWithoutSafety does not depend on the quorum settings, such as the number of replicas.

@@ -38,6 +38,8 @@ internal sealed class TableOutbox
 
     public bool IsEmpty => HeapBytes == 0;
 
+    public bool HasQueues => _queues.Count > 0;
+
     /// <summary>Encodes a job as a table write. The sort key holds the queue's address. The content is the row's random id, then the job.</summary>
     public static RowWrite CreateWrite(string queue, UInt128 id, byte[] job)
     {

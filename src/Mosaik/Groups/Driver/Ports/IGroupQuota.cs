@@ -22,6 +22,12 @@ internal interface IGroupQuota
     /// <summary>Returns why <see cref="CheckCapacity"/> would refuse a state of this size, in the form "cause; fix". Null if the state fits.</summary>
     string? CheckStateSize(long stateBytes, long snapshotBytes);
 
+    /// <summary>
+    /// Returns the size of the largest state that all voters would copy in place of the current state, if they hold the same groups as this
+    /// node. Unlike the other methods, this method is thread-safe.
+    /// </summary>
+    long GetMaxRestoredBytes(bool countsOtherGroups);
+
     /// <summary>Removes a group that has stopped from the budget.</summary>
     void Close();
 }

@@ -149,7 +149,7 @@ internal sealed partial class ClusterHandler(NetworkGroups groups) : IProtocolHa
             case ClusterOperation.Release:
                 return ([], await group.ReleaseAsync(request.RestoreId).ConfigureAwait(false));
             case ClusterOperation.PlanRestore or ClusterOperation.Restore or ClusterOperation.Revert or ClusterOperation.PlanRecovery
-                or ClusterOperation.RecoverFromBackup or ClusterOperation.ListUnopened:
+                or ClusterOperation.RecoverFromBackup or ClusterOperation.ListUnopened or ClusterOperation.Commit:
                 return await RestoreRequestHandler.HandleAsync(link, request, group).ConfigureAwait(false);
             case ClusterOperation.GetUndoTime: // restoring to this time (Unix milliseconds, or 0 for none) undoes this node's last rollback
                 return ([new ClusterReply.RestorePlan(group.Backup?.Rollback.UndoTime ?? 0, ExclusionReason: null)], RejectionReason: null);

@@ -19,6 +19,9 @@ internal sealed class ClusterRestore(ClusterClient client, Func<CancellationToke
     /// <summary>Returns a further reason why a member's group must not be changed, such as a missing credential, or null.</summary>
     public Func<MemberReport, string?> FindBlocker { get; init; } = static _ => null;
 
+    /// <inheritdoc cref="ClusterRestorePlan.IgnoresOutbox"/>
+    public bool IgnoresOutbox { get; init; }
+
     /// <summary>Receives a line of text for each phase.</summary>
     public Action<string>? OnProgress { get; init; }
 
@@ -27,7 +30,7 @@ internal sealed class ClusterRestore(ClusterClient client, Func<CancellationToke
     /// <summary>Plans a restore to a time, or without a time, the undo of an interrupted restore. Changes nothing.</summary>
     public async Task<ClusterRestorePlan> PlanAsync(List<MemberReport[]> groups, DateTimeOffset? time, bool isAll, CancellationToken cancellationToken)
     {
-        var plan = Create(groups, time, isAll);
+        var plan = Create(groups, time, isAll) with { IgnoresOutbox = IgnoresOutbox };
         List<RestoreStep> steps = [];
         foreach (var step in groups.Select(plan.PlanGroup))
         {
@@ -139,10 +142,7 @@ internal sealed class ClusterRestore(ClusterClient client, Func<CancellationToke
                 var groups = await SurveyAsync(batch, cancellationToken).ConfigureAwait(false);
                 var loads = Task.WhenAll(batch.Zip(groups, (step, members) => SendAsync(FindLeader(members) is { } leader && leader.HistoryId == step.Member.HistoryId ? leader : step.Member)));
 
-                // The surveys show the nodes that the restore has not been interrupted.
-                while (!await CompletesAsync(loads).ConfigureAwait(false))
-                    await survey(cancellationToken).ConfigureAwait(false);
-                var results = await loads.ConfigureAwait(false);
+                var results = await AwaitInContactAsync(loads, cancellationToken).ConfigureAwait(false);
                 failures.AddRange(batch.Zip(results).Where(static result => result.Second is not null));
                 loadedCount += results.Count(static failure => failure is null);
                 OnProgress?.Invoke(FormattableString.Invariant($"{loadedCount} of {totalCount} groups are loaded"));
@@ -158,11 +158,33 @@ internal sealed class ClusterRestore(ClusterClient client, Func<CancellationToke
 
         Task<string?> SendAsync(MemberReport leader) => TrySendAsync(leader, client.SendRestoreStepAsync(
             leader, plan.Time is null ? ClusterOperation.Revert : ClusterOperation.Restore, id, plan.Time.GetValueOrDefault(), cancellationToken));
+    }
 
-        async Task<bool> CompletesAsync(Task task)
+    // The surveys show the nodes that the restore has not been interrupted.
+    private async Task<T> AwaitInContactAsync<T>(Task<T> task, CancellationToken cancellationToken)
+    {
+        while (true)
         {
-            await task.WaitAsync(ContactInterval, Clock, CancellationToken.None).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-            return task.IsCompleted;
+            await ((Task)task).WaitAsync(ContactInterval, Clock, CancellationToken.None).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            if (task.IsCompleted)
+                return await task.ConfigureAwait(false);
+            await survey(cancellationToken).ConfigureAwait(false);
+        }
+    }
+
+    // The restored states reach the backup before any write follows them. A failing store must not keep the groups offline, though.
+    private async Task CommitAsync(ClusterRestorePlan plan, ulong id, CancellationToken cancellationToken)
+    {
+        OnProgress?.Invoke("backing up the restored state");
+        var leaders = (await SurveyAsync(plan.Selected, cancellationToken).ConfigureAwait(false)).Select(FindLeader).OfType<MemberReport>();
+        foreach (var batch in leaders.Where(leader => IsHeld(leader, id)).Chunk(ClusterRequest.MaxConcurrency))
+        {
+            var commits = batch.Select(leader => TrySendAsync(leader, client.SendRestoreStepAsync(leader, ClusterOperation.Commit, id, default, cancellationToken)));
+            if ((await AwaitInContactAsync(Task.WhenAll(commits), cancellationToken).ConfigureAwait(false)).OfType<string>().FirstOrDefault() is { } failure)
+            {
+                OnProgress?.Invoke($"the uploads continue after the restore, because the backup of {failure}");
+                return;
+            }
         }
     }
 
@@ -170,6 +192,8 @@ internal sealed class ClusterRestore(ClusterClient client, Func<CancellationToke
     private async Task<bool> ReleaseAsync(ClusterRestorePlan plan, ulong id, CancellationToken cancellationToken)
     {
         const int MaxRounds = 20;
+        if (plan.Time is not null)
+            await CommitAsync(plan, id, cancellationToken).ConfigureAwait(false);
         for (var round = 0; round < MaxRounds; round++)
         {
             var groups = await SurveyAsync(plan.Selected, cancellationToken).ConfigureAwait(false);

@@ -2,8 +2,10 @@ using Mosaik.Groups;
 using Mosaik.Groups.Driver;
 using Mosaik.Groups.Protocol.Definitions;
 using Mosaik.Groups.Protocol.Raft;
+using Mosaik.Jobs.Driver;
 using Mosaik.Monitoring.Protocol.Operations;
 using Mosaik.Primitives;
+using Mosaik.Tables.Driver;
 
 namespace Mosaik.Monitoring.Driver.Operations;
 
@@ -22,8 +24,10 @@ internal static class MemberReports
             | GetFlagIf(status.Conflict is { IsFenced: true }, MemberReportFlags.IsFenced) // stopped serving after a split brain
             | GetFlagIf(isSuspended || status.State != RaftState.Running, MemberReportFlags.IsSuspended)
             | GetFlagIf(group.Options.Tickets.Count > 0, MemberReportFlags.NeedsTicket)
-            | GetFlagIf(group.BackupPort is { IsRollingBack: true }, MemberReportFlags.IsRestoring)
+            | GetFlagIf(group.BackupPort is { IsRollingBack: true } or { IsLoading: true }, MemberReportFlags.IsRestoring)
             | GetFlagIf(status.IsVoterSetComplete, MemberReportFlags.HasAllVoters)
+            | GetFlagIf(QueueRestore.UsesOutbox(group.Options.OwningService), MemberReportFlags.UsesOutbox)
+            | GetFlagIf(group.Options.OwningService is QueueInstance, MemberReportFlags.IsQueue)
             | MemberReportFlags.SupportsHolds;
         return new MemberReport(context.LocalId, group.GroupId, flags)
         {

@@ -48,7 +48,7 @@ internal static class RestoreRequestHandler
         // The quotas do not count a state machine that reports no size.
         var currentBytes = group.Quota.Size.Memory;
         var isCounted = group.IsBuiltInMachine || currentBytes > 0;
-        return new RestoreSize(isCounted ? snapshotBytes : 0, isCounted ? totalBytes : 0, currentBytes, group.Quota.GetMaxRestoredBytes());
+        return new RestoreSize(isCounted ? snapshotBytes : 0, isCounted ? totalBytes : 0, currentBytes, group.Quota.GetMaxRestoredBytes(countsOtherGroups: true));
     }
 
     private static async Task<(IEnumerable<ClusterReply> Replies, string? Refusal)> RunAsync(
@@ -63,6 +63,12 @@ internal static class RestoreRequestHandler
             }
 
             var (rollback, status) = (backup.Rollback, group.Status.Current.Core);
+            if (request.Operation == ClusterOperation.Commit)
+            {
+                await rollback.CommitAsync(status, cancellation).ConfigureAwait(false);
+                return ([], Refusal: null);
+            }
+
             if (request.RestoreId != 0 && status is { IsLeader: true, History.ActiveHold.State: HoldState.Original })
                 await rollback.WaitForUploadAsync(cancellation).ConfigureAwait(false);
             var plan = await (request.Operation switch
@@ -86,6 +92,9 @@ internal static class RestoreRequestHandler
             // One of two voters cannot abandon a load that turns out to be too large, and the other voter would refuse the result.
             if (request.Operation == ClusterOperation.Restore && status.Voters.Count == 2 && size.TotalBytes > size.MaxBytes)
                 return ([], Refusal: RestorePlanCore.ExceedsQuota);
+
+            if (request is { Operation: ClusterOperation.Restore, RestoreId: > 0 })
+                await rollback.PrepareAsync(plan.Point, request.RestoreId, request.RestoreTime, cancellation).ConfigureAwait(false);
 
             // A rollback gives the group's log a new history id, so checking the expected id rejects a delayed or repeated request.
             var refusal = await group.RollBackAsync(

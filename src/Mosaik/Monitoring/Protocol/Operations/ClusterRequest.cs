@@ -23,6 +23,9 @@ internal sealed record ClusterRequest(
 {
     public const int MaxBytes = 4096;
 
+    /// <summary>How many long requests a client sends at a time. A node serves four links per peer, and the client's surveys need one.</summary>
+    public const int MaxConcurrency = 3;
+
     /// <summary>The time to restore, in Unix milliseconds. Only the operations of a restore have this field.</summary>
     public long RestoreTime { get; init; }
 
@@ -117,4 +120,7 @@ internal enum ClusterOperation : byte
 
     /// <summary>Lists the groups in the backup that the node has not opened.</summary>
     ListUnopened,
+
+    /// <summary>Asks the leader of a held group to upload its restored state. The restore can then only be completed.</summary>
+    Commit,
 }

@@ -17,13 +17,13 @@ internal sealed record ClusterRestorePlan(DateTimeOffset? Time, bool IsAll, Hist
     // Small items need many times their serialized size on the heap.
     private const int MaxHeapBytesPerStoredByte = 32;
 
-    // Each leader holds a snapshot in memory while it loads.
-    private const int MaxConcurrentLoads = 8;
-
     public IReadOnlyList<RestoreStep> Steps { get; private init; } = [];
 
     /// <summary>The groups in the backup that no leader has opened. They are not restored.</summary>
     public IReadOnlyList<string> UnopenedGroups { get; init; } = [];
+
+    /// <summary>Whether the operator accepts that a single group disagrees with the other side of its outbox.</summary>
+    public bool IgnoresOutbox { get; init; }
 
     /// <summary>The groups that take part in the restore.</summary>
     public List<RestoreStep> Selected => [.. Steps.Where(static step => step.Kind is RestoreStepKind.Load or RestoreStepKind.Release)];
@@ -44,7 +44,7 @@ internal sealed record ClusterRestorePlan(DateTimeOffset? Time, bool IsAll, Hist
     public int Concurrency => HasBarrier && Loads is [_, ..] loads && (Time is null
         || loads.Sum(static step => (double)step.Size.TotalBytes) * MaxHeapBytesPerStoredByte > loads.Min(static step => step.Size.MaxBytes - step.Size.CurrentBytes))
         ? 1
-        : MaxConcurrentLoads;
+        : ClusterRequest.MaxConcurrency;
 
     /// <summary>Why the plan must not run, or null.</summary>
     public string? Refusal => this switch
@@ -95,6 +95,8 @@ internal sealed record ClusterRestorePlan(DateTimeOffset? Time, bool IsAll, Hist
         {
             null => step.Refuse("it has no leader, or its leader runs a version without continuous backup"),
             var leader when leader.HasFlag(MemberReportFlags.NeedsTicket) => step.Refuse("it admits only nodes with a ticket, so use Mosaik:RestoreFrom"),
+            var leader when leader.HasFlag(MemberReportFlags.UsesOutbox) && Time is not null && !IsAll && !IgnoresOutbox => step.Refuse(
+                "it uses an outbox, so its restore would lose jobs or keep the jobs of discarded transactions; pass --all instead, or accept that with --ignore-outbox"),
             { DisconnectedVoters: [var voter, ..] } => step.Refuse($"its voter {voter.PeerId:N} is not connected"),
             _ => step,
         };

@@ -100,4 +100,9 @@ internal enum MemberReportFlags
 
     /// <summary>The voter set has its target size, and all voters are present.</summary>
     HasAllVoters = 1024,
+
+    /// <summary>The group is a table that has committed jobs, or a work queue that has received jobs from an outbox.</summary>
+    UsesOutbox = 2048,
+
+    IsQueue = 4096,
 }

@@ -15,6 +15,9 @@ namespace Mosaik.Monitoring.Protocol.Operations;
 /// </param>
 internal sealed record RecoveryPlan(RecoveryVerdict Verdict, MemberReport? Survivor = null, MemberReport? MemberAhead = null)
 {
+    /// <summary>Orders the recoveries. A work queue comes first, because it adapts to the logs of its tables, which their recovery replaces.</summary>
+    public static int GetOrder(MemberReport survivor) => survivor.HasFlag(MemberReportFlags.IsQueue) ? 0 : 1;
+
     /// <param name="members">The reports from all responding members of the group.</param>
     /// <param name="runningNodes">The nodes that are known to be running, whether or not they have opened the group.</param>
     public static RecoveryPlan FromReports(IReadOnlyList<MemberReport> members, params IReadOnlyCollection<PeerId> runningNodes)
