@@ -7,10 +7,15 @@ namespace Mosaik.Diagnostics;
 /// <param name="Target">The peer's address, or the peer's entry in the configuration, verbatim.</param>
 internal sealed record ContactFault(ContactFaultKind Kind, string Target)
 {
+    public const string LayoutFix =
+        "Run all Rust nodes on either 0.3 or 0.4. For 0.4, upgrade the older .NET nodes too. If DiscoveryOptions.EntryLayout is set, it must match.";
+
+    public const string VersionFix = "Upgrade the .NET nodes to a release that supports that version, or run the other node on Rust mosaik 0.3 or 0.4.";
+
     /// <summary>The peer's id, or null if the peer has not identified itself.</summary>
     public PeerId? Peer { get; init; }
 
-    /// <summary>The error text from the DNS lookup or connection attempt, without a trailing period. May be empty.</summary>
+    /// <summary>The error text from the DNS lookup or connection attempt, or the versions involved, without a trailing period. May be empty.</summary>
     public string Detail { get; init; } = "";
 
     /// <summary>The node's uptime when the fault first occurred.</summary>
@@ -28,6 +33,9 @@ internal sealed record ContactFault(ContactFaultKind Kind, string Target)
     /// <summary>Whether a configured peer cannot be found.</summary>
     public bool IsSeedFault => Kind is ContactFaultKind.NameNotResolved or ContactFaultKind.NoAnswer;
 
+    /// <summary>Whether this node and a peer cannot read each other's peer entries.</summary>
+    public bool IsVersionFault => Kind is ContactFaultKind.OtherLayout or ContactFaultKind.UnreadableVersion;
+
     private string DetailSuffix => Detail.Length > 0 ? $" ({Detail})" : "";
 
     /// <summary>Describes the cause and the fix in full sentences. In the text, "this node" is the node that recorded the fault.</summary>
@@ -40,6 +48,8 @@ internal sealed record ContactFault(ContactFaultKind Kind, string Target)
         ContactFaultKind.NameNotResolved => $"The peer name {Target} does not resolve{DetailSuffix}. Correct Mosaik:Peers or the DNS record.",
         ContactFaultKind.NoAnswer => $"No node answers at the configured peer {Target}{DetailSuffix}. Check the port in Mosaik:Peers, and that UDP is allowed.",
         ContactFaultKind.DifferentNetwork => $"The node at {Target} uses a different network name. Use the same name on all nodes, or correct Mosaik:Peers.",
+        ContactFaultKind.OtherLayout => $"The node {Target} is excluded, because it needs another layout of peer entries{DetailSuffix}. {LayoutFix}",
+        ContactFaultKind.UnreadableVersion => $"The node {Target} sent a peer entry of version {Detail}, which this node cannot read and ignores. {VersionFix}",
         ContactFaultKind.IdentityCopied => $"A process at {Target} that started later uses this node's identity. Give that process an empty data directory, or its own Mosaik:Secret.",
         _ => $"A process at {Target} that started earlier uses this node's identity, so this node stays out of all groups. "
             + "If the data directory is a copy, restart this node with an empty one; otherwise give it its own Mosaik:Secret.",

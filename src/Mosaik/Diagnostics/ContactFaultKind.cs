@@ -32,4 +32,10 @@ internal enum ContactFaultKind : byte
 
     /// <summary>A process that started earlier uses this node's identity. This node does not join any group.</summary>
     IdentityTaken = 9,
+
+    /// <summary>A peer cannot read the layout in which this node must publish its peer entry, so this node excludes the peer.</summary>
+    OtherLayout = 10,
+
+    /// <summary>This node received a peer entry of a future release, and cannot read it.</summary>
+    UnreadableVersion = 11,
 }

@@ -25,4 +25,7 @@ public enum DiscoveryError
     /// other's announcements.
     /// </summary>
     ClocksDiffer,
+
+    /// <summary>One of the two nodes cannot read the other's peer entry, because of its version or its <see cref="EntryLayout"/>.</summary>
+    IncompatibleVersion,
 }

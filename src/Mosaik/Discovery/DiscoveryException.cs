@@ -74,6 +74,9 @@ public sealed class DiscoveryException : MosaikException
             ClockDifference = clockSkew,
         };
 
+    internal static DiscoveryException IncompatibleVersion(PeerId peer, string message) =>
+        new(DiscoveryError.IncompatibleVersion, message) { ExpectedPeer = peer };
+
     internal static DiscoveryException InvalidSignature(PeerId peer) =>
         new(DiscoveryError.InvalidSignature, $"The peer entry sent by {peer:N} has an invalid signature.") { ExpectedPeer = peer };
 

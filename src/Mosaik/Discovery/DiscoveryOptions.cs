@@ -91,6 +91,12 @@ public sealed record DiscoveryOptions
     public GossipOptions Gossip { get; init; } = new();
 
     /// <summary>
+    /// The layout of this node's peer entry, which differs between Rust mosaik 0.3 and 0.4. A fixed layout excludes the peers that cannot
+    /// read it. The default is <see cref="EntryLayout.Automatic"/>.
+    /// </summary>
+    public EntryLayout EntryLayout { get; init; }
+
+    /// <summary>
     /// Whether this node is a read-only observer. An observer downloads other nodes' catalogs, but does not join gossip or share peer
     /// entries.
     /// </summary>
@@ -141,6 +147,7 @@ public sealed record DiscoveryOptions
             DhtPublishInterval >= TimeSpan.FromSeconds(10) && DhtPublishInterval <= TimeSpan.FromMinutes(10),
             NamePrefix + nameof(DhtPublishInterval),
             "must be between 10 s and 10 min");
+        OptionCheck.Require(Enum.IsDefined(EntryLayout), NamePrefix + nameof(EntryLayout), "must be a defined enum value");
         OptionCheck.Require(Gossip is not null, NamePrefix + nameof(Gossip), "must not be null");
         Gossip!.Validate(); // not null: checked above
     }

@@ -23,6 +23,9 @@ public sealed partial class PeerEntry : IEquatable<PeerEntry>
     /// </summary>
     internal static ReadOnlySpan<byte> DotNetSuffix => "+net"u8;
 
+    /// <summary>The suffix of the protocol field that identifies the .NET nodes that read both layouts.</summary>
+    internal static ReadOnlySpan<byte> BothLayoutsSuffix => "-dual+net"u8;
+
     // The properties decode these bytes lazily. A race is harmless, because both threads compute the same value.
     private readonly ReadOnlyMemory<byte> _bytes;
     private readonly PeerEntryLayout _layout;
@@ -42,7 +45,7 @@ public sealed partial class PeerEntry : IEquatable<PeerEntry>
     /// <summary>The id of the network that the node belongs to.</summary>
     public NetworkId NetworkId { get; }
 
-    /// <summary>The node's Mosaik version as a semantic version string. It is informational only.</summary>
+    /// <summary>The node's Mosaik version as a semantic version string. It determines the layout of the entry.</summary>
     public string ProtocolVersion =>
         field ??= Encoding.ASCII.GetString(_bytes.Span[_layout.ProtocolStart.._layout.NetworkStart]);
 
@@ -99,7 +102,7 @@ public sealed partial class PeerEntry : IEquatable<PeerEntry>
 
     /// <summary>Creates the local node's entry, with the .NET suffix in its protocol field.</summary>
     internal static PeerEntry CreateLocal(NetworkId networkId, EndpointAddress address, PeerVersion version) =>
-        Create(LocalProtocolVersion + Encoding.ASCII.GetString(DotNetSuffix), networkId, address, version);
+        Create(LocalProtocolVersion + Encoding.ASCII.GetString(BothLayoutsSuffix), networkId, address, version);
 
     private static PeerEntry Create(string protocol, NetworkId networkId, EndpointAddress address, PeerVersion version) =>
         Encode(protocol, networkId, version, address, [0, 0, 0, 0]); // no tags, streams, groups or tickets

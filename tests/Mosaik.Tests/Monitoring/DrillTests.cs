@@ -116,6 +116,15 @@ public sealed class DrillTests
             Expect(overview with { Faults = faults }, Level.Degraded, sentence, "10.0.0.3:7001 fail the key check", Weak, "Set Mosaik:Key (NetworkOptions.Key) on web-3 to the key of the other nodes");
     }
 
+    [Theory]
+    [InlineData(nameof(ContactFaultKind.OtherLayout), "10.0.0.9:7001 cannot join the network.", "0.9.1", "either 0.3 or 0.4")]
+    [InlineData(nameof(ContactFaultKind.UnreadableVersion), "A node of version 0.9.1 cannot join the network.", "10.0.0.9:7001", "Upgrade")]
+    public void An_incompatible_version(string kind, string sentence, string why, string fix)
+    {
+        var fault = new ContactFault(Enum.Parse<ContactFaultKind>(kind), "10.0.0.9:7001") { Detail = "0.9.1" };
+        Expect(Shop with { Faults = [new(Web[1], fault, Now), new(Web[2], fault, Now)] }, Level.Degraded, sentence, why, "shares no streams", fix);
+    }
+
     [Fact]
     public void A_wrong_key_as_the_replica_itself_sees_it() => Expect(
         Shop with

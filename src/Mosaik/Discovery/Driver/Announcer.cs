@@ -165,7 +165,10 @@ internal sealed class Announcer(DiscoveryDriver driver, IGossip gossip) : IAsync
             return;
         if (!Announcement.TryRead(received.Content, out var entry, out var departure))
         {
-            LogInvalidAnnouncement(received.DeliveredFrom, "it cannot be decoded");
+            if (Announcement.FindFutureVersion(received.Content.Span) is { } version)
+                driver.ReportUnreadableVersion(received.DeliveredFrom, version, isSendersEntry: false);
+            else
+                LogInvalidAnnouncement(received.DeliveredFrom, "it cannot be decoded");
         }
         else if (departure is not null)
         {
@@ -224,6 +227,11 @@ internal sealed class Announcer(DiscoveryDriver driver, IGossip gossip) : IAsync
                 continue;
             (invalidPeers ??= []).Add(_batch.Entries[i].Id);
             driver.RecordRejection(UpsertResult.Invalid);
+            if (_batch.Entries[i].FutureVersion is { } version)
+            {
+                driver.ReportUnreadableVersion(_batch.GetSender(i), version, isSendersEntry: false);
+                continue;
+            }
             LogInvalidAnnouncement(_batch.GetSender(i), results[i].Fault switch
             {
                 EntryFault.Signature => "a peer entry has an invalid signature",

@@ -35,6 +35,54 @@ internal static class CatalogSync
     /// </exception>
     public static async ValueTask InitiateAsync(DiscoveryDriver driver, SyncStart start, CancellationToken cancellationToken)
     {
+        // An unknown peer may read only one layout of entries, and so may a known peer that has just been rolled back.
+        var readsBothLayouts = driver.State.SignedEntries.GetValueOrDefault(start.Peer) is { Entry.Layout.ReadsBothLayouts: true };
+        PeerEntryLayout? peer;
+        try
+        {
+            peer = await ExchangeAsync(driver, start, readsBothLayouts, cancellationToken).ConfigureAwait(false);
+        }
+        catch (LinkException e) when (e.RemoteCode == CloseCode.ProtocolViolation && !driver.Options.Gossip.EmulatesRust)
+        {
+            peer = await FindLayoutAsync(driver, start, cancellationToken).ConfigureAwait(false);
+            if (peer is null)
+                throw;
+        }
+        if (peer is not { } layout)
+            return;
+
+        // The catalog has been offered the peer's entry, so this node has adopted the peer's layout if it can.
+        if (layout.CanRead(driver.Layout) && await ExchangeAsync(driver, start, readsBothLayouts: false, cancellationToken).ConfigureAwait(false) is null)
+            return;
+        await CheckClockAsync(driver, start.Peer, layout.Version, cancellationToken).ConfigureAwait(false);
+        var fault = driver.Node.Faults.Current.FirstOrDefault(f => f.IsVersionFault && f.Peer == start.Peer);
+        throw DiscoveryException.IncompatibleVersion(start.Peer, (fault ?? new ContactFault(ContactFaultKind.OtherLayout, $"{start.Peer:S}")).Describe());
+    }
+
+    /// <summary>Fetches the entry of a peer that has rejected a snapshot. A ping request is empty, so every version can read it.</summary>
+    private static async ValueTask<PeerEntryLayout?> FindLayoutAsync(DiscoveryDriver driver, SyncStart start, CancellationToken cancellationToken)
+    {
+        try
+        {
+            var entry = (await Ping.RunAsync(driver, start.Peer, cancellationToken).ConfigureAwait(false)).Entry;
+            await driver.OfferAsync([entry], EntrySource.FromOutboundSync(start.SyncId), cancellationToken).ConfigureAwait(false);
+            return entry.Entry.Layout;
+        }
+        catch (DiscoveryException e) when (e.RemoteNetwork is { } network)
+        {
+            throw ReportAndCreateDifferentNetworkError(driver, start.Peer, network);
+        }
+        catch (MosaikException e) when (e is not (DiscoveryException { Error: DiscoveryError.IncompatibleVersion } or NetworkClosedException))
+        {
+            DiscoveryLog.PingFailed(driver.Logger, start.Peer, e.Message);
+            return null;
+        }
+    }
+
+    /// <summary>Exchanges snapshots once. Returns the peer's layout if the peer cannot have read this node's snapshot, and otherwise null.</summary>
+    private static async ValueTask<PeerEntryLayout?> ExchangeAsync(
+        DiscoveryDriver driver, SyncStart start, bool readsBothLayouts, CancellationToken cancellationToken)
+    {
         var link = await driver.Node
             .OpenLinkAsync(WireProtocol.Sync, start.Peer, driver.Node.Termination, cancellationToken).ConfigureAwait(false);
         await using (link.ConfigureAwait(false))
@@ -43,13 +91,13 @@ internal static class CatalogSync
             if (!await driver.TryBeginSendingSnapshotAsync(start.SyncId, deadline.Token).ConfigureAwait(false))
             {
                 await CloseAsync(link).ConfigureAwait(false);
-                return; // the sync is retried later, so that a seed node is not overloaded by all nodes at once
+                return null; // the sync is retried later, so that a seed node is not overloaded by all nodes at once
             }
 
             // An observer (a read-only node) sends only its own entry. Sending its whole catalog could change which nodes the peer knows.
             var snapshot = driver.Options.IsObserver
                 ? CatalogSnapshot.FromSorted([driver.Local.SignAsObserver()])
-                : CreateSnapshot(driver, driver.Catalog, start.Peer);
+                : CreateSnapshot(driver, driver.Catalog, start.Peer, readsBothLayouts);
             await link.SendAsync(snapshot, CatalogSnapshot.Codec.Instance, deadline).ConfigureAwait(false);
             deadline.StartStep(); // restarts the stall timeout
             SnapshotScan scan;
@@ -74,12 +122,19 @@ internal static class CatalogSync
                 driver.RecordRttSample(start.Peer, rtt);
             DiscoveryLog.Synced(driver.Logger, start.Peer, changedCount, scan.UnchangedCount);
             await CloseAsync(link).ConfigureAwait(false);
-            // A version contains the sender's wall clock time. If that suggests clock skew, confirm it with a measurement.
-            if (scan is not { IsFromObserver: false, SenderVersion: { } version } || !driver.ClockSkew.IsSuspect(start.Peer, version))
-                return;
-            if (await driver.ClockSkew.MeasureAsync(start.Peer, cancellationToken).ConfigureAwait(false) is { } clockSkew)
-                throw DiscoveryException.ClocksDiffer(start.Peer, clockSkew, driver.ClockSkew.Tolerance);
+            if (scan.SenderLayout is { } layout && !snapshot.IsReadableBy(layout))
+                return layout; // older .NET releases can mistake an entry of layout 0.4 for one with an invalid signature, and respond anyway
+            if (scan is { IsFromObserver: false, SenderVersion: { } version })
+                await CheckClockAsync(driver, start.Peer, version, cancellationToken).ConfigureAwait(false);
+            return null;
         }
+    }
+
+    // A version contains the sender's wall clock time. If that suggests clock skew, confirm it with a measurement.
+    private static async ValueTask CheckClockAsync(DiscoveryDriver driver, PeerId peer, PeerVersion version, CancellationToken cancellationToken)
+    {
+        if (driver.ClockSkew.IsSuspect(peer, version) && await driver.ClockSkew.MeasureAsync(peer, cancellationToken).ConfigureAwait(false) is { } skew)
+            throw DiscoveryException.ClocksDiffer(peer, skew, driver.ClockSkew.Tolerance);
     }
 
     /// <summary>Runs the responder's side of a sync.</summary>
@@ -100,7 +155,7 @@ internal static class CatalogSync
             driver.RecordRttSample(link.RemoteId, rtt);
     }
 
-    /// <summary>Merges the peer's snapshot and sends the local snapshot. Returns null if the peer belongs to another network.</summary>
+    /// <summary>Merges the peer's snapshot and sends the local snapshot. Returns null if the peer is refused for its network or layout.</summary>
     private static async ValueTask<SnapshotScan?> RespondAsync(DiscoveryDriver driver, Link link, CancellationToken termination)
     {
         var peer = link.RemoteId;
@@ -113,20 +168,33 @@ internal static class CatalogSync
             return null;
         }
 
-        // Capture the snapshot before merging, so that the received entries are not echoed. If the peer omitted its own entry, its network
-        // is unknown, so send it only this node's entry.
+        // Capture the catalog before merging, so that the received entries are not echoed. The merge may change this node's layout.
         var catalog = driver.Catalog;
-        var snapshot = scan.SenderNetwork is null
-            ? CatalogSnapshot.FromSorted([GetLocalEntry(driver, catalog)])
-            : CreateSnapshot(driver, catalog, peer);
         var changedCount = await MergeAsync(driver, scan, peer, EntrySource.FromInboundSync(peer), deadline)
             .ConfigureAwait(false);
-        deadline.StartStep();
-        await link.SendAsync(snapshot, CatalogSnapshot.Codec.Instance, deadline).ConfigureAwait(false);
-        DiscoveryLog.Served(driver.Logger, peer, changedCount, scan.UnchangedCount);
+        if (catalog.Local.Entry.Layout.Kind != driver.Layout)
+            catalog = driver.CreateCatalog(catalog.State);
+
+        // If the peer omitted its own entry, its network is unknown, so send it only this node's entry.
+        var snapshot = scan.SenderLayout is { } layout
+            ? CreateSnapshot(driver, catalog, peer, layout.ReadsBothLayouts)
+            : CatalogSnapshot.FromSorted([GetLocalEntry(driver, catalog)]);
+        var isReadable = scan.SenderLayout?.CanRead(catalog.Local.Entry.Layout.Kind) != false;
+        if (isReadable)
+        {
+            deadline.StartStep();
+            await link.SendAsync(snapshot, CatalogSnapshot.Codec.Instance, deadline).ConfigureAwait(false);
+            DiscoveryLog.Served(driver.Logger, peer, changedCount, scan.UnchangedCount);
+        }
+        else
+        {
+            if (scan.IsFromObserver)
+                driver.OnObserverRefused(peer);
+            link.Abort(CloseCode.ProtocolViolation);
+        }
         if (scan is { IsFromObserver: false, SenderVersion: { } version } && driver.ClockSkew.IsSuspect(peer, version))
             driver.ClockSkew.CheckInBackground(peer);
-        return scan;
+        return isReadable ? scan : null;
     }
 
     /// <summary>Waits for the peer to close the link after the last message. Returns false if the peer does not close it within 5 s.</summary>
@@ -152,23 +220,27 @@ internal static class CatalogSync
     /// them from expiring after their nodes stop. The recipient's own entry is always included. That entry may date from before the
     /// recipient restarted, in which case the recipient needs its version in order to publish a higher one.
     /// </summary>
-    private static CatalogSnapshot CreateSnapshot(DiscoveryDriver driver, Catalog catalog, PeerId recipient)
+    private static CatalogSnapshot CreateSnapshot(DiscoveryDriver driver, Catalog catalog, PeerId recipient, bool readsBothLayouts)
     {
         var localEntry = GetLocalEntry(driver, catalog);
         var entries = catalog.AllSigned
             .Where(e => !catalog.State.WasFutureDated(e) || e.Id == catalog.LocalId || e.Id == recipient)
-            .Select(e => e.Id == localEntry.Id ? localEntry : e);
+            .Select(e => e.Id == localEntry.Id ? localEntry : e)
+            .Where(e => readsBothLayouts || e.Entry.Layout.Kind == localEntry.Entry.Layout.Kind);
         return CatalogSnapshot.CreateWithinLimit([.. entries], localEntry, WireProtocol.Sync.MaxInboundPayload, driver.Random);
     }
 
     private static SignedPeerEntry GetLocalEntry(DiscoveryDriver driver, Catalog catalog) =>
         driver.Options.IsObserver ? driver.Local.SignAsObserver() : catalog.Local;
 
-    private static SnapshotScan ScanSnapshot(DiscoveryDriver driver, Link link, ReadOnlyMemory<byte> payload) =>
-        SnapshotScan.TryScan(
-            payload, driver.State, driver.Local.IsOwnVersion, link.RemoteId, driver.WallMs, out var scan, out var error)
-            ? scan
-            : throw link.Receiver.AbortUndecodable(error);
+    private static SnapshotScan ScanSnapshot(DiscoveryDriver driver, Link link, ReadOnlyMemory<byte> payload)
+    {
+        if (!SnapshotScan.TryScan(payload, driver.State, driver.Local.IsOwnVersion, link.RemoteId, driver.WallMs, out var scan, out var error))
+            throw link.Receiver.AbortUndecodable(error);
+        if (driver.Options.Gossip.EmulatesRust && scan.Candidates.Exists(entry => entry.Layout.Kind != driver.Layout))
+            throw link.Receiver.AbortUndecodable(new DecodeError("an entry has another layout", 0));
+        return scan;
+    }
 
     private static async ValueTask<int> MergeAsync(
         DiscoveryDriver driver, SnapshotScan scan, PeerId sender, EntrySource source, Deadline deadline)
@@ -183,12 +255,26 @@ internal static class CatalogSync
             var results = verifiedEntries.Count == 0
                 ? []
                 : await driver.OfferAsync(verifiedEntries, source, deadline.Token).ConfigureAwait(false);
+            ReportUnreadableEntries(driver, scan, sender, verifiedEntries);
             return results.Count(static r => r is UpsertResult.New or UpsertResult.Updated);
         }
         catch (OperationCanceledException e) when (deadline.IsExpired)
         {
             throw deadline.ToException(e);
         }
+    }
+
+    /// <summary>Reports the entries of future releases that could not be read. The sync fails if the sender's own entry is among them.</summary>
+    private static void ReportUnreadableEntries(DiscoveryDriver driver, SnapshotScan scan, PeerId sender, List<SignedPeerEntry> verifiedEntries)
+    {
+        var misreadEntries = scan.Candidates.Where(static e => e.FutureVersion is not null)
+            .ExceptBy(verifiedEntries.Select(static e => e.Id), static e => e.Id).ToList();
+        if ((scan.UnreadableVersion ?? misreadEntries.Select(static e => e.FutureVersion).FirstOrDefault()) is not { } version)
+            return;
+        var isSendersEntry = scan.SenderLayout is null || misreadEntries.Exists(e => e.Id == sender);
+        var error = driver.ReportUnreadableVersion(sender, version, isSendersEntry);
+        if (isSendersEntry)
+            throw error;
     }
 
     /// <summary>Closes the link after a complete exchange, ignoring link errors.</summary>

@@ -15,6 +15,7 @@ internal sealed partial class DiscoveryDriver
     {
         // Publish what has changed in the catalog.
         var effects = _core.Effects;
+        ApplyLayout(effects); // first, so that a new peer can read this node's entry by the time that any subscriber contacts it
         if (effects.HasNewSnapshot)
             PublishCatalog(effects.Changes, now);
         if (effects.RttChanges.Count > 0)

@@ -80,7 +80,7 @@ internal sealed partial class DiscoveryDriver : ISubsystem
         _metrics.SetCatalogSize(_state.CountPeers(WallMs));
         Random = random;
         _core.SetClockBaseline(Now);
-        Local = new LocalEntry(node.SecretKey, node.NetworkId, node.Address, options.Tags, WallMs, options.Gossip.EmulatesRust);
+        Local = new LocalEntry(node.SecretKey, node.NetworkId, node.Address, options.Tags, WallMs, options.Gossip.EmulatesRust, _core.Layout);
         Hub = new DiscoveryHub(Scheduler, options.EventsBacklog);
         EntryVerifier = new PeerEntryVerifier(new SignatureVerifier(SignatureCache.Shared), new SignatureBudget(), Scheduler, TimeProvider);
         ClockSkew = new ClockSkewDetector(this, options);
@@ -297,6 +297,7 @@ internal sealed partial class DiscoveryDriver : ISubsystem
         EntryFault.TooLarge =>
             $"are larger than {ParsedPeerEntry.MaxLength} bytes, because their nodes have too many tags, streams and groups",
         EntryFault.Signature => "have an invalid signature",
+        EntryFault.UnreadableVersion => "have a version that this release cannot read",
         _ => "are not canonically encoded",
     };
 

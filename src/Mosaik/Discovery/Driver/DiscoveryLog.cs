@@ -98,6 +98,12 @@ internal static partial class DiscoveryLog
     [LoggerMessage(EventId = 2022, Message = "Cannot reach {Peer:N}, a configured peer. This node keeps retrying. {Problem}", EventName = "NotReached")]
     public static partial void ConfiguredPeerUnreachable(ILogger logger, LogLevel level, PeerId peer, string problem);
 
+    [LoggerMessage(2025, LogLevel.Information, "This node publishes its peer entry in layout {Layout}, to match the versions of its peers")]
+    public static partial void LayoutChanged(ILogger logger, EntryLayout layout);
+
+    [LoggerMessage(2026, LogLevel.Warning, "A peer has an incompatible version. {Problem} ({Suppressed} similar messages suppressed)")]
+    public static partial void IncompatibleVersion(ILogger logger, string problem, long suppressed);
+
     [LoggerMessage(2030, LogLevel.Debug, "mDNS discovery found {Peer:N} at {Addresses}", EventName = "FoundNearby")]
     public static partial void MdnsPeerFound(ILogger logger, PeerId peer, string addresses);
 

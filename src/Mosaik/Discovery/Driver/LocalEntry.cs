@@ -41,11 +41,13 @@ internal sealed class LocalEntry
 
     /// <summary>Creates and signs the first entry. Both timestamps of its version are the current time.</summary>
     public LocalEntry(
-        SecretKey secretKey, NetworkId networkId, EndpointAddress address, ImmutableArray<Tag> tags, long nowMs, bool emulatesRust = false)
+        SecretKey secretKey, NetworkId networkId, EndpointAddress address, ImmutableArray<Tag> tags, long nowMs, bool emulatesRust = false,
+        EntryLayout layout = EntryLayout.V03)
     {
         _secretKey = secretKey;
         var firstVersion = PeerVersion.CreateInitial(nowMs);
         var entry = (emulatesRust ? PeerEntry.Create(networkId, address, firstVersion) : PeerEntry.CreateLocal(networkId, address, firstVersion))
+            .WithLayout(layout)
             .AddTags(DateTimeOffset.UnixEpoch, tags.AsSpan()) // the time is irrelevant, because the next call replaces the version
             .WithVersion(firstVersion);
         if (entry.Bytes.Length > MaxBytes)
@@ -82,7 +84,8 @@ internal sealed class LocalEntry
             if (ReferenceEquals(changedEntry, state.Entry) || changedEntry.ContentEquals(state.Entry))
                 return false;
             ValidateTicketLimits(changedEntry);
-            if (changedEntry.Bytes.Length > MaxBytes && GetApplicationDataSize(changedEntry) > GetApplicationDataSize(state.Entry))
+            var keepsLayout = changedEntry.Layout.Kind == state.Entry.Layout.Kind; // a change of the layout must not fail, and fits in the reserve
+            if (keepsLayout && changedEntry.Bytes.Length > MaxBytes && GetApplicationDataSize(changedEntry) > GetApplicationDataSize(state.Entry))
                 throw new EntryLimitException(changedEntry);
             // If the change restores the last signed content, there is nothing to publish.
             var isReverted = !state.SignEvenIfUnchanged && changedEntry.ContentEquals(state.LastSigned.Entry);

@@ -59,6 +59,8 @@ internal static class Ping
 
     private static SignedPeerEntry VerifyResponse(DiscoveryDriver driver, Link link, PeerId expectedPeer, ReadOnlyMemory<byte> response)
     {
+        if (ProtocolField.FindFutureVersion(response.Span) is { } version && !SignedPeerEntry.TryDecode(response.Span, out _))
+            throw driver.ReportUnreadableVersion(expectedPeer, version, isSendersEntry: true);
         if (!ParsedPeerEntry.TryRead(response, out var parsedEntry))
             throw link.Receiver.AbortUndecodable(new DecodeError("not a signed peer entry", 0));
         if (parsedEntry.Id != expectedPeer)

@@ -28,6 +28,7 @@ internal sealed partial class DiscoveryCore
     {
         if (_announceCore is not null) // null if this node does not use gossip
             MergeAnnounceEffects(_announceCore.Effects, now);
+        SettleLayout(now);
         foreach (var change in _catalog.Changes)
         {
             if (change.IsExpiry && _catalog.GetSigned(change.Id) is null) // the entry has expired, and no new entry has replaced it

@@ -47,6 +47,7 @@ internal sealed partial class DiscoveryCore
     {
         _options = options;
         _catalog = new CatalogStore(network, localId, options);
+        _layouts = new EntryLayoutCore(options.EntryLayout);
 
         // Without gossip, periodic syncs keep the local entry fresh on the peers. An observer only reads catalogs, and shares no entry.
         var needsPeriodicSyncs = !usesGossip && !options.IsObserver;
@@ -97,7 +98,7 @@ internal sealed partial class DiscoveryCore
         for (var i = 0; i < entries.Count; i++)
         {
             var entry = entries[i];
-            results[i] = _catalog.Upsert(entry, now.WallMs, source.ClockLagMs);
+            results[i] = UpsertOrExclude(entry, source, now);
             Effects.UpsertResults.Add(results[i]);
             if (results[i] == UpsertResult.Self)
                 OnEntryWithLocalId(entry, now);

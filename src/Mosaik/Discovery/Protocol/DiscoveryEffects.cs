@@ -15,6 +15,9 @@ internal sealed class DiscoveryEffects
     /// <summary>Whether a new catalog snapshot was published.</summary>
     public bool HasNewSnapshot { get; set; }
 
+    /// <summary>The peers that were kept out of the catalog because they cannot read this node's entry.</summary>
+    public List<PeerEntry> ExcludedPeers { get; } = [];
+
     /// <summary>Peers whose smoothed round-trip time has changed.</summary>
     public List<PeerId> RttChanges { get; } = [];
 
@@ -66,6 +69,7 @@ internal sealed class DiscoveryEffects
     {
         Changes.Clear();
         HasNewSnapshot = false;
+        ExcludedPeers.Clear();
         RttChanges.Clear();
         RestoredAddresses.Clear();
         CatalogSyncs.Clear();

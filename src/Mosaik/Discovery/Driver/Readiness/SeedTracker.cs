@@ -138,9 +138,10 @@ internal sealed class SeedTracker(DiscoveryDriver discovery)
         {
             TimeSinceFirstSync = timeSinceFirstSync,
             CoverageProblem = problem,
-            // A peer has another network key or name. A refused incoming connection does not count, because anyone could have made it.
+            // A peer has another network key, name or version. A refused incoming connection does not count, because anyone could have made it.
             HasNetworkMismatch = faults.Any(
-                static f => f is { IsKeyFault: true, Kind: not ContactFaultKind.CallerRefused } or { Kind: ContactFaultKind.DifferentNetwork }),
+                static f => f is { IsKeyFault: true, Kind: not ContactFaultKind.CallerRefused } or { Kind: ContactFaultKind.DifferentNetwork }
+                    or { IsVersionFault: true }),
         };
     }
 

@@ -49,6 +49,10 @@ internal static class Announcement
         return true;
     }
 
+    /// <summary>Returns the version of an announced entry if it belongs to a future release, and otherwise null.</summary>
+    public static string? FindFutureVersion(ReadOnlySpan<byte> content) =>
+        content is [(byte)EntryVariant, .. var entry] ? ProtocolField.FindFutureVersion(entry) : null;
+
     /// <summary>Whether the content is byte-identical to the peer's stored entry. Parses only up to the peer id.</summary>
     public static bool MatchesStoredEntry(ReadOnlyMemory<byte> content, CatalogState state)
     {

@@ -1,5 +1,6 @@
 using System.Buffers;
 using System.Diagnostics.CodeAnalysis;
+using Mosaik.Discovery.Protocol.Entries;
 using Mosaik.Networking.Protocol;
 using Mosaik.Postcard;
 using Mosaik.Quic;
@@ -16,6 +17,8 @@ internal sealed class CatalogSnapshot
     private CatalogSnapshot(IReadOnlyList<SignedPeerEntry> entries) => _entries = entries;
 
     public int Count => _entries.Count;
+
+    public bool IsReadableBy(PeerEntryLayout peer) => _entries.All(entry => peer.CanRead(entry.Entry.Layout.Kind));
 
     /// <summary>Wraps entries that are already sorted by peer id.</summary>
     public static CatalogSnapshot FromSorted(IReadOnlyList<SignedPeerEntry> sortedEntries) => new(sortedEntries);

@@ -173,6 +173,15 @@ internal sealed class CatalogStore
         return true;
     }
 
+    /// <summary>Returns why <see cref="Upsert"/> would reject an entry, or null if the entry is current.</summary>
+    public UpsertResult? FindRejectionReason(SignedPeerEntry entry, long nowMs) => FindRejectionReason(Find(entry.Id), entry, nowMs, lagMs: 0);
+
+    public void RemoveSigned(PeerId id)
+    {
+        if (Find(id) is { Signed: not null } slot)
+            RemoveEntry(slot);
+    }
+
     public bool RemoveUnsigned(PeerId id)
     {
         if (Find(id) is not { Unsigned: not null } slot)

@@ -42,7 +42,13 @@ internal sealed class SnapshotScan
     public NetworkId? SenderNetwork { get; private set; }
 
     /// <summary>The version of the sender's own entry, or null if the snapshot does not include that entry.</summary>
-    public PeerVersion? SenderVersion { get; private set; }
+    public PeerVersion? SenderVersion => SenderLayout?.Version;
+
+    /// <summary>The layout of the sender's own entry, or null if the snapshot does not include that entry.</summary>
+    public PeerEntryLayout? SenderLayout { get; private set; }
+
+    /// <summary>The version of the first entry that was skipped because it has the unknown layout of a future release.</summary>
+    public string? UnreadableVersion { get; private set; }
 
     /// <summary>Scans a snapshot. Returns false if it is malformed.</summary>
     public static bool TryScan(
@@ -63,14 +69,29 @@ internal sealed class SnapshotScan
         }
         for (var i = 0; i < Math.Min(count, MaxEntries); i++)
         {
+            if (scan.TrySkipUnreadableEntry(ref reader, payload[reader.Position..], state.Network))
+                continue;
             if (!scan.TryScanEntry(ref reader, payload, state, isOwnVersion, sender, nowMs))
             {
+                if (scan.UnreadableVersion is not null)
+                    break; // several unreadable entries may have been skipped as one
                 error = new DecodeError($"snapshot entry {i}: {reader.Error}", reader.ErrorOffset);
                 return false;
             }
         }
         error = default;
         return true;
+    }
+
+    private bool TrySkipUnreadableEntry(ref PostcardReader reader, ReadOnlyMemory<byte> entries, NetworkId network)
+    {
+        if (ProtocolField.FindFutureVersion(entries.Span) is not { } version)
+            return false;
+        var length = ProtocolField.FindEntryLength(entries.Span, network);
+        if (ParsedPeerEntry.TryRead(entries[..length], out var entry) && entry.Bytes.Length == length)
+            return false; // the release seems to have kept the layout, which the signature will confirm
+        UnreadableVersion ??= version;
+        return reader.TryReadRaw(length, out _);
     }
 
     private bool TryScanEntry(
@@ -94,7 +115,7 @@ internal sealed class SnapshotScan
             if (id == sender)
             {
                 SenderNetwork ??= storedEntry.NetworkId;
-                SenderVersion = storedEntry.Version;
+                SenderLayout = storedEntry.Entry.Layout;
             }
             return reader.TryReadRaw(storedEntry.Bytes.Length - (reader.Position - start), out _); // skips the rest of the entry
         }
@@ -102,7 +123,7 @@ internal sealed class SnapshotScan
             return false;
         var entry = new ParsedPeerEntry(payload[start..reader.Position], layout);
         if (id == sender && (SenderNetwork is null || entry.NetworkId != state.Network))
-            (SenderNetwork, SenderVersion) = (entry.NetworkId, entry.Version); // if the sender is listed twice, prefer a mismatching network id
+            (SenderNetwork, SenderLayout) = (entry.NetworkId, layout); // if the sender is listed twice, prefer a mismatching network id
         var rejection = entry.Bytes.Length > ParsedPeerEntry.MaxLength ? UpsertResult.Invalid : state.Precheck(entry, nowMs);
         if (rejection is null || (rejection == UpsertResult.Self && !isOwnVersion(layout.Version)))
             Candidates.Add(entry);

@@ -17,4 +17,7 @@ internal enum EntryFault
 
     /// <summary>The entry exceeds the size limit.</summary>
     TooLarge,
+
+    /// <summary>The entry belongs to a future release, and is not valid in the newest known layout.</summary>
+    UnreadableVersion,
 }

@@ -26,6 +26,9 @@ internal readonly record struct ParsedPeerEntry(ReadOnlyMemory<byte> Bytes, Peer
     /// <inheritdoc cref="PeerEntry.IsRustPeer"/>
     public bool IsRustPeer => Layout.IsRustPeer(Bytes.Span);
 
+    /// <summary>The protocol version if it belongs to a future release, and otherwise null.</summary>
+    public string? FutureVersion => ProtocolField.FindFutureVersion(Bytes.Span);
+
     /// <summary>Parses an entry and its signature. Trailing bytes are ignored.</summary>
     public static bool TryRead(ReadOnlyMemory<byte> buffer, out ParsedPeerEntry entry)
     {
@@ -50,9 +53,9 @@ internal readonly record struct ParsedPeerEntry(ReadOnlyMemory<byte> Bytes, Peer
         var digest = UniqueId.Hash(entry);
         var reader = new PostcardReader(entry, PostcardForm.Canonical);
         if (!PeerEntryLayout.TryRead(ref reader, out _) || !reader.TryReadEnd())
-            return EntryFault.NotCanonical;
+            return FutureVersion is null ? EntryFault.NotCanonical : EntryFault.UnreadableVersion;
         if (!verifier.Verify(Id, digest, signature))
-            return EntryFault.Signature;
+            return FutureVersion is null ? EntryFault.Signature : EntryFault.UnreadableVersion;
         // Copy the bytes, because the entry outlives the receive buffer.
         verifiedEntry = new SignedPeerEntry(Bytes.ToArray(), Layout, digest, signature);
         verifier.CacheVerifiedEntry(verifiedEntry);

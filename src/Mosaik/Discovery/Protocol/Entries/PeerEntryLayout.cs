@@ -20,6 +20,9 @@ internal readonly record struct PeerEntryLayout
 
     public EntryLayout Kind { get; private init; }
 
+    /// <summary>Whether the entry's author also reads the other layout.</summary>
+    public bool ReadsBothLayouts { get; private init; }
+
     public PeerVersion Version { get; private init; }
 
     public int ProtocolStart { get; private init; }
@@ -48,6 +51,9 @@ internal readonly record struct PeerEntryLayout
     /// <summary>The length of the whole entry without signature.</summary>
     public int Length { get; private init; }
 
+    /// <summary>Whether the entry's author reads entries of a layout.</summary>
+    public bool CanRead(EntryLayout layout) => ReadsBothLayouts || layout == Kind;
+
     /// <inheritdoc cref="PeerEntry.IsRustPeer"/>
     public bool IsRustPeer(ReadOnlySpan<byte> entry) =>
         !entry[ProtocolStart..NetworkStart].EndsWith(PeerEntry.DotNetSuffix);
@@ -67,6 +73,7 @@ internal readonly record struct PeerEntryLayout
         layout = new PeerEntryLayout
         {
             Kind = ProtocolField.GetLayout(protocol),
+            ReadsBothLayouts = protocol.EndsWith(PeerEntry.BothLayoutsSuffix),
             Version = version,
             ProtocolStart = networkStart - protocol.Length,
             NetworkStart = networkStart,

@@ -1,6 +1,7 @@
 using System.Buffers.Text;
 using System.Text;
 using Mosaik.Postcard;
+using Mosaik.Primitives;
 
 namespace Mosaik.Discovery.Protocol.Entries;
 
@@ -20,6 +21,24 @@ internal static class ProtocolField
         return reader.TryReadBytes(out var protocol) && protocol.Length <= MaxFutureLength && IsAtLeast(protocol, minor: 5) && SemanticVersion.IsValid(protocol)
             ? Encoding.ASCII.GetString(protocol)
             : null;
+    }
+
+    /// <summary>
+    /// Returns the length of the first entry of a list without parsing that entry. Entries have no length prefix, but the next entry
+    /// starts with a version and the network id.
+    /// </summary>
+    public static int FindEntryLength(ReadOnlySpan<byte> entries, NetworkId network)
+    {
+        for (var from = 0; entries[from..].IndexOf(network.AsSpan()) is >= 0 and var distance; from += distance + UniqueId.Length)
+        {
+            var networkStart = from + distance;
+            for (var start = networkStart - 2; start > 0 && start >= networkStart - 1 - MaxFutureLength; start--)
+            {
+                if (entries[start] == networkStart - start - 1 && SemanticVersion.IsValid(entries[(start + 1)..networkStart]))
+                    return start;
+            }
+        }
+        return entries.Length;
     }
 
     private static bool IsAtLeast(ReadOnlySpan<byte> protocol, ulong minor) => protocol.StartsWith("0."u8)

@@ -67,6 +67,13 @@ internal sealed partial class BondManager
         SharedFrame? frame = null;
         foreach (var bond in All)
         {
+            // Discovery has excluded this member. If the bond stayed open, the member could lead a group whose older members cannot see it.
+            if (!bond.Peer.Entry.Layout.CanRead(localEntry.Entry.Layout.Kind))
+            {
+                bond.Close(CloseCode.UnknownPeer);
+                continue;
+            }
+
             // Several groups may share the connection, and one of them may already have sent this entry.
             if (_context.NodeContext.SentEntries.TryMarkSent(bond.Link, localEntry))
                 bond.Send(frame ??= BondMessage.CreateFrame(BondMessage.PeerEntryUpdate, localEntry.Bytes), FrameKind.Message);

@@ -283,10 +283,10 @@ internal sealed partial class BondManager
     /// <summary>
     /// Records that a member's peer entry is being sent on a link. Returns false if the caller should skip the entry: groups share connections,
     /// and a large entry is sent only once per connection. An entry that does not list this group is never skipped, because the receiver
-    /// could not infer the membership from the earlier copy.
+    /// could not infer the membership from the earlier copy. An entry whose layout the receiver cannot read is always skipped.
     /// </summary>
-    private bool TryMarkHintSent(Link link, SignedPeerEntry member) =>
-        _context.NodeContext.SentEntries.TryMarkSent(link, member) || !member.Entry.Groups.Contains(_context.GroupId);
+    private bool TryMarkHintSent(Link link, SignedPeerEntry member) => _context.Discovery.Driver.CanSend(member, link.RemoteId)
+        && (_context.NodeContext.SentEntries.TryMarkSent(link, member) || !member.Entry.Groups.Contains(_context.GroupId));
 
     /// <summary>The peer entries of the bonded members, as many as fit into a handshake message.</summary>
     private List<SignedPeerEntry> CollectMemberEntries(Link link)

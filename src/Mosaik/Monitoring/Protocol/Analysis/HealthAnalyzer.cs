@@ -30,6 +30,7 @@ internal sealed partial class HealthAnalyzer(NetworkOverview overview)
     {
         var analyzer = new HealthAnalyzer(overview);
         analyzer.RunRule("key-mismatch", analyzer.FindKeyMismatches);
+        analyzer.RunRule("incompatible-version", analyzer.FindIncompatibleVersions);
         if (!analyzer.TryReportIsolatedWatcher())
         {
             analyzer.RunRule("history-conflict", analyzer.FindHistoryConflicts);
