@@ -29,7 +29,7 @@ internal sealed partial class DiscoveryDriver
     public void OnObserverRefused(PeerId observer)
     {
         if (_logLimiter.ShouldLog(nameof(OnObserverRefused), out var suppressed))
-            DiscoveryLog.IncompatibleVersion(Logger, $"The observer {observer:S} cannot read a network of Rust mosaik 0.4. Upgrade that CLI or dashboard.", suppressed);
+            DiscoveryLog.IncompatibleVersion(Logger, $"The observer {observer:S} cannot read layout {Layout}. Upgrade that CLI or dashboard.", suppressed);
     }
 
     private void ApplyLayout(DiscoveryEffects effects)

@@ -7,6 +7,8 @@ namespace Mosaik.Discovery.Protocol;
 // Applies the decisions of EntryLayoutCore to the catalog, so that the catalog lists only peers that can read this node's entry.
 internal sealed partial class DiscoveryCore
 {
+    private const int MaxSyncsAfterSwitch = 8;
+
     private static readonly TimeSpan MinLayoutSyncInterval = TimeSpan.FromSeconds(1);
 
     private readonly EntryLayoutCore _layouts;
@@ -40,7 +42,7 @@ internal sealed partial class DiscoveryCore
     /// <summary>Passes the catalog's changes to the layout core, including the changes that its decisions cause.</summary>
     private void SettleLayout(DiscoveryTime now)
     {
-        var changes = _catalog.Changes;
+        var (changes, formerLayout) = (_catalog.Changes, Layout);
         for (var next = 0; next < changes.Count;)
         {
             for (; next < changes.Count; next++)
@@ -48,10 +50,14 @@ internal sealed partial class DiscoveryCore
             foreach (var peer in _layouts.GetDisplacedPeers())
                 Exclude(_catalog.GetSigned(peer)!); // not null: the layout core tracks only signed entries
             foreach (var entry in _layouts.TakeAdmittedEntries())
-            {
-                if (_catalog.Upsert(entry, now.WallMs) is UpsertResult.New or UpsertResult.Updated)
-                    _syncs.QueueResync(entry.Id, now.Monotonic); // the peer has not been able to read this node's entry
-            }
+                _catalog.Upsert(entry, now.WallMs);
+        }
+
+        // The peers that have caused a switch could not read this node's entry, and may lack a gossip neighbor that delivers the new one.
+        if (Layout != formerLayout && _syncs.IsRandomlySelected())
+        {
+            foreach (var peer in _layouts.DecidingPeers.Take(MaxSyncsAfterSwitch))
+                _syncs.QueueResync(peer, now.Monotonic);
         }
 
         // A peer that switches to the other layout probably knows a node whose next announcement is up to a minute away.

@@ -19,6 +19,9 @@ internal sealed class EntryLayoutCore(EntryLayout configured)
 
     public EntryLayout Layout => RequiredLayout ?? (_v04Peers.Count > 0 ? EntryLayout.V04 : EntryLayout.V03);
 
+    /// <summary>The peers that read only the chosen layout.</summary>
+    public IEnumerable<PeerId> DecidingPeers => Layout == EntryLayout.V03 ? _v03Peers : _v04Peers;
+
     /// <summary>One of the peers for whose sake the node publishes layout 0.3. Null if there is none, or if the layout is configured.</summary>
     public PeerId? OlderPeer => configured == EntryLayout.Automatic && _v03Peers.Count > 0 ? _v03Peers.Min : (PeerId?)null;
 
