@@ -3,11 +3,12 @@
 //   Mosaik.EndToEnd.Member NETWORK REPLICAS KEY [PEER]
 //   Mosaik.EndToEnd.Member table NAME CHECKPOINT [PEER...]     (see TableMember)
 //
+// eng/compat also builds this file against the released version.
 // MEMBER_DATA in the environment names its data directory.
-// stdin:   stop = stop the client; all = read everything; end of input = shut down gracefully.
+// stdin:   stop = stop the client; all = read everything; peers = list the catalog; end of input = shut down gracefully.
 // SIGTERM: stop the client and shut down gracefully.
 // stdout:  address ADDRESS | leader ID | roster ID... | try TEXT TIME | ack TEXT TIME LEADER | refused TEXT |
-//          read COUNT FROM TO | stopped | all TEXT... | whole True|False | ended PROBLEM
+//          read COUNT FROM TO | stopped | all TEXT... | whole True|False | ended PROBLEM | peers ID/START/VERSION...
 //          ID and LEADER may be "none"
 using System.Globalization;
 using System.Net;
@@ -62,6 +63,11 @@ while (await LineAsync() is { } line)
         await stop.CancelAsync();
         await work;
         Console.WriteLine("stopped");
+    }
+    else if (line == "peers")
+    {
+        var entries = network.Discovery.Catalog.Peers.Select(static peer => peer.Entry).Append(network.Discovery.Me.Entry);
+        Console.WriteLine($"peers {string.Join(' ', entries.OrderBy(static e => e.Id).Select(static e => $"{e.Id}/{e.Version.Start}/{e.ProtocolVersion}"))}");
     }
     else
     {
