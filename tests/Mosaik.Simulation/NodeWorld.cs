@@ -178,14 +178,14 @@ internal abstract class NodeWorld : IDisposable
         var n = _nodes++;
         var node = await Network.StartAsync(_networkId, options with
         {
-            Discovery = new DiscoveryOptions
+            Discovery = ConfigureDiscovery(new DiscoveryOptions
             {
                 AnnounceInterval = AnnounceInterval,
                 AnnounceJitter = 0,
                 RttProbe = RttProbe.Never,
                 Tags = [.. tags],
                 IsObserver = options.Discovery.IsObserver,
-            },
+            }, options.Discovery),
             TimeProvider = options.TimeProvider == TimeProvider.System ? Time : options.TimeProvider,
             Scheduler = options.Scheduler == TaskScheduler.Default ? Scheduler : options.Scheduler,
             Random = _random.Stream($"node/{n}"),
@@ -215,6 +215,9 @@ internal abstract class NodeWorld : IDisposable
     public virtual void Dispose() => Transports.Dispose();
 
     protected abstract Task RunAsync();
+
+    /// <summary>Chooses a node's discovery options. Only a world that examines discovery needs its own.</summary>
+    protected virtual DiscoveryOptions ConfigureDiscovery(DiscoveryOptions defaults, DiscoveryOptions requested) => defaults;
 
     /// <summary>Describes the state of all nodes for a failure message.</summary>
     protected abstract string Describe();

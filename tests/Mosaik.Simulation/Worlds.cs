@@ -32,7 +32,7 @@ internal static class Worlds
     /// <summary>The worlds, in the order in which they are listed.</summary>
     public static IReadOnlyList<IWorld> All { get; } =
         [new QuicWorldKind(), new TableWorldKind(), new RangesWorldKind(), new StreamsWorldKind(), new GroupsWorldKind(), new CollectionsWorldKind(), RaftWorldKind.Any,
-        new DiscoveryWorldKind(null), new JournalWorldKind(), new JournalWorldKind(hasRedoLog: true),
+        new DiscoveryWorldKind(null), new LayoutsWorld.Kind(), new JournalWorldKind(), new JournalWorldKind(hasRedoLog: true),
         new DisksWorldKind(), new SplitsWorldKind(), new CalmWorldKind(), new CacheWorldKind(), new BroadcastsWorldKind(),
             new JobsWorldKind(hasNodes: false), new JobsWorldKind(hasNodes: true), new ControlWorldKind(), new ClocksWorldKind(), new MigrationsWorldKind(),
         new QuicWorldKind(hasRelay: true), new DeploymentsWorldKind(), new ReleasesWorldKind(), new MergeRacesWorldKind(), new RivalBootstrapsWorldKind(),
