@@ -9,6 +9,7 @@ internal sealed partial class DiscoveryCore
 {
     private const int MaxSyncsAfterSwitch = 8;
 
+    private static readonly TimeSpan ReannounceDelay = TimeSpan.FromSeconds(3);
     private static readonly TimeSpan MinLayoutSyncInterval = TimeSpan.FromSeconds(1);
 
     private readonly EntryLayoutCore _layouts;
@@ -54,9 +55,11 @@ internal sealed partial class DiscoveryCore
         }
 
         // The peers that have caused a switch could not read this node's entry, and may lack a gossip neighbor that delivers the new one.
-        if (Layout != formerLayout && _syncs.IsRandomlySelected())
+        // A sync can be held up by earlier failures, so the entry is also announced again when those peers have found neighbors.
+        if (Layout != formerLayout)
         {
-            foreach (var peer in _layouts.DecidingPeers.Take(MaxSyncsAfterSwitch))
+            _keepAlives.BringForward(now.Monotonic + ReannounceDelay);
+            foreach (var peer in _layouts.DecidingPeers.Take(_syncs.IsRandomlySelected() ? MaxSyncsAfterSwitch : 0))
                 _syncs.QueueResync(peer, now.Monotonic);
         }
 

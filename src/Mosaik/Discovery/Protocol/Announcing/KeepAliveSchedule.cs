@@ -26,4 +26,11 @@ internal sealed class KeepAliveSchedule(DiscoveryOptions options, RandomSource r
     /// <summary>Returns a nonnegative delay that is uniformly distributed between interval × (1 − jitter) and interval × (1 + jitter).</summary>
     public static TimeSpan ComputeDelay(TimeSpan interval, double jitter, double randomFraction) =>
         TimeMath.Max(interval * (1 - jitter + (2 * jitter * randomFraction)), TimeSpan.Zero);
+
+    /// <summary>Makes the next keep-alive due no later than the given time.</summary>
+    public void BringForward(TimeSpan dueAt)
+    {
+        if (dueAt < NextDueAt)
+            NextDueAt = dueAt;
+    }
 }
