@@ -2,6 +2,7 @@
 //
 //   Mosaik.EndToEnd.Member NETWORK REPLICAS KEY [PEER]
 //   Mosaik.EndToEnd.Member table NAME CHECKPOINT [PEER...]     (see TableMember)
+//   Mosaik.EndToEnd.Member forward NETWORK LISTEN PEER         (see Forwarder)
 //
 // eng/compat also builds this file against the released version.
 // MEMBER_DATA in the environment names its data directory.
@@ -24,6 +25,14 @@ if (args is ["table", var tableMember, var checkpoint, .. var tablePeers])
     await TableMember.RunAsync(tableMember, checkpoint, tablePeers);
     return;
 }
+
+#if HAS_FUNCTIONS
+if (args is ["forward", var networkName, var listen, var contact])
+{
+    await Forwarder.RunAsync(networkName, listen, contact);
+    return;
+}
+#endif
 
 var terminated = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
 using var signal = PosixSignalRegistration.Create(PosixSignal.SIGTERM, context =>
