@@ -15,9 +15,8 @@ internal static class Idempotency
 {
     public static WebApplication Build(WebApplicationBuilder builder)
     {
-        builder.AddMosaikCluster("payments").AddTable<Guid, Receipt>("receipts").AddWorkQueue<Receipt>("transfers");
+        builder.AddMosaikCluster("payments").UseReadYourWrites().AddTable<Guid, Receipt>("receipts").AddWorkQueue<Receipt>("transfers");
         var app = builder.Build();
-        app.UseMosaikExceptionHandler();
         app.MapPost("/payments", PayAsync);
         return app;
     }
