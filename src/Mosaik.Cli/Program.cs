@@ -104,6 +104,7 @@ internal static class Program
             IdCommand.Create(),
             PubCommand.Create(),
             SubCommand.Create(),
+            CallCommand.Create(),
             BootstrapCommand.Create(),
             RelayCommand.Create(),
             PeersCommand.Create(),

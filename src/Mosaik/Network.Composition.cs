@@ -307,7 +307,7 @@ public sealed partial class Network
         // Status reports include the number of configured ways to find peers. Each host name of a seed counts separately.
         var peerSourceCount = DnsSeeds.Count() + SeedsWithId.Sum(static peer => Math.Max(1, peer.Hosts.Count))
             + _options.Discovery.BootstrapPeers.Length + (_options.Mdns ? 1 : 0) + (_options.DhtNodes.Count > 0 ? 1 : 0) + (_rendezvous is null ? 0 : 1);
-        var source = new StatusSource(Discovery, Streams, Groups, Jobs, peerNames, peerSourceCount);
+        var source = new StatusSource(Discovery, Streams, Groups, Jobs, peerNames, peerSourceCount, () => _functions?.GetSnapshot() ?? new([], []));
         _monitor = new NetworkMonitor(
             Local, source, settings => new Watcher(Discovery, source, settings, UsesSystemSockets ? ClosedPortProbe.IsClosedAsync : null));
         _ = Local.Findings.Register(() => source.ReadFindings(_options.HungJobThreshold)); // findings are self-diagnosed health problems

@@ -38,6 +38,7 @@ internal static class OverviewRenderer
             ("COLLECTIONS", BuildCollectionTable(overview, screen)),
             ("GROUPS", BuildGroupTable(overview, screen)),
             ("STREAMS", BuildStreamTable(overview, screen)),
+            ("FUNCTIONS", BuildFunctionTable(overview, screen)),
         ];
         sections = [.. sections.Where(static s => s.Table.RowCount > 0)];
         var rows = AllocateRows(sections.Select(static s => s.Table.RowCount).ToArray(), height - lines.Count);
@@ -135,6 +136,21 @@ internal static class OverviewRenderer
                 HealthText.GetSeverityMarker(overview.Health.GetLevel(stream.Id)) + stream.Name, stream.Type,
                 FormatCell(stream.Producers.Count), FormatCell(stream.SubscriptionCount), FormatCell(stream.SendRate), FormatCell(stream.ReadRate),
                 FormatCell(stream.BytesPerSecond), FormatCell(stream.MissedCount), slowestText, stream.Id.ToString("S"));
+        }
+
+        return table;
+    }
+
+    private static TextTable BuildFunctionTable(NetworkOverview overview, ScreenState screen)
+    {
+        var table = new TextTable(("NAME", 0), ("HANDLERS", 0), ("CALLERS", 5), ("RUNNING", 4), ("WAITING", 2), ("CALLS/S", 1), ("FAILED/S", 3), ("ID", 6));
+        var functions = overview.Functions.Where(f => screen.Matches([f.Name, .. f.Participants.Select(p => overview.GetNodeName(p.Node))]));
+        foreach (var function in screen.Sort(functions, static f => (f.Name, Level.Healthy, Load: f.CallRate, Delay: (double?)f.Waiting)))
+        {
+            table.Add(
+                function.Name, FormatCell(function.GetParticipants(FunctionRole.Handler).Count()), FormatCell(function.GetParticipants(FunctionRole.Caller).Count()),
+                FormatCell((long?)function.Running), FormatCell(function.Waiting), FormatCell(function.CallRate), FormatCell(function.FailureRate),
+                function.Id.ToString("S", null));
         }
 
         return table;

@@ -66,6 +66,10 @@ function resolveReferences(status) {
     problems: toRows(status.problems),
     groups: toRows(status.groups).map(group => ({ ...group, leader: nodes[group.leader], members: toParticipants(group.members) })),
     streams: toRows(status.streams).map(stream => ({ ...stream, producers: stream.producers.map(key => nodes[key]), consumers: toParticipants(stream.consumers) })),
+    functions: toRows(status.functions ?? {}).map(row => ({
+      ...row, handlers: toParticipants(row.handlers), callers: toParticipants(row.callers),
+      trouble: Object.values(status.problems).find(problem => problem.what?.startsWith(`The function '${row.name}' `))?.level,
+    })),
     jobs: toRows(status.jobs),
     events: toRows(status.events).reverse().sort((a, b) => b.at - a.at),
   };

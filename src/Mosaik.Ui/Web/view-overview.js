@@ -25,7 +25,7 @@ function summarizeCluster() {
 
 /** Returns a function that turns the names of nodes, groups and streams in a sentence into links. Only node names are unquoted. */
 function createNameLinker() {
-  const rowsBySection = { streams: cluster.streams, data: cluster.groups, jobs: cluster.jobs };
+  const rowsBySection = { functions: cluster.functions, streams: cluster.streams, data: cluster.groups, jobs: cluster.jobs };
   const sections = new Map(Object.entries(rowsBySection).flatMap(([section, rows]) => rows.map(row => [row.name, section])));
 
   // A node name that has only letters or no letter could be an ordinary word or number of the sentence.

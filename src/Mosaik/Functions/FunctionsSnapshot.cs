@@ -14,4 +14,7 @@ internal sealed record CallerSnapshot(UniqueId Id, string Name, int Handlers, in
 {
     /// <summary>The age of the oldest call that waits for a handler.</summary>
     public TimeSpan OldestWait { get; init; }
+
+    /// <summary>The number of calls that have failed in a row, or 0 if the last failure is more than a minute old.</summary>
+    public long RecentFailures { get; init; }
 }

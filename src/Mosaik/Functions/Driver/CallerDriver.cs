@@ -15,6 +15,7 @@ internal sealed partial class CallerDriver(FunctionClient client, CallerKey key,
     private readonly RoutingCore _core = new();
     private readonly List<OutgoingCall> _calls = [];
     private long _succeededCount, _failedCount;
+    private (long Count, TimeSpan LastAt) _failureStreak;
 
     public FunctionClient Client => client;
 
@@ -77,6 +78,7 @@ internal sealed partial class CallerDriver(FunctionClient client, CallerKey key,
         else if (reply.HasValue)
         {
             _succeededCount++;
+            _failureStreak = default;
             Remove(call, reply.Status == ReplyStatus.Response ? "ok" : "error");
             call.Result.SucceedAndRunNext(reply);
         }
@@ -122,6 +124,7 @@ internal sealed partial class CallerDriver(FunctionClient client, CallerKey key,
         var problem = handlers == 0 ? WaitReasons.Join(_core.DescribeRoutes()) : null;
         return new CallerSnapshot(key.Id, name, handlers, waiting, _calls.Count - waiting, _succeededCount, _failedCount, problem)
         {
+            RecentFailures = Context.Now - _failureStreak.LastAt < TimeSpan.FromMinutes(1) ? _failureStreak.Count : 0,
             OldestWait = waiting == 0 ? TimeSpan.Zero : Context.Now - _core.Waiting.Min(static call => ((OutgoingCall)call).StartedAt),
         };
     }
@@ -233,6 +236,8 @@ internal sealed partial class CallerDriver(FunctionClient client, CallerKey key,
     private void Fail(OutgoingCall call, string outcome, Exception error)
     {
         _failedCount++;
+        if (error is FunctionException || !_core.Routes.Exists(static route => route.IsAvailable)) // a cancellation alone is no fault
+            _failureStreak = (_failureStreak.Count + 1, Context.Now);
         Remove(call, outcome);
         call.Result.Fail(error);
     }

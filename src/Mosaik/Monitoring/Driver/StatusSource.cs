@@ -1,6 +1,7 @@
 using System.Reflection;
 using Mosaik.Diagnostics;
 using Mosaik.Discovery;
+using Mosaik.Functions;
 using Mosaik.Groups;
 using Mosaik.Groups.Driver;
 using Mosaik.Groups.Driver.Reporting;
@@ -26,7 +27,8 @@ namespace Mosaik.Monitoring.Driver;
 /// problem that this node has diagnosed itself.
 /// </remarks>
 internal sealed class StatusSource(
-    NetworkDiscovery discovery, NetworkStreams streams, NetworkGroups groups, NetworkJobs jobs, PeerNameCache peerNames, int seedCount)
+    NetworkDiscovery discovery, NetworkStreams streams, NetworkGroups groups, NetworkJobs jobs, PeerNameCache peerNames, int seedCount,
+    Func<FunctionsSnapshot> readFunctions)
 {
     private static readonly string Version =
         typeof(StatusSource).Assembly.GetCustomAttribute<AssemblyInformationalVersionAttribute>()?.InformationalVersion.Split('+')[0] ?? "";
@@ -74,6 +76,7 @@ internal sealed class StatusSource(
                 WorkingSetBytes = usesSystemClock ? Environment.WorkingSet : 0,
                 Quotas = BudgetMonitor.CreateReport(groups, UsageReport.MaxGroups),
                 Findings = _node.Findings.GetFindings(),
+                Functions = FunctionDetails.FromSnapshot(readFunctions()),
                 Tags = [.. discovery.Driver.Local.Entry.Tags.Select(static tag => (tag, Name: tag.Name ?? "")).Where(static tag => tag.Name.Length > 0)],
                 Streams = [.. report.Streams.Take(StatusCodec.MaxListLength).Select(GetDetails)],
                 Groups = [.. report.Groups.Take(StatusCodec.MaxListLength).Select(GetDetails)],
@@ -94,12 +97,13 @@ internal sealed class StatusSource(
         };
     }
 
-    /// <summary>Returns the health findings for this node's groups, heap and work queues.</summary>
+    /// <summary>Returns the health findings for this node's groups, heap, functions and work queues.</summary>
     public IEnumerable<Finding> ReadFindings(TimeSpan hungJobThreshold) =>
     [
         .. groups.Drivers.OrderBy(static group => group.GroupId).Select(GroupFindings.Diagnose).OfType<Finding>(),
         .. groups.Drivers.OrderBy(static group => group.GroupId).Select(group => GroupFindings.DiagnoseStates(group, FormatNames)).OfType<Finding>(),
         .. FindFullHeap(),
+        .. readFunctions().Callers.Select(FunctionHealth.Diagnose).OfType<Finding>(),
         .. FindQueueProblems(hungJobThreshold),
     ];
 

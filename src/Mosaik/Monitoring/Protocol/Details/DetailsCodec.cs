@@ -25,6 +25,7 @@ internal static class DetailsCodec
 
     private const byte NameTag = 0xb2, DetailsTag = 0xb3, ConfigurationTag = 0xb4;
     private const byte AbsentVotersTag = 0xb7, ConflictsTag = 0xb8, MissingVotersTextsTag = 0xb9, QuotasTag = 0xba, FindingsTag = 0xbb;
+    private const byte FunctionsTag = 0xbc;
     private const int MaxEventTextLength = 120, MaxLongTextLength = 600;
     private const int HasPeerFlag = 1, HasOtherPeerFlag = 2, HasSubjectFlag = 4; // an event's subject is the affected group or stream
 
@@ -71,6 +72,8 @@ internal static class DetailsCodec
 
         foreach (var finding in BeginSection(ref writer, FindingsTag, details.Findings, FindingSources.MaxFindings))
             Write(ref writer, finding);
+        foreach (var function in BeginSection(ref writer, FunctionsTag, details.Functions, FunctionDetails.MaxCount))
+            function.Write(ref writer);
     }
 
     public static NodeFigures Read(ref PostcardReader reader, NodeFigures report) => report with
@@ -97,6 +100,7 @@ internal static class DetailsCodec
             ? reader.ReadList(MaxListLength, static (ref r) => ((GroupId)r.ReadId(), r.ReadText(MaxLongTextLength))) : [],
         Quotas = reader.TryReadSectionTag(QuotasTag) && reader.TryReadBytes(out var quotas) ? UsageReport.Decode(quotas) : null,
         Findings = reader.TryReadSectionTag(FindingsTag) ? reader.ReadList(FindingSources.MaxFindings, ReadFinding) : [],
+        Functions = reader.TryReadSectionTag(FunctionsTag) ? reader.ReadList(FunctionDetails.MaxCount, FunctionDetails.Read) : [],
     };
 
     private static void Write(ref PostcardWriter writer, StreamDetails stream)

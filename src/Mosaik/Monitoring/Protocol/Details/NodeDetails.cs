@@ -49,6 +49,9 @@ internal sealed record NodeDetails
     /// <summary>The node's configuration, or null if the node's Mosaik version does not report it.</summary>
     public NodeConfiguration? Configuration { get; init; }
 
+    /// <summary>The functions that the node serves or has recently called.</summary>
+    public IReadOnlyList<FunctionDetails> Functions { get; init; } = [];
+
     /// <summary>The node's work queues, except those with a secret.</summary>
     public IReadOnlyList<(GroupId Id, WorkQueueStatistics Statistics)> Queues { get; init; } = [];
 }

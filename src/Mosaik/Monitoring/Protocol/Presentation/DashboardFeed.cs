@@ -111,6 +111,16 @@ internal sealed class DashboardFeed(IReadOnlyList<(string Key, double?[] Values)
         .AddJson("producers", JsonTree.EncodeArray(stream.Producers.Select(node => nodeKeys[node])))
         .Add("consumers", JsonTree.FromItems(stream.Consumers.Where(c => nodeKeys.ContainsKey(c.Node)), c => nodeKeys[c.Node], ToJson));
 
+    private static JsonTree ToJson(FunctionView function, Dictionary<PeerId, string> nodeKeys) => new JsonTree()
+        .Add("name", function.Name).Add("running", function.Running).Add("capacity", NullIfZero(function.Capacity)).Add("waiting", function.Waiting)
+        .Add("calls", Round(function.CallRate)).Add("failures", Round(function.FailureRate))
+        .Add("handlers", JsonTree.FromItems(function.Participants.Where(static p => p.Role != FunctionRole.Caller), p => nodeKeys[p.Node], ToJson))
+        .Add("callers", JsonTree.FromItems(function.GetParticipants(FunctionRole.Caller), p => nodeKeys[p.Node], ToJson));
+
+    private static JsonTree ToJson(FunctionParticipant participant) => new JsonTree()
+        .Add("isStandby", participant.Role == FunctionRole.Standby).Add("total", Round(participant.Counters?.Calls))
+        .Add("failed", Round(participant.Counters?.Failed)).Add("running", participant.Counters?.Running).Add("waiting", NullIfZero(participant.Counters?.Waiting));
+
     private static JsonTree ToJson(ConsumerView consumer) => new JsonTree().Add("taken", Round(consumer.ReadRate))
         .Add("behind", Round(NullIfZero(consumer.QueuedCount))).Add("missed", Round(NullIfZero(consumer.MissedCount)));
 
@@ -158,6 +168,7 @@ internal sealed class DashboardFeed(IReadOnlyList<(string Key, double?[] Values)
             .Add("paths", JsonTree.FromItems(pathsBySource, paths => nodeKeys[paths.Key], paths => ToJson(paths, nodeKeys)))
             .Add("groups", JsonTree.FromItems(overview.Groups, static group => $"{group.Id:S}", group => ToJson(group, health, nodeKeys)))
             .Add("streams", JsonTree.FromItems(overview.Streams, static stream => $"{stream.Id:S}", stream => ToJson(stream, health, nodeKeys)))
+            .Add("functions", JsonTree.FromItems(overview.Functions, static function => $"{function.Id:S}", function => ToJson(function, nodeKeys)))
             .Add("jobs", JsonTree.FromItems(jobRows, static row => row.Key, static row => row.Json))
             .Add("events", JsonTree.FromItems(overview.MergedEvents, static item => FormatNumber(item.Number), ToJson));
     }

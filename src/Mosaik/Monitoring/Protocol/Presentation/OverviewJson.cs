@@ -2,6 +2,7 @@ using System.Globalization;
 using System.Text.Encodings.Web;
 using System.Text.Json;
 using Mosaik.Monitoring.Protocol.Analysis;
+using Mosaik.Monitoring.Protocol.Details;
 using Mosaik.Monitoring.Protocol.Watching;
 using Mosaik.Primitives;
 using Mosaik.Quotas.Protocol;
@@ -31,6 +32,7 @@ internal static class OverviewJson
             ("quotas", GetQuotas(overview).Select(ToJson)),
             ("nodes", details?.Nodes.Select(node => ToJson(node, overview))),
             ("streams", details?.Streams.Select(stream => ToJson(stream, overview))),
+            ("functions", details?.Functions.Select(ToJson)),
 
             // Only a collection has an item count.
             ("groups", details?.Groups.Where(static g => g.ItemCount is null).Select(group => ToJson(group, overview))),
@@ -114,6 +116,18 @@ internal static class OverviewJson
         ("memoryBytes", node.WorkingSetBytes),
         ("tags", node.Tags.OrderBy(static tag => tag.Id).Select(tag => overview.UserSuppliedNames.GetValueOrDefault(tag.Id) ?? tag.Id.ToString("S", null))),
         ("tagLabels", node.Tags.OrderBy(static tag => tag.Id).Select(static tag => tag.Name)),
+    ];
+
+    private static Properties ToJson(FunctionView function) =>
+    [
+        ("id", function.Id),
+        ("label", function.Name),
+        ("handlers", function.GetParticipants(FunctionRole.Handler).Count()),
+        ("callers", function.GetParticipants(FunctionRole.Caller).Count()),
+        ("running", function.Running),
+        ("waiting", function.Waiting),
+        ("callsPerSecond", Round(function.CallRate)),
+        ("failedPerSecond", Round(function.FailureRate)),
     ];
 
     private static Properties ToJson(StreamView stream, NetworkOverview overview) =>

@@ -28,6 +28,8 @@ internal sealed record NetworkOverview(NetworkId Network, DateTimeOffset At)
 
     public IReadOnlyList<StreamView> Streams { get; init; } = [];
 
+    public IReadOnlyList<FunctionView> Functions { get; init; } = [];
+
     public IReadOnlyList<GroupView> Groups { get; init; } = [];
 
     /// <summary>The recent events, newest first.</summary>

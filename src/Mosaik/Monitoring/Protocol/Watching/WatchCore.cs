@@ -105,6 +105,7 @@ internal sealed class WatchCore(NetworkId network, PeerId localId, string localN
             Nodes = [.. nodes.Select(static node => node.View)],
             Paths = paths,
             Streams = StreamViewBuilder.Build(nodes, builder),
+            Functions = FunctionView.Build(nodes, builder),
             Groups = _groupViewBuilder.Build(nodes, paths, builder),
             Faults = ConfigurationViewBuilder.BuildFaults(reports, builder), // why nodes cannot connect
             Conflicts = [.. nodes.SelectMany(static node => node.CurrentSample?.Report.Details?.Conflicts.Where(report => report.Node == node.Id) ?? [])],

@@ -1,0 +1,53 @@
+using Mosaik.Monitoring.Protocol.Details;
+using Mosaik.Primitives;
+
+namespace Mosaik.Monitoring.Protocol.Watching;
+
+/// <summary>A function with its handlers and callers on all running nodes.</summary>
+internal sealed record FunctionView(UniqueId Id, string Name, IReadOnlyList<FunctionParticipant> Participants)
+{
+    public long Capacity => GetParticipants(FunctionRole.Handler).Sum(static handler => handler.Counters?.Capacity ?? 0);
+
+    public long Waiting => Participants.Sum(static participant => participant.Counters?.Waiting ?? 0);
+
+    public double? Running => SumLargerSide(static participant => participant.Counters?.Running);
+
+    public double? CallRate => SumLargerSide(static participant => participant.CallRate);
+
+    public double? FailureRate => SumLargerSide(static participant => participant.FailureRate);
+
+    public static List<FunctionView> Build(List<ObservedNode> nodes, NodeViewBuilder builder) =>
+    [
+        .. from node in nodes
+           where node.View.State != NodeState.Unresponsive
+           from entry in ReadParticipants(node)
+           group entry.Participant by entry.Id into function
+           orderby function.Key
+           let name = builder.ResolveName(function.Key, function.Select(static participant => participant.Counters?.Name))
+           select new FunctionView(function.Key, name.Length > 0 ? name : function.Key.ToString("S", null), [.. function]),
+    ];
+
+    public IEnumerable<FunctionParticipant> GetParticipants(FunctionRole role) => Participants.Where(participant => participant.Role == role);
+
+    private static IEnumerable<(UniqueId Id, FunctionParticipant Participant)> ReadParticipants(ObservedNode node)
+    {
+        var reported = node.CurrentSample?.Report.Details?.Functions ?? [];
+        foreach (var counters in reported.Where(static counters => Enum.IsDefined(counters.Role)))
+        {
+            yield return (counters.Id, new(node.Id, counters.Role, counters, node.Samples.GetRate(s => Find(s)?.Calls), node.Samples.GetRate(s => Find(s)?.Failed)));
+
+            FunctionDetails? Find(StatusSample sample) => sample.Report.Details?.Functions.FirstOrDefault(f => f.Id == counters.Id && f.Role == counters.Role);
+        }
+
+        // A node without status reports, such as a Rust node, still announces its handlers.
+        foreach (var id in node.Entry.Functions.Except(reported.Where(static f => f.Role != FunctionRole.Caller).Select(static f => f.Id)))
+            yield return (id, new(node.Id, FunctionRole.Handler));
+    }
+
+    // Handlers and callers count the same calls, but either side can include nodes that report nothing.
+    private double? SumLargerSide(Func<FunctionParticipant, double?> getValue) => Participants.Where(participant => getValue(participant) is not null)
+        .GroupBy(static participant => participant.Role == FunctionRole.Caller).Max(side => side.Sum(getValue));
+}
+
+/// <summary>A node's handler or callers of a function. The counters and the rates per second are null if they are unknown.</summary>
+internal sealed record FunctionParticipant(PeerId Node, FunctionRole Role, FunctionDetails? Counters = null, double? CallRate = null, double? FailureRate = null);
