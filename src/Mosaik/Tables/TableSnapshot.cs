@@ -108,6 +108,8 @@ public class TableSnapshot<TKey, TValue> : IReadOnlyCollection<TableRow<TKey, TV
 
     void ILazyRange.MarkAsRead() => Record(_span);
 
+    void ILazyRange.MarkAsRetained(List<RangeRead> reads) => reads.Find(read => read == _read)?.OnRetained(_span);
+
     internal static TableSnapshot<TKey, TValue> Create(
         Tree<StoredItem> rows, RowSpan span, RowCodec<TKey, TValue> codec, TableCheckpoint checkpoint, RangeRead? read = null, bool isDescending = false) =>
         read is null ? new RowList(rows, span, codec, checkpoint, isDescending) : new TableSnapshot<TKey, TValue>(rows, span, codec, checkpoint, read, isDescending);

@@ -120,10 +120,12 @@ public sealed class TableRangeTests : IDisposable
         Assert.Equal(90, (await table.TransactAsync(static t => ReadFirst(t).Select(static row => row.Value))).Last());
         await write;
         Assert.Equal(10, (await table.TransactAsync(static t => (Range: ReadFirst(t), 0))).Range.Count);
-        var hidden = await table.TransactAsync(static t => new { Range = ReadFirst(t) });
-        Assert.Equal(0, hidden.Range.First().Value);
-        Assert.Contains("ToList", Assert.Throws<InvalidOperationException>(() => hidden.Range.Count).Message, StringComparison.Ordinal);
-        Assert.Throws<InvalidOperationException>(() => hidden.Range.Find(5));
+        var slots = new TableSnapshot<int, int>[1000]; // too many for the search for retained ranges
+        await table.TransactAsync(t => { slots[^1] = ReadFirst(t); });
+        var hidden = slots[^1];
+        Assert.Equal(0, hidden.First().Value);
+        Assert.Contains("ToList", Assert.Throws<InvalidOperationException>(() => hidden.Count).Message, StringComparison.Ordinal);
+        Assert.Throws<InvalidOperationException>(() => hidden.Find(5));
 
         static TableSnapshot<int, int> ReadFirst(TableTransaction<int, int> t)
         {

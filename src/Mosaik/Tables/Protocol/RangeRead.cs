@@ -27,6 +27,11 @@ internal sealed class RangeRead(Tree<StoredItem> rows, KeyBound from, KeyBound t
     /// <summary>Whether the function has read or counted any part of the range.</summary>
     public bool IsUsed { get; private set; }
 
+    /// <summary>Whether the caller keeps a part of the range that the function has neither read nor counted.</summary>
+    public bool IsRetained { get; private set; }
+
+    public bool IsPartlyUsed => IsUsed && !WasUsed(Span);
+
     /// <summary>The spans of which only the number of rows is known.</summary>
     public IEnumerable<RowSpan> CountedSpans => _countedSpans.Where(span => !WasRead(span)).OrderBy(static span => (span.From, span.To));
 
@@ -35,6 +40,8 @@ internal sealed class RangeRead(Tree<StoredItem> rows, KeyBound from, KeyBound t
         if (IsNew(span))
             Add(_readSpans, span);
     }
+
+    public void OnRetained(RowSpan span) => IsRetained |= !WasUsed(span);
 
     public void OnCounted(RowSpan span)
     {
@@ -100,6 +107,8 @@ internal sealed class RangeRead(Tree<StoredItem> rows, KeyBound from, KeyBound t
 
     private bool WasRead(RowSpan span) => FindFirstReaching(_readSpans, span.To) is var index && index < _readSpans.Count && _readSpans[index].Contains(span);
 
+    private bool WasUsed(RowSpan span) => span.IsEmpty || WasRead(span) || _countedSpans.Contains(span);
+
     private bool IsNew(RowSpan span)
     {
         IsUsed = true;
@@ -126,4 +135,7 @@ internal sealed class RangeRead(Tree<StoredItem> rows, KeyBound from, KeyBound t
 internal interface ILazyRange
 {
     void MarkAsRead();
+
+    /// <summary>Records that the caller may read the range after the commit, unless the range belongs to another attempt.</summary>
+    void MarkAsRetained(List<RangeRead> reads);
 }

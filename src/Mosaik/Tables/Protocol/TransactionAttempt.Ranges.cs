@@ -54,26 +54,37 @@ internal sealed partial class TransactionAttempt
     }
 
     /// <summary>Looks for ranges and queries in the function's result, because the caller reads those only after the commit.</summary>
-    public void OnReturned<T>(T result)
+    public void OnReturned<T>(T result, Delegate function)
     {
         if (_ranges is null)
             return;
+        MarkResultAsRead(result);
+        if (_writes.Count == 0 || !_ranges.Exists(static range => range.IsPartlyUsed))
+            return;
+        RetainedRanges.Mark(result, _ranges);
+        RetainedRanges.Mark(function.Target, _ranges);
+    }
+
+    private void MarkResultAsRead(object? result)
+    {
         _hasLazyResult |= result is IEnumerator; // LINQ queries and iterator methods are their own enumerators
         (result as ILazyRange)?.MarkAsRead();
         for (var i = 0; result is ITuple tuple && i < tuple.Length; i++)
-            OnReturned(tuple[i]);
+            MarkResultAsRead(tuple[i]);
     }
 
     private static long GetCost(IEnumerable<ReadCondition> conditions) => conditions.Sum(static read => ReadCondition.GetCost(read.Count, read.IsCountOnly));
 
-    // Chooses the first of three plans that fits the limits. Only the last plan is necessary for serializability:
+    // Chooses the first of four plans that fits the limits. Only the last plan is necessary for serializability:
     // 1. Like plan 2, but a range that the caller is likely to read after the commit is validated entirely.
     // 2. Counted rows are validated like read rows, which needs no feature level.
-    // 3. Counted rows are validated only by their number.
+    // 3. Each range is one condition, which has fewer bytes than the conditions of many scattered reads.
+    // 4. Counted rows are validated only by their number.
     private void CloseRanges(List<RangeRead> ranges, bool isReadOnly)
     {
-        var isPlanned = TryPlan(range => _hasLazyResult || !range.IsUsed ? [range.Span] : range.GetSpans(includeCounted: true))
-            || TryPlan(static range => range.GetSpans(includeCounted: true));
+        var isPlanned = TryPlan(range => _hasLazyResult || range.IsRetained || !range.IsUsed ? [range.Span] : range.GetSpans(includeCounted: true))
+            || TryPlan(static range => range.GetSpans(includeCounted: true))
+            || TryPlan(static range => [range.Span]);
         if (isPlanned)
             return;
         foreach (var range in ranges)

@@ -1,0 +1,79 @@
+using Mosaik.Collections;
+using Mosaik.Testing;
+
+namespace Mosaik.Tests.Tables;
+
+/// <summary>A transaction that works if its whole range is validated also works if it reads only a part of the range.</summary>
+public sealed class PartlyReadRangeTests : IDisposable
+{
+    private readonly SimulatedWorld _world = new();
+
+    public void Dispose() => _world.Dispose();
+
+    [Fact]
+    public void A_range_in_a_returned_object_or_a_captured_variable_is_validated() => _world.Run(async () =>
+    {
+        var table = await OpenAsync();
+        var write = table.SetAsync(999, -1).AsTask();
+        var receipt = await table.TransactAsync(static t => new { Parts = new[] { new { Lines = ReadFirst(t).Select(static row => row.Value) } } });
+        Assert.Equal(-1, receipt.Parts[0].Lines.Last());
+        await write;
+
+        IEnumerable<int> captured = [];
+        write = table.SetAsync(999, -2).AsTask();
+        await table.TransactAsync(t => { captured = ReadFirst(t).Select(static row => row.Value); });
+        Assert.Equal(-2, captured.Last());
+        await write;
+    });
+
+    [Fact]
+    public void A_returned_page_does_not_depend_on_the_rest_of_its_range() => _world.Run(async () =>
+    {
+        var table = await OpenAsync();
+        var (runs, write) = (0, table.SetAsync(999, -1).AsTask());
+        var page = await table.TransactAsync(t => new { Run = ++runs, Rows = ReadFirst(t).Take(5) });
+        Assert.Equal((1, 4), (page.Run, page.Rows.Last().Value));
+        await write;
+    });
+
+    [Fact]
+    public void Scattered_reads_in_a_range_need_no_more_bytes_than_the_range() => _world.Run(async () =>
+    {
+        var table = await OpenAsync(new() { MaxCommandBytes = 8000 });
+        await table.TransactAsync(static t =>
+        {
+            var range = t.Range(0, 1000);
+            t.Set(-1, Enumerable.Range(0, 1000).Count(key => range.Find(key) is not null));
+        });
+        Assert.Equal(1000, table.Find(-1)?.Value);
+    });
+
+    [Fact]
+    public void Transactions_that_append_to_a_range_take_turns() => _world.Run(async () =>
+    {
+        const int Writers = 50, Appends = 8;
+        var (table, runs) = (await OpenAsync(), 0);
+        await Task.WhenAll(Enumerable.Range(0, Writers).Select(async writer =>
+        {
+            for (var i = 0; i < Appends; i++)
+                await table.TransactAsync(t => t.Set(t.Range(0, int.MaxValue).Last().Key + 1, ++runs + writer));
+        }));
+        Assert.Equal(1000 + (Writers * Appends), table.Count);
+        Assert.InRange(runs, Writers * Appends, 4 * Writers * Appends);
+    });
+
+    private static TableSnapshot<int, int> ReadFirst(TableTransaction<int, int> t)
+    {
+        var range = t.Range(0, 1000);
+        t.Set(-1, range.First().Value);
+        return range;
+    }
+
+    private async Task<Table<int, int>> OpenAsync(CollectionOptions? options = null)
+    {
+        var table = (await _world.StartAsync("tables", new NetworkOptions { Replicas = 1 })).Collections.Table<int, int>("t", options);
+        foreach (var chunk in Enumerable.Range(0, 1000).Chunk(100))
+            await table.TransactAsync(t => Array.ForEach(chunk, i => t.Set(i, i)));
+        return table;
+    }
+}
