@@ -9,6 +9,7 @@ using Mosaik.Collections;
 using Mosaik.Groups;
 using Mosaik.Networking;
 using Mosaik.Primitives;
+using Mosaik.Quotas.Driver;
 
 namespace Mosaik.AspNetCore;
 
@@ -27,6 +28,7 @@ internal sealed partial class UnavailableHandler(ILoggerFactory loggers) : IExce
 
     public async Task InvokeAsync(HttpContext context, RequestDelegate next)
     {
+        CallerWrites.Track();
         try
         {
             await next(context).ConfigureAwait(false);
@@ -49,7 +51,7 @@ internal sealed partial class UnavailableHandler(ILoggerFactory loggers) : IExce
         if (FindMosaikCause(exception) is not { } error || !IsUnavailability(error) || httpContext.Response.HasStarted)
             return false;
         LogRefused(_logger, error.Message);
-        var isSafeToRepeat = IsIdempotent(httpContext.Request.Method) || error.IsSafeToRepeat;
+        var isSafeToRepeat = IsIdempotent(httpContext.Request.Method) || (error.IsSafeToRepeat && !CallerWrites.HasWritten);
         httpContext.Response.Clear();
         httpContext.Response.StatusCode = StatusCodes.Status503ServiceUnavailable;
         if (isSafeToRepeat)

@@ -52,7 +52,7 @@ public abstract partial class CollectionReader : IAsyncDisposable, IDisposable
     {
         get
         {
-            ReadScope.Enforce(Instance.ReadBarrier);
+            EnforceReadScope();
             return LocalRevision;
         }
     }
@@ -99,7 +99,7 @@ public abstract partial class CollectionReader : IAsyncDisposable, IDisposable
     {
         get
         {
-            ReadScope.Enforce(Instance.ReadBarrier);
+            EnforceReadScope();
             return Instance.ReadState();
         }
     }
@@ -301,6 +301,13 @@ public abstract partial class CollectionReader : IAsyncDisposable, IDisposable
             throw new ObjectDisposedException($"{GetType().Name.Split('`')[0]} {StoreId:S}");
     }
 
+    // Integrations such as live settings must read while offline. The application's own handle of the same collection is not exempt.
+    private void EnforceReadScope()
+    {
+        if (!_handle.Options.AllowsEarlyReads)
+            ReadScope.Enforce(Instance.ReadBarrier);
+    }
+
     private async Task FollowCompletionAsync()
     {
         for (var instance = Instance; instance is not null; instance = (CollectionInstance?)instance.Successor)
@@ -354,7 +361,9 @@ public abstract partial class CollectionReader : IAsyncDisposable, IDisposable
             var write = Instance.IsMigrating
                 ? SubmitAfterMigrationAsync(command, arguments, Instance.Group.ExecuteEncodedAsync, WriteRetry, cancellationToken)
                 : Instance.Group.ExecuteEncodedAsync([], command, WriteRetry, cancellationToken);
-            return new Revision((await write.ConfigureAwait(false)).Value);
+            var index = await write.ConfigureAwait(false);
+            CallerWrites.OnWritten();
+            return new Revision(index.Value);
         }
         catch (MosaikException e) when (e is GroupOfflineException or GroupTerminatedException)
         {
@@ -377,7 +386,9 @@ public abstract partial class CollectionReader : IAsyncDisposable, IDisposable
             var write = Instance.IsMigrating
                 ? SubmitAfterMigrationAsync(command, arguments, Instance.Group.ExecuteEncodedWithReplyAsync, retry, cancellationToken)
                 : Instance.Group.ExecuteEncodedWithReplyAsync([], command, retry, cancellationToken);
-            return await write.ConfigureAwait(false);
+            var reply = await write.ConfigureAwait(false);
+            CallerWrites.OnWritten();
+            return reply;
         }
         catch (MosaikException e) when (e is GroupOfflineException or GroupTerminatedException)
         {

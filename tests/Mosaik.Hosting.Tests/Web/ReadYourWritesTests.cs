@@ -19,6 +19,7 @@ namespace Mosaik.Hosting.Tests.Web;
 public sealed class ReadYourWritesTests : IAsyncDisposable
 {
     private static readonly string[] ReadingPaths = ["/table", "/map", "/store", "/controller", "/lazy", "/signed-in", "/early"];
+    private static readonly CollectionOptions Impatient = new() { WriteTimeout = TimeSpan.FromMilliseconds(50) };
 
     private readonly TestCluster _cluster = new(replicas: 3, lag: TimeSpan.FromMilliseconds(40));
     private readonly List<WebApplication> _apps = [];
@@ -93,6 +94,30 @@ public sealed class ReadYourWritesTests : IAsyncDisposable
         ExecutionContext.Run(_finishedRequest!, _ => Assert.Single(Stock(2)), null);
     }
 
+    [Fact]
+    public async Task A_request_that_has_written_is_not_safe_to_repeat()
+    {
+        await StartAsync("Production");
+        foreach (var target in (string[])["table", "map", "conditional", "nothing"])
+        {
+            using var response = await _client.PostAsync(Url($"/write/{target}"), content: null);
+            Assert.Equal((target, HttpStatusCode.ServiceUnavailable, target == "nothing"), (target, response.StatusCode, response.Headers.RetryAfter is not null));
+        }
+    }
+
+    [Fact]
+    public async Task Only_the_handle_of_an_integration_reads_without_a_quorum()
+    {
+        await StartAsync("Testing");
+        var collections = _apps[2].Services.GetRequiredService<Network>().Collections;
+        await using var settings = collections.Map<string, int>("settings", Impatient with { AllowsEarlyReads = true });
+        await using var editor = collections.Map<string, int>("settings", Impatient);
+        using var scope = ReadScope.Begin();
+        await scope.PrepareAsync(new ReadProfile(), CancellationToken.None);
+        Assert.True(settings.IsEmpty);
+        Assert.ThrowsAny<CollectionOfflineException>(() => editor.IsEmpty);
+    }
+
     private static int Read(IServiceProvider services) => services.GetRequiredService<Table<string, int>>().Find("apple")?.Value ?? 0;
 
     private Table<string, int> Stock(int replica) => _apps[replica].Services.GetRequiredService<Table<string, int>>();
@@ -139,6 +164,17 @@ public sealed class ReadYourWritesTests : IAsyncDisposable
         app.MapGet("/lazy", () => heldTable.Select(static row => row.Value));
         app.MapGet("/signed-in", static (HttpRequest request) => request.HttpContext.Items["count"]);
         app.MapGet("/awaited", async () => (await heldTable.GetAsync("apple"))?.Value);
+        app.MapPost("/write/{target}", async (string target, Map<string, int> prices, Network node) =>
+        {
+            await (target switch
+            {
+                "table" => heldTable.TransactAsync(static t => t.Set("apple", 1)).AsTask(),
+                "map" => prices.SetAsync("apple", 1).AsTask(),
+                "conditional" => prices.TryRemoveAsync("apple").AsTask(),
+                _ => Task.CompletedTask,
+            });
+            return node.Collections.Table<int, int>("offline", Impatient).Count; // no other replica opens this table
+        });
         app.MapGet("/revision", () => heldTable.Revision.Value);
         app.MapGet("/stale", () => Read(app.Services)).AllowStaleReads();
         app.MapGet("/nothing", () => { _finishedRequest = ExecutionContext.Capture(); });

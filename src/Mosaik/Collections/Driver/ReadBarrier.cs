@@ -74,11 +74,10 @@ internal sealed class ReadBarrier(CollectionInstance instance, GroupsContext con
     }
 
     /// <summary>
-    /// Whether a scope that started after the given round must wait before it reads. Closed collections are exempt. So are the collections
-    /// that the integrations read while offline, such as live settings.
+    /// Whether a scope that started after the given round must wait before it reads. Closed collections are exempt.
     /// </summary>
     public bool MustWait(long startRound) =>
-        Volatile.Read(ref _appliedRound) <= startRound && instance is { HandleCount: > 0, Successor: null, Options.AllowsEarlyReads: false };
+        Volatile.Read(ref _appliedRound) <= startRound && instance is { HandleCount: > 0, Successor: null };
 
     /// <summary>
     /// Waits on behalf of a <see cref="ReadScope"/>, long enough for a failover. After a failed wait, further waits fail immediately until

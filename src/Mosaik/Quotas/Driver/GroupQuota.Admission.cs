@@ -43,7 +43,10 @@ internal sealed partial class GroupQuota
         bytes = Reserve(bytes, state, getGrowth, getReserve);
         try
         {
-            return await submit(state).ConfigureAwait(false);
+            var result = await submit(state).ConfigureAwait(false);
+            if (result is not null) // null means that a table has rejected the write
+                CallerWrites.OnWritten();
+            return result;
         }
         finally
         {

@@ -90,7 +90,10 @@ internal sealed partial class TransactionRunner(
                 }
 
                 if (await waiter.Turn.WaitAsync(cancellationToken).ConfigureAwait(false) is { } chainedRevision)
+                {
+                    CallerWrites.OnWritten();
                     return new Revision(chainedRevision); // an earlier waiter has committed this transaction together with its own
+                }
             }
         }
         finally
