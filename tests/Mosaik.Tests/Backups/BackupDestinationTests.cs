@@ -57,10 +57,10 @@ public sealed class BackupDestinationTests : IDisposable
         Assert.Empty(GetFindings(node));
     });
 
-    [Fact]
-    public void A_backup_beside_the_data_directory_needs_no_marker() => _world.Run(async () =>
+    [Theory, InlineData("data/"), InlineData("volumes/1")]
+    public void A_backup_beside_the_data_directory_needs_no_marker(string data) => _world.Run(async () =>
     {
-        var options = Options with { Backup = Options.Backup + "/shop", DataDirectory = Path.Combine(_store.FullName, "data/"), Allow = Allowances.TemporaryDirectory };
+        var options = Options with { Backup = Options.Backup + "/shop", DataDirectory = Path.Combine(_store.FullName, data), Allow = Allowances.TemporaryDirectory };
         await using var node = await _world.StartAsync("shop", ApplySafeDefaults(options));
         await node.Collections.Map<int, int>("orders").SetAsync(1, 1);
         await WaitAsync();

@@ -27,7 +27,7 @@ internal sealed class DirectoryBackupStore(string path, TaskScheduler scheduler)
     /// <summary>Whether requests fail while the directory looks like a mount point without its volume.</summary>
     public bool RequiresMountProof { get; set; }
 
-    /// <summary>The node's data directory, or null. A backup that the node creates beside that directory has no volume of its own.</summary>
+    /// <summary>The node's data directory, or null. A new backup whose parent contains that directory has no volume of its own.</summary>
     public string? DataDirectory { get; set; }
 
     public override Task<bool> TryCreateAsync(string name, ReadOnlyMemory<byte> content, CancellationToken cancellationToken) => RunAsync(
@@ -97,7 +97,8 @@ internal sealed class DirectoryBackupStore(string path, TaskScheduler scheduler)
         File.Exists(Path.Combine(directory, BackupNames.OwnerObject)) || Directory.Exists(Path.Combine(directory, BackupNames.IndexRootPrefix));
 
     private bool IsBackupVolume(string directory) => File.Exists(Path.Combine(directory, MarkerFile)) || Directory.EnumerateDirectories(directory).Any(HasBackup)
-        || (DataDirectory is { Length: > 0 } data && directory != Path.GetPathRoot(directory) && directory == Path.GetFullPath(Path.Combine(data, "..")));
+        || (DataDirectory is { Length: > 0 } data && directory != Path.GetPathRoot(directory)
+            && Path.GetFullPath(data).StartsWith(directory + Path.DirectorySeparatorChar, StringComparison.Ordinal));
 
     // File.Exists and Directory.Exists cannot be used instead, because they also return false if access is denied.
     private static T? IgnoreMissing<T>(Func<T> request)
