@@ -41,7 +41,7 @@ public sealed class RestorePlanCoreTests
     }
 
     [Fact]
-    public void An_epoch_of_an_earlier_release_neither_sets_nor_lifts_a_fence()
+    public void An_epoch_of_an_earlier_release_fences_only_a_new_conflict_and_lifts_no_fence()
     {
         var index = CreatePoint(Blue, Green).Index;
         var bytes = index.Epochs[1].Record.Encode();
@@ -50,6 +50,8 @@ public sealed class RestorePlanCoreTests
 
         index.Epochs[1] = index.Epochs[1] with { Record = Assert.IsType<EpochRecord>(EpochRecord.Decode(bytes.AsSpan()[..^1])) };
         Assert.False(RestorePlanCore.MustFence(index, Blue));
+        Assert.True(RestorePlanCore.MustFence(index, Blue, wasCurrent: true));
+        Assert.False(RestorePlanCore.MustFence(index, Green, wasCurrent: true));
         Assert.True(RestorePlanCore.MustFence(index, Blue.WithHold(new(HoldState.Replaced, 0, 0))));
     }
 

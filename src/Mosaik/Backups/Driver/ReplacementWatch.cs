@@ -17,6 +17,7 @@ internal sealed partial class ReplacementWatch(GroupBackup group, BackupReader d
 
     private (BackupIndex Index, Term Term, TimeSpan ExpiresAt)? _listing;
     private LogCursor _checkedPosition;
+    private UniqueId? _currentHistoryId; // the last history that a listing has shown as not replaced
     private bool _isChecking;
 
     /// <summary>Starts a check if one is due. Returns whether the history is replaced, or null if this leader does not know yet.</summary>
@@ -33,7 +34,9 @@ internal sealed partial class ReplacementWatch(GroupBackup group, BackupReader d
 
         if (index is null)
             return null;
-        var isReplaced = RestorePlanCore.MustFence(index, history);
+        if (!RestorePlanCore.IsReplaced(index, history))
+            _currentHistoryId = history.Id;
+        var isReplaced = RestorePlanCore.MustFence(index, history, wasCurrent: _currentHistoryId == history.Id);
         if (isReplaced && history.ActiveHold is null)
             LogReplaced(group.Context.Logger, group.Context.GroupId, index.Epochs[^1].Name.IndexPrefix);
         return isReplaced;

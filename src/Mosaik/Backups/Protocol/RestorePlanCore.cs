@@ -38,8 +38,9 @@ internal static class RestorePlanCore
         index.Epochs is [.., var latest] && latest.Record.History.Supersedes(history.Id) && !index.CanStartEpoch(history, isStateless: false);
 
     /// <summary>Whether a history must stop serving. An upgrade must not turn a conflict that an earlier release only reported into an outage.</summary>
-    public static bool MustFence(BackupIndex index, GroupHistory history) =>
-        IsReplaced(index, history) && (index.Epochs[^1].Record.FencesPredecessors || history.ActiveHold is { State: HoldState.Replaced });
+    /// <remarks><paramref name="wasCurrent"/> means that this process has seen the backup before the replacement, so the conflict is new.</remarks>
+    public static bool MustFence(BackupIndex index, GroupHistory history, bool wasCurrent = false) =>
+        IsReplaced(index, history) && (wasCurrent || index.Epochs[^1].Record.FencesPredecessors || history.ActiveHold is { State: HoldState.Replaced });
 
     // Within one history, Raft's comparison applies: a longer log from an earlier term ends with entries that were never committed.
     public static bool IsNewerThan(RestorePoint? point, SurvivorFacts survivor) => point is { Snapshot: not null, Epoch.Record.History: var stored }
