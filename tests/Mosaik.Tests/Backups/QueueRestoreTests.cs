@@ -158,6 +158,23 @@ public sealed class QueueRestoreTests : IDisposable
         Assert.Contains("restore-mismatch", GetFindings(node));
     });
 
+    // The queue of a SQL outbox has receipts too, but no table reports an outbox.
+    [Theory, InlineData(false), InlineData(true)]
+    public void A_single_queue_is_refused_only_if_a_table_could_be_restored_with_it(bool hasTable) => _world.Run(async () =>
+    {
+        var node = await _world.StartAsync("shop", Options);
+        var mails = node.Jobs.WorkQueue<int>("mails");
+        await node.Collections.Table<int, int>("orders").TransactAsync(t => t.Enqueue(mails, 1));
+        var client = new ClusterClient((await _world.StartAsync("shop", new NetworkOptions())).Local, static _ => null);
+        await WaitAsync(10);
+        var groups = (await client.ListGroupsAsync(node.Local.Address, default)).ConvertAll(static member => new[] { member });
+        await WaitAsync(3);
+        var selected = groups.FindAll(static members => members[0].Name == "mails");
+        var restore = new ClusterRestore(client, _ => Task.FromResult(hasTable ? groups : selected));
+        var plan = await restore.PlanAsync(selected, _world.Time.GetUtcNow().AddSeconds(-3), isAll: false, default);
+        Assert.Equal(hasTable, plan.Refusal is not null);
+    });
+
     private static IEnumerable<string> GetFindings(Network node) => node.Local.Findings.GetFindings().Select(static finding => finding.Code);
 
     // Commits 100 orders, and crashes. The objects that one group has uploaded after the order lastUploadAt never arrive.

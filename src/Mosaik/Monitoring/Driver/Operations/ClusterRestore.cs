@@ -30,7 +30,8 @@ internal sealed class ClusterRestore(ClusterClient client, Func<CancellationToke
     /// <summary>Plans a restore to a time, or without a time, the undo of an interrupted restore. Changes nothing.</summary>
     public async Task<ClusterRestorePlan> PlanAsync(List<MemberReport[]> groups, DateTimeOffset? time, bool isAll, CancellationToken cancellationToken)
     {
-        var plan = Create(groups, time, isAll) with { IgnoresOutbox = IgnoresOutbox };
+        var ignoresOutbox = IgnoresOutbox || (!isAll && !HasTableOutbox([.. groups, .. await survey(cancellationToken).ConfigureAwait(false)]));
+        var plan = Create(groups, time, isAll) with { IgnoresOutbox = ignoresOutbox };
         List<RestoreStep> steps = [];
         foreach (var step in groups.Select(plan.PlanGroup))
         {

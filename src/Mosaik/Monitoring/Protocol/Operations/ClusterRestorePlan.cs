@@ -57,6 +57,10 @@ internal sealed record ClusterRestorePlan(DateTimeOffset? Time, bool IsAll, Hist
     public static ClusterRestorePlan Create(IEnumerable<MemberReport[]> groups, DateTimeOffset? time, bool isAll) =>
         new(time, isAll, groups.Select(FindHold).FirstOrDefault(static hold => hold is { IsReleased: false, State: not HoldState.Replaced }));
 
+    /// <summary>Whether a table uses an outbox. Otherwise the queues have only SQL outboxes, which a restore of all groups would not reconcile either.</summary>
+    public static bool HasTableOutbox(IEnumerable<MemberReport[]> groups) => groups.SelectMany(static members => members)
+        .Any(static member => member.HasFlag(MemberReportFlags.UsesOutbox) && !member.HasFlag(MemberReportFlags.IsQueue));
+
     /// <summary>Returns a group's leader. A deposed leader may still claim to lead, so this is the leader with the newest log.</summary>
     public static MemberReport? FindLeader(MemberReport[] members) =>
         MemberReport.GetMembersWithData(members).Find(static member => member.HasFlag(MemberReportFlags.IsLeader));
