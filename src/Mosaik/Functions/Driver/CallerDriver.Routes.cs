@@ -135,8 +135,10 @@ internal sealed partial class CallerDriver
     {
         if (route.Signature is not null || route.IsNew)
             Context.Changed.Set();
-        route.Session?.Unbind(route);
+        var session = route.Session;
+        session?.Unbind(route);
         route.OnUnbound(problem, Context.Now);
+        session?.RerouteUnsentCalls(route);
     }
 
     private TimeSpan Update(CallerRoute route, LinkAuthorizer.LinkAuthorization authorization, TimeSpan now)

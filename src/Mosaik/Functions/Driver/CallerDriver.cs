@@ -210,18 +210,24 @@ internal sealed partial class CallerDriver(FunctionClient client, CallerKey key,
 
     private void Abandon(OutgoingCall call)
     {
-        CancelAttempt(call);
+        if (CancelAttempt(call))
+        {
+            call.Problem = "The request was still queued behind other large requests.";
+            _core.OnReply(call, ReplyStatus.NotServed);
+        }
+
         _core.Abandon(call);
     }
 
-    private void CancelAttempt(OutgoingCall call)
+    /// <summary>Cancels the current attempt, if there is one. Returns true if the attempt's request was never sent.</summary>
+    private bool CancelAttempt(OutgoingCall call)
     {
-        if (call.Attempt is var (session, id))
-            session.Cancel(id);
+        var isUnsent = call.Attempt is var (session, id) && session.Cancel(id);
         if (call.RustAttempt is { } cancellation)
             Context.Tasks.Start(() => Waiting.NodeWork.CancelForApplicationAsync(cancellation));
         call.Attempt = null;
         call.RustAttempt = null;
+        return isUnsent;
     }
 
     private void FailWithoutResult(OutgoingCall call, string what, string? reason, bool isTransient = true)

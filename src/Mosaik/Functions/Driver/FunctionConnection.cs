@@ -85,15 +85,15 @@ internal abstract class FunctionConnection(FunctionsContext context, PeerId peer
         prefix.Dispose();
     }
 
-    /// <summary>Removes a call's large frame if its transfer has not started.</summary>
-    protected void Withdraw(ulong id)
+    /// <summary>Removes a call's large frame if its transfer has not started. Returns true if the peer will never receive the frame.</summary>
+    protected bool Withdraw(ulong id)
     {
         lock (_lock)
         {
             if (_largeFrames.FindIndex(frame => frame.Id == id) is not (>= 0 and var index))
-                return;
-            _largeBytes -= _largeFrames[index].Body.Length;
-            _largeFrames.RemoveAt(index);
+                return false;
+            TakeLargeFrame(index);
+            return true;
         }
     }
 
@@ -106,11 +106,7 @@ internal abstract class FunctionConnection(FunctionsContext context, PeerId peer
         context.Tasks.Start(() => AbortOnFailureAsync(AcceptLargeFramesAsync(connection)));
         await AbortOnFailureAsync(ReceiveBatchesAsync(main)).ConfigureAwait(false);
         lock (_lock)
-        {
             _isClosed = true;
-            _largeFrames.Clear();
-        }
-
         _hasFrames.Set();
         main.UnregisterOwnerToken();
         return $"The connection was lost ({await connection.WaitClosedAsync().ConfigureAwait(false)}).";
@@ -118,7 +114,7 @@ internal abstract class FunctionConnection(FunctionsContext context, PeerId peer
 
     private void Append(ulong id, ReadOnlySpan<byte> prefix, byte[] body)
     {
-        if (body.Length <= FunctionWire.MaxInlineBytes || IsLocal)
+        if (body.Length <= FunctionWire.MaxInlineBytes)
         {
             _queued.Write(prefix);
             _queued.Write<byte>(body);
@@ -128,10 +124,19 @@ internal abstract class FunctionConnection(FunctionsContext context, PeerId peer
 
         _largeFrames.Add((id, prefix.ToArray(), body));
         _largeBytes += body.Length;
-        if (_largeSenders == MaxLargeTransfers)
+        if (IsLocal || _largeSenders == MaxLargeTransfers)
             return;
         _largeSenders++;
         context.Tasks.Start(() => AbortOnFailureAsync(SendLargeFramesAsync(Transport!))); // a body is sent only after a binding
+    }
+
+    private (byte[] Prefix, byte[] Body) TakeLargeFrame(int index)
+    {
+        var (_, prefix, body) = _largeFrames[index];
+        _largeFrames.RemoveAt(index);
+        _largeBytes -= body.Length;
+        ReportSpace();
+        return (prefix, body);
     }
 
     private async Task AbortOnFailureAsync(ValueTask work)
@@ -159,6 +164,7 @@ internal abstract class FunctionConnection(FunctionsContext context, PeerId peer
         {
             await _hasFrames.WaitAsync().ConfigureAwait(false);
             int count;
+            (byte[] Prefix, byte[] Body)? largeFrame;
             lock (_lock)
             {
                 if (_isClosed)
@@ -166,7 +172,17 @@ internal abstract class FunctionConnection(FunctionsContext context, PeerId peer
                 (_queued, _sending) = (_sending, _queued);
                 count = _queuedCount;
                 _queuedCount = 0;
+                largeFrame = IsLocal && _largeFrames.Count > 0 ? TakeLargeFrame(0) : null;
                 ReportSpace();
+            }
+
+            // One large frame per batch bounds the buffer, and lets small frames overtake the other large frames.
+            if (largeFrame is { } frame)
+            {
+                _sending.Write<byte>(frame.Prefix);
+                _sending.Write<byte>(frame.Body);
+                count++;
+                _hasFrames.Set();
             }
 
             if (count > 0)
@@ -185,16 +201,13 @@ internal abstract class FunctionConnection(FunctionsContext context, PeerId peer
             byte[] prefix, body;
             lock (_lock)
             {
-                if (_largeFrames.Count == 0)
+                if (_isClosed || _largeFrames.Count == 0)
                 {
                     _largeSenders--;
                     return;
                 }
 
-                (_, prefix, body) = _largeFrames[0];
-                _largeFrames.RemoveAt(0);
-                _largeBytes -= body.Length;
-                ReportSpace();
+                (prefix, body) = TakeLargeFrame(0);
             }
 
             var stream = await connection.OpenStreamAsync(TransportStreamDirection.Unidirectional).ConfigureAwait(false);

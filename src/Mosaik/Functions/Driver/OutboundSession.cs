@@ -100,11 +100,27 @@ internal sealed class OutboundSession(FunctionClient client, PeerEntry peer) : F
         header.Dispose();
     }
 
-    public void Cancel(ulong id)
+    /// <summary>Cancels an attempt. Returns true if its request was never sent.</summary>
+    public bool Cancel(ulong id)
     {
         _calls.Remove(id);
-        Withdraw(id);
+        if (Withdraw(id))
+            return true; // a Cancel would evict the cancellations that the handler remembers for requests in transit
         Send(FunctionFrameKind.Cancel, id);
+        return false;
+    }
+
+    /// <summary>Fails over the calls of an unavailable route whose large requests are still queued, and therefore cannot have started.</summary>
+    public void RerouteUnsentCalls(CallerRoute route)
+    {
+        // The oldest call comes last, because each call returns to the front of its caller's queue.
+        foreach (var (id, call) in _calls.Where(pair => pair.Value.Route == route).OrderByDescending(static pair => pair.Key).ToArray())
+        {
+            if (!Withdraw(id))
+                continue;
+            _calls.Remove(id);
+            call.Caller.OnReply(call, new CallReply(ReplyStatus.NotServed, []));
+        }
     }
 
     public void Tick(TimeSpan now)
@@ -126,6 +142,8 @@ internal sealed class OutboundSession(FunctionClient client, PeerEntry peer) : F
             route.IsSuspected = _suspectedAt is not null;
         if (_suspectedAt is null)
             return;
+        foreach (var route in _routes.Values)
+            RerouteUnsentCalls(route);
         foreach (var call in _calls.Values.ToArray())
             call.Caller.OnHandlerSuspected(call);
         if (_calls.Count > 0 && now - _suspectedAt < GracePeriod)
