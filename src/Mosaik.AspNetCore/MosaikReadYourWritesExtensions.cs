@@ -6,6 +6,7 @@ using Mosaik.AspNetCore;
 using Mosaik.AspNetCore.Reads;
 using Mosaik.Collections;
 using Mosaik.Hosting;
+using Mosaik.Hosting.Driver;
 
 // The namespace deliberately differs from the folder, so that applications need no additional using directive.
 #pragma warning disable IDE0130
@@ -22,6 +23,7 @@ public static class MosaikReadYourWritesExtensions
     /// <remarks>
     /// A request waits for one round trip to the leader of each collection that its endpoint reads, and concurrent requests share that round
     /// trip. The call applies to all nodes of the host. It does not apply to caches, queue statistics or work that outlives its request.
+    /// The calls of hosted function handlers have the same guarantee as requests.
     /// </remarks>
     /// <param name="builder">The node's builder.</param>
     /// <returns>The same builder, for chaining.</returns>
@@ -29,8 +31,9 @@ public static class MosaikReadYourWritesExtensions
     {
         ArgumentNullException.ThrowIfNull(builder);
         var services = builder.Services;
-        if (services.Any(static service => service.ImplementationInstance is RequestReadScopes))
+        if (services.Any(static service => service.ImplementationInstance is ReadYourWritesMarker))
             return builder;
+        services.AddSingleton(new ReadYourWritesMarker());
         var scopes = new RequestReadScopes();
         services.AddSingleton<MatcherPolicy>(scopes);
 

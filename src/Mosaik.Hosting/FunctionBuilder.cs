@@ -44,14 +44,19 @@ public sealed class FunctionBuilder<TRequest, TResponse>
         if (!services.Any(service => service.ServiceType == typeof(HostedFunction) && service.ServiceKey == node))
             services.AddSingleton<IHostedService>(provider => new FunctionService(provider, node));
         services.TryAddScoped<THandler>();
-        services.AddKeyedSingleton(node, new HostedFunction(typeof(THandler), provider => node.ResolveNetwork(provider).Functions.Serve(
-            _function,
-            (request, call) => HandleAsync(provider, request, call),
-            resolveLeadership is null ? options : options with { GetLeadershipToken = resolveLeadership(provider).GetToken })));
+        services.AddKeyedSingleton(node, new HostedFunction(typeof(THandler), provider =>
+        {
+            var resolved = resolveLeadership is null ? options : options with { GetLeadershipToken = resolveLeadership(provider).GetToken };
+            var reads = new HandlerReadScopes(provider, typeof(THandler), resolved.GetLeadershipToken);
+            return node.ResolveNetwork(provider).Functions.Serve(_function, (request, call) => HandleAsync(provider, reads, request, call), resolved);
+        }));
         return _builder;
 
-        static async ValueTask<TResponse> HandleAsync(IServiceProvider provider, TRequest request, CallContext call)
+        static async ValueTask<TResponse> HandleAsync(IServiceProvider provider, HandlerReadScopes reads, TRequest request, CallContext call)
         {
+            using var readScope = reads.Begin();
+            if (readScope is not null)
+                await readScope.PrepareAsync(reads.Profile, call.CancellationToken).ConfigureAwait(false);
             var scope = provider.CreateAsyncScope();
             await using (scope.ConfigureAwait(false))
                 return await scope.ServiceProvider.GetRequiredService<THandler>().HandleAsync(request, call).ConfigureAwait(false);

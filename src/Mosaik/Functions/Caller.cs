@@ -1,5 +1,6 @@
 using System.Diagnostics;
 using System.Runtime.CompilerServices;
+using Mosaik.Collections.Driver;
 using Mosaik.Diagnostics;
 using Mosaik.Functions.Driver;
 using Mosaik.Functions.Protocol;
@@ -50,6 +51,12 @@ public sealed class Caller<TRequest, TResponse>
         {
             Tracing.StopSpan(span, error);
             throw;
+        }
+        finally
+        {
+            // The handler may have written on another replica, even if the call has failed.
+            if (ReadScope.Current is { } scope)
+                await scope.RestartAsync(cancellationToken).ConfigureAwait(false);
         }
     }
 

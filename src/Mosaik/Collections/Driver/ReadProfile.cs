@@ -14,6 +14,11 @@ internal sealed class ReadProfile
     private readonly Lock _lock = new();
     private volatile Entry[] _entries = [];
 
+    /// <summary>The profile of the reads that follow a restart of the scope. It is separate, so that work without such reads does not wait again.</summary>
+    public ReadProfile AfterRestart => IsAfterRestart ? this : field ??= new() { IsAfterRestart = true };
+
+    private bool IsAfterRestart { get; init; }
+
     public ReadBarrier[] Predict() => _entries is [_, ..] entries ? Array.ConvertAll(entries, static entry => entry.Barrier) : [];
 
     /// <summary>Records a read. Only a read that blocks adds its collection, because the other reads have awaited their own round.</summary>

@@ -16,16 +16,18 @@ internal sealed class ReadScope : IDisposable
     private static bool IsInUse;
 
     private volatile ReadProfile? _profile; // null while stale reads are allowed
+    private long _startRound;
 
     public static ReadScope? Current => IsInUse ? Ambient.Value : null;
 
-    public long StartRound { get; } = ReadBarrier.LastStartedRound;
+    public long StartRound => Volatile.Read(ref _startRound);
 
     /// <summary>Starts a scope for the rest of the calling async method. The scope takes effect with <see cref="PrepareAsync"/>.</summary>
-    public static ReadScope Begin()
+    /// <param name="startRound">An earlier value of <see cref="ReadBarrier.LastStartedRound"/> to which the scope is backdated, or null.</param>
+    public static ReadScope Begin(long? startRound = null)
     {
         IsInUse = true;
-        return Ambient.Value = new ReadScope();
+        return Ambient.Value = new ReadScope { _startRound = startRound ?? ReadBarrier.LastStartedRound };
     }
 
     /// <summary>Returns when the barrier's replica is current enough for the caller's scope, if there is a scope.</summary>
@@ -46,15 +48,33 @@ internal sealed class ReadScope : IDisposable
         SwitchTo(profile);
         if (profile?.Predict() is not [_, ..] barriers)
             return;
-
-        // A failed wait must not fail work that turns out to read nothing. A read detects the failure itself.
-        Task waits = Task.WhenAll(barriers.Where(barrier => barrier.MustWait(StartRound)).Select(barrier => barrier.TryWaitAsync(cancellationToken).AsTask()));
-        await waits.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        await WaitAsync(barriers, cancellationToken).ConfigureAwait(false);
         cancellationToken.ThrowIfCancellationRequested();
+    }
+
+    /// <summary>Makes the following reads see every write that was acknowledged before this call. The method is thread-safe and never throws.</summary>
+    public Task RestartAsync(CancellationToken cancellationToken)
+    {
+        long previous;
+        do
+            previous = StartRound;
+        while (Interlocked.CompareExchange(ref _startRound, ReadBarrier.LastStartedRound, previous) != previous);
+        if (_profile is not { } profile)
+            return Task.CompletedTask;
+        if (Interlocked.CompareExchange(ref _profile, profile.AfterRestart, profile) == profile) // a scope that has just ended must stay ended
+            profile.RecordRun();
+        return profile.AfterRestart.Predict() is [_, ..] barriers ? WaitAsync(barriers, cancellationToken) : Task.CompletedTask;
     }
 
     /// <summary>Ends the scope, also for the tasks and timers that have captured it.</summary>
     public void Dispose() => SwitchTo(null);
+
+    // A failed wait must not fail work that turns out to read nothing. A read detects the failure itself.
+    private async Task WaitAsync(ReadBarrier[] barriers, CancellationToken cancellationToken)
+    {
+        Task waits = Task.WhenAll(barriers.Where(barrier => barrier.MustWait(StartRound)).Select(barrier => barrier.TryWaitAsync(cancellationToken).AsTask()));
+        await waits.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+    }
 
     private void SwitchTo(ReadProfile? profile)
     {
