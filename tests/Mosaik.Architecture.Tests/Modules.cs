@@ -27,7 +27,7 @@ internal static class Modules
         ["Streams"] = Node,
         ["Protocols"] = "Waiting Postcard Primitives Networking Discovery",
         ["Groups"] = Node,
-        ["Functions"] = $"{Node} Streams Protocols Groups Collections",
+        ["Functions"] = $"{Node} Streams Protocols Groups Quotas Collections",
         ["Storage"] = $"{Node} FileSystem Groups",
         ["Backups"] = $"{Node} FileSystem Groups Storage",
         ["Quotas"] = $"{Node} FileSystem Groups Storage",

@@ -5,6 +5,7 @@ using Mosaik.Diagnostics;
 using Mosaik.Functions.Driver;
 using Mosaik.Functions.Protocol;
 using Mosaik.Primitives;
+using Mosaik.Quotas.Driver;
 
 namespace Mosaik.Functions;
 
@@ -39,6 +40,7 @@ public sealed class Caller<TRequest, TResponse>
     public async ValueTask<TResponse> CallAsync(TRequest request, CancellationToken cancellationToken = default)
     {
         var span = _driver.Metrics.StartSpan(ActivityKind.Client);
+        var mayHaveRun = true;
         try
         {
             var body = _codecs.Request.Encode(request, _codecs.Signature.MaxMessageBytes);
@@ -47,15 +49,18 @@ public sealed class Caller<TRequest, TResponse>
             Tracing.StopSpan(span);
             return response;
         }
-        catch (Exception error) when (span is not null)
+        catch (Exception error)
         {
+            mayHaveRun = error is not FunctionException { Outcome: CallOutcome.NotStarted };
             Tracing.StopSpan(span, error);
             throw;
         }
         finally
         {
             // The handler may have written on another replica, even if the call has failed.
-            if (ReadScope.Current is { } scope)
+            if (mayHaveRun && !_codecs.Signature.IsIdempotent)
+                CallerWrites.OnWritten();
+            if (mayHaveRun && ReadScope.Current is { } scope)
                 await scope.RestartAsync(cancellationToken).ConfigureAwait(false);
         }
     }

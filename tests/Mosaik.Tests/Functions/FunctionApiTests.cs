@@ -3,6 +3,7 @@ using System.Security.Cryptography;
 using Mosaik.Functions;
 using Mosaik.Networking;
 using Mosaik.Primitives;
+using Mosaik.Quotas.Driver;
 using Mosaik.Tickets;
 using static Mosaik.Tests.Functions.FunctionWorld;
 
@@ -206,6 +207,18 @@ public sealed class FunctionApiTests
         await w.Client.Functions.Caller(function).CallAsync(0);
         await w.DelayAsync(61);
         await FailsAsync(w.Client.Functions.Caller(function).CallAsync(0), CallOutcome.NotStarted, "does not allow the caller");
+    });
+
+    [Theory, InlineData(false), InlineData(true)]
+    public void A_request_is_unsafe_to_repeat_after_an_ordinary_call_has_run(bool isIdempotent) => Run(async w =>
+    {
+        CallerWrites.Track();
+        var function = Sleep with { Idempotent = isIdempotent };
+        await FailsAsync(w.Client.Functions.Caller(function).CallAsync(0), CallOutcome.NotStarted, "No known node");
+        Assert.False(CallerWrites.HasWritten);
+        w.Serve(w.A, function: function);
+        await w.Client.Functions.Caller(function).CallAsync(0);
+        Assert.Equal(!isIdempotent, CallerWrites.HasWritten);
     });
 
     public sealed record Line(string Name, int Count);
