@@ -48,6 +48,34 @@ public sealed class FunctionTests
     }
 
     [Fact]
+    public async Task While_other_services_stop_only_local_calls_are_accepted()
+    {
+        SlowService stopsFirst = new(), stopsLast = new();
+        using var host = Hosts.Build(services =>
+        {
+            var mosaik = services.AddSingleton(_started).AddMosaik("functions", Hosts.FastShutdown);
+            services.Configure<HostOptions>(static options => options.ShutdownTimeout = TimeSpan.FromHours(1)).AddSingleton<IHostedService>(stopsLast);
+            mosaik.AddFunction(Work, Patient).AddHandler<Handler>();
+            services.AddSingleton<IHostedService>(stopsFirst);
+        });
+        await host.StartAsync();
+        using var client = Hosts.Build(static services => services.AddMosaik("functions", Hosts.FastShutdown).AddFunction(Work), $"Peers={Hosts.AddressOf(host)}");
+        await client.StartAsync();
+        var remote = client.Services.GetRequiredService<Caller<string, ValueTuple>>();
+        await remote.When.Available();
+
+        var stop = host.StopAsync();
+        await remote.When.Unavailable().WaitAsync(Patient.Timeout);
+        stopsFirst.Release.SetResult();
+        await stopsLast.Stopping.Task;
+        var call = host.Services.GetRequiredService<Caller<string, ValueTuple>>().CallAsync("a").AsTask();
+        (await _started.Reader.ReadAsync().AsTask().WaitAsync(Patient.Timeout)).Release.SetResult();
+        await call;
+        stopsLast.Release.SetResult();
+        await stop;
+    }
+
+    [Fact]
     public async Task Mistakes_fail_the_startup()
     {
         Assert.Contains("AddGroup", Assert.Throws<ArgumentException>(() => Build("unknown")).Message, StringComparison.Ordinal);
@@ -59,6 +87,21 @@ public sealed class FunctionTests
         services => services.AddSingleton(_started).AddMosaik("functions", Hosts.FastShutdown).AddGroup("leaders", Hosts.FastElection)
             .AddFunction(Work, Patient).AddHandler<Handler>(leaderOf: leaderOf),
         $"Groups:leaders:Key={Hosts.GroupKey}");
+
+    private sealed class SlowService : IHostedService
+    {
+        public TaskCompletionSource Stopping { get; } = new(TaskCreationOptions.RunContinuationsAsynchronously);
+
+        public TaskCompletionSource Release { get; } = new(TaskCreationOptions.RunContinuationsAsynchronously);
+
+        public Task StartAsync(CancellationToken cancellationToken) => Task.CompletedTask;
+
+        public Task StopAsync(CancellationToken cancellationToken)
+        {
+            Stopping.SetResult();
+            return Release.Task;
+        }
+    }
 
     private sealed class Handler(Channel<Handler> started) : IFunctionHandler<string>, IDisposable
     {

@@ -6,13 +6,13 @@ using Mosaik.Functions.Driver;
 namespace Mosaik.Hosting.Driver;
 
 /// <summary>Serves the functions of one node.</summary>
-/// <remarks>The handlers stop after the web server, because the requests that the server still drains may call them.</remarks>
+/// <remarks>The handlers accept local calls until all hosted services have stopped, because draining requests and jobs may call them.</remarks>
 internal sealed class FunctionService(IServiceProvider provider, NodeRegistration node) : EagerBackgroundService, IHostedLifecycleService
 {
     /// <summary>The fraction of the host's shutdown timeout after which calls are canceled, so that the node has time to leave.</summary>
     private const double DrainFraction = 0.75;
 
-    private readonly List<FunctionHandler> _handlers = [];
+    private readonly List<HandlerDriver> _handlers = [];
     private readonly CancellationTokenSource _stopped = new();
     private Task _drainLimit = Task.CompletedTask;
 
@@ -38,17 +38,22 @@ internal sealed class FunctionService(IServiceProvider provider, NodeRegistratio
     public async Task StoppingAsync(CancellationToken cancellationToken)
     {
         await base.StopAsync(CancellationToken.None).ConfigureAwait(false); // the list of handlers is then final
+
+        // Other services may use up the time for draining. Leader-only handlers continue for a while, because their calls cannot fail over yet.
+        foreach (var handler in _handlers.Where(static handler => handler.Options.GetLeadershipToken is null))
+            handler.RefuseOtherNodes();
         if (provider.ShutdownTimeout != Timeout.InfiniteTimeSpan)
             _drainLimit = LimitDrainAsync(provider.ShutdownTimeout * DrainFraction);
     }
 
     public override Task StopAsync(CancellationToken cancellationToken) =>
-        HandlerDriver.StopAllAsync(_handlers.ConvertAll(static handler => handler.Driver), cancellationToken);
+        Task.WhenAll(_handlers.Select(handler => handler.FinishRunningCallsAsync(cancellationToken)));
 
-    public Task StoppedAsync(CancellationToken cancellationToken)
+    public async Task StoppedAsync(CancellationToken cancellationToken)
     {
+        await HandlerDriver.StopAllAsync(_handlers, cancellationToken).ConfigureAwait(false);
         _stopped.Cancel();
-        return _drainLimit;
+        await _drainLimit.ConfigureAwait(false);
     }
 
     protected override async Task ExecuteAsync(CancellationToken stoppingToken)
@@ -64,13 +69,15 @@ internal sealed class FunctionService(IServiceProvider provider, NodeRegistratio
         }
 
         foreach (var function in provider.GetKeyedServices<HostedFunction>(node))
-            _handlers.Add(function.Serve(provider));
+            _handlers.Add(function.Serve(provider).Driver);
     }
 
     private async Task LimitDrainAsync(TimeSpan limit)
     {
-        await Task.Delay(limit, provider.Clock, _stopped.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-        await StopAsync(new CancellationToken(canceled: true)).ConfigureAwait(false);
+        await Task.Delay(limit / 2, provider.Clock, _stopped.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        _handlers.ForEach(static handler => handler.RefuseOtherNodes());
+        await Task.Delay(limit / 2, provider.Clock, _stopped.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        await HandlerDriver.StopAllAsync(_handlers, new CancellationToken(canceled: true)).ConfigureAwait(false);
     }
 }
 

@@ -13,7 +13,8 @@ internal abstract class HandlerDriver(FunctionServer server, UniqueId id, string
 
     private readonly List<IncomingCall> _calls = [];
     private readonly Completion _drained = new(server.Context.Scheduler), _earlierCallsFinished = new(server.Context.Scheduler);
-    private HashSet<IncomingCall>? _earlierCalls; // those that were running when the handler began to refuse other nodes
+    private HashSet<IncomingCall>? _earlierCalls; // those that were running when the handler began to drain
+    private bool _isLocalOnly;
     private TimeSpan? _drainDeadline;
     private long _servedCount, _failedCount, _refusedCount;
 
@@ -40,11 +41,11 @@ internal abstract class HandlerDriver(FunctionServer server, UniqueId id, string
     /// <summary>Drains several handlers. Their running calls may call each other, so local calls are accepted until those calls have finished.</summary>
     public static async Task StopAllAsync(IReadOnlyList<HandlerDriver> handlers, CancellationToken cancellationToken)
     {
-        await Task.WhenAll(handlers.Select(handler => handler.RefuseOtherNodesAsync(cancellationToken))).ConfigureAwait(false);
+        await Task.WhenAll(handlers.Select(handler => handler.FinishRunningCallsAsync(cancellationToken))).ConfigureAwait(false);
         await Task.WhenAll(handlers.Select(handler => handler.StopAsync(cancellationToken).AsTask())).ConfigureAwait(false);
     }
 
-    public bool Serves(PeerId caller) => !Admission.IsStopping && (_earlierCalls is null || caller == Context.LocalId);
+    public bool Serves(PeerId caller) => !Admission.IsStopping && (!_isLocalOnly || caller == Context.LocalId);
 
     /// <summary>Runs an admitted call and sends its reply. It never throws.</summary>
     public abstract Task RunAsync(IncomingCall call);
@@ -79,6 +80,30 @@ internal abstract class HandlerDriver(FunctionServer server, UniqueId id, string
         // The caller cancels a call at its deadline. This check covers a caller that has crashed or is partitioned.
         foreach (var call in _calls.Where(call => call.Deadline <= now))
             call.Cancel();
+    }
+
+    public void RefuseOtherNodes()
+    {
+        lock (server.Lock)
+        {
+            _isLocalOnly = true;
+            foreach (var binding in Bindings.FindAll(binding => !Serves(binding.Session.Peer)))
+                binding.Session.Unbind(binding, NotServedText);
+        }
+    }
+
+    /// <summary>Refuses other nodes, and waits for the calls that are already running. The handler still accepts local calls.</summary>
+    public Task FinishRunningCallsAsync(CancellationToken cancellationToken)
+    {
+        RefuseOtherNodes();
+        lock (server.Lock)
+        {
+            _earlierCalls ??= [.. _calls];
+            if (_earlierCalls.Count == 0)
+                _earlierCallsFinished.TrySetResult();
+        }
+
+        return WaitOrInterruptAsync(_earlierCallsFinished, cancellationToken);
     }
 
     /// <summary>Drains the handler. The token shortens the drain.</summary>
@@ -160,20 +185,6 @@ internal abstract class HandlerDriver(FunctionServer server, UniqueId id, string
         }
 
         call.Session?.Flush(isAlone);
-    }
-
-    private Task RefuseOtherNodesAsync(CancellationToken cancellationToken)
-    {
-        lock (server.Lock)
-        {
-            _earlierCalls ??= [.. _calls];
-            foreach (var binding in Bindings.FindAll(binding => !Serves(binding.Session.Peer)))
-                binding.Session.Unbind(binding, NotServedText);
-            if (_earlierCalls.Count == 0)
-                _earlierCallsFinished.TrySetResult();
-        }
-
-        return WaitOrInterruptAsync(_earlierCallsFinished, cancellationToken);
     }
 
     private async Task WaitOrInterruptAsync(Completion completion, CancellationToken cancellationToken)
