@@ -8,7 +8,7 @@ namespace Mosaik.Simulation.Functions;
 /// <summary>The world <c>functions</c>: calls between complete nodes, under rolling updates, crashes, partitions and full handlers.</summary>
 /// <remarks>
 /// FN-1: a call runs twice only if its caller and all of its handlers declare it idempotent. FN-2: a call that is reported as not started
-/// never runs. FN-3: without faults, no call fails, also during a rolling update. FN-4: a handler never exceeds its capacity, and starts no
+/// never runs. FN-3: without faults, no call fails, also during a rolling update. FN-4: a handler never exceeds its capacity, and runs no
 /// call after its disposal. FN-5: a call returns its own response, and finishes by its deadline.
 /// </remarks>
 internal sealed class FunctionsWorld(ulong seed, RunOptions options) : NodeWorld(seed, options)
@@ -75,6 +75,8 @@ internal sealed class FunctionsWorld(ulong seed, RunOptions options) : NodeWorld
         {
             await handler.DisposeAsync();
             isDisposed = true;
+            if (running > 0)
+                Fail("FN-4", $"n{member.Index} still runs {running} calls after its disposal");
         };
 
         async Task<(int Number, byte[] Padding)> HandleAsync((int Number, byte[] Padding) request, CallContext context)
