@@ -76,6 +76,16 @@ public sealed class FunctionTests
     }
 
     [Fact]
+    public async Task A_second_stop_may_follow_the_disposal_of_the_host()
+    {
+        var host = Build(leaderOf: null);
+        await host.StartAsync();
+        await host.StopAsync();
+        host.Dispose();
+        Assert.Null(await Record.ExceptionAsync(() => host.StopAsync()));
+    }
+
+    [Fact]
     public async Task Mistakes_fail_the_startup()
     {
         Assert.Contains("AddGroup", Assert.Throws<ArgumentException>(() => Build("unknown")).Message, StringComparison.Ordinal);

@@ -12,6 +12,10 @@ internal sealed class FunctionService(IServiceProvider provider, NodeRegistratio
     /// <summary>The fraction of the host's shutdown timeout after which calls are canceled, so that the node has time to leave.</summary>
     private const double DrainFraction = 0.75;
 
+    // A host can be stopped twice concurrently, and the first caller may already have disposed the provider.
+    private readonly TimeSpan _shutdownTimeout = provider.ShutdownTimeout;
+    private readonly TimeProvider _clock = provider.Clock;
+
     private readonly List<HandlerDriver> _handlers = [];
     private readonly CancellationTokenSource _stopped = new();
     private Task _drainLimit = Task.CompletedTask;
@@ -42,8 +46,8 @@ internal sealed class FunctionService(IServiceProvider provider, NodeRegistratio
         // Other services may use up the time for draining. Leader-only handlers continue for a while, because their calls cannot fail over yet.
         foreach (var handler in _handlers.Where(static handler => handler.Options.GetLeadershipToken is null))
             handler.RefuseOtherNodes();
-        if (provider.ShutdownTimeout != Timeout.InfiniteTimeSpan)
-            _drainLimit = LimitDrainAsync(provider.ShutdownTimeout * DrainFraction);
+        if (_shutdownTimeout != Timeout.InfiniteTimeSpan)
+            _drainLimit = LimitDrainAsync(_shutdownTimeout * DrainFraction);
     }
 
     public override Task StopAsync(CancellationToken cancellationToken) =>
@@ -74,9 +78,9 @@ internal sealed class FunctionService(IServiceProvider provider, NodeRegistratio
 
     private async Task LimitDrainAsync(TimeSpan limit)
     {
-        await Task.Delay(limit / 2, provider.Clock, _stopped.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        await Task.Delay(limit / 2, _clock, _stopped.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         _handlers.ForEach(static handler => handler.RefuseOtherNodes());
-        await Task.Delay(limit / 2, provider.Clock, _stopped.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        await Task.Delay(limit / 2, _clock, _stopped.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         await HandlerDriver.StopAllAsync(_handlers, new CancellationToken(canceled: true)).ConfigureAwait(false);
     }
 }

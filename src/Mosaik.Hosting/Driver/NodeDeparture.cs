@@ -1,5 +1,6 @@
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;
+using Microsoft.Extensions.Logging;
 using Mosaik.Hosting.Settings;
 
 namespace Mosaik.Hosting.Driver;
@@ -15,6 +16,11 @@ internal sealed class NodeDeparture(IServiceProvider provider, NodeStarter start
     /// <summary>The part of the shutdown timeout that is reserved for leaving. At most a quarter of the timeout is reserved.</summary>
     private static readonly TimeSpan ReservedLeaveTime = TimeSpan.FromSeconds(2);
 
+    // A host can be stopped twice concurrently, and the first caller may already have disposed the provider.
+    private readonly TimeSpan _shutdownTimeout = provider.ShutdownTimeout;
+    private readonly TimeProvider _clock = provider.Clock;
+    private readonly ILogger _logger = provider.Logger;
+
     private readonly Lock _lock = new();
     private readonly CancellationTokenSource _deadlineCancellation = new();
     private CancellationTokenRegistration _stoppingRegistration;
@@ -22,8 +28,8 @@ internal sealed class NodeDeparture(IServiceProvider provider, NodeStarter start
     private long? _stoppingAt;
 
     /// <summary>The time from the start of the shutdown until the node must start leaving, or null without a shutdown timeout.</summary>
-    private TimeSpan? MaxLeaveDelay => provider.ShutdownTimeout is var timeout && timeout != Timeout.InfiniteTimeSpan
-        ? timeout - GetLeaveTime(timeout)
+    private TimeSpan? MaxLeaveDelay => _shutdownTimeout != Timeout.InfiniteTimeSpan
+        ? _shutdownTimeout - GetLeaveTime(_shutdownTimeout)
         : null;
 
     public Task StartingAsync(CancellationToken cancellationToken)
@@ -55,7 +61,7 @@ internal sealed class NodeDeparture(IServiceProvider provider, NodeStarter start
     public Task StoppedAsync(CancellationToken cancellationToken)
     {
         _deadlineCancellation.Cancel();
-        var elapsed = _stoppingAt is { } startedAt ? provider.Clock.GetElapsedTime(startedAt) : TimeSpan.Zero;
+        var elapsed = _stoppingAt is { } startedAt ? _clock.GetElapsedTime(startedAt) : TimeSpan.Zero;
         return starter.LeaveAsync(cancellationToken, MaxLeaveDelay is { } maxDelay ? maxDelay - elapsed : null);
     }
 
@@ -75,14 +81,13 @@ internal sealed class NodeDeparture(IServiceProvider provider, NodeStarter start
 
     private async Task LeaveAtDeadlineAsync()
     {
-        var (timeout, logger) = (provider.ShutdownTimeout, provider.Logger);
         if (MaxLeaveDelay is not { } maxDelay)
             return;
-        _stoppingAt = provider.Clock.GetTimestamp();
-        await Task.Delay(maxDelay, provider.Clock, _deadlineCancellation.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        _stoppingAt = _clock.GetTimestamp();
+        await Task.Delay(maxDelay, _clock, _deadlineCancellation.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         if (_deadlineCancellation.IsCancellationRequested)
             return;
-        HostingLog.LeavingBeforeServicesStopped(logger, DurationText.Format(timeout));
+        HostingLog.LeavingBeforeServicesStopped(_logger, DurationText.Format(_shutdownTimeout));
         await starter.LeaveAsync(CancellationToken.None).ConfigureAwait(false);
     }
 }
