@@ -31,6 +31,22 @@ public sealed class FunctionRoutingTests
     });
 
     [Fact]
+    public void A_slow_first_ping_does_not_make_a_Rust_handler_distant() => Run(
+        async w =>
+        {
+            var (normal, latency) = (w.World.Links.Default, TimeSpan.FromMilliseconds(50));
+            w.World.Links.Default = new LinkConditions { MinLatency = latency, MaxLatency = latency };
+            w.Serve(w.Client);
+            w.Serve(w.A);
+            await w.DelayAsync(120);
+            var connecting = w.ConnectAsync(2);
+            await w.DelayAsync(0.4);
+            w.World.Links.Default = normal;
+            Assert.Equal(20, (await CallManyAsync(await connecting, 40, 100)).Count(static node => node == "a"));
+        },
+        handlers: new() { Discovery = new() { Gossip = new() { EmulatesRust = true } } });
+
+    [Fact]
     public void Free_capacity_is_used_at_once_and_shared_with_distant_callers() => Run(async w =>
     {
         w.Serve(w.A, new() { MaxConcurrentCalls = 1 });

@@ -11,7 +11,7 @@ internal sealed class RoutingCore
     /// <summary>Limits the damage of an idempotent request that crashes its handlers.</summary>
     private const int MaxUnknownAttempts = 5;
 
-    private static readonly TimeSpan NearMargin = TimeSpan.FromMilliseconds(10);
+    public static readonly TimeSpan NearMargin = TimeSpan.FromMilliseconds(10);
 
     private readonly LinkedList<RoutedCall> _waiting = [];
     private long _waitingBytes, _attemptCount;

@@ -10,7 +10,7 @@ namespace Mosaik.Functions.Driver.Rust;
 /// <summary>Calls Rust handlers, with one link per call. The public members require <see cref="FunctionClient.Lock"/>.</summary>
 internal static class RustCaller
 {
-    private const int MaxLinksPerHandler = 64;
+    private const int MaxLinksPerHandler = 64, MaxPings = 8;
 
     private static readonly TimeSpan PollInterval = TimeSpan.FromMilliseconds(100);
 
@@ -62,9 +62,20 @@ internal static class RustCaller
         var problem = ping is not { } result ? "The node does not respond."
             : !result.Entry.Entry.HasFunction(caller.Key.Id) ? HandlerDriver.NotServedText
             : null;
+
+        // No lasting connection corrects the first estimate. Noise only lengthens a round trip, so the shortest of several is the distance.
+        var rtt = ping?.Rtt;
+        for (var count = 1; count < MaxPings && ping is not null && route.Rtt == TimeSpan.Zero && rtt > RoutingCore.NearMargin; count++)
+        {
+            ping = await Ping.TryRunAsync(context.Discovery.Driver, route.Entry.Address, context.Termination).ConfigureAwait(false);
+            rtt = TimeMath.Earliest(rtt, ping?.Rtt);
+        }
+
         lock (caller.Client.Lock)
         {
             route.PollAt = TimeSpan.Zero;
+            if (rtt is { } sample)
+                route.OnRttSample(sample);
             if (problem is not null)
                 caller.Unbind(route, problem);
             else if (route is { Session: null, IsAllowed: true })
