@@ -221,6 +221,23 @@ public sealed class FunctionApiTests
         Assert.Equal(!isIdempotent, CallerWrites.HasWritten);
     });
 
+    [Fact]
+    public void A_null_response_in_postcard_is_explained() => Run(async w =>
+    {
+        var find = new FunctionDefinition<int, Line?>("find");
+        w.A.Functions.Serve(find, static (_, _) => Task.FromResult<Line?>(null));
+        await FailsAsync(w.Client.Functions.Caller(find).CallAsync(0), CallOutcome.Failed, "returned null");
+    });
+
+    [Fact]
+    public void A_unit_test_can_create_a_context()
+    {
+        var context = new CallContext(timeRemaining: TimeSpan.FromSeconds(1), cancellationToken: new(canceled: true));
+        Assert.Equal(TimeSpan.FromSeconds(1), context.TimeRemaining);
+        Assert.True(context.CancellationToken.IsCancellationRequested);
+        Assert.Empty(context.Caller.Tags);
+    }
+
     public sealed record Line(string Name, int Count);
 
     public sealed record ExtendedLine(string Name, int Count, int Price);

@@ -18,6 +18,7 @@ internal sealed class HandlerDriver<TRequest, TResponse>(
         var codecs = (FunctionCodecs<TRequest, TResponse>)call.Codecs;
         var span = Metrics.StartSpan(ActivityKind.Server, call.Trace);
         var leadership = call.Leadership.UnsafeRegister(static call => ((IncomingCall)call!).Cancel(), call); // the state is not null
+        var hasReturned = false;
         CallReply reply;
         try
         {
@@ -25,6 +26,7 @@ internal sealed class HandlerDriver<TRequest, TResponse>(
             if (codecs.Request.TryDecode(call.Request, out var request, out var problem))
             {
                 var response = await handler(request, new CallContext(call)).ConfigureAwait(false);
+                hasReturned = true;
                 reply = new CallReply(ReplyStatus.Response, codecs.Response.Encode(response, call.MaxReplyBytes));
             }
             else
@@ -34,6 +36,13 @@ internal sealed class HandlerDriver<TRequest, TResponse>(
             }
 
             Tracing.StopSpan(span);
+        }
+        catch (DatumEncodingException error) when (hasReturned && error.Datum is null)
+        {
+            LogFailure(call, error);
+            reply = CallReply.Explain(
+                ReplyStatus.Failed, "The handler returned null, which the format cannot encode. Return a record with a nullable property, or use JSON.");
+            Tracing.StopSpan(span, error);
         }
         catch (Exception error)
         {

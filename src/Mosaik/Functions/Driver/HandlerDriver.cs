@@ -149,7 +149,7 @@ internal abstract class HandlerDriver(FunctionServer server, UniqueId id, string
 
     public void LogFailure(IncomingCall call, Exception error)
     {
-        if (Context.LogLimiter.ShouldLog($"failure {name}", out var suppressed))
+        if (Context.LogLimiter.ShouldLog($"failure {name} {error.GetType().Name}", out var suppressed))
             FunctionsLog.HandlerFailed(Context.Logger, error, name, call.Caller.Id, suppressed);
     }
 
