@@ -1,3 +1,4 @@
+using System.Net;
 using Microsoft.AspNetCore.Builder;
 using Microsoft.AspNetCore.Hosting;
 using Microsoft.Extensions.DependencyInjection;
@@ -55,6 +56,19 @@ public sealed class FunctionReadTests : IAsyncDisposable
         Assert.Equal(rounds + 1, barrier.RoundCount);
     }
 
+    [Fact]
+    public async Task A_missing_handler_is_503_which_is_safe_to_repeat_unless_an_earlier_call_has_run()
+    {
+        var functions = await StartAsync(1, static mosaik => mosaik.UseReadYourWrites());
+        functions.Serve(Write, static (count, _) => count);
+        using var client = new HttpClient();
+        foreach (var writes in (bool[])[false, true])
+        {
+            using var response = await client.PostAsync(new Uri($"{_apps[0].Urls.Single()}/?writes={writes}"), null);
+            Assert.Equal((HttpStatusCode.ServiceUnavailable, writes), (response.StatusCode, response.Headers.RetryAfter is null));
+        }
+    }
+
     private Table<string, int> Stock(int replica) => _apps[replica].Services.GetRequiredService<Table<string, int>>();
 
     private async Task<NetworkFunctions> StartAsync(int replicas, Action<MosaikBuilder> configureLast)
@@ -73,6 +87,12 @@ public sealed class FunctionReadTests : IAsyncDisposable
             {
                 await node.Functions.Caller(Write, Patient).CallAsync((stock.Find("apple")?.Value ?? 0) + 1);
                 return stock.Find("apple")?.Value;
+            });
+            _apps[i].MapPost("/", static async (bool writes, Network node) =>
+            {
+                if (writes)
+                    await node.Functions.Caller(Write, Patient).CallAsync(0);
+                return await node.Functions.Caller(Read, new() { Timeout = TimeSpan.FromMilliseconds(1) }).CallAsync(0);
             });
             await _apps[i].StartAsync();
         }
