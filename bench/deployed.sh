@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Runs the benchmarks as an application is deployed: with ReadyToRun code and the default runtime settings.
-# The .NET clients of the compared systems get the same. The arguments are those of Mosaik.Bench; W1 and W2 are not supported.
+# The .NET clients of the compared systems get the same. The arguments are those of Mosaik.Bench; W1, W2 and U1 are not supported.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 out=artifacts/bin/Mosaik.Bench/deployed

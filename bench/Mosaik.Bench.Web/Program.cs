@@ -6,11 +6,13 @@ INodeRole? role = args switch
     ["node", "hub-server"] => new HubServer(),
     ["node", "hub-clients"] => new HubClients(),
     ["node", "limit-server"] => new RateLimitServer(),
+    ["node", "mosaik-echo"] => new FunctionEcho(),
+    ["node", "grpc-echo"] => new GrpcEcho(),
     _ => null,
 };
 if (role is null)
 {
-    Console.Error.WriteLine("This program is started by mosaik-bench run W1 W2.");
+    Console.Error.WriteLine("This program is started by mosaik-bench run W1 W2 U1.");
     return 64;
 }
 

@@ -51,13 +51,18 @@ internal sealed class WebSide(string server, string? load, int count, bool usesR
         _nodes.Clear();
     }
 
-    private NodeProcess Launch(string role)
+    public static NodeProcess LaunchProcess(string role)
     {
         var baseDirectory = new DirectoryInfo(AppContext.BaseDirectory);
         var program = Path.Combine(baseDirectory.FullName, "..", "..", Program, baseDirectory.Name, Program + ".dll");
-        _nodes.Add(File.Exists(program)
+        return File.Exists(program)
             ? NodeProcess.LaunchAssembly(program, role)
-            : throw new FileNotFoundException($"build bench/{Program} in the same configuration first", program));
+            : throw new FileNotFoundException($"build bench/{Program} in the same configuration first", program);
+    }
+
+    private NodeProcess Launch(string role)
+    {
+        _nodes.Add(LaunchProcess(role));
         return _nodes[^1];
     }
 

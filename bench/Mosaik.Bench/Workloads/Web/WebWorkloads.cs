@@ -3,7 +3,7 @@ using Mosaik.Bench.Contracts;
 
 namespace Mosaik.Bench.Workloads.Web;
 
-/// <summary>Defines benchmarks W1 and W2, which compare three web servers that use Mosaik with three that use Redis.</summary>
+/// <summary>Defines benchmarks W1 and W2, which compare three web servers that use Mosaik with three that use Redis, and U1 for functions.</summary>
 internal static class WebWorkloads
 {
     public static IReadOnlyList<Workload> All { get; } =
@@ -11,6 +11,18 @@ internal static class WebWorkloads
         Create("W1", "SignalR on three servers: 100 bytes to all clients, deliveries", ["clients=30", "clients=3"], "hub-server", "hub-clients", target: 1.7),
         Create("W2", "rate limits of three servers: decisions, with concurrent callers on each", ["callers=20", "callers=200", "callers=1", "callers=20,first"],
             "limit-server", null, target: 2),
+        new("U1", "function calls between two processes: an echo of 64 bytes", "rate", ["callers=64", "callers=1"], 2, [Placement.Free])
+        {
+            Ours = static variant => new EchoSide("mosaik", CountOf(variant)),
+            Peers = static variant => [() => new EchoSide("grpc", CountOf(variant)), () => new RustEchoSide(CountOf(variant))],
+            Targets = static (variant, peer) => (CountOf(variant), peer) switch
+            {
+                (64, "grpc") => new Target(1, 3),
+                (1, "grpc") => new Target(1, 1.5),
+                (64, _) => new Target(50, 300),
+                _ => null,
+            },
+        },
     ];
 
     /// <summary>Creates a benchmark whose target applies only to the first variant.</summary>
