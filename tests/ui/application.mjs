@@ -17,6 +17,7 @@ await shop.post('mail', { id: UNSAFE, tenant: UNSAFE }, { $type: UNSAFE, to: `${
 await shop.post('mail', { id: 'welcome' });
 await shop.post('mail', { id: 'endless' }, { ms: -1 });
 await shop.post('mail', { id: 'reminder', delay: 86_400 });
+await shop.post('quotes', {});
 await shop.post('schedules', { name: MARKUP, cron: '0 6 1 1 *' });
 
 const faults = [], posts = [], page = await openPage(browser, `${shop.url}/base/mosaik`, faults);
@@ -60,6 +61,7 @@ async function testLayoutAndInertData() {
     overview: ['overview', '.capacity', 'imports'],
     nodes: ['nodes', '#node-list', 'a<img>'],
     streams: ['streams', '#stream-list', 'prices'],
+    functions: ['functions', '#function-list', /pricing.quote.*web-1.*1,024/],
     data: ['data', '#group-list', 'Browse'],
     items: ['data?collection=orders', '#item-list', 'onerror'],
     seek: ['data?collection=shifts&key=Friday', '#item-list', '<b>\\u009B\\u202E'],

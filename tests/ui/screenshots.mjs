@@ -20,6 +20,7 @@ async function generateTraffic(shop) {
     const load = 1 + Math.sin(Date.now() / 5000) / 2, customer = customers[order % customers.length];
     await Promise.all([
       pause(500),
+      shop.post('quotes', {}),
       shop.post('prices', { count: Math.round(200 * load) }),
       shop.post('orders', { key: `order/${order}` }, { customer }),
       ...Array.from({ length: Math.round(6 * load) }, () => shop.post('mail', {}, { to: `${customer}@example.com`, order, ms: 900 })),
