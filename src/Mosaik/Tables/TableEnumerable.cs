@@ -1,3 +1,4 @@
+using System.Diagnostics.CodeAnalysis;
 using Mosaik.Collections;
 
 namespace System.Linq;
@@ -8,6 +9,9 @@ namespace System.Linq;
 /// </summary>
 public static class TableEnumerable
 {
+    // Overload resolution ignores nullability, so keys.Select(table.Find).Take(3) binds to these operators too, and must cause no warning.
+#nullable disable annotations
+
     /// <summary>Returns the rows in reverse order.</summary>
     /// <typeparam name="TKey">The type of the keys.</typeparam>
     /// <typeparam name="TValue">The type of the values.</typeparam>
@@ -41,7 +45,8 @@ public static class TableEnumerable
 
     /// <summary>Returns the last row, or null if there is none.</summary>
     /// <inheritdoc cref="Reverse" path="/typeparam|/param"/>
-    public static TableRow<TKey, TValue>? LastOrDefault<TKey, TValue>(this IEnumerable<TableRow<TKey, TValue>> source)
+    [return: MaybeNull]
+    public static TableRow<TKey, TValue> LastOrDefault<TKey, TValue>(this IEnumerable<TableRow<TKey, TValue>> source)
         where TKey : notnull => GetRange(source) is { } range ? range.Reverse().FirstOrDefault() : Enumerable.LastOrDefault(source);
 
     /// <summary>Returns the row at an index, and throws <see cref="ArgumentOutOfRangeException"/> if there is none.</summary>
@@ -50,6 +55,8 @@ public static class TableEnumerable
     /// <inheritdoc cref="Reverse" path="/typeparam"/>
     public static TableRow<TKey, TValue> ElementAt<TKey, TValue>(this IEnumerable<TableRow<TKey, TValue>> source, int index)
         where TKey : notnull => index >= 0 && GetRange(source) is { } range ? Enumerable.ElementAt(range.Skip(index), 0) : Enumerable.ElementAt(source, index);
+
+#nullable restore annotations
 
     private static TableSnapshot<TKey, TValue>? GetRange<TKey, TValue>(IEnumerable<TableRow<TKey, TValue>> source)
         where TKey : notnull => source switch

@@ -33,6 +33,9 @@ public sealed class TableRangeTests : IDisposable
             Assert.Equal(expected, await table.TransactAsync(t => Query(t.Range((0, Sign.Minus), (9, Sign.Zero)), new Random(seed))));
         }
 
+        (int, Sign)[] missingKeys = [(7, Sign.Zero)];
+        Assert.Null(missingKeys.Select(table.Find).Take(1).Last());
+
         var deferred = table.Reverse().Take(1);
         await table.SetAsync((5, Sign.Zero), 77);
         Assert.Equal(77, deferred.Last().Value);
