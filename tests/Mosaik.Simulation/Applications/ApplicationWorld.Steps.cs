@@ -203,7 +203,7 @@ internal sealed partial class ApplicationWorld
                     FailOneBackup();
             },
         };
-        Task run = RestoreAsync(restore, interruption.Token);
+        var run = RestoreAsync(restore, interruption.Token);
         await UntilAsync(
             () => _pods.Exists(pod => pod.Node.Groups.Drivers.Any(driver => driver.Status.Current.Core.History?.ActiveHold?.State == HoldState.Restored)) && (keepsVolumes || CountCommits() > earlierCommits),
             150, Exact, "the restore reaches the barrier", TimeSpan.FromMilliseconds(keepsVolumes ? 5 : 100));

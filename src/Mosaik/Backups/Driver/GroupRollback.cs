@@ -54,7 +54,7 @@ internal sealed partial class GroupRollback(GroupBackup group)
         // Some groups are skipped instead of failing the restore.
         if (IsExcluded || group.IsStateless)
             return new RollbackPlan(Point: null, "it coordinates the running processes or holds their keys");
-        if (status.IsSealed && time is not null)
+        if (status.IsSealed && time is { } at && !await RestoreSurvey.WasSealedInOtherHistoryAsync(group, GetReader(), status, at, cancellationToken).ConfigureAwait(false))
             return new RollbackPlan(Point: null, "a migration has made it read-only");
         if (status.History is { AwaitsFirstWrite: true, RecoveryTerm.IsZero: true }) // RecoveryTerm is zero after a bootstrap
             return new RollbackPlan(Point: null, "it has never been written");

@@ -1,4 +1,5 @@
 using Mosaik.Backups.Protocol;
+using Mosaik.Groups;
 using Mosaik.Groups.Protocol.Raft;
 using Mosaik.Primitives;
 
@@ -77,6 +78,19 @@ internal static class RestoreSurvey
         return sources;
     }
 
+    /// <summary>Whether a migration had sealed the group at that time in another history than the current one, and possibly with other data.</summary>
+    public static async Task<bool> WasSealedInOtherHistoryAsync(
+        GroupBackup group, BackupReader reader, RaftStatus status, DateTimeOffset time, CancellationToken cancellationToken)
+    {
+        var point = await reader.FindRestorePointAsync(group.GroupDirectory, time, cancellationToken).ConfigureAwait(false);
+        if (point is not { Snapshot: var (_, manifest) } || point.Epoch.Record.History.Id == status.History?.Id)
+            return false;
+        var isSealed = manifest.IsSealed;
+        await foreach (var entries in reader.ReadEntriesAsync(point, cancellationToken).ConfigureAwait(false))
+            isSealed = IsSealedAfter(isSealed, entries);
+        return isSealed;
+    }
+
     // A sealed group accepts no commands, so its seal is in the last log object, or else in the last snapshot.
     private static async Task<bool> IsSealedSinceAsync(BackupReader reader, string directory, long time, CancellationToken cancellationToken)
     {
@@ -90,8 +104,12 @@ internal static class RestoreSurvey
         var body = (await reader.Client.ReadAsync(name, cancellationToken).ConfigureAwait(false)).Body?.Bytes ?? default;
         if (chain.Logs.Count == 0)
             return SnapshotManifest.Decode(body.Span) is { IsSealed: true };
-        var isSealed = false;
-        foreach (var bytes in (ObjectBodyBuffer.ReadEntries(body.Span) ?? []).Select(static item => item.Entry.Bytes))
+        return IsSealedAfter(isSealed: false, (ObjectBodyBuffer.ReadEntries(body.Span) ?? []).Select(static item => item.Entry));
+    }
+
+    private static bool IsSealedAfter(bool isSealed, IEnumerable<LogEntry> entries)
+    {
+        foreach (var bytes in entries.Select(static entry => entry.Bytes))
         {
             if (ConfigEntry.IsConfigEntry(bytes.Span) && ConfigEntry.TryRead(bytes.Span, voterCount: 0, out var entry) && entry is { Change: ConfigChangeKind.Seal })
                 isSealed = entry.IsSealed;
