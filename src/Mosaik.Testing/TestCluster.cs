@@ -79,9 +79,9 @@ public sealed class TestCluster : ITestCluster
                 await Task.Delay(PollInterval, TimeProvider.System, stop.Token).ConfigureAwait(false);
             }
         }
-        catch (OperationCanceledException) when (timer.IsCancellationRequested)
+        catch (OperationCanceledException error) when (timer.IsCancellationRequested)
         {
-            throw new TimeoutException($"The test cluster did not become idle. {reason}");
+            throw new TimeoutException($"The test cluster did not become idle. {reason}", error);
         }
     }
 

@@ -27,6 +27,7 @@ public sealed partial class SystemTests
         ["src/Mosaik.Quic/Driver/Timers/TimerResolutionRequest.cs"] = "requests high-resolution timers",
         ["src/Mosaik.Cli/Consoles/SystemConsole.cs"] = "chooses how the standard streams and signals are used",
         ["src/Mosaik/Network.Running.cs"] = "delays process termination on Windows, to allow a graceful shutdown",
+        ["src/Mosaik.Hosting/Driver/SecondInstance.cs"] = "finds the owner of a file lock through procfs",
     };
 
     [Fact]

@@ -187,7 +187,7 @@ internal sealed class TableWriter(TableDriver driver, CollectionInstance instanc
         }
     }
 
-    // Each row of a small range gets a tombstone, so many range removals in one batch would delay other writes.
+    // Each row of a small range gets a tombstone. Many range removals in one batch would therefore delay other writes.
     private long CountWrittenRows(Proposal proposal)
     {
         long rows = proposal.Writes.Length;

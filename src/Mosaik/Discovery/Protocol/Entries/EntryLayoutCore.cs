@@ -25,7 +25,7 @@ internal sealed class EntryLayoutCore(EntryLayout configured)
     /// <summary>One of the peers for whose sake the node publishes layout 0.3. Null if there is none, or if the layout is configured.</summary>
     public PeerId? OlderPeer => configured == EntryLayout.Automatic && _v03Peers.Count > 0 ? _v03Peers.Min : (PeerId?)null;
 
-    // Older peers take precedence, so that no newcomer can split a running cluster, and a rollback always works.
+    // Older peers take precedence, so that no joining node can split a running cluster, and a rollback always works.
     private EntryLayout? RequiredLayout => configured switch
     {
         EntryLayout.Automatic => _v03Peers.Count > 0 ? EntryLayout.V03 : null,
