@@ -48,6 +48,9 @@ public sealed class QuicConnection : IAsyncDisposable
     /// <summary>The smoothed round-trip time of the current path, sampled at most every 250 ms.</summary>
     public TimeSpan SmoothedRtt => _driver.SmoothedRtt;
 
+    /// <summary>The shortest round-trip time of the current path, or null before the first sample.</summary>
+    internal TimeSpan? MinRtt => _driver.MinRtt;
+
     /// <summary>The reason why the connection closed, or null while it is open.</summary>
     public QuicCloseInfo? CloseInfo => _driver.CloseInfo;
 

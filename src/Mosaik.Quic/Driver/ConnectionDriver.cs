@@ -55,6 +55,9 @@ internal sealed partial class ConnectionDriver : IConnectionListener
 
     public TimeSpan SmoothedRtt => TimeSpan.FromTicks(Volatile.Read(ref _smoothedRttTicks));
 
+    /// <summary>Reads a single value of the core without the lock. A stale result is only an earlier estimate.</summary>
+    public TimeSpan? MinRtt => Core.Recovery.Rtt.Min is { Ticks: > 0 } rtt ? rtt : null;
+
     public QuicCloseInfo? CloseInfo => _closeCompletion.TryGetResult(out var info) ? info : null;
 
     /// <summary>The exception that all operations throw once the connection has closed.</summary>

@@ -35,6 +35,7 @@ public sealed class HandleTests
             Assert.Equal(thread, Environment.CurrentManagedThreadId);
             // Latency is 1 ms each way.
             Assert.InRange(client.SmoothedRtt, TimeSpan.FromMilliseconds(2), TimeSpan.FromMilliseconds(40));
+            Assert.InRange(Assert.NotNull(client.MinRtt), TimeSpan.FromMilliseconds(2), client.SmoothedRtt);
         });
     }
 

@@ -151,7 +151,7 @@ internal sealed partial class CallerDriver
             return TimeSpan.MaxValue;
         }
 
-        if (!route.Entry.IsRustPeer && (route.Session?.Transport?.Rtt ?? Context.Discovery.PreviewSmoothedRtt(route.Peer, sample: null)) is { } rtt)
+        if (!route.Entry.IsRustPeer && (route.Session?.MinRtt ?? Context.Discovery.PreviewSmoothedRtt(route.Peer, sample: null)) is { } rtt)
             route.OnRttSample(rtt);
         route.Session?.RetireIfRestarted(route.Entry);
         if (route.Session is not null)

@@ -34,6 +34,9 @@ internal sealed class OutboundSession(FunctionClient client, PeerEntry peer) : F
     /// <summary>Whether calls are sequential. After a batch of replies, the first new call is about to be followed by others.</summary>
     public bool IsAlone => _calls.Count == 1 && _previousPeakCalls <= 1;
 
+    /// <summary>Measures the distance. The smoothed RTT of a new connection mostly measures how long the peer computed its handshake.</summary>
+    public TimeSpan? MinRtt => (Transport as QuicTransportConnection)?.MinRtt ?? Transport?.Rtt;
+
     public async Task RunAsync()
     {
         string problem;

@@ -22,6 +22,8 @@ internal sealed class QuicTransportConnection(QuicConnection connection) : ITran
 
     public TimeSpan? Rtt => connection.SmoothedRtt;
 
+    public TimeSpan? MinRtt => connection.MinRtt;
+
     public TransportCloseInfo? CloseInfo =>
         connection.CloseInfo is { } info ? QuicErrors.Translate(info) : null;
 
