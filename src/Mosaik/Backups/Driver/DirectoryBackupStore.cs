@@ -27,7 +27,7 @@ internal sealed class DirectoryBackupStore(string path, TaskScheduler scheduler)
     /// <summary>Whether requests fail while the directory looks like a mount point without its volume.</summary>
     public bool RequiresMountProof { get; set; }
 
-    /// <summary>The node's data directory, or null. A new backup whose parent contains that directory has no volume of its own.</summary>
+    /// <summary>The node's data directory, or null. A new backup whose parent contains that directory has no separate volume.</summary>
     public string? DataDirectory { get; set; }
 
     public override Task<bool> TryCreateAsync(string name, ReadOnlyMemory<byte> content, CancellationToken cancellationToken) => RunAsync(

@@ -8,7 +8,7 @@ namespace Mosaik.Backups.Driver;
 /// </summary>
 internal interface IRestoreAdjuster
 {
-    /// <summary>Plans a recovery, on an instance of its own. Returns whether the survivor's copy must be adjusted, and a note for the operator.</summary>
+    /// <summary>Plans a recovery on a separate instance. Returns whether the survivor's copy must be adjusted, and a note for the operator.</summary>
     /// <param name="point">The end of the backup.</param>
     /// <param name="isComplete">Whether the point includes all entries of the survivor.</param>
     Task<(bool NeedsAdjustment, string? Note)> CompareSurvivorAsync(RestorePoint point, bool isComplete);
