@@ -1,13 +1,14 @@
 using System.Diagnostics.CodeAnalysis;
 using Mosaik.Collections;
+using Mosaik.Tables.Protocol;
 
 namespace System.Linq;
 
 /// <summary>
-/// LINQ operators that take logarithmic time on a table or a range of a table, also in a transaction. The compiler prefers them to the
+/// LINQ operators that take logarithmic time on a table, or on a range of a table or an index, also in a transaction. The compiler prefers them to the
 /// operators of <see cref="Enumerable"/>, which return the same rows.
 /// </summary>
-public static class TableEnumerable
+public static partial class TableEnumerable
 {
     // Overload resolution ignores nullability, so keys.Select(table.Find).Take(3) binds to these operators too, and must cause no warning.
 #nullable disable annotations
@@ -62,6 +63,7 @@ public static class TableEnumerable
         where TKey : notnull => source switch
         {
             Table<TKey, TValue> table => table.Snapshot(),
+            IIndexRows<TKey, TValue> index => index.Rows,
             DeferredRange<TKey, TValue> query => GetRange(query.Evaluate()),
             _ => source as TableSnapshot<TKey, TValue>,
         };
@@ -71,6 +73,7 @@ public static class TableEnumerable
         where TKey : notnull => source switch
         {
             TableSnapshot<TKey, TValue> range => apply(range),
+            IIndexRows<TKey, TValue> index => apply(index.Rows),
             Table<TKey, TValue> or DeferredRange<TKey, TValue> => new DeferredRange<TKey, TValue>(() => apply(GetRange(source)!)), // both have a range
             _ => null,
         };

@@ -11,6 +11,9 @@ internal sealed class RowCodec<TKey, TValue>(StoreId store, ValueCodec<TValue> v
 {
     public ValueCodec<TValue> ValueCodec => valueCodec;
 
+    /// <summary>The indexes that this application version declares for the table.</summary>
+    public IndexBinding[] Indexes { get; set; } = [];
+
     /// <summary>
     /// Converts keys to sort keys. The CLI does not have the key type, so it sets this property from the schema that the table's members
     /// report.
@@ -37,6 +40,12 @@ internal sealed class RowCodec<TKey, TValue>(StoreId store, ValueCodec<TValue> v
             valueBytes = valueCodec.Encode(value);
             if (originalRow is not null)
                 valueBytes = valueCodec.PreserveUnknownMembers(originalRow.GetPart(ValuePart), valueBytes);
+            foreach (var index in Indexes)
+            {
+                // The deserialized value decides, because a converter may round. Comparing the caller's value first avoids deserializing.
+                if (index.FindDifferentMember(valueBytes, value) is not null && index.FindMismatch(valueBytes) is { } problem)
+                    throw new InvalidDataException(problem);
+            }
         }
         catch (Exception error) when (error is not OutOfMemoryException)
         {

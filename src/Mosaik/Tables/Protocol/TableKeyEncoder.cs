@@ -123,7 +123,7 @@ internal sealed class TableKeyEncoder
     /// Writes one byte with the sign and length, and then only the significant bytes. Small numbers stay short, so more fields fit into the
     /// first eight bytes of the sort key, which the index compares first.
     /// </summary>
-    private static bool WriteNumber(ref PostcardWriter writer, UInt128 bits, bool isNegative)
+    public static bool WriteNumber(ref PostcardWriter writer, UInt128 bits, bool isNegative)
     {
         var length = 16 - ((int)UInt128.LeadingZeroCount(isNegative ? ~bits : bits) / 8);
         Span<byte> bytes = stackalloc byte[16];
@@ -133,7 +133,7 @@ internal sealed class TableKeyEncoder
         return true;
     }
 
-    private static bool WriteNumber(ref PostcardWriter writer, Int128 number) => WriteNumber(ref writer, (UInt128)number, number < 0);
+    public static bool WriteNumber(ref PostcardWriter writer, Int128 number) => WriteNumber(ref writer, (UInt128)number, number < 0);
 
     /// <summary>
     /// Writes a byte string, terminated by two zero bytes. It escapes 00 as 00 01, fe as fe fe, and ff as fe ff, which preserves the order and

@@ -1,0 +1,79 @@
+using System.Collections;
+using Mosaik.Tables.Protocol;
+
+namespace Mosaik.Collections;
+
+/// <summary>
+/// The rows of an index, or of a range of its keys, at one revision. The rows are ordered by the index key, with null first, and then by the
+/// table's key. A snapshot is immutable and copies no rows.
+/// </summary>
+/// <typeparam name="TIndexKey">The type of the indexed member, or a tuple of the indexed members.</typeparam>
+/// <typeparam name="TKey">The type of the table's keys.</typeparam>
+/// <typeparam name="TValue">The type of the table's values.</typeparam>
+public sealed class IndexSnapshot<TIndexKey, TKey, TValue> : IReadOnlyCollection<TableRow<TKey, TValue>>, IIndexRows<TKey, TValue>, ILazyRange
+    where TKey : notnull
+{
+    private readonly TableIndex<TIndexKey, TKey, TValue> _index;
+
+    internal IndexSnapshot(TableIndex<TIndexKey, TKey, TValue> index, TableSnapshot<TKey, TValue> rows) => (_index, Rows) = (index, rows);
+
+    /// <summary>Gets the number of rows, without enumerating them.</summary>
+    public int Count => Rows.Count;
+
+    TableSnapshot<TKey, TValue> IIndexRows<TKey, TValue>.Rows => Rows;
+
+    /// <summary>A range of the index's entries. The sort key of an entry is its index key, followed by its row's sort key.</summary>
+    internal TableSnapshot<TKey, TValue> Rows { get; }
+
+    /// <summary>Returns the rows that have an index key.</summary>
+    /// <param name="key">The index key. A null member matches the rows in which that member is null.</param>
+    /// <returns>The rows, in the order of the table's keys.</returns>
+    public IndexSnapshot<TIndexKey, TKey, TValue> Matching(TIndexKey key) => WithPrefix(_index.EncodeKey(key));
+
+    /// <summary>Returns the rows in a range of index keys.</summary>
+    /// <param name="from">The first index key, inclusive.</param>
+    /// <param name="to">The end of the range, exclusive. The range is empty unless this key is greater than <paramref name="from"/>.</param>
+    /// <returns>The rows, in index order.</returns>
+    /// <exception cref="ArgumentException">A string or byte array exceeds the 512 bytes that an index orders.</exception>
+    public IndexSnapshot<TIndexKey, TKey, TValue> Range(TIndexKey from, TIndexKey to) => Between(_index.EncodeKey(from, isBound: true), _index.EncodeKey(to, isBound: true));
+
+    /// <summary>Returns the rows after a row, such as the last row of the previous page (keyset pagination). That row need not exist.</summary>
+    /// <param name="indexKey">The row's index key.</param>
+    /// <param name="key">The row's key in the table.</param>
+    /// <returns>The rows, in index order.</returns>
+    public IndexSnapshot<TIndexKey, TKey, TValue> After(TIndexKey indexKey, TKey key) => Between([.. EncodeEntry(indexKey, key), 0], [byte.MaxValue]);
+
+    /// <summary>Returns the rows before a row. That row need not exist.</summary>
+    /// <inheritdoc cref="After"/>
+    public IndexSnapshot<TIndexKey, TKey, TValue> Before(TIndexKey indexKey, TKey key) => Between([], EncodeEntry(indexKey, key));
+
+    /// <summary>Enumerates the rows from the last to the first, without buffering them.</summary>
+    /// <returns>The rows, in descending index order.</returns>
+    public IEnumerable<TableRow<TKey, TValue>> Reverse() => Rows.Reverse();
+
+    /// <inheritdoc/>
+    public IEnumerator<TableRow<TKey, TValue>> GetEnumerator() => Rows.GetEnumerator();
+
+    IEnumerator IEnumerable.GetEnumerator() => GetEnumerator();
+
+    void ILazyRange.MarkAsRead() => ((ILazyRange)Rows).MarkAsRead();
+
+    void ILazyRange.MarkAsRetained(List<RangeRead> reads) => ((ILazyRange)Rows).MarkAsRetained(reads);
+
+    internal IndexSnapshot<TIndexKey, TKey, TValue> Limit(int? limit, bool fromEnd) => limit is null && !fromEnd ? this : _index.Wrap(Rows.Limit(limit, fromEnd));
+
+    internal IndexSnapshot<TIndexKey, TKey, TValue> WithLeadingMembers(object? prefix, int count) => WithPrefix(_index.Binding.EncodeKey(prefix, count, isBound: false, out _));
+
+    internal IndexSnapshot<TIndexKey, TKey, TValue> WithStringPrefix(string prefix)
+    {
+        ArgumentNullException.ThrowIfNull(prefix);
+        return WithPrefix(_index.Binding.EncodeKey(prefix, count: 1, isBound: true, out _)[..^1]); // without the terminator
+    }
+
+    // The byte ff does not occur in UTF-8, and starts neither a member of an index key nor a sort key.
+    internal IndexSnapshot<TIndexKey, TKey, TValue> WithPrefix(byte[] prefix) => Between(prefix, [.. prefix, byte.MaxValue]);
+
+    private IndexSnapshot<TIndexKey, TKey, TValue> Between(byte[] from, byte[] to) => _index.Wrap(Rows.Between(from, to));
+
+    private byte[] EncodeEntry(TIndexKey indexKey, TKey key) => [.. _index.EncodeKey(indexKey), .. _index.Table.Codec.EncodeSortKey(key)];
+}

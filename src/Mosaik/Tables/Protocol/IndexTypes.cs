@@ -1,0 +1,111 @@
+using System.Diagnostics.CodeAnalysis;
+using System.Reflection;
+using System.Runtime.CompilerServices;
+using System.Text;
+using System.Text.Json;
+using System.Text.Json.Serialization;
+using System.Text.Json.Serialization.Metadata;
+using Mosaik.Postcard;
+using Mosaik.Primitives;
+
+namespace Mosaik.Tables.Protocol;
+
+/// <summary>Maps .NET types to an <see cref="IndexType"/>. An application's JSON converter is examined by running it on sample values.</summary>
+internal static class IndexTypes
+{
+    private static readonly Dictionary<Type, (IndexType Type, object Sample, string Json, string OtherJson)> BuiltInTypes = new (IndexType, object[], string, string)[]
+    {
+        (IndexType.String, ["7", '7'], "\"7\"", "\"8\""),
+        (IndexType.Integer, [(sbyte)12, (byte)12, (short)12, (ushort)12, 12, 12u, 12L, 12ul, (Int128)12, (UInt128)12], "12", "3"),
+        (IndexType.Decimal, [12.5m], "12.5", "3"),
+        (IndexType.Boolean, [true], "true", "false"),
+        (IndexType.Guid, [new Guid(10, 0, 0, new byte[8])], "\"0000000a-0000-0000-0000-000000000000\"", "\"0000000b-0000-0000-0000-000000000000\""),
+        (IndexType.Timestamp, [DateTime.UnixEpoch.AddDays(1), DateTimeOffset.UnixEpoch.AddDays(1)], "\"1970-01-02T00:00:00Z\"", "\"2001-02-03T04:05:06Z\""),
+        (IndexType.Timestamp, [new DateOnly(1970, 1, 2)], "\"1970-01-02\"", "\"2001-02-03\""),
+        (IndexType.Duration, [new TimeSpan(13, 2, 0), new TimeOnly(13, 2)], "\"13:02:00\"", "\"04:05:06\""),
+        (IndexType.Bytes, [new byte[] { 0xff }], "\"/w==\"", "\"AAAA\""),
+    }.SelectMany(static row => row.Item2.Select(sample => (row.Item1, sample, row.Item3, row.Item4))).ToDictionary(static row => row.sample.GetType());
+
+    /// <summary>Returns a member without a path, or throws the exception that <paramref name="refuse"/> creates from a reason and a fix.</summary>
+    public static IndexMember Describe(JsonTypeInfo contract, bool hasConverter, Func<string, string, Exception> refuse)
+    {
+        var type = Nullable.GetUnderlyingType(contract.Type) ?? contract.Type;
+        if (BuiltInTypes.TryGetValue(type, out var builtIn) || type.IsEnum)
+        {
+            var values = type.IsEnum ? [.. Enum.GetNames(type).Select(name => Enum.Parse(type, name))] : new[] { builtIn.Sample };
+            var member = type.IsEnum ? new IndexMember(IndexType.Enum) { EnumNames = GetEnumNames(type, contract) } : new(builtIn.Type);
+            return Array.TrueForAll(values, value => TrySerialize(value, contract) is not { } json || HasSameKey(member, json, value)) ? member : throw refuse(
+                $"its JSON converter writes {type.GetDisplayName()} in a format that the replicas cannot order", "Index a property without that converter");
+        }
+
+        if (hasConverter && TrySerialize(CreateZero(type), contract) is not [(byte)'{' or (byte)'[', ..])
+            return new(FindWrappedType(type, contract) ?? IndexType.Scalar);
+        throw refuse($"{type.GetDisplayName()} has no order in an index", contract.Kind switch
+        {
+            JsonTypeInfoKind.Enumerable or JsonTypeInfoKind.Dictionary => "Store each element as a row of another table, whose key is the element and this row's key",
+            JsonTypeInfoKind.Object => "Pass one lambda for each of its members",
+            _ => "Use a string, an integer, a decimal, a Boolean, an enum, a Guid, a date, a time or a byte array",
+        });
+    }
+
+    /// <summary>Returns one of two different JSON values of a built-in type, or null for other types.</summary>
+    public static string? FindSampleJson(Type type, bool isFirst) =>
+        BuiltInTypes.TryGetValue(Nullable.GetUnderlyingType(type) ?? type, out var builtIn) ? isFirst ? builtIn.Json : builtIn.OtherJson : null;
+
+    [UnconditionalSuppressMessage("Trimming", "IL2067", Justification = "The default value of a struct needs no constructor.")]
+    public static object? CreateZero(Type type) => type.IsValueType && Nullable.GetUnderlyingType(type) is null ? RuntimeHelpers.GetUninitializedObject(type) : null;
+
+    /// <summary>Runs the application's constructor or converter on a made-up value. Returns null if the application rejects that value.</summary>
+    public static T? Probe<T>(Func<T?> run)
+        where T : class
+    {
+        try
+        {
+            return run();
+        }
+        catch (Exception error) when (error is not OutOfMemoryException)
+        {
+            return null;
+        }
+    }
+
+    private static byte[]? TrySerialize(object? value, JsonTypeInfo contract) => Probe(() => JsonSerializer.SerializeToUtf8Bytes(value, contract));
+
+    private static bool HasSameKey(IndexMember member, ReadOnlySpan<byte> json, object? value)
+    {
+        var writer = new PostcardWriter(stackalloc byte[128]);
+        member.WriteKey(json, ref writer);
+        var length = writer.Position;
+        var isSame = value is not null && IndexKeyWriter.TryWrite(ref writer, value, ignoresCase: false) && writer.Written[..length].SequenceEqual(writer.Written[length..]);
+        writer.Dispose();
+        return isSame;
+    }
+
+    // A strongly typed id whose converter writes its only field is normalized like that field. Generated ids may also have a Boolean flag.
+    private static IndexType? FindWrappedType(Type type, JsonTypeInfo contract)
+    {
+        if (MemberStorage.GetMembers(type).OfType<FieldInfo>().Where(static member => member.FieldType != typeof(bool)).ToArray() is not [var inner]
+            || !BuiltInTypes.TryGetValue(inner.FieldType, out var builtIn) || builtIn.Type == IndexType.String)
+            return null;
+        var sample = Probe(() => JsonSerializer.Deserialize(builtIn.Json, contract)) ?? Probe(() => JsonSerializer.Deserialize($"\"{builtIn.Json}\"", contract));
+        return sample is not null && builtIn.Sample.Equals(inner.GetValue(sample)) && HasSameKey(new(builtIn.Type), TrySerialize(sample, contract), builtIn.Sample)
+            ? builtIn.Type
+            : null;
+    }
+
+    // Even an enum that this release writes as a number needs its names, because the CLI or another release may write those.
+    [UnconditionalSuppressMessage("Trimming", "IL2070", Justification = "The trimmer keeps the fields of an enum.")]
+    private static (byte[], Int128)[] GetEnumNames(Type type, JsonTypeInfo contract)
+    {
+        SortedDictionary<string, Int128> values = new(StringComparer.Ordinal);
+        foreach (var name in Enum.GetNames(type))
+        {
+            var value = (Enum)Enum.Parse(type, name);
+            values.TryAdd(type.GetField(name)?.GetCustomAttribute<JsonStringEnumMemberNameAttribute>()?.Name ?? name, IndexKeyWriter.ToInteger(value));
+            if (TrySerialize(value, contract) is [(byte)'"', ..] json)
+                values[JsonElement.Parse(json).ToString()] = IndexKeyWriter.ToInteger(value);
+        }
+
+        return [.. values.Select(static pair => (Encoding.UTF8.GetBytes(pair.Key), pair.Value))];
+    }
+}

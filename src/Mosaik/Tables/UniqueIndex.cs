@@ -1,0 +1,46 @@
+using Mosaik.Tables.Protocol;
+
+namespace Mosaik.Collections;
+
+/// <summary>
+/// A secondary index with a unique constraint. A write that would give two rows the same index key throws <see cref="DuplicateKeyException"/>.
+/// As in SQL, any number of rows may have a null member.
+/// </summary>
+/// <typeparam name="TIndexKey">The type of the indexed member, or a tuple of the indexed members.</typeparam>
+/// <typeparam name="TKey">The type of the table's keys.</typeparam>
+/// <typeparam name="TValue">The type of the table's values.</typeparam>
+public sealed class UniqueIndex<TIndexKey, TKey, TValue> : TableIndex<TIndexKey, TKey, TValue>
+    where TKey : notnull
+{
+    internal UniqueIndex(DatabaseSchema schema, Table<TKey, TValue> table, IndexBinding binding)
+        : base(schema, table, binding)
+    {
+    }
+
+    /// <summary>Finds the row with an index key in this node's replica, which may be stale.</summary>
+    /// <param name="key">The index key. A key with a null member identifies no row; use <c>Matching</c> to list such rows.</param>
+    /// <returns>The row, or null if there is none.</returns>
+    public TableRow<TKey, TValue>? Find(TIndexKey key) => Find(Snapshot(), key);
+
+    /// <summary>Reads a row linearizably: the result reflects every write that was acknowledged before the call, on any node.</summary>
+    /// <param name="key">The index key. A key with a null member identifies no row.</param>
+    /// <param name="cancellationToken">Cancels the wait.</param>
+    /// <returns>The row, or null if there is none.</returns>
+    /// <exception cref="CollectionOfflineException">No leader confirmed the state in time, or the index is not available.</exception>
+    public async ValueTask<TableRow<TKey, TValue>?> GetAsync(TIndexKey key, CancellationToken cancellationToken = default)
+    {
+        var snapshot = await Database.GetSnapshotAsync(cancellationToken).ConfigureAwait(false);
+        if (Find(snapshot.Of(this), key) is not { Item: var item })
+            return null;
+        if (item.IsOverdue(Database.Instance.Group.Time.QuorumTimeMs)) // the leader's clock decides, which takes a transaction
+            return await Database.TransactAsync(transaction => transaction.Find(this, key), cancellationToken).ConfigureAwait(false);
+        return new TableRow<TKey, TValue>(item, Table.Codec.ValueCodec, bypassesDecodeCache: true);
+    }
+
+    internal TableRow<TKey, TValue>? Find(IndexSnapshot<TIndexKey, TKey, TValue> rows, TIndexKey key) =>
+        EncodeUniqueKey(key) is { } encodedKey ? rows.WithPrefix(encodedKey).Rows.FirstOrDefault() : null;
+
+    /// <summary>Returns null if a member is null. Such a key must not find an arbitrary row, such as any user who has no reset token.</summary>
+    internal byte[]? EncodeUniqueKey(TIndexKey key) =>
+        Binding.EncodeKey(key, Definition.Members.Length, isBound: false, out var hasNull) is var encodedKey && !hasNull ? encodedKey : null;
+}
