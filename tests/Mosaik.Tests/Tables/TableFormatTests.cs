@@ -49,7 +49,7 @@ public sealed class TableFormatTests
         var (random, table, snapshot) = (new Random(1), Replay(Log), Replay(Log).Save().ToArray());
         for (var i = 0; i < 100_000; i++)
         {
-            if (Damage(Log[i % Log.Length].Encode()) is var command && TableCommand.Decode(command) is not null)
+            if (Damage(Log[i % Log.Length].Encode()) is var command && TableCommand.Decode(command, isDatabase: false) is not null)
                 table.Apply(command, 1, i);
         }
 

@@ -1,8 +1,11 @@
 using System.Runtime.InteropServices;
+using Mosaik.Collections.Persistent;
+using Mosaik.Collections.Protocol;
 using Mosaik.Groups.Protocol;
 using Mosaik.Groups.Protocol.Calls;
 using Mosaik.Postcard;
 using Mosaik.Primitives;
+using Mosaik.Tables.Protocol.Databases;
 
 namespace Mosaik.Tables.Protocol;
 
@@ -86,19 +89,17 @@ internal readonly ref struct EncodedProposal
 [StructLayout(LayoutKind.Auto)]
 internal readonly ref struct EncodedCondition
 {
-    private readonly ReadOnlySpan<byte> _to;
-
     public EncodedCondition(scoped ref PostcardReader reader)
     {
         From = reader.ReadBytes();
         IsRange = reader.ReadBool();
-        _to = IsRange ? reader.ReadBytes() : default;
+        To = IsRange ? reader.ReadBytes() : default;
         ExpectedRowCount = reader.ReadUInt32();
         Revision = reader.ReadUInt64();
     }
 
     /// <summary>The key that was read, or the start of the range.</summary>
-    public ReadOnlySpan<byte> From { get; }
+    public ReadOnlySpan<byte> From { get; private init; }
 
     public bool IsRange { get; }
 
@@ -107,7 +108,19 @@ internal readonly ref struct EncodedCondition
     /// <summary>For one key, the row's expected revision, or 0 if it must not exist. For a range, the highest allowed revision.</summary>
     public ulong Revision { get; }
 
-    public ReadCondition Decode() => new(From.ToArray(), IsRange ? _to.ToArray() : null, ExpectedRowCount, Revision);
+    /// <summary>In a database, the id of the table or index. It is 0 if the ends of a range have different ids.</summary>
+    public ulong Id => WireKey.ReadId(From) is var id && (!IsRange || WireKey.ReadId(To) == id) ? id : 0;
+
+    /// <summary>Whether this is <see cref="WireKey.PredecessorApplied"/>.</summary>
+    public bool IsPredecessorApplied => From is [0xff] && !IsRange;
+
+    private ReadOnlySpan<byte> To { get; init; }
+
+    public EncodedCondition WithoutId() => this with { From = From[WireKey.IdBytes..], To = IsRange ? To[WireKey.IdBytes..] : default };
+
+    public bool HoldsIn(Tree<StoredItem> rows) => IsRange ? rows.Satisfies(Decode()) : rows.HasRevision(From, Revision);
+
+    public ReadCondition Decode() => new(From.ToArray(), IsRange ? To.ToArray() : null, ExpectedRowCount, Revision);
 }
 
 /// <summary>A <see cref="RowWrite"/> whose key and content are slices of a batch.</summary>
@@ -133,14 +146,31 @@ internal readonly ref struct EncodedWrite
     public WriteKind Kind { get; }
 
     /// <summary>The row's key in an order-preserving encoding.</summary>
-    public ReadOnlySpan<byte> SortKey { get; }
+    public ReadOnlySpan<byte> SortKey { get; private init; }
 
     /// <summary>For Set, the serialized key and value, each with a length prefix. For Enqueue, the job. For RemoveRange, the end.</summary>
-    public ReadOnlySpan<byte> Content { get; }
+    public ReadOnlySpan<byte> Content { get; private init; }
 
     public LifetimeKind Lifetime { get; }
 
     public long LifetimeMilliseconds { get; } // a time to live or a Unix time, depending on Lifetime
+
+    /// <summary>In a database, the id of the table. It is 0 if the ends of a range have different ids.</summary>
+    public ulong Id => WireKey.ReadId(SortKey) is var id && (Kind != WriteKind.RemoveRange || WireKey.ReadId(Content) == id) ? id : 0;
+
+    /// <summary>The serialized value of a Set.</summary>
+    public ReadOnlySpan<byte> Value
+    {
+        get
+        {
+            var reader = new PostcardReader(Content);
+            _ = reader.ReadBytes(); // the key
+            return reader.ReadBytes();
+        }
+    }
+
+    public EncodedWrite WithoutId() =>
+        this with { SortKey = SortKey[WireKey.IdBytes..], Content = Kind == WriteKind.RemoveRange ? Content[WireKey.IdBytes..] : Content };
 
     public bool IsValid()
     {

@@ -2,6 +2,7 @@ using System.Buffers.Binary;
 using System.Runtime.InteropServices;
 using Mosaik.Collections.Persistent;
 using Mosaik.Collections.Protocol;
+using Mosaik.Tables.Protocol.Databases;
 
 namespace Mosaik.Tables.Protocol;
 
@@ -97,8 +98,11 @@ internal readonly ref struct RowProbe(ulong rank, ReadOnlySpan<byte> sortKey) : 
 /// </summary>
 internal static class RowTreeExtensions
 {
+    /// <summary>Returns a row itself, or the row of an index entry.</summary>
+    public static TableItem AsRow(this StoredItem item) => item as TableItem ?? ((IndexEntry)item).Row;
+
     public static TableItem? Find(this Tree<StoredItem> rows, ReadOnlySpan<byte> sortKey) =>
-        rows.TryFind(RowProbe.FromSortKey(sortKey), out var row) ? (TableItem)row : null;
+        rows.TryFind(RowProbe.FromSortKey(sortKey), out var row) ? row.AsRow() : null;
 
     /// <summary>Whether a row has the given revision. A missing row has revision 0.</summary>
     public static bool HasRevision(this Tree<StoredItem> rows, ReadOnlySpan<byte> sortKey, ulong revision) => (rows.Find(sortKey)?.Revision ?? 0) == revision;
@@ -129,7 +133,7 @@ internal static class RowTreeExtensions
             return true;
         foreach (var row in rows.GetRange(start, count))
         {
-            if (((TableItem)row).Revision > condition.Revision)
+            if (row.AsRow().Revision > condition.Revision)
                 return false;
         }
 
@@ -143,7 +147,7 @@ internal static class RowTreeExtensions
         var (start, count) = rows.LocateRange(condition);
         foreach (var item in rows.GetRange(start, Math.Min(count, TableLimits.MaxTransactionRows)))
         {
-            if (item is TableItem row && row.IsOverdue(time))
+            if (item.AsRow() is var row && row.IsOverdue(time))
                 yield return row;
         }
     }

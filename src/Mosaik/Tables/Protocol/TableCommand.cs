@@ -2,6 +2,7 @@ using Mosaik.Groups.Protocol;
 using Mosaik.Groups.Protocol.Calls;
 using Mosaik.Jobs.Protocol.Outbox;
 using Mosaik.Postcard;
+using Mosaik.Tables.Protocol.Databases;
 using PolyType;
 
 namespace Mosaik.Tables.Protocol;
@@ -22,9 +23,12 @@ namespace Mosaik.Tables.Protocol;
 [DerivedTypeShape(typeof(BatchWithJobs), Tag = BatchWithJobsTag)]
 [DerivedTypeShape(typeof(Acknowledge), Tag = 9)]
 [DerivedTypeShape(typeof(BatchWithRanges), Tag = BatchWithRangesTag)]
+[DerivedTypeShape(typeof(Declare), Tag = FirstDatabaseTag)]
+[DerivedTypeShape(typeof(ClearTable), Tag = 12)]
+[DerivedTypeShape(typeof(BuildIndex), Tag = 13)]
 internal abstract partial record TableCommand
 {
-    public const int FirstTagOfLevel2 = 6, FirstTagOfLevel3 = 8, FirstTagOfLevel4 = 10;
+    public const int FirstTagOfLevel2 = 6, FirstTagOfLevel3 = 8, FirstTagOfLevel4 = 10, FirstDatabaseTag = 11;
     public const int BatchTag = 0, BatchWithJobsTag = FirstTagOfLevel3, BatchWithRangesTag = FirstTagOfLevel4;
     public const int RangeLevel = 4;
 
@@ -33,6 +37,10 @@ internal abstract partial record TableCommand
     {
         Proposal[] Proposals { get; }
     }
+
+    /// <summary>Decodes a command. Also returns null if the command exists only for databases, or only for standalone tables, and does not fit.</summary>
+    public static TableCommand? Decode(ReadOnlySpan<byte> bytes, bool isDatabase) =>
+        Decode(bytes) is { } command && (isDatabase ? command is not Clear : bytes[0] < FirstDatabaseTag) ? command : null;
 
     /// <summary>Decodes a command, or returns null if it is malformed or exceeds a limit.</summary>
     public static TableCommand? Decode(ReadOnlySpan<byte> bytes)
@@ -46,6 +54,10 @@ internal abstract partial record TableCommand
             Copy copy => copy.Write is { Kind: WriteKind.Set, Lifetime: LifetimeKind.Unlimited } && copy.Write.IsValid(),
             CopyExpiring copy => copy.Write is { Kind: WriteKind.Set, Lifetime: LifetimeKind.Until } && copy.Write.IsValid(),
             ExpireRows expire => expire.Rows.Length <= TableLimits.MaxTransactionRows,
+            Declare declare => declare.Tables.Length <= Catalog.MaxTables
+                && Math.Max(declare.Indexes.Length, declare.Drops.Length) <= Catalog.MaxTables * Catalog.MaxIndexesPerTable
+                && Array.TrueForAll(declare.Indexes, static index => IndexDefinition.Decode(index) is not null),
+            BuildIndex build => build.MaxRows is > 0 and <= TableLimits.MaxTransactionRows,
             _ => true,
         };
         return isValid ? command : null;
@@ -110,4 +122,17 @@ internal abstract partial record TableCommand
 
     /// <summary>Like <see cref="Copy"/>, for a row with an expiration time. It needs feature level 2.</summary>
     internal sealed record CopyExpiring(RowWrite Write) : TableCommand;
+
+    /// <summary>Changes the catalog of a database. The command has no effect if the catalog has another version, or would become invalid.</summary>
+    /// <param name="ExpectedVersion">The version that the sender has seen.</param>
+    /// <param name="Tables">New tables, and new definitions of existing tables, which keep their rows.</param>
+    /// <param name="Indexes">The encoded definitions of new indexes.</param>
+    /// <param name="Drops">The ids of the tables and indexes to remove. A table's indexes are removed with the table.</param>
+    internal sealed record Declare(ulong ExpectedVersion, CatalogTable[] Tables, byte[][] Indexes, ulong[] Drops) : TableCommand;
+
+    /// <summary>Removes all rows of a database's table, and resets the table's change feeds.</summary>
+    internal sealed record ClearTable(ulong Id) : TableCommand;
+
+    /// <summary>Adds the next rows to an incomplete index.</summary>
+    internal sealed record BuildIndex(ulong Id, uint MaxRows) : TableCommand;
 }

@@ -6,15 +6,21 @@ namespace Mosaik.Tables.Protocol;
 // Estimates the table's size on the heap, for the memory quota. The estimates are not part of the replicated state.
 internal sealed partial class TableCore
 {
-    public long HeapBytes => Outbox.HeapBytes + Rows.HeapBytes;
+    public long HeapBytes => Outbox.HeapBytes + Sum(static table => table.HeapBytes + table.IndexHeapBytes);
 
-    public long TombstoneHeapBytes => Rows.TombstoneHeapBytes;
+    public long TombstoneHeapBytes => Sum(static table => table.TombstoneHeapBytes);
+
+    /// <summary>Whether removed rows still occupy memory.</summary>
+    public bool IsReclaiming => Array.Exists(_tables, static table => table.IsReclaiming);
+
+    /// <inheritdoc cref="TableRows.Reclaim"/>
+    public void Reclaim(int maxRows) => Array.Find(_tables, static table => table.IsReclaiming)?.Reclaim(maxRows);
 
     /// <summary>
     /// Returns how many bytes a transaction would add to the table. If <paramref name="rows"/> is omitted, replaced rows are not
     /// subtracted, so the result is an upper bound.
     /// </summary>
-    public static long EstimateGrowth(Proposal proposal, Tree<StoredItem> rows = default)
+    public static long EstimateGrowth(Proposal proposal, Tree<StoredItem> rows = default, Func<TableItem, int>? getIndexBytes = null)
     {
         long growth = 0;
         var replacedRows = rows.Count == 0 ? null : new HashSet<TableItem>(); // a row that is written twice is subtracted only once
@@ -22,15 +28,27 @@ internal sealed partial class TableCore
         {
             if (write.Kind is WriteKind.Set or WriteKind.Enqueue)
                 growth += write.SortKey.Length + write.Content.Length + TableRows.RowOverhead;
+            if (write.Kind == WriteKind.Set && getIndexBytes is not null)
+                growth += getIndexBytes(TableItem.Create(new EncodedWrite(write), revision: 0, expiresAt: 0, owner: 0));
             if (replacedRows is not null && write.Kind is WriteKind.Set or WriteKind.Remove && rows.Find(write.SortKey) is { } oldRow && replacedRows.Add(oldRow))
-                growth -= oldRow.Size + TableRows.RowOverhead;
+                growth -= GetBytes(oldRow);
             if (replacedRows is null || write.Kind != WriteKind.RemoveRange)
                 continue;
             var (start, count) = rows.LocateRange(write.Range);
             foreach (var item in rows.GetRange(start, Math.Min(count, TableLimits.MaxTransactionRows - replacedRows.Count))) // bounds the time
-                growth -= item is TableItem row && replacedRows.Add(row) ? row.Size + TableRows.RowOverhead : 0;
+                growth -= item is TableItem row && replacedRows.Add(row) ? GetBytes(row) : 0;
         }
 
         return growth;
+
+        long GetBytes(TableItem row) => row.Size + TableRows.RowOverhead + (getIndexBytes?.Invoke(row) ?? 0);
+    }
+
+    private long Sum(Func<TableRows, long> getAmount)
+    {
+        long sum = 0;
+        foreach (var table in _tables)
+            sum += getAmount(table);
+        return sum;
     }
 }

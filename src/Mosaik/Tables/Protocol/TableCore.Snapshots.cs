@@ -3,6 +3,7 @@ using Mosaik.Collections;
 using Mosaik.Collections.Persistent;
 using Mosaik.Collections.Protocol;
 using Mosaik.Postcard;
+using Mosaik.Tables.Protocol.Databases;
 using PolyType;
 
 namespace Mosaik.Tables.Protocol;
@@ -23,10 +24,10 @@ internal sealed partial class TableCore
     public IEnumerable<ReadOnlyMemory<byte>> Save()
     {
         var header = new SavedTable(
-            Revision, Rows.Horizon, Time, Items: (uint)(Count + Rows.TombstoneCount), [.. _epochs],
+            Revision, isDatabase ? 0 : Rows.Horizon, Time, Items: (uint)Sum(CountItems), [.. _epochs],
             [.. _leases.Select(static lease => (lease.Key, lease.Value))]);
         return Sessions.Save().Append(PostcardSerializer.Default.Encode(header)).Concat(Outbox.Save())
-            .Concat(EncodeChunks(Rows.Freeze())).Concat(EncodeChunks(Rows.FreezeTombstones()));
+            .Concat(isDatabase ? SaveTables() : SaveRows(Rows));
     }
 
     /// <summary>
@@ -39,23 +40,23 @@ internal sealed partial class TableCore
         {
             for (var sessionChunkCount = LoadSessions(chunks); sessionChunkCount > 0; sessionChunkCount--)
                 chunks.Dequeue();
-            var header = PostcardSerializer.Default.Decode<SavedTable>(
-                chunks.TryDequeue(out var headerChunk) ? headerChunk.Span : [], PostcardForm.Canonical);
+            var header = DecodeNext<SavedTable>(chunks);
             Revision = header.Revision;
-            Rows.Horizon = header.Horizon;
             Time = header.Time;
             _epochs = [.. header.Epochs];
 
             while (chunks.TryPeek(out var nextChunk) && nextChunk.Span is [TableOutbox.ChunkMarker, ..])
                 Outbox.Load(chunks.Dequeue().Span);
-            while (chunks.Count > 0)
-                LoadRows(chunks.Dequeue().Span);
+            if (isDatabase)
+                LoadTables(chunks);
+            else
+                LoadRows(Rows, header.Horizon, header.Items, chunks);
             foreach (var (owner, renewal) in header.Leases)
                 _leases[owner] = renewal;
-            Require(_epochs.Length > 0 && header.Items == Count + Rows.TombstoneCount);
+            Require(_epochs.Length > 0 && chunks.Count == 0 && header.Items == Sum(CountItems));
 
             // Every session with a lease must own a row.
-            Require(_leases.Keys.All(owner => Rows.FindOwnedRow(owner) is not null));
+            Require(_leases.Keys.All(OwnsRows));
         }
         catch (PostcardDecodeException error)
         {
@@ -69,17 +70,66 @@ internal sealed partial class TableCore
     /// </summary>
     public void Unload()
     {
-        Rows.Unload();
+        Array.ForEach(_tables, static table => table.Unload());
         Outbox = new TableOutbox();
     }
 
-    private void LoadRows(ReadOnlySpan<byte> chunk)
+    private static long CountItems(TableRows table) => table.Count + table.TombstoneCount;
+
+    private static T DecodeNext<T>(Queue<ReadOnlyMemory<byte>> chunks)
     {
-        foreach (var row in PostcardSerializer.Default.Decode<SavedRows>(chunk, PostcardForm.Canonical).Rows)
+        Require(chunks.Count > 0);
+        return PostcardSerializer.Default.Decode<T>(chunks.Dequeue().Span, PostcardForm.Canonical);
+    }
+
+    private static IEnumerable<ReadOnlyMemory<byte>> SaveRows(TableRows table) => EncodeChunks(table.Freeze()).Concat(EncodeChunks(table.FreezeTombstones()));
+
+    // Each table's definition is a chunk of its own, because all layouts together could exceed the size limit of a chunk.
+    private IEnumerable<ReadOnlyMemory<byte>> SaveTables()
+    {
+        var definitions = _tables.Zip(Catalog.Tables, static (table, entry) => new SavedDefinition(
+            entry, table.Horizon, (uint)CountItems(table),
+            Array.ConvertAll(table.Indexes, static index => new SavedIndex(index.Definition.Encoded, index.Cursor, index.IsEnforced)))).ToList();
+        return definitions.Select(static definition => (ReadOnlyMemory<byte>)PostcardSerializer.Default.Encode(definition))
+            .Prepend(PostcardSerializer.Default.Encode(new SavedCatalog(SavedCatalog.ChunkMarker, Catalog.Version, _skippedTo, (uint)_tables.Length)))
+            .Concat(Array.ConvertAll(_tables, SaveRows).SelectMany(static chunks => chunks));
+    }
+
+    private void LoadTables(Queue<ReadOnlyMemory<byte>> chunks)
+    {
+        var header = DecodeNext<SavedCatalog>(chunks);
+        Require(header is { Marker: SavedCatalog.ChunkMarker, TableCount: <= Catalog.MaxTables } && header.Version <= Revision);
+        var definitions = Enumerable.Range(0, (int)header.TableCount).Select(_ => DecodeNext<SavedDefinition>(chunks)).ToArray();
+        var tables = Array.ConvertAll(definitions, static definition => definition.Table);
+        var indexes = definitions.SelectMany(static definition => definition.Indexes, static (_, index) => index.Definition);
+        var catalog = Catalog.Apply(new TableCommand.Declare(ExpectedVersion: 0, tables, [.. indexes], Drops: []), header.Version);
+        Require(catalog.FindProblem() is null && catalog.Tables.SequenceEqual(tables));
+        SetCatalog(catalog);
+        _skippedTo = header.SkippedTo;
+        foreach (var (table, definition) in _tables.Zip(definitions))
         {
-            Require(row.Kind != TableChangeKind.Reset && row.Revision > 0 && row.Revision <= Revision);
-            Require(new RowWrite(WriteKind.Set, row.SortKey, row.Content, LifetimeKind.Until, row.ExpiresAt).IsValid()); // a write's limits apply
-            Store(TableItem.Create(row));
+            Require(table.Indexes.Length == definition.Indexes.Length);
+            foreach (var (index, saved) in table.Indexes.Zip(definition.Indexes))
+            {
+                Require(saved.Definition.AsSpan().SequenceEqual(index.Definition.Encoded));
+                (index.Cursor, index.IsEnforced) = (saved.Cursor, saved.IsEnforced);
+            }
+
+            LoadRows(table, definition.Horizon, definition.Items, chunks); // also creates the index entries
+        }
+    }
+
+    private void LoadRows(TableRows table, ulong horizon, uint itemCount, Queue<ReadOnlyMemory<byte>> chunks)
+    {
+        table.Horizon = horizon;
+        while (CountItems(table) < itemCount)
+        {
+            foreach (var row in DecodeNext<SavedRows>(chunks).Rows)
+            {
+                Require(row.Kind != TableChangeKind.Reset && row.Revision > 0 && row.Revision <= Revision);
+                Require(new RowWrite(WriteKind.Set, row.SortKey, row.Content, LifetimeKind.Until, row.ExpiresAt).IsValid()); // a write's limits apply
+                Store(table, TableItem.Create(row));
+            }
         }
     }
 
@@ -145,3 +195,15 @@ internal sealed partial record SavedTable(ulong Revision, ulong Horizon, long Ti
 
 [GenerateShape]
 internal sealed partial record SavedRows(SavedRow[] Rows);
+
+/// <summary>Precedes the definitions and the rows of a database's tables (docs/protocol/databases.md#snapshots).</summary>
+[GenerateShape]
+internal sealed partial record SavedCatalog(byte Marker, ulong Version, ulong SkippedTo, uint TableCount)
+{
+    public const byte ChunkMarker = TableOutbox.ChunkMarker + 1;
+}
+
+[GenerateShape]
+internal sealed partial record SavedDefinition(CatalogTable Table, ulong Horizon, uint Items, SavedIndex[] Indexes);
+
+internal sealed record SavedIndex(byte[] Definition, byte[]? Cursor, bool IsEnforced);

@@ -1,10 +1,13 @@
 using System.Buffers.Binary;
 using System.Collections.Immutable;
 using Mosaik.Collections;
+using Mosaik.Collections.Persistent;
+using Mosaik.Collections.Protocol;
 using Mosaik.Groups.Protocol;
 using Mosaik.Groups.Protocol.Calls;
 using Mosaik.Groups.Protocol.Histories;
 using Mosaik.Postcard;
+using Mosaik.Tables.Protocol.Databases;
 using Mosaik.Waiting;
 
 namespace Mosaik.Tables.Protocol;
@@ -20,8 +23,9 @@ namespace Mosaik.Tables.Protocol;
 /// <para>A row can have an expiration time or an owner (a session); 0 means none. An owned row is ephemeral, as in ZooKeeper: it is removed
 /// when its session closes. If the session's lease expires instead, the row is only <i>suspended</i>: it becomes a tombstone that keeps its
 /// value and owner, and the session's next batch restores it.</para>
+/// <para>A database is the same state machine with a catalog of several tables (docs/protocol/databases.md).</para>
 /// </remarks>
-internal sealed partial class TableCore(TableLimits limits)
+internal sealed partial class TableCore(TableLimits limits, bool isDatabase = false)
 {
     private const int MinUpdateBytesToShareWithLog = 512, CommandBytesPerReclaimedRow = 16;
 
@@ -31,8 +35,12 @@ internal sealed partial class TableCore(TableLimits limits)
     // which were later lost, for example in a restore from a backup.
     private ImmutableArray<Epoch> _epochs = [Epoch.First];
     private ulong _term;
+    private TableRows[] _tables = isDatabase ? [] : [new(limits)]; // in the order of the catalog
 
-    public TableRows Rows { get; } = new(limits);
+    public IReadOnlyList<TableRows> Tables => _tables;
+
+    /// <summary>The rows of a standalone table.</summary>
+    public TableRows Rows => isDatabase ? throw new InvalidOperationException("A database has several tables.") : _tables[0];
 
     public SessionTable Sessions { get; } = new();
 
@@ -49,16 +57,25 @@ internal sealed partial class TableCore(TableLimits limits)
 
     public ulong Revision { get; private set; }
 
-    public int Count => Rows.Count;
+    public int Count => (int)Sum(static table => table.Count);
 
     /// <summary>The timestamp of the last command, in Unix milliseconds. It comes from the log, so it is the same on all members.</summary>
     public long Time { get; private set; }
 
     /// <summary>How many rows this instance has expired. It is not part of the replicated state.</summary>
-    public long ExpiredRowCount => Rows.ExpiredRowCount;
+    public long ExpiredRowCount => _expiredRowsOfDroppedTables + Sum(static table => table.ExpiredRowCount);
 
     /// <inheritdoc cref="TableRows.NextExpiry"/>
-    public long NextExpiry => Rows.NextExpiry;
+    public long NextExpiry
+    {
+        get
+        {
+            var time = long.MaxValue;
+            foreach (var table in _tables)
+                time = Math.Min(time, table.NextExpiry);
+            return time;
+        }
+    }
 
     /// <summary>Maps each session that owns ephemeral rows to the sequence number of its last batch.</summary>
     public IReadOnlyDictionary<ulong, ulong> Leases => _leases;
@@ -68,37 +85,47 @@ internal sealed partial class TableCore(TableLimits limits)
 
     /// <summary>
     /// Reads one transaction's result from a batch reply: null if the transaction was rejected, 0 if it changed nothing, and otherwise its
-    /// revision. The reply stores 0 for a rejection, and otherwise the result plus 1.
+    /// revision. The reply stores 0 for a rejection, and otherwise the result plus 1. A database can also return a <see cref="Refusal"/>.
     /// </summary>
     public static ulong? ReadOutcome(byte[] reply, int proposal)
     {
         var encodedOutcome = BinaryPrimitives.ReadUInt64LittleEndian(reply.AsSpan(proposal * sizeof(ulong)));
-        return encodedOutcome == 0 ? null : encodedOutcome - 1;
+        return encodedOutcome == 0 ? null : Refusal.From(encodedOutcome)?.Outcome ?? (encodedOutcome - 1);
     }
 
     /// <summary>Returns the row with the condition's key (<c>From</c>), if the row still has the condition's revision.</summary>
-    public TableItem? FindUnchangedRow(ReadCondition condition) =>
-        Rows.Find(condition.From) is { } row && row.Revision == condition.Revision ? row : null;
+    public TableItem? FindUnchangedRow(ReadCondition condition) => FindUnchangedRow(condition, out _);
 
-    public bool HasSuspendedRows(ulong session) => Rows.FindSuspendedRow(session) is not null;
+    public bool HasSuspendedRows(ulong session)
+    {
+        foreach (var table in _tables)
+        {
+            if (table.HasSuspendedRows && table.FindSuspendedRow(session) is not null)
+                return true;
+        }
 
-    /// <summary>Returns an immutable view of the current state, for readers.</summary>
-    public TableState Freeze() =>
-        new(Revision, Rows.Freeze(), Rows.FreezeTombstones(), Rows.Horizon, _epochs) { RepairCount = RepairCount, NextExpiry = NextExpiry };
+        return false;
+    }
+
+    /// <summary>Returns an immutable view of the current state, for readers. The view of a database is a <see cref="DatabaseState"/>.</summary>
+    public TableState Freeze() => isDatabase ? FreezeDatabase() : Freeze(Rows);
 
     /// <exception cref="InvalidDataException">The command is malformed.</exception>
     public void Apply(ReadOnlySpan<byte> command, ulong term, long time)
     {
         _term = term;
         Time = time;
-        if (Rows.IsReclaiming) // free more memory than the command can add, because no driver reclaims rows while a log is replayed
-            Rows.Reclaim(Math.Min(command.Length / CommandBytesPerReclaimedRow, TableLimits.MaxTransactionRows));
+        if (IsReclaiming) // free more memory than the command can add, because no driver reclaims rows while a log is replayed
+            Reclaim(Math.Min(command.Length / CommandBytesPerReclaimedRow, TableLimits.MaxTransactionRows));
         if (EncodedProposal.IsValidBatch(command))
             ApplyBatch(command);
         else
-            ApplyNonBatch(TableCommand.Decode(command));
-        Rows.TrimTombstones();
-        Invariant.Holds(_leases.Count <= Rows.OwnedCount);
+            ApplyNonBatch(TableCommand.Decode(command, isDatabase));
+        foreach (var table in _tables)
+            table.TrimTombstones();
+        foreach (var index in _indexes)
+            index.UpdateEnforcement();
+        Invariant.Holds(_leases.Count <= Sum(static table => table.OwnedCount));
     }
 
     /// <summary>
@@ -109,7 +136,17 @@ internal sealed partial class TableCore(TableLimits limits)
     {
         // End the current epoch before the gap. Otherwise the change feed would let a reader resume from the revision of a lost write.
         BeginEpoch(skip.RecoveryEntry.Term.Value, skip.StartedAt);
-        Revision = skip.AdvanceCounter(Revision);
+        _skippedTo = Revision = skip.AdvanceCounter(Revision);
+    }
+
+    private TableState Freeze(TableRows table) => new(Revision, table.Freeze(), table.FreezeTombstones(), table.Horizon, _epochs)
+    { RepairCount = RepairCount, NextExpiry = table.NextExpiry, HeapBytes = table.HeapBytes, IndexCount = table.Indexes.Length };
+
+    private TableItem? FindUnchangedRow(ReadCondition condition, out TableRows? table)
+    {
+        table = isDatabase ? FindTable(WireKey.ReadId(condition.From)) : Rows;
+        var row = table is { Access: TableAccess.Open } ? table.Find(condition.From.AsSpan(isDatabase ? WireKey.IdBytes : 0)) : null;
+        return row?.Revision == condition.Revision ? row : null;
     }
 
     private void ApplyNonBatch(TableCommand? command)
@@ -120,17 +157,21 @@ internal sealed partial class TableCore(TableLimits limits)
                 Outbox.Acknowledge(acknowledge.Ack);
                 break;
             case TableCommand.Expire:
-                UpdateRowsUpToLimit(() => Rows.FindOverdueRow(Time), Expire);
+                UpdateRowsUpToLimit(table => table.FindOverdueRow(Time), Expire);
                 break;
             case TableCommand.ExpireRows expire: // names the rows, because their stored times are too late after the clock was set back
-                foreach (var overdueRow in expire.Rows.Select(FindUnchangedRow).OfType<TableItem>())
-                    Expire(overdueRow);
+                foreach (var condition in expire.Rows)
+                {
+                    if (FindUnchangedRow(condition, out var table) is { } overdueRow)
+                        Expire(table!, overdueRow); // the row was found in that table
+                }
+
                 break;
             case TableCommand.Revoke revoke when _leases.GetValueOrDefault(revoke.Owner) == revoke.Renewal: // lease expired, and no batch since
-                UpdateRowsUpToLimit(() => Rows.FindOwnedRow(revoke.Owner), SuspendRow);
+                UpdateRowsUpToLimit(table => table.FindOwnedRow(revoke.Owner), SuspendRow);
                 break;
             case TableCommand.Release release: // the session has closed
-                UpdateRowsUpToLimit(() => Rows.FindOwnedRow(release.Owner), Expire);
+                UpdateRowsUpToLimit(table => table.FindOwnedRow(release.Owner), Expire);
                 break;
             case TableCommand.Copy copy: // a migration copies a row from an older collection
                 WriteMigratedRow(copy.Write);
@@ -141,13 +182,16 @@ internal sealed partial class TableCore(TableLimits limits)
             case TableCommand.Clear:
                 while (Count > 0)
                 {
-                    Store(((TableItem)Rows.Current[0]).ToTombstone(TableChangeKind.Removed, AllocateRevision()));
+                    Store(Rows, ((TableItem)Rows.Current[0]).ToTombstone(TableChangeKind.Removed, AllocateRevision()));
                     Rows.TrimTombstones(); // a tombstone for every row might not fit in memory
                 }
 
                 break;
             case null:
                 throw new InvalidDataException("A committed command of the table is malformed.");
+            default:
+                ApplyDatabaseCommand(command);
+                break;
         }
     }
 
@@ -157,17 +201,20 @@ internal sealed partial class TableCore(TableLimits limits)
         if (!Sessions.IsNew(number))
             return; // a retry of a batch that was already applied
         var session = number.Session;
-        if (Rows.HasSuspendedRows)
-            UpdateRowsUpToLimit(() => Rows.FindSuspendedRow(session), RestoreSuspendedRow);
+        if (HasSuspendedRows(session))
+            UpdateRowsUpToLimit(table => table.FindSuspendedRow(session), RestoreSuspendedRow);
         var reply = new byte[proposalCount * sizeof(ulong)];
+        var isApplied = false;
         for (var i = 0; i < proposalCount; i++)
         {
-            var outcome = ApplyTransaction(new EncodedProposal(ref reader, batch), session);
-            BinaryPrimitives.WriteUInt64LittleEndian(reply.AsSpan(i * sizeof(ulong)), outcome is { } revision ? revision + 1 : 0);
+            var proposal = new EncodedProposal(ref reader, batch);
+            var outcome = isDatabase ? ApplyDatabaseTransaction(proposal, session, isApplied) : ApplyTransaction(proposal, session);
+            isApplied = outcome is not null && Refusal.From(outcome) is null;
+            BinaryPrimitives.WriteUInt64LittleEndian(reply.AsSpan(i * sizeof(ulong)), (isApplied ? outcome + 1 : outcome) ?? 0);
         }
 
         Sessions.Record(number, reply);
-        if (Rows.FindOwnedRow(session) is not null)
+        if (OwnsRows(session))
             _leases[session] = number.Number; // every batch renews the lease
     }
 
@@ -179,58 +226,74 @@ internal sealed partial class TableCore(TableLimits limits)
         for (var reader = new PostcardReader(proposal.Conditions); !reader.IsAtEnd;)
         {
             var condition = new EncodedCondition(ref reader);
-            var isUnchanged = condition.IsRange
-                ? Rows.Current.Satisfies(condition.Decode())
-                : Rows.Current.HasRevision(condition.From, condition.Revision);
-            if (isUnchanged)
+            if (condition.HoldsIn(Rows.Current))
                 continue;
             OnRejected?.Invoke(proposal.PriorConflictCount, condition.Decode());
             return null;
         }
 
+        return ApplyWrites(proposal, session);
+    }
+
+    private ulong ApplyWrites(EncodedProposal proposal, ulong session)
+    {
         ulong? revision = null;
         var tombstoneBudget = limits.MaxFeedChanges - proposal.RowWriteCount;
         for (var reader = new PostcardReader(proposal.Writes); !reader.IsAtEnd;)
         {
             var write = new EncodedWrite(ref reader);
             if (write.Kind == WriteKind.Enqueue)
+            {
                 Outbox.Add(write.Decode(), Time);
-            else if (write.Kind == WriteKind.RemoveRange)
-                revision = RemoveRange(write.Decode().Range, revision, ref tombstoneBudget);
-            else
-                revision = WriteRow(write, session, revision);
+                continue;
+            }
+
+            var table = GetTable(write);
+            if (isDatabase)
+                write = write.WithoutId();
+            revision = write.Kind == WriteKind.RemoveRange
+                ? RemoveRange(table, write.Decode().Range, revision, ref tombstoneBudget)
+                : WriteRow(table, write, session, revision);
         }
 
         return revision ?? 0;
     }
 
     /// <inheritdoc cref="WriteRow"/>
-    private ulong? RemoveRange(ReadCondition range, ulong? revision, ref int tombstoneBudget)
+    private ulong? RemoveRange(TableRows table, ReadCondition range, ulong? revision, ref int tombstoneBudget)
     {
-        if (!Rows.RemoveRange(range, revision ?? (Revision + 1), Time, ref tombstoneBudget, RemoveLeaseIfUnused))
+        if (!table.RemoveRange(range, revision ?? (Revision + 1), Time, ref tombstoneBudget, RemoveLeaseIfUnused))
             return revision;
         return revision ?? AllocateRevision();
     }
 
     private void WriteMigratedRow(RowWrite write)
     {
+        if (isDatabase)
+        {
+            // A delayed copy must not overwrite a row of a table that is in use.
+            if (FindTable(WireKey.ReadId(write.SortKey)) is { Access: TableAccess.Filling } table)
+                WriteRow(table, new EncodedWrite(write).WithoutId(), session: 0, revision: null);
+            return;
+        }
+
         if (NextExpiry <= Time)
             ExpireOverdueRows(ReadCondition.FromKey(write.SortKey, revision: 0));
-        WriteRow(new EncodedWrite(write), session: 0, revision: null);
+        WriteRow(Rows, new EncodedWrite(write), session: 0, revision: null);
     }
 
     /// <summary>Applies one write. Returns the transaction's revision, which is null until one of its writes has changed a row.</summary>
-    private ulong? WriteRow(EncodedWrite write, ulong session, ulong? revision)
+    private ulong? WriteRow(TableRows table, EncodedWrite write, ulong session, ulong? revision)
     {
-        if (CreateResultingRow(write, session, revision ?? (Revision + 1)) is not { } row)
+        if (CreateResultingRow(table, write, session, revision ?? (Revision + 1)) is not { } row)
             return revision;
         revision ??= AllocateRevision();
-        var previousCount = Count;
-        Store(row);
+        var previousCount = table.Count;
+        Store(table, row);
 
         // Do not share small updates with the log. Such rows are likely to be updated again, and the log would then keep one array alive
         // per version instead of one per batch, which slows down the garbage collector.
-        var isInsert = Count > previousCount;
+        var isInsert = table.Count > previousCount;
         if (write.Kind == WriteKind.Set && (isInsert || row.Size >= MinUpdateBytesToShareWithLog))
             ValuesToShareWithLog?.Add(row.Content);
         if (row.ExpiresAt != 0)
@@ -250,17 +313,23 @@ internal sealed partial class TableCore(TableLimits limits)
             ExpireOverdueRows(ReadCondition.FromKey(new EncodedWrite(ref reader).SortKey.ToArray(), revision: 0));
     }
 
-    private void ExpireOverdueRows(ReadCondition keys) => Rows.Current.GetOverdueRows(keys, Time).ToList().ForEach(Expire);
+    private void ExpireOverdueRows(ReadCondition keys) => ExpireOverdueRows(Rows, Rows.Current, keys);
+
+    private void ExpireOverdueRows(TableRows table, Tree<StoredItem> rowsOrEntries, ReadCondition keys)
+    {
+        foreach (var row in rowsOrEntries.GetOverdueRows(keys, Time).ToList())
+            Expire(table, row);
+    }
 
     /// <summary>Returns the row or tombstone that a write produces. Returns null if the write is not a Set and the row does not exist.</summary>
-    private TableItem? CreateResultingRow(EncodedWrite write, ulong session, ulong revision)
+    private TableItem? CreateResultingRow(TableRows table, EncodedWrite write, ulong session, ulong revision)
     {
         var needsOldRow = write.Kind != WriteKind.Set || write.Lifetime == LifetimeKind.Unchanged;
-        var oldRow = needsOldRow ? Rows.Find(write.SortKey) : null;
+        var oldRow = needsOldRow ? table.Find(write.SortKey) : null;
         if (write.Kind == WriteKind.Remove)
         {
             // A suspended row that is removed must not be restored when its process reconnects.
-            return (oldRow ?? Rows.FindSuspendedRow(write.SortKey))?.ToTombstone(TableChangeKind.Removed, revision);
+            return (oldRow ?? table.FindSuspendedRow(write.SortKey))?.ToTombstone(TableChangeKind.Removed, revision);
         }
 
         // An expiration time is at least 1, because 0 means that the row never expires.
@@ -277,17 +346,26 @@ internal sealed partial class TableCore(TableLimits limits)
             : oldRow?.WithMetadata(revision, expiresAt, owner, TableChangeKind.Set); // WriteKind.Touch changes only the lifetime
     }
 
-    private void UpdateRowsUpToLimit(Func<TableItem?> getNextRow, Action<TableItem> updateRow)
+    // The tables that have such rows share the limit equally, so that a mass expiration in one table does not delay the other tables.
+    private void UpdateRowsUpToLimit(Func<TableRows, TableItem?> getNextRow, Action<TableRows, TableItem> updateRow)
     {
-        for (var i = 0; i < limits.MaxSweepRows && getNextRow() is { } row; i++)
-            updateRow(row);
+        var tables = Array.FindAll(_tables, table => getNextRow(table) is not null);
+        foreach (var table in tables)
+        {
+            for (var i = Math.Max(1, limits.MaxSweepRows / tables.Length); i > 0 && getNextRow(table) is { } row; i--)
+                updateRow(table, row);
+        }
     }
 
-    private void Expire(TableItem row) => Store(row.ToTombstone(TableChangeKind.Expired, AllocateRevision()));
+    private void Expire(TableRows table, TableItem row) => Store(table, row.ToTombstone(TableChangeKind.Expired, AllocateRevision()));
 
-    private void SuspendRow(TableItem row) => Store(row.WithMetadata(AllocateRevision(), row.ExpiresAt, row.Owner, TableChangeKind.Expired));
+    private void SuspendRow(TableRows table, TableItem row) =>
+        Store(table, row.WithMetadata(AllocateRevision(), row.ExpiresAt, row.Owner, TableChangeKind.Expired));
 
-    private void RestoreSuspendedRow(TableItem row) => Store(row.WithMetadata(AllocateRevision(), row.ExpiresAt, row.Owner, TableChangeKind.Set));
+    // A row that cannot be restored keeps its revision, because the change feed has already reported the row as expired.
+    private void RestoreSuspendedRow(TableRows table, TableItem row) => Store(table, HasLostUniqueKey(table, row)
+        ? row.ToTombstone(TableChangeKind.Expired, row.Revision)
+        : row.WithMetadata(AllocateRevision(), row.ExpiresAt, row.Owner, TableChangeKind.Set));
 
     private ulong AllocateRevision()
     {
@@ -300,15 +378,26 @@ internal sealed partial class TableCore(TableLimits limits)
     private void BeginEpoch(ulong term, long time) =>
         _epochs = [.. _epochs.TakeLast(TableLimits.MaxEpochs - 1), new Epoch((term << 48) ^ (ulong)time, term, Revision)];
 
-    private void Store(TableItem row)
+    private void Store(TableRows table, TableItem row)
     {
-        if (Rows.Store(row) is { Owner: not 0 } oldRow)
+        if (table.Store(row) is { Owner: not 0 } oldRow)
             RemoveLeaseIfUnused(oldRow.Owner);
+    }
+
+    private bool OwnsRows(ulong session)
+    {
+        foreach (var table in _tables)
+        {
+            if (table.OwnedCount > 0 && table.FindOwnedRow(session) is not null)
+                return true;
+        }
+
+        return false;
     }
 
     private void RemoveLeaseIfUnused(ulong owner)
     {
-        if (Rows.FindOwnedRow(owner) is null)
+        if (!OwnsRows(owner))
             _leases.Remove(owner);
     }
 }

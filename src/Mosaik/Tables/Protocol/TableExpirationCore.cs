@@ -21,6 +21,7 @@ internal sealed class TableExpirationCore
     // Only watches the owners' leases. The tracker holds no lease of its own, so its session id is a placeholder.
     private readonly LeaseTracker _leaseTracker = new(session: 0, TableLimits.LeaseDuration);
     private TimeSpan _nextSweepAt;
+    private bool _wasBuilding;
     private ulong? _term; // the Raft term in which the lease timeouts were started; null forces a restart
 
     /// <summary>The rows' deadlines on the monotonic clock.</summary>
@@ -42,6 +43,16 @@ internal sealed class TableExpirationCore
     /// <param name="now">The leader's monotonic time.</param>
     /// <param name="nextCheckAt">When to call this method again if the table does not change.</param>
     public TableCommand? GetNextCommand(TableCore table, ulong term, long timestamp, TimeSpan now, out TimeSpan nextCheckAt)
+    {
+        // The steps of an index build alternate with expiration, so that neither starves.
+        var build = table.GetNextBuildCommand();
+        nextCheckAt = now;
+        var command = build is null || _wasBuilding ? GetNextExpiration(table, term, timestamp, now, out nextCheckAt) ?? build : build;
+        _wasBuilding = command is TableCommand.BuildIndex;
+        return command;
+    }
+
+    private TableCommand? GetNextExpiration(TableCore table, ulong term, long timestamp, TimeSpan now, out TimeSpan nextCheckAt)
     {
         // Restart all lease timeouts in a new term, because no process could renew its lease while there was no leader.
         if (_term != term)

@@ -35,6 +35,7 @@ internal sealed partial class TableRows
         if (count + rows.Count > tombstoneBudget)
         {
             Horizon = revision;
+            FrozenState = null;
             rows.ForEach(RemoveTombstone);
             Detach(start, count);
             foreach (var (owner, _) in _byOwner.DetachInEachRank(range))
@@ -66,6 +67,7 @@ internal sealed partial class TableRows
                 _byExpiry.RemoveInstance((TableItem)item); // a newer row can have the same key and expiration time
             }
 
+            FrozenState = null; // its size is out of date
             maxRows -= rows.Count;
             _detachedCount -= rows.Count;
             if (range.Count == 0)
@@ -80,6 +82,8 @@ internal sealed partial class TableRows
         _ = _rows.Tree.Weight; // the weight is computed on first use, and must include the rows that Reclaim subtracts
         var range = new TreeEditor<StoredItem>();
         range.Reset(_rows.Tree.DetachRange(start, count));
+        foreach (var index in Indexes)
+            index.RemoveRows(range.Current);
         _detachedRanges.Enqueue(range);
         _detachedCount += count;
     }

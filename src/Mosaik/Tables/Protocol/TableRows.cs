@@ -1,6 +1,7 @@
 using Mosaik.Collections;
 using Mosaik.Collections.Persistent;
 using Mosaik.Collections.Protocol;
+using Mosaik.Tables.Protocol.Databases;
 using Mosaik.Waiting;
 
 namespace Mosaik.Tables.Protocol;
@@ -25,6 +26,16 @@ internal sealed partial class TableRows(TableLimits limits)
     private readonly RowIndex _suspendedRows = new(GetOwner);
     private long _tombstoneBytes;
 
+    /// <summary>The table's id in a database, or 0 for a standalone table.</summary>
+    public ulong Id { get; init; }
+
+    public TableAccess Access { get; set; }
+
+    public SecondaryIndex[] Indexes { get; set; } = [];
+
+    /// <summary>The state that a database last published for this table. Every change resets it to null.</summary>
+    public TableState? FrozenState { get; set; }
+
     public int Count => _rows.Count;
 
     public int OwnedCount => _byOwner.Count;
@@ -39,13 +50,16 @@ internal sealed partial class TableRows(TableLimits limits)
     public long ExpiredRowCount { get; private set; }
 
     /// <summary>A time before which no row expires, or <see cref="long.MaxValue"/>. It is exact unless <see cref="IsReclaiming"/> is true.</summary>
-    public long NextExpiry => _byExpiry.Count == 0 ? long.MaxValue : _byExpiry[0].ExpiresAt;
+    /// <remarks>A migration needs constant rows, so nothing expires in its source or in its incomplete target.</remarks>
+    public long NextExpiry => _byExpiry.Count == 0 || Access != TableAccess.Open ? long.MaxValue : _byExpiry[0].ExpiresAt;
 
     /// <summary>The rows in key order. The view is valid until the next change.</summary>
     public Tree<StoredItem> Current => _rows.Tree.Current;
 
     // The tree's Weight is the total size of the rows' data, including that of detached rows.
     public long HeapBytes => _rows.Tree.Weight + ((Count + _detachedCount) * RowOverhead) + ((long)(_byExpiry.Count + _byOwner.Count) * IndexOverhead);
+
+    public long IndexHeapBytes => Indexes.Length == 0 ? 0 : Indexes.Sum(static index => index.HeapBytes);
 
     public long TombstoneHeapBytes => _tombstoneBytes + ((long)_tombstonesByAge.Count * (RowOverhead + LookupOverhead));
 
@@ -83,6 +97,8 @@ internal sealed partial class TableRows(TableLimits limits)
     {
         foreach (var index in (RowIndex[])[_rows, _byExpiry, _byOwner, _suspendedRows, _tombstonesByAge])
             index.Tree.Clear();
+        Array.ForEach(Indexes, static index => index.Clear());
+        FrozenState = null;
         _tombstones.Clear();
         _detachedRanges.Clear();
         _tombstoneBytes = _detachedCount = 0;
@@ -93,6 +109,9 @@ internal sealed partial class TableRows(TableLimits limits)
     {
         var isLive = row.Kind == TableChangeKind.Set;
         var oldRow = isLive ? _rows.Put(row) : _rows.Remove(row);
+        FrozenState = null;
+        foreach (var index in Indexes)
+            index.Update(oldRow, isLive ? row : null);
         if (oldRow is not null)
         {
             _byExpiry.Remove(oldRow);

@@ -18,7 +18,7 @@ namespace Mosaik.Tables.Protocol;
 /// <param name="tombstones">The recent removals, in the order of their revisions.</param>
 /// <param name="lastTrimmedRevision">The revision of the newest removal whose tombstone was discarded.</param>
 /// <param name="epochs">The recent epochs (one for each leader term), oldest first.</param>
-internal sealed class TableState(
+internal class TableState(
     ulong revision, Tree<StoredItem> rows, Tree<StoredItem> tombstones, ulong lastTrimmedRevision, ImmutableArray<Epoch> epochs)
     : CollectionState(revision, rows, default)
 {
@@ -30,6 +30,14 @@ internal sealed class TableState(
     /// <summary>A time before which no row expires.</summary>
     public long NextExpiry { get; init; }
 
+    /// <summary>The estimated size of the rows, without tombstones and secondary indexes.</summary>
+    public long HeapBytes { get; init; }
+
+    /// <summary>The number of the table's secondary indexes.</summary>
+    public int IndexCount { get; init; }
+
+    private ImmutableArray<Epoch> Epochs => epochs;
+
     public TableCheckpoint Checkpoint => CreateCheckpoint(Revision);
 
     /// <summary>
@@ -40,6 +48,10 @@ internal sealed class TableState(
 
     /// <summary>Returns this state with other rows, for a transaction that reads uncommitted writes.</summary>
     public TableState WithRows(Tree<StoredItem> pendingRows) => new(Revision, pendingRows, tombstones, lastTrimmedRevision, epochs);
+
+    /// <summary>Returns the same rows at a later revision of their database.</summary>
+    public TableState AdvanceTo(TableState database) => new(database.Revision, Items, tombstones, lastTrimmedRevision, database.Epochs)
+    { RepairCount = RepairCount, NextExpiry = NextExpiry, HeapBytes = HeapBytes, IndexCount = IndexCount };
 
     /// <summary>
     /// Compares by reference, because every published table state contains a change. Comparing the rows would miss a change that only added

@@ -1,4 +1,5 @@
 using Mosaik.Groups.Protocol;
+using Mosaik.Tables.Protocol.Databases;
 
 namespace Mosaik.Tables.Protocol;
 
@@ -55,11 +56,14 @@ internal sealed class TtlTracker
     public void OnClockRewound(TableCore table, TimeSpan now)
     {
         List<(TimeSpan Due, ReadCondition Row)> rows = [];
-        foreach (var item in table.Freeze().Items)
+        foreach (var part in table.Tables)
         {
-            // A row is affected if the offset at its write exceeds the current offset.
-            if (item is TableItem { ExpiresAt: > 0 } row && FindOffset(row.Revision) is { } offset && offset > QuorumClock.ToOffset(table.Time, now))
-                rows.Add((TimeSpan.FromMilliseconds(row.ExpiresAt - offset), ReadCondition.FromKey(row.KeyBytes.ToArray(), row.Revision)));
+            foreach (var item in part.Current)
+            {
+                // A row is affected if the offset at its write exceeds the current offset.
+                if (item is TableItem { ExpiresAt: > 0 } row && FindOffset(row.Revision) is { } offset && offset > QuorumClock.ToOffset(table.Time, now))
+                    rows.Add((TimeSpan.FromMilliseconds(row.ExpiresAt - offset), ReadCondition.FromKey(WireKey.Prefix(part.Id, row.KeyBytes), row.Revision)));
+            }
         }
 
         _pendingExpirations = new(rows.OrderBy(static row => row.Due));

@@ -1,0 +1,90 @@
+using System.Buffers.Binary;
+using System.Runtime.CompilerServices;
+using System.Runtime.InteropServices;
+using Mosaik.Collections.Persistent;
+using Mosaik.Collections.Protocol;
+using Mosaik.Postcard;
+
+namespace Mosaik.Tables.Protocol.Databases;
+
+/// <summary>A row's entry in a secondary index. Its <see cref="KeyBytes"/> are the index key, followed by the row's sort key.</summary>
+/// <remarks>
+/// A short key is stored inside the entry, which saves an array of at least 32 bytes and a cache miss in each comparison. The data consists of the
+/// index key's length (two bytes), a byte with the key's kind and the length of the padding, the <see cref="KeyBytes"/>, and the padding.
+/// </remarks>
+internal abstract class IndexEntry(TableItem row) : StoredItem
+{
+    /// <summary>The size in bytes of an entry without its key: the object, and its share of the tree nodes.</summary>
+    public const int Overhead = 72;
+
+    private const int HeaderBytes = 3, KindShift = 6, PaddingMask = (1 << KindShift) - 1, MaxInlineBytes = 64, ArrayOverhead = 36;
+
+    public TableItem Row => row;
+
+    public sealed override ReadOnlySpan<byte> Bytes => row.Bytes;
+
+    public abstract override ReadOnlySpan<byte> KeyBytes { get; }
+
+    public ReadOnlySpan<byte> IndexKey => KeyBytes[..IndexKeyLength];
+
+    /// <summary>The row's sort key, which is read without touching the row.</summary>
+    public ReadOnlySpan<byte> RowKey => KeyBytes[IndexKeyLength..];
+
+    public IndexKeyKind KeyKind => (IndexKeyKind)(Data[2] >> KindShift);
+
+    public int HeapBytes => Data.Length is var length && length > MaxInlineBytes ? Overhead + ArrayOverhead + length : Overhead + length;
+
+    protected abstract Span<byte> Data { get; }
+
+    private int IndexKeyLength => BinaryPrimitives.ReadUInt16LittleEndian(Data);
+
+    public static IndexEntry Create(IndexDefinition definition, TableItem row)
+    {
+        var writer = new PostcardWriter(stackalloc byte[128]);
+        var kind = definition.WriteKey(row.GetPart(1), ref writer);
+        var key = writer.Written;
+        var length = HeaderBytes + key.Length + row.KeyBytes.Length;
+        IndexEntry entry = length switch
+        {
+            <= 16 => new InlineEntry<InlineArray2<ulong>>(row),
+            <= 24 => new InlineEntry<InlineArray3<ulong>>(row),
+            <= 32 => new InlineEntry<InlineArray4<ulong>>(row),
+            <= 48 => new InlineEntry<InlineArray6<ulong>>(row),
+            <= MaxInlineBytes => new InlineEntry<InlineArray8<ulong>>(row),
+            _ => new ArrayEntry(row, new byte[length]),
+        };
+        var data = entry.Data;
+        BinaryPrimitives.WriteUInt16LittleEndian(data, checked((ushort)key.Length));
+        data[2] = (byte)(((int)kind << KindShift) | (data.Length - length));
+        key.CopyTo(data[HeaderBytes..]);
+        row.KeyBytes.CopyTo(data[(HeaderBytes + key.Length)..]);
+        writer.Dispose();
+        return entry;
+    }
+
+    /// <summary>Returns the memory that an index of the rows would need. It visits every row.</summary>
+    public static long EstimateHeapBytes(IndexDefinition definition, Tree<StoredItem> rows)
+    {
+        long bytes = 0;
+        foreach (var item in rows)
+            bytes += Create(definition, (TableItem)item).HeapBytes;
+        return bytes;
+    }
+
+    private sealed class InlineEntry<TBuffer>(TableItem row) : IndexEntry(row)
+        where TBuffer : unmanaged
+    {
+        private TBuffer _buffer;
+
+        public override ReadOnlySpan<byte> KeyBytes => Data[HeaderBytes..^(Data[2] & PaddingMask)];
+
+        protected override Span<byte> Data => MemoryMarshal.AsBytes(new Span<TBuffer>(ref _buffer));
+    }
+
+    private sealed class ArrayEntry(TableItem row, byte[] data) : IndexEntry(row)
+    {
+        public override ReadOnlySpan<byte> KeyBytes => data.AsSpan(HeaderBytes);
+
+        protected override Span<byte> Data => data;
+    }
+}

@@ -1,0 +1,143 @@
+using Mosaik.Collections.Persistent;
+using Mosaik.Collections.Protocol;
+
+namespace Mosaik.Tables.Protocol.Databases;
+
+/// <summary>
+/// Maintains the entries of an index (docs/protocol/databases.md#indexes). Exactly the rows before <see cref="Cursor"/> have entries, so a replica
+/// that loads a snapshot can rebuild the same entries.
+/// </summary>
+internal sealed class SecondaryIndex(IndexDefinition definition, TableRows table)
+{
+    // Removing one entry takes about as long as copying this many entries to a new tree.
+    private const int CopiesPerRemoval = 32;
+
+    private readonly TreeEditor<StoredItem> _entries = new();
+    private long _entryBytes;
+    private int _invalidCount;
+    private int _duplicateCount; // the entries that have the key of their predecessor; counted only until the index is enforced
+    private IndexState? _frozen;
+
+    public IndexDefinition Definition => definition;
+
+    public TableRows Table => table;
+
+    /// <summary>The sort key at which the build continues, or null if the index is complete.</summary>
+    public byte[]? Cursor { get; set; }
+
+    /// <summary>Whether the index is unique and refuses duplicates.</summary>
+    public bool IsEnforced { get; set; }
+
+    public bool AwaitsEnforcement => definition.IsUnique && !IsEnforced;
+
+    /// <summary>The entries in key order. The view is valid until the next change.</summary>
+    public Tree<StoredItem> Current => _entries.Current;
+
+    // Includes the entries that have yet to be built, so that the quota does not give their memory to other writes.
+    public long HeapBytes => Cursor is null
+        ? _entryBytes
+        : _entryBytes + ((table.Count - _entries.Count) * (_entries.Count == 0 ? IndexEntry.Overhead : _entryBytes / _entries.Count));
+
+    public IndexState Freeze() => _frozen ??= new(definition, _entries.Freeze(), Cursor is null, IsEnforced, _duplicateCount, _invalidCount, HeapBytes);
+
+    /// <summary>Returns the first row that has an index key, or null.</summary>
+    public TableItem? FindHolder(ReadOnlySpan<byte> key) => FindEntry(_entries.FindPosition(RowProbe.FromSortKey(key)), key)?.Row;
+
+    /// <summary>Follows the change of a row. Null means that the row does not exist.</summary>
+    public void Update(TableItem? oldRow, TableItem? newRow)
+    {
+        if ((oldRow ?? newRow) is not { } row || (Cursor is not null && row.KeyBytes.SequenceCompareTo(Cursor) >= 0))
+            return;
+        _frozen = null;
+        var hasSameKey = newRow is not null && !Add(newRow);
+        if (oldRow is not null && !hasSameKey)
+            Remove(oldRow);
+    }
+
+    public void Build(int maxRows)
+    {
+        if (Cursor is null)
+            return;
+        var rows = table.Current;
+        var start = rows.FindPosition(Cursor);
+        foreach (var row in rows.GetRange(start, maxRows))
+            Add((TableItem)row);
+        Cursor = rows.Count - start > maxRows ? rows[start + maxRows].KeyBytes.ToArray() : null;
+        _frozen = null;
+    }
+
+    /// <summary>Starts to refuse duplicates if there are none. A migration's copy is not checked, so its table must be complete.</summary>
+    public void UpdateEnforcement()
+    {
+        var isEnforced = definition.IsUnique && Cursor is null && _duplicateCount == 0 && table.Access != TableAccess.Filling;
+        if (isEnforced != IsEnforced)
+            (IsEnforced, _frozen) = (isEnforced, null);
+    }
+
+    /// <summary>Removes the entries of consecutive rows that were cut out of the table.</summary>
+    public void RemoveRows(Tree<StoredItem> rows)
+    {
+        if (rows.Count < _entries.Count / CopiesPerRemoval)
+        {
+            foreach (var row in rows)
+                Update((TableItem)row, newRow: null);
+            return;
+        }
+
+        var entries = table.Count == 0 ? default : _entries.Current;
+        ReadOnlySpan<byte> first = rows[0].KeyBytes, last = rows[rows.Count - 1].KeyBytes;
+        Clear();
+        IndexEntry? previous = null;
+        foreach (var item in entries)
+        {
+            var entry = (IndexEntry)item;
+            var rowKey = entry.RowKey;
+            if (rowKey.SequenceCompareTo(first) >= 0 && rowKey.SequenceCompareTo(last) <= 0)
+                continue;
+            _entries.Add(RowProbe.FromSortKey(entry.KeyBytes).Rank, entry);
+            Count(entry, 1, isDuplicate: MayCollide(entry) && previous is not null && previous.IndexKey.SequenceEqual(entry.IndexKey));
+            previous = entry;
+        }
+    }
+
+    public void Clear()
+    {
+        _entries.Clear();
+        (_entryBytes, _invalidCount, _duplicateCount, _frozen) = (0, 0, 0, null);
+    }
+
+    /// <summary>Returns false if the row's entry has replaced an entry with the same key.</summary>
+    private bool Add(TableItem row)
+    {
+        var entry = IndexEntry.Create(definition, row);
+        if (_entries.Upsert(RowProbe.FromSortKey(entry.KeyBytes), entry) is not null)
+            return false;
+        Count(entry, 1, IsDuplicate(entry));
+        return true;
+    }
+
+    private void Remove(TableItem row)
+    {
+        var entry = IndexEntry.Create(definition, row);
+        if (!_entries.TryFind(RowProbe.FromSortKey(entry.KeyBytes), out var path, out _))
+            throw new InvalidOperationException($"The index {definition.Name} lacks the entry of a row. Restart this node to rebuild the index.");
+        Count(entry, -1, IsDuplicate(entry));
+        _entries.Remove(path);
+    }
+
+    private void Count(IndexEntry entry, int sign, bool isDuplicate)
+    {
+        _entryBytes += sign * entry.HeapBytes;
+        _invalidCount += entry.KeyKind == IndexKeyKind.Invalid ? sign : 0;
+        _duplicateCount += isDuplicate ? sign : 0;
+    }
+
+    private bool MayCollide(IndexEntry entry) => AwaitsEnforcement && entry.KeyKind == IndexKeyKind.Value;
+
+    // The entry must be in the tree.
+    private bool IsDuplicate(IndexEntry entry) =>
+        MayCollide(entry) && FindEntry(_entries.FindPosition(RowProbe.FromSortKey(entry.IndexKey)) + 1, entry.IndexKey) is not null;
+
+    private IndexEntry? FindEntry(int position, ReadOnlySpan<byte> key) =>
+        position < _entries.Count && _entries[position] is IndexEntry entry && entry.KeyBytes.StartsWith(key) ? entry : null;
+}
