@@ -36,11 +36,11 @@ public abstract partial class CollectionReader : IAsyncDisposable, IDisposable
     private protected CollectionReader(CollectionHandleContext handle)
     {
         _handle = handle;
-        When = new CollectionWhen(Instance);
+        When = new CollectionWhen(Instance, handle.View);
     }
 
     /// <summary>Gets the id of the collection, which is derived from its name.</summary>
-    public StoreId StoreId => Instance.StoreId;
+    public StoreId StoreId => View.StoreId;
 
     /// <summary>
     /// Gets the id of the group that replicates the collection. Different types or options give a different id.
@@ -86,6 +86,8 @@ public abstract partial class CollectionReader : IAsyncDisposable, IDisposable
 
     private protected CollectionInstance Instance => _handle.Instance.Latest;
 
+    internal CollectionView View => _handle.View ?? Instance.View;
+
     /// <summary>
     /// Whether writes accumulate, as appends to a list do. If such a write is applied on both sides of a partition, it appears twice after
     /// the merge.
@@ -100,7 +102,7 @@ public abstract partial class CollectionReader : IAsyncDisposable, IDisposable
         get
         {
             EnforceReadScope();
-            return Instance.ReadState();
+            return View.ReadState();
         }
     }
 
@@ -110,7 +112,7 @@ public abstract partial class CollectionReader : IAsyncDisposable, IDisposable
     private protected DecodedValueCache DecodedCache => _handle.Collections.DecodedCache;
 
     /// <summary>Returns the layout (schema) of the types that the other members use, or null if it is unknown. The CLI uses it.</summary>
-    internal ValueTask<Postcard.Layouts.Layout?> GetPeerLayoutAsync() => Instance.Group.GetPeerLayoutAsync();
+    internal ValueTask<Postcard.Layouts.Layout?> GetPeerLayoutAsync() => View.GetPeerLayoutAsync();
 
     /// <summary>
     /// Waits until this replica has every write that was acknowledged before the call, on any node. Reads that follow the call see those writes.
@@ -130,10 +132,10 @@ public abstract partial class CollectionReader : IAsyncDisposable, IDisposable
     public async ValueTask<Revision> CatchUpAsync(CancellationToken cancellationToken = default)
     {
         await WaitUntilCurrentAsync(cancellationToken).ConfigureAwait(false);
-        return new(ReadCurrent(default(Unit), static (state, _) => state.Revision));
+        return new(ReadCurrent(this, static (state, reader) => reader.View.TableId == 0 ? state.Revision : reader.LocalRevision.Value));
     }
 
-    /// <summary>Closes this handle. Other handles to the same collection stay open.</summary>
+    /// <summary>Closes this handle. Other handles to the same collection stay open. A table of a database stays open until its database is closed.</summary>
     /// <returns>
     /// A task that completes when the handle is closed. The last handle also leaves the collection, usually within a
     /// second.
@@ -141,7 +143,7 @@ public abstract partial class CollectionReader : IAsyncDisposable, IDisposable
     public async ValueTask DisposeAsync()
     {
         GC.SuppressFinalize(this);
-        if (Interlocked.Exchange(ref _disposed, 1) != 0)
+        if (_handle.Owner is not null || Interlocked.Exchange(ref _disposed, 1) != 0)
             return;
         Instance.AdjustWriterCount(_handle.Preference, -1); // does nothing for a read-only handle, whose preference is null
         await _handle.Collections.Services.ReleaseAsync(Instance).ConfigureAwait(false);
@@ -158,16 +160,17 @@ public abstract partial class CollectionReader : IAsyncDisposable, IDisposable
     private protected ValueCodec<T>? GetFixedValueCodec<T>() => Instance.FollowsWriters ? null : GetValueCodec<T>();
 
     /// <summary>Returns the value codec. Do not call it for a set, which has only keys.</summary>
-    private protected ValueCodec<T> GetValueCodec<T>() => (ValueCodec<T>)Instance.View.Codec!; // a handle has the same value type as its instance
+    private protected ValueCodec<T> GetValueCodec<T>() => (ValueCodec<T>)View.Codec!; // a handle has the same value type as its instance
 
     /// <summary>Waits until the state contains every write acknowledged before the call.</summary>
     [AsyncMethodBuilder(typeof(PoolingAsyncValueTaskMethodBuilder))]
-    private protected async ValueTask WaitUntilCurrentAsync(CancellationToken cancellationToken)
+    internal async ValueTask WaitUntilCurrentAsync(CancellationToken cancellationToken)
     {
         ThrowIfDisposed();
         cancellationToken.ThrowIfCancellationRequested();
+        TransactionGuard.CheckRead(Instance.Group.Quota);
         var timeout = _handle.Options.WriteTimeout;
-        if (Instance.MigrationGate is { IsOpen: false } gate) // a migration is still filling the collection: queue a no-op to wait for it
+        if (View.MigrationGate is { IsOpen: false } gate) // a migration is still filling the collection: queue a no-op to wait for it
             await gate.RunWhenOpenAsync(default(Unit), static () => default(ValueTask<Unit>), timeout, cancellationToken).ConfigureAwait(false);
         var instance = Instance;
         try
@@ -260,8 +263,8 @@ public abstract partial class CollectionReader : IAsyncDisposable, IDisposable
         {
             var nextUpdate = When.Updated(); // created before the state is read, so that no update is missed
             Instance.ThrowIfFailed();
-            var isMigrating = Instance.IsMigrating; // read this first: a state that is read during a migration may be incomplete
-            var currentState = Instance.PublishedState;
+            var isMigrating = View.IsMigrating; // read this first: a state that is read during a migration may be incomplete
+            var currentState = View.WatchedState;
             if (currentState == CollectionState.Unloaded)
             {
                 // The replica has discarded its state to free memory until a snapshot is loaded. Most watches must keep the previous
@@ -279,7 +282,7 @@ public abstract partial class CollectionReader : IAsyncDisposable, IDisposable
             if (isMigrating || Instance.BlockingSuspension is not null)
             {
                 // A watch pauses during a migration, and while this node is suspended from the group, as after a configuration conflict.
-                await When.FromGroup(when => GroupCondition.Create(when.Status, s => s.Suspension is null && !Instance.IsMigrating))
+                await When.FromGroup(when => GroupCondition.Create(when.Status, s => s.Suspension is null && !View.IsMigrating))
                     .WaitAsync(cancellationToken).ConfigureAwait(false);
                 continue;
             }
@@ -297,13 +300,15 @@ public abstract partial class CollectionReader : IAsyncDisposable, IDisposable
     [SuppressMessage("Maintainability", "CA1513", Justification = "ThrowIf would report the generic type's name instead of the collection's name")]
     private protected void ThrowIfDisposed()
     {
-        if (Volatile.Read(ref _disposed) != 0)
+        if (Volatile.Read(ref (_handle.Owner ?? this)._disposed) != 0)
             throw new ObjectDisposedException($"{GetType().Name.Split('`')[0]} {StoreId:S}");
     }
 
     // Integrations such as live settings must read while offline. The application's own handle of the same collection is not exempt.
-    private void EnforceReadScope()
+    private protected void EnforceReadScope()
     {
+        if (_handle.View is not null) // only a database and its tables have their own views
+            TransactionGuard.CheckRead(Instance.Group.Quota);
         if (!_handle.Options.AllowsEarlyReads)
             ReadScope.Enforce(Instance.ReadBarrier);
     }

@@ -8,18 +8,21 @@ namespace Mosaik.Collections;
 public sealed class CollectionWhen
 {
     private readonly CollectionInstance _firstInstance;
+    private readonly CollectionView? _view;
 
-    internal CollectionWhen(CollectionInstance instance) => _firstInstance = instance;
+    internal CollectionWhen(CollectionInstance instance, CollectionView? view) => (_firstInstance, _view) = (instance, view);
 
     private CollectionInstance Instance => _firstInstance.Latest;
+
+    private CollectionView View => _view ?? Instance.View;
 
     /// <summary>
     /// Returns a condition that is met while the collection accepts writes: this node is the leader, or has caught up
     /// with the leader, and the collection's migration, if it has one, is complete.
     /// </summary>
     /// <returns>The condition.</returns>
-    public CollectionCondition Online() => Instance.IsMigrating
-        ? CreateCondition(s => s.IsOnline && !Instance.IsMigrating)
+    public CollectionCondition Online() => View.MigrationGate is not null
+        ? CreateCondition(s => s.IsOnline && View.IsReady)
         : new(FromGroup(static when => when.Online()), Instance.StoreId);
 
     /// <summary>
@@ -27,7 +30,7 @@ public sealed class CollectionWhen
     /// collection is closed.
     /// </summary>
     /// <returns>The condition.</returns>
-    public CollectionCondition Offline() => CreateCondition(s => !s.IsOnline || Instance.IsMigrating);
+    public CollectionCondition Offline() => CreateCondition(s => !s.IsOnline || !View.IsReady);
 
     /// <summary>
     /// Returns a condition that is met when the revision differs from the revision at the time of this call.
@@ -37,8 +40,8 @@ public sealed class CollectionWhen
     {
         // Compare identities instead of revisions, because the state that is installed after a partition heals can have the same revision
         // as the old state. The condition is re-evaluated on each status update, and a new state is always published before that update.
-        var initialIdentity = Instance.PublishedState.Identity;
-        return CreateCondition(_ => !ReferenceEquals(Instance.PublishedState.Identity, initialIdentity) && !Instance.IsMigrating);
+        var initialIdentity = View.PublishedState.Identity;
+        return CreateCondition(_ => !ReferenceEquals(View.PublishedState.Identity, initialIdentity) && !View.IsMigrating);
     }
 
     /// <summary>
@@ -47,7 +50,7 @@ public sealed class CollectionWhen
     /// </summary>
     /// <param name="revision">The revision that a write returned, on any node.</param>
     /// <returns>The condition.</returns>
-    public CollectionCondition Reaches(Revision revision) => CreateCondition(s => GetRevision(s) >= revision.Value && !Instance.IsMigrating);
+    public CollectionCondition Reaches(Revision revision) => CreateCondition(s => GetRevision(s) >= revision.Value && !View.IsMigrating);
 
     /// <summary>
     /// Returns a condition that is met while this node's tickets satisfy the collection's validators. It is always met

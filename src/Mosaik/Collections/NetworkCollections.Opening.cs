@@ -238,7 +238,7 @@ public sealed partial class NetworkCollections
         return layout is null ? null : new GroupLayouts(layout);
     }
 
-    private ValueCodec<T> CreateValueCodec<T>(StoreId store, DatumFormat? format)
+    internal ValueCodec<T> CreateValueCodec<T>(StoreId store, DatumFormat? format)
     {
         var valueCodec = ValueCodec.Create<T>(format ?? _context.DefaultFormat, store);
         var needsCopyPerRead = _context.Policy.CopiesMutableValues && !Immutability.IsImmutable(typeof(T));

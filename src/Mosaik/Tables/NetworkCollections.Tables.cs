@@ -21,18 +21,7 @@ public sealed partial class NetworkCollections
     public Table<TKey, TValue> Table<TKey, TValue>(StoreId store, CollectionOptions? options = null)
         where TKey : notnull
     {
-        ValidateKeyType<TKey>(nameof(TKey));
-        try
-        {
-            // Creating the encoder checks that the keys can be ordered. The CLI sets TypeNames and uses raw bytes, so it skips the check.
-            if (options?.TypeNames is null)
-                TableKeyEncoder.Create<TKey>();
-        }
-        catch (NotSupportedException error)
-        {
-            throw new MosaikConfigurationException(nameof(TKey), $"cannot be ordered: {error.Message.TrimEnd('.')}");
-        }
-
+        ValidateTableKey<TKey>(isRaw: options?.TypeNames is not null);
         var format = TableKind.Instance.ResolveFormat(options?.Format, _context.DefaultFormat);
         var codec = new RowCodec<TKey, TValue>(store, CreateValueCodec<TValue>(store, format));
 
@@ -50,5 +39,20 @@ public sealed partial class NetworkCollections
 
         RowWrite EncodeRow(KeyValuePair<TKey, TValue> row, RowLifetime lifetime) =>
             codec.EncodeSet(codec.EncodeSortKey(row.Key), row.Key, row.Value, lifetime);
+    }
+
+    private void ValidateTableKey<TKey>(bool isRaw)
+    {
+        ValidateKeyType<TKey>(nameof(TKey));
+        try
+        {
+            // Creating the encoder checks that the keys can be ordered. The CLI sets TypeNames and uses raw bytes, so it skips the check.
+            if (!isRaw)
+                TableKeyEncoder.Create<TKey>();
+        }
+        catch (NotSupportedException error)
+        {
+            throw new MosaikConfigurationException(nameof(TKey), $"cannot be ordered: {error.Message.TrimEnd('.')}");
+        }
     }
 }

@@ -1,4 +1,6 @@
+using Mosaik.Tables.Driver;
 using Mosaik.Tables.Protocol;
+using Mosaik.Tables.Protocol.Databases;
 
 namespace Mosaik.Collections;
 
@@ -35,11 +37,7 @@ public sealed partial class Table<TKey, TValue>
         Func<TableTransaction<TKey, TValue>, TResult> transaction, CancellationToken cancellationToken = default)
     {
         ArgumentNullException.ThrowIfNull(transaction);
-        var type = typeof(TResult);
-        var isValueTask = type == typeof(ValueTask) || (type.IsGenericType && type.GetGenericTypeDefinition() == typeof(ValueTask<>));
-        if (isValueTask || type.IsAssignableTo(typeof(Task)))
-            throw new ArgumentException(
-                "The function of a transaction must be synchronous. Await other work before or after TransactAsync.", nameof(transaction));
+        TransactionRunner.ThrowIfAsynchronous<TResult>(nameof(transaction));
         var result = default(TResult);
         await _runner.RunAsync(attempt => attempt.OnReturned(result = transaction(CreateTransaction(attempt)), transaction), cancellationToken)
             .ConfigureAwait(false);
@@ -82,8 +80,12 @@ public sealed partial class Table<TKey, TValue>
         return await _driver.Outbox.DiscardAsync(queueAddress, cancellationToken).ConfigureAwait(false);
     }
 
-    private TableTransaction<TKey, TValue> CreateTransaction(TransactionAttempt attempt) => new(attempt, Codec, _driver.Outbox);
+    private TableTransaction<TKey, TValue> CreateTransaction(TransactionAttempt attempt)
+    {
+        DatabaseView?.GetState(DatabaseState.From(attempt.CommittedState)); // throws unless the table is readable in that state
+        return new(attempt, Codec, _driver.Outbox, View.TableId);
+    }
 
     private ValueTask<Revision> RemoveBetweenAsync((KeyBound From, KeyBound To) range, CancellationToken cancellationToken) =>
-        _runner.RunAsync(attempt => attempt.RemoveRange(range), cancellationToken);
+        _runner.RunAsync(attempt => attempt.RemoveRange(View.TableId, range), cancellationToken);
 }

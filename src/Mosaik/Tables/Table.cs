@@ -4,9 +4,10 @@ using System.Diagnostics.CodeAnalysis;
 using System.Runtime.CompilerServices;
 using Mosaik.Collections.Driver;
 using Mosaik.Collections.Protocol;
-using Mosaik.Groups.Protocol.Raft.Messages;
 using Mosaik.Tables.Driver;
+using Mosaik.Tables.Driver.Databases;
 using Mosaik.Tables.Protocol;
+using Mosaik.Tables.Protocol.Databases;
 
 namespace Mosaik.Collections;
 
@@ -35,21 +36,25 @@ public sealed partial class Table<TKey, TValue> : CollectionReader, IReadOnlyCol
     internal Table(CollectionHandleContext handle)
         : base(handle)
     {
-        const int BatchHeaderBytes = 64;
-        _driver = ((TableMachine)Instance.CustomStateMachine!).Driver; // always set for a table
+        _driver = TableDriver.Of(Instance);
         _writeTimeout = handle.Options.WriteTimeout;
-        _maxCommandBytes = Math.Min(handle.Options.MaxCommandBytes, RaftWire.MaxCommandBytes - BatchHeaderBytes);
-        _runner = new TransactionRunner(Instance.View, _driver, handle.Collections.Context, _writeTimeout, _maxCommandBytes, ThrowIfDisposed);
+        _maxCommandBytes = TableWriter.GetMaxCommandBytes(handle.Options);
+        _runner = new TransactionRunner(View, _driver, handle.Collections.Context, _writeTimeout, _maxCommandBytes, ThrowIfDisposed);
         Codec = new RowCodec<TKey, TValue>(StoreId, GetValueCodec<TValue>());
     }
 
     internal RowCodec<TKey, TValue> Codec { get; }
 
+    /// <summary>The schema that has declared the table, or null for a standalone table.</summary>
+    internal DatabaseSchema? Schema { get; init; }
+
+    internal DatabaseTableView? DatabaseView => View as DatabaseTableView;
+
     private long QuorumTimeMs => Instance.Group.Time.QuorumTimeMs;
 
     /// <summary>Returns all rows of this node's replica, for several reads of one state. The call copies nothing.</summary>
     /// <returns>The snapshot.</returns>
-    public TableSnapshot<TKey, TValue> Snapshot() => CreateSnapshot(State, Codec);
+    public TableSnapshot<TKey, TValue> Snapshot() => CreateSnapshot(DatabaseView?.GetCurrentState(ReadDatabaseState()) ?? State, Codec);
 
     /// <summary>Returns a snapshot that has every write that was acknowledged before the call, on any node. The call copies nothing.</summary>
     /// <param name="cancellationToken">Cancels the wait.</param>
@@ -58,7 +63,7 @@ public sealed partial class Table<TKey, TValue> : CollectionReader, IReadOnlyCol
     public async ValueTask<TableSnapshot<TKey, TValue>> GetSnapshotAsync(CancellationToken cancellationToken = default)
     {
         await WaitUntilCurrentAsync(cancellationToken).ConfigureAwait(false);
-        return ReadCurrent(Codec, CreateSnapshot);
+        return ReadCurrent(this, static (_, table) => table.Snapshot());
     }
 
     /// <inheritdoc cref="TableSnapshot{TKey, TValue}.Find"/>
@@ -106,6 +111,7 @@ public sealed partial class Table<TKey, TValue> : CollectionReader, IReadOnlyCol
     /// <param name="cancellationToken">Cancels the wait. The write may still be applied.</param>
     /// <returns>The new revision of the row.</returns>
     /// <exception cref="TableLimitException">The key or the value is too large.</exception>
+    /// <exception cref="DuplicateKeyException">Another row has the same key in a unique index of the database.</exception>
     /// <exception cref="CollectionEncodingException">The value cannot be serialized.</exception>
     /// <exception cref="CollectionOfflineException">No leader committed the write within <see cref="CollectionOptions.WriteTimeout"/>.</exception>
     /// <exception cref="CollectionClosedException">The table was closed or has failed, or the node is shutting down.</exception>
@@ -164,15 +170,15 @@ public sealed partial class Table<TKey, TValue> : CollectionReader, IReadOnlyCol
         // Unknown fields are copied from the expected row. The caller may have read that row on another node, so catch up first if
         // necessary.
         var sortKey = Codec.EncodeSortKey(key);
-        if (expected > LocalRevision)
+        if (expected > LocalRevision || (expected != default && View.IsMigrating))
             await WaitUntilCurrentAsync(cancellationToken).ConfigureAwait(false);
-        var write = Codec.EncodeSet(sortKey, key, value, lifetime, FindOriginalRow(Instance, sortKey, expected));
+        var write = Codec.EncodeSet(sortKey, key, value, lifetime, expected == default ? null : FindOriginalRow(View, sortKey, expected));
         var revision = await WriteAsync(write, expected, cancellationToken).ConfigureAwait(false);
         return revision is null ? null : new Revision(revision.Value);
 
         [MethodImpl(MethodImplOptions.NoInlining)] // for the reason given at ReadCurrent
-        static TableItem? FindOriginalRow(CollectionInstance instance, byte[] sortKey, Revision expected) =>
-            instance.State.Items.Find(sortKey) is { } row && row.Revision == expected.Value ? row : null;
+        static TableItem? FindOriginalRow(CollectionView view, byte[] sortKey, Revision expected) =>
+            view.State.Items.Find(sortKey) is { } row && row.Revision == expected.Value ? row : null;
     }
 
     /// <summary>Removes a row.</summary>
@@ -197,7 +203,7 @@ public sealed partial class Table<TKey, TValue> : CollectionReader, IReadOnlyCol
     /// <inheritdoc cref="SetAsync" path="/exception"/>
     public async ValueTask<Revision> ClearAsync(CancellationToken cancellationToken = default)
     {
-        await CommitAsync(TableWriter.ClearSentinel, _writeTimeout, cancellationToken).ConfigureAwait(false);
+        await CommitAsync(DatabaseView is null ? TableWriter.ClearSentinel : WireKey.CreateClear(id: 0), _writeTimeout, cancellationToken).ConfigureAwait(false);
         return LocalRevision;
     }
 
@@ -275,6 +281,13 @@ public sealed partial class Table<TKey, TValue> : CollectionReader, IReadOnlyCol
     /// <inheritdoc cref="TableWriter.SubmitAsync" path="/summary"/>
     internal ValueTask<ulong?> CommitAsync(Proposal proposal, TimeSpan timeout, CancellationToken cancellationToken) =>
         _runner.CommitAsync(proposal, timeout, cancellationToken);
+
+    /// <summary>Like <see cref="CollectionReader.State"/>, but returns the whole database. The table must belong to a database.</summary>
+    internal DatabaseState ReadDatabaseState()
+    {
+        EnforceReadScope();
+        return ((DatabaseTableView)View).ReadDatabase();
+    }
 
     private static TableSnapshot<TKey, TValue> CreateSnapshot(CollectionState state, RowCodec<TKey, TValue> codec) =>
         TableSnapshot<TKey, TValue>.Create(state.Items, RowSpan.Between(0, state.Items.Count), codec, TableState.FromPublishedState(state).Checkpoint);

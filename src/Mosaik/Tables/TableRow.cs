@@ -54,6 +54,9 @@ public sealed class TableRow<TKey, TValue>
 
     internal TableItem Item { get; }
 
+    /// <summary>The object that <see cref="Value"/> has returned, or null.</summary>
+    internal object? DecodedValue => _value;
+
     /// <summary>Deconstructs the row into its key and its value.</summary>
     /// <param name="key">The key.</param>
     /// <param name="value">The value.</param>

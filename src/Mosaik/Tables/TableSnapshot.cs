@@ -2,6 +2,7 @@ using System.Collections;
 using Mosaik.Collections.Persistent;
 using Mosaik.Collections.Protocol;
 using Mosaik.Tables.Protocol;
+using Mosaik.Tables.Protocol.Databases;
 
 namespace Mosaik.Collections;
 
@@ -13,6 +14,7 @@ public class TableSnapshot<TKey, TValue> : IReadOnlyCollection<TableRow<TKey, TV
 {
     // The tree is sorted by the keys' encoded bytes (SortKey). That is the key order, unless keys contain negative enum values, which are
     // encoded as unsigned and so stored last. Below, a position counts rows in stored order, and an index counts them in key order.
+    // Inside an IndexSnapshot, the tree has the entries of an index instead of rows.
     private readonly Tree<StoredItem> _rows;
     private readonly RowCodec<TKey, TValue> _codec;
     private readonly RowSpan _span;
@@ -38,6 +40,8 @@ public class TableSnapshot<TKey, TValue> : IReadOnlyCollection<TableRow<TKey, TV
     /// <summary>Gets a change feed checkpoint. Watching from this checkpoint delivers the changes made after the snapshot.</summary>
     public TableCheckpoint Checkpoint { get; }
 
+    private bool HasSignedEnums => _codec.KeyEncoder.HasSignedEnums && _rows.Count > 0 && _rows[0] is not IndexEntry;
+
     /// <summary>Finds the row of a key.</summary>
     /// <param name="key">The key.</param>
     /// <returns>The row, or null if there is none.</returns>
@@ -55,7 +59,7 @@ public class TableSnapshot<TKey, TValue> : IReadOnlyCollection<TableRow<TKey, TV
     /// <param name="from">The first key, inclusive.</param>
     /// <param name="to">The end of the range, exclusive. The range is empty unless this key is greater than <paramref name="from"/>.</param>
     /// <returns>The rows, in key order.</returns>
-    public TableSnapshot<TKey, TValue> Range(TKey from, TKey to) => Slice(FindIndex(from), FindIndex(to));
+    public TableSnapshot<TKey, TValue> Range(TKey from, TKey to) => Between(_codec.EncodeBound(from), _codec.EncodeBound(to));
 
     /// <summary>Returns the rows after a key, for example the last key of the previous page.</summary>
     /// <param name="key">The key, exclusive.</param>
@@ -82,7 +86,7 @@ public class TableSnapshot<TKey, TValue> : IReadOnlyCollection<TableRow<TKey, TV
     public TableSnapshot<TKey, TValue> StartingWith<TPrefix>(TPrefix prefix)
     {
         var (from, to) = _codec.KeyEncoder.GetPrefixRange(prefix);
-        return Slice(_rows.IndexOf(from), _rows.IndexOf(to));
+        return Between(from, to);
     }
 
     /// <summary>Enumerates the rows from the last to the first, without buffering them.</summary>
@@ -92,7 +96,7 @@ public class TableSnapshot<TKey, TValue> : IReadOnlyCollection<TableRow<TKey, TV
     /// <inheritdoc/>
     public IEnumerator<TableRow<TKey, TValue>> GetEnumerator()
     {
-        var (count, hasSignedEnums) = (_span.Count, _codec.KeyEncoder.HasSignedEnums);
+        var (count, hasSignedEnums) = (_span.Count, HasSignedEnums);
         var storedRows = new TreeRange<StoredItem>(_rows, GetIndex(0), count, _isDescending ? -1 : 1);
         for (var i = 0; storedRows.MoveNext(); i++)
         {
@@ -115,10 +119,38 @@ public class TableSnapshot<TKey, TValue> : IReadOnlyCollection<TableRow<TKey, TV
         read is null ? new RowList(rows, span, codec, checkpoint, isDescending) : new TableSnapshot<TKey, TValue>(rows, span, codec, checkpoint, read, isDescending);
 
     /// <summary>Returns the first rows, or the rows after them.</summary>
-    internal TableSnapshot<TKey, TValue> Split(int count, bool takesFirst)
+    internal TableSnapshot<TKey, TValue> Split(int count, bool takesFirst) => Split(count, takesFirst, _isDescending);
+
+    /// <summary>Returns the first or the last rows, in unchanged order.</summary>
+    internal TableSnapshot<TKey, TValue> Limit(int? limit, bool fromEnd)
+    {
+        ArgumentOutOfRangeException.ThrowIfNegative(limit ?? 0, nameof(limit));
+        if (fromEnd && limit is null)
+            throw new ArgumentException("The argument fromEnd must be used with a limit. For descending order, call Reverse on the result.", nameof(fromEnd));
+        return limit is { } count ? Split(count, takesFirst: true, fromEnd) : this;
+    }
+
+    /// <summary>Returns the index entries from one encoded key, inclusive, to another, exclusive.</summary>
+    internal TableSnapshot<TKey, TValue> Between(byte[] from, byte[] to) => Between(new KeyBound(from, []), new KeyBound(to, []));
+
+    private TableSnapshot<TKey, TValue> Between(KeyBound from, KeyBound to)
+    {
+        if (_read is not null && _span == _read.Span)
+        {
+            lock (_read.SyncRoot)
+            {
+                if (_read.Narrow(from, to) is { } read)
+                    return Create(_rows, read.Span, _codec, Checkpoint, read, _isDescending);
+            }
+        }
+
+        return Slice(_rows.IndexOf(from), _rows.IndexOf(to));
+    }
+
+    private TableSnapshot<TKey, TValue> Split(int count, bool takesFirst, bool fromEnd)
     {
         const int MaxPageRows = 100; // a page is always validated, so that the caller can read it after the commit
-        var (taken, remaining) = _span.Split(count, _isDescending);
+        var (taken, remaining) = _span.Split(count, fromEnd);
         Record(taken, isCountOnly: !takesFirst || count > MaxPageRows);
         return WithSpan(takesFirst ? taken : remaining);
     }
@@ -127,7 +159,7 @@ public class TableSnapshot<TKey, TValue> : IReadOnlyCollection<TableRow<TKey, TV
     {
         if (_read is null)
             return;
-        lock (_read) // a snapshot is thread-safe
+        lock (_read.SyncRoot) // a snapshot is thread-safe
         {
             if (isCountOnly)
                 _read.OnCounted(span);
@@ -141,10 +173,15 @@ public class TableSnapshot<TKey, TValue> : IReadOnlyCollection<TableRow<TKey, TV
     private int GetIndex(int offset) => _isDescending ? _span.End - 1 - offset : _span.Start + offset;
 
     private TableRow<TKey, TValue> GetRow(int offset) =>
-        CreateRow(_codec.KeyEncoder.HasSignedEnums ? _rows.GetRowByIndex(GetIndex(offset), _codec.KeyEncoder) : _rows[GetIndex(offset)]);
+        CreateRow(HasSignedEnums ? _rows.GetRowByIndex(GetIndex(offset), _codec.KeyEncoder) : _rows[GetIndex(offset)]);
 
     // A transaction's rows decode their own copies, so that the function may modify them.
-    private TableRow<TKey, TValue> CreateRow(StoredItem item) => new((TableItem)item, _codec.ValueCodec, bypassesDecodeCache: _read is not null);
+    private TableRow<TKey, TValue> CreateRow(StoredItem item)
+    {
+        var row = new TableRow<TKey, TValue>(item.AsRow(), _codec.ValueCodec, bypassesDecodeCache: _read is not null);
+        _read?.Changes?.OnRead(_read.TableId, row, _codec.ValueCodec);
+        return row;
+    }
 
     private TableSnapshot<TKey, TValue> Slice(int start, int end) => WithSpan(_span.Intersect(RowSpan.Between(start, end)));
 

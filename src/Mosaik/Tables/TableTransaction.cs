@@ -17,18 +17,19 @@ public sealed class TableTransaction<TKey, TValue>
     private readonly TransactionAttempt _attempt;
     private readonly RowCodec<TKey, TValue> _codec;
     private readonly TableOutboxStore _outbox;
+    private readonly ulong _table; // the id in a database, or 0
 
-    internal TableTransaction(TransactionAttempt attempt, RowCodec<TKey, TValue> codec, TableOutboxStore outbox) =>
-        (_attempt, _codec, _outbox) = (attempt, codec, outbox);
+    internal TableTransaction(TransactionAttempt attempt, RowCodec<TKey, TValue> codec, TableOutboxStore outbox, ulong table = 0) =>
+        (_attempt, _codec, _outbox, _table) = (attempt, codec, outbox, table);
 
     /// <inheritdoc cref="TableSnapshot{TKey, TValue}.Find"/>
     public TableRow<TKey, TValue>? Find(TKey key) =>
-        _attempt.Read(_codec.EncodeSortKey(key)) is { } item ? new(item, _codec.ValueCodec, bypassesDecodeCache: true) : null; // the caller's own copy
+        _attempt.Read(_table, _codec.EncodeSortKey(key)) is { } item ? new(item, _codec.ValueCodec, bypassesDecodeCache: true) : null; // the caller's own copy
 
     /// <summary>Returns whether a key has a row.</summary>
     /// <param name="key">The key.</param>
     /// <returns>True if the row exists.</returns>
-    public bool ContainsKey(TKey key) => _attempt.Read(_codec.EncodeSortKey(key)) is not null;
+    public bool ContainsKey(TKey key) => _attempt.Read(_table, _codec.EncodeSortKey(key)) is not null;
 
     /// <summary>Reads the value of a key.</summary>
     /// <param name="key">The key.</param>
@@ -36,7 +37,7 @@ public sealed class TableTransaction<TKey, TValue>
     /// <returns>True if the row exists.</returns>
     public bool TryGetValue(TKey key, [MaybeNullWhen(false)] out TValue value)
     {
-        var item = _attempt.Read(_codec.EncodeSortKey(key));
+        var item = _attempt.Read(_table, _codec.EncodeSortKey(key));
         value = item is null ? default : _codec.ValueCodec.Decode(item.GetPart(1), key); // part 1 of a row is its value
         return item is not null;
     }
@@ -59,12 +60,12 @@ public sealed class TableTransaction<TKey, TValue>
     public void Set(TKey key, TValue value, RowLifetime lifetime = default)
     {
         var bound = _codec.EncodeBound(key);
-        _attempt.AddWrite(_codec.EncodeSet(bound.SortKey, key, value, lifetime, _attempt.FindOriginalRow(bound)));
+        _attempt.AddWrite(_table, _codec.EncodeSet(bound.SortKey, key, value, lifetime, _attempt.FindOriginalRow(_table, bound)));
     }
 
     /// <summary>Removes a row if it exists.</summary>
     /// <param name="key">The key.</param>
-    public void Remove(TKey key) => _attempt.AddWrite(_codec.EncodeRemoveOrTouch(WriteKind.Remove, key));
+    public void Remove(TKey key) => _attempt.AddWrite(_table, _codec.EncodeRemoveOrTouch(WriteKind.Remove, key));
 
     /// <summary>Removes the rows that are in a range of keys when the transaction commits. The removal is one write, and reads no row.</summary>
     /// <remarks>
@@ -73,12 +74,12 @@ public sealed class TableTransaction<TKey, TValue>
     /// </remarks>
     /// <param name="from">The first key, inclusive.</param>
     /// <param name="to">The end of the range, exclusive. The range is empty unless this key is greater than <paramref name="from"/>.</param>
-    public void RemoveRange(TKey from, TKey to) => _attempt.RemoveRange((_codec.EncodeBound(from), _codec.EncodeBound(to)));
+    public void RemoveRange(TKey from, TKey to) => _attempt.RemoveRange(_table, (_codec.EncodeBound(from), _codec.EncodeBound(to)));
 
     /// <summary>Removes the rows whose keys have a prefix when the transaction commits. The removal is one write, and reads no row.</summary>
     /// <inheritdoc cref="RemoveRange" path="/remarks"/>
     /// <inheritdoc cref="TableSnapshot{TKey, TValue}.StartingWith" path="/typeparam|/param|/exception"/>
-    public void RemoveStartingWith<TPrefix>(TPrefix prefix) => _attempt.RemoveRange(_codec.KeyEncoder.GetPrefixRange(prefix));
+    public void RemoveStartingWith<TPrefix>(TPrefix prefix) => _attempt.RemoveRange(_table, _codec.KeyEncoder.GetPrefixRange(prefix));
 
     /// <summary>
     /// Enqueues a job exactly once if the transaction commits, and never otherwise (a transactional outbox). The job reaches the queue
@@ -111,7 +112,7 @@ public sealed class TableTransaction<TKey, TValue>
 
     private TableSnapshot<TKey, TValue> Read((KeyBound From, KeyBound To) range)
     {
-        var read = _attempt.OpenRange(range, _codec.KeyEncoder);
+        var read = _attempt.OpenRange(_table, range, _codec.KeyEncoder);
         return TableSnapshot<TKey, TValue>.Create(read.Rows, read.Span, _codec, _attempt.Checkpoint, read);
     }
 }

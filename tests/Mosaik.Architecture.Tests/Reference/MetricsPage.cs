@@ -7,7 +7,7 @@ namespace Mosaik.Architecture.Tests.Reference;
 /// <summary>Generates docs/reference/metrics.md from the calls that create instruments.</summary>
 internal static partial class MetricsPage
 {
-    private static readonly string[] CollectionKinds = ["map", "set", "vec", "priority_queue", "table", "register", "cell", "once"];
+    private static readonly string[] CollectionKinds = ["map", "set", "vec", "priority_queue", "table", "database", "register", "cell", "once"];
 
     // An instrument does not declare its labels. The longest matching prefix applies, and CatalogueTests compares the page with a running node.
     private static readonly (string Prefix, string Labels)[] Labels =
@@ -18,6 +18,7 @@ internal static partial class MetricsPage
         ("mosaik.collections.", "`group`"),
         ("mosaik.collections.cache.", "`cache`"),
         ("mosaik.collections.cache.reads", "`cache`, `result`"),
+        ("mosaik.collections.database.table.size", "`group`, `table`"),
         ("mosaik.discovery.entries.rejected", "`reason`"),
         ("mosaik.discovery.gossip.connection.attempts", "`result`"),
         ("mosaik.discovery.gossip.dropped", "`reason`"),

@@ -57,6 +57,7 @@ public sealed class CatalogueTests : IDisposable
             node.Collections.Map<int, int>("c"), node.Collections.Set<int>("c"), node.Collections.Vec<int>("c"),
             node.Collections.Register<int>("c"), node.Collections.Cell<int>("c"), node.Collections.Once<int>("c"),
             node.Collections.PriorityQueue<int, int, int>("c"), node.Collections.Table<int, int>("t", new() { Safety = Mosaik.Groups.Safety.Majority(1) }),
+            node.Collections.Database("d", static schema => new OneTable(schema), new() { Safety = Safety.Majority(1) }).Rows,
         ];
         node.Collections.Cache<int, int>("c").Set(1, 1);
         await _world.Nodes.DiscoverAsync(node, other);
@@ -162,6 +163,11 @@ public sealed class CatalogueTests : IDisposable
         var keys = tags.ToArray().Select(static t => t.Key).ToArray();
         var own = keys.Where(static k => k is not ("network" or "name" or "messaging.system" or "messaging.destination.name" or "messaging.operation.name" or "messaging.operation.type")).Order(StringComparer.Ordinal);
         return string.Join(", ", own) + (keys.Any(static k => k is "group" or "stream") == keys.Contains("name") ? "" : ", and the name is wrong");
+    }
+
+    private sealed class OneTable(DatabaseSchema schema) : Database(schema)
+    {
+        public Table<int, int> Rows { get; } = schema.Table<int, int>("rows");
     }
 }
 

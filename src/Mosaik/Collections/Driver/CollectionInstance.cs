@@ -98,11 +98,11 @@ internal sealed class CollectionInstance(ServiceDefinition definition, Collectio
     /// </summary>
     public GroupSuspension? BlockingSuspension => Group.When.Status.Current.Suspension switch
     {
-        { Kind: SuspensionKind.Rejoining, LacksState: false } when PublishedState.Items.Count > 0 => null,
+        { Kind: SuspensionKind.Rejoining, LacksState: false } when View.ItemCount > 0 => null,
         var suspension => suspension,
     };
 
-    public override int? Count => PublishedState.Items.Count;
+    public override int? Count => View.ItemCount;
 
     public override ExportedState? Export() =>
         PublishedState is var state && state != CollectionState.Unloaded ? ((CollectionKind)Definition.Type).Export(state.Items) : null;
@@ -180,4 +180,11 @@ internal sealed class CollectionInstance(ServiceDefinition definition, Collectio
 /// </param>
 [StructLayout(LayoutKind.Auto)]
 internal readonly record struct CollectionHandleContext(
-    NetworkCollections Collections, CollectionInstance Instance, CollectionOptions Options, LeadershipPreference? Preference);
+    NetworkCollections Collections, CollectionInstance Instance, CollectionOptions Options, LeadershipPreference? Preference)
+{
+    /// <summary>The part of a database that the handle reads, or null for the instance's own view.</summary>
+    public CollectionView? View { get; init; }
+
+    /// <summary>The handle that closes this handle, as a database closes its tables. Null if the handle is disposed separately.</summary>
+    public CollectionReader? Owner { get; init; }
+}

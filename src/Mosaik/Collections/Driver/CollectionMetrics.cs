@@ -49,6 +49,14 @@ internal sealed class CollectionMetrics : ISnapshotSyncObserver
         return amount => counter.Add(amount, _labels);
     }
 
+    /// <summary>Returns a function that records a gauge with this collection's labels, and with a value for one more label.</summary>
+    public Action<string, long> AddGauge(GuardedGauge gauge, string label) => (labelValue, amount) =>
+    {
+        var labels = _labels;
+        labels.Add(label, labelValue);
+        gauge.Record(amount, labels);
+    };
+
     /// <summary>Updates the group label. The group id can change after opening if the node joins an existing group with a different id.</summary>
     public void UpdateGroupId(GroupId group)
     {

@@ -61,6 +61,7 @@ internal sealed partial class GroupQuota
     /// <exception cref="QuotaExceededException">The write would exceed a quota.</exception>
     public long Reserve<TState>(long bytes, TState state, Func<TState, long>? getGrowth, Func<TState, QuotaReserve>? getReserve = null)
     {
+        TransactionGuard.CheckWrite(this);
         if (TryReserve(bytes, QuotaReserve.None))
             return bytes;
         var exactBytes = getGrowth is null ? bytes : Math.Max(0, getGrowth(state));
@@ -74,6 +75,8 @@ internal sealed partial class GroupQuota
     /// </summary>
     /// <exception cref="QuotaExceededException">A state of that size would exceed a quota.</exception>
     public void ThrowIfStateExceedsQuota(long stateBytes) => Release(Reserve(Math.Max(0, stateBytes - Size.Memory), this, getGrowth: null));
+
+    public bool IsOnSameNode(GroupQuota other) => Budget == other.Budget;
 
     public bool TryReserve(long bytes, QuotaReserve reserve)
     {

@@ -18,15 +18,18 @@ namespace Mosaik.Tables.Driver;
 /// transactions, which were rejected repeatedly. A local transaction with fewer conflicts pauses before it writes a key that a starving
 /// transaction has read.</para>
 /// </remarks>
-internal sealed class ContentionManager(GroupsContext context)
+internal sealed class ContentionManager(GroupsContext context, bool isDatabase)
 {
-    private const int StarvationThreshold = 3, MaxStarvingTransactions = 16;
+    private const int MaxStarvingTransactions = 16;
 
     private static readonly TimeSpan MinPause = TimeSpan.FromMilliseconds(1), MaxPause = TimeSpan.FromSeconds(1);
 
     private readonly Lock _lock = new();
     private readonly Dictionary<byte[], LinkedList<Waiter>> _queues = new(EncodedKeyComparer.Instance);
     private readonly List<(ReadCondition Condition, uint Conflicts, TimeSpan Until)> _starvingTransactions = [];
+
+    // The inserts of all nodes share a sequence's row, so a database gives followers their turn sooner.
+    private int StarvationThreshold => isDatabase ? 2 : 3;
 
     /// <summary>Called when the replica rejects any node's transaction. A starving one gets priority for one round trip per conflict.</summary>
     public void OnTransactionRejected(uint conflictCount, ReadCondition condition, TimeSpan roundTrip)
@@ -46,7 +49,7 @@ internal sealed class ContentionManager(GroupsContext context)
     /// Returns a key on which a transaction should yield to other transactions, and how long to pause. Returns null if the transaction can
     /// be submitted now. A transaction that has read nothing never yields. <paramref name="isQueued"/> is true after <see cref="JoinQueue"/>.
     /// </summary>
-    public (byte[] Key, TimeSpan Pause)? FindContendedKey(Proposal proposal, bool isQueued)
+    public (byte[] Key, TimeSpan Pause)? FindContendedKey(TableState state, Proposal proposal, bool isQueued)
     {
         lock (_lock)
         {
@@ -59,7 +62,7 @@ internal sealed class ContentionManager(GroupsContext context)
                 if (!isQueued && _queues.ContainsKey(write.SortKey))
                     return (write.SortKey, TimeSpan.Zero); // no pause, but do not overtake the key's queue
                 var starvingIndex = _starvingTransactions.FindLastIndex(
-                    other => other.Conflicts > proposal.Conflicts && other.Condition.Covers(write.SortKey));
+                    other => other.Conflicts > proposal.Conflicts && state.Invalidates(write, other.Condition));
                 if (starvingIndex >= 0)
                     return (write.SortKey, _starvingTransactions[starvingIndex].Until - now);
             }
@@ -72,7 +75,7 @@ internal sealed class ContentionManager(GroupsContext context)
     /// Adds a transaction to a key's queue. The caller awaits <see cref="Waiter.Turn"/>, where null means "retry now", and must call
     /// <see cref="LeaveQueue"/> afterwards. A transaction joins at most one queue, which rules out deadlocks.
     /// </summary>
-    public Waiter JoinQueue(byte[] key, Func<TableState, Proposal?> attempt, CancellationToken cancellationToken)
+    public Waiter JoinQueue(byte[] key, Func<RowOverlay, Proposal?> attempt, CancellationToken cancellationToken)
     {
         lock (_lock)
         {
@@ -119,14 +122,14 @@ internal sealed class ContentionManager(GroupsContext context)
     }
 
     /// <summary>A transaction's entry in a key's queue.</summary>
-    internal sealed class Waiter(byte[] key, Func<TableState, Proposal?> attempt, TaskScheduler scheduler, CancellationToken cancellationToken)
+    internal sealed class Waiter(byte[] key, Func<RowOverlay, Proposal?> attempt, TaskScheduler scheduler, CancellationToken cancellationToken)
     {
         public byte[] Key => key;
 
         public bool IsCanceled => cancellationToken.IsCancellationRequested;
 
         /// <summary>Runs the transaction's function on the pending state of a chain.</summary>
-        public Func<TableState, Proposal?> Attempt => attempt;
+        public Func<RowOverlay, Proposal?> Attempt => attempt;
 
         /// <summary>Completes with null when the entry reaches the front, or with a revision if a chain has committed the transaction.</summary>
         public Completion<ulong?> Turn { get; } = new(scheduler);

@@ -1,5 +1,6 @@
 using System.Diagnostics.CodeAnalysis;
 using Microsoft.Extensions.Logging;
+using Mosaik.Collections;
 using Mosaik.Collections.Driver;
 using Mosaik.Collections.Protocol;
 using Mosaik.Groups;
@@ -7,7 +8,9 @@ using Mosaik.Groups.Driver;
 using Mosaik.Groups.Protocol.Histories;
 using Mosaik.Primitives;
 using Mosaik.Services.Driver;
+using Mosaik.Tables.Driver.Databases;
 using Mosaik.Tables.Protocol;
+using Mosaik.Tables.Protocol.Databases;
 using Mosaik.Waiting;
 
 namespace Mosaik.Tables.Driver;
@@ -50,8 +53,9 @@ internal sealed class TableDriver
         _logger = logger;
         SessionId = context.Random.NextUInt64() | 1; // never 0, which marks a row without an owner
         Writer = new TableWriter(this, instance, context);
-        Contention = new ContentionManager(context);
+        Contention = new ContentionManager(context, isDatabase: instance.Definition.Type is DatabaseKind);
         Outbox = new TableOutboxStore(this, instance, services, logger);
+        Schemas = instance.Definition.Type is DatabaseKind ? new SchemaRegistry(instance, logger) : null;
         _core = CreateCore();
         _recordExpiredRows = instance.Metrics.AddCounter(
             context.Meter.CreateCounter<long>("mosaik.collections.table.expired", null, "Rows that expired on this replica."));
@@ -68,6 +72,11 @@ internal sealed class TableDriver
     public ContentionManager Contention { get; }
 
     public TableOutboxStore Outbox { get; }
+
+    /// <summary>The schemas of a database, or null for a standalone table.</summary>
+    public SchemaRegistry? Schemas { get; }
+
+    public bool IsDatabase => Schemas is not null;
 
     public bool HasOutboxJobs => ReadLocked(static core => !core.Outbox.IsEmpty);
 
@@ -87,6 +96,8 @@ internal sealed class TableDriver
     /// <summary>Completes after the group has stopped.</summary>
     public Task Completion => Task.WhenAll(Writer.Completion, Outbox.Completion);
 
+    public static TableDriver Of(CollectionInstance instance) => ((TableMachine)instance.CustomStateMachine!).Driver; // set for tables and databases
+
     /// <summary>Call this after the group has been created.</summary>
     public void Start() => Writer.Start(_instance.Group);
 
@@ -96,9 +107,26 @@ internal sealed class TableDriver
             return read(_core);
     }
 
+    /// <summary>Commits a change of a database's catalog. It must not reach another history, in which its expected version means another catalog.</summary>
+    public async Task ExecuteAsync(TableCommand.Declare declaration, CancellationToken historyDiscarded, CancellationToken cancellationToken)
+    {
+        using var stopSource = CancellationTokenSource.CreateLinkedTokenSource(historyDiscarded, cancellationToken);
+        await Writer.Group.ExecuteAsync(declaration.Encode(), new CallOptions { Retry = RetryPolicy.Idempotent }, stopSource.Token).ConfigureAwait(false);
+    }
+
+    /// <inheritdoc cref="DatabaseState.EstimateGrowth"/>
+    public long EstimateGrowth(Proposal proposal, bool isExact) => _instance.PublishedState is DatabaseState database
+        ? database.EstimateGrowth(proposal, isExact)
+        : TableCore.EstimateGrowth(proposal, isExact ? _instance.PublishedState.Items : default);
+
+    /// <summary>Returns the exception for a transaction that a database has refused, or null for any other outcome.</summary>
+    public Exception? CreateRefusal(ulong? outcome) => IsDatabase && Refusal.From(outcome) is { } refusal ? CreateException(refusal) : null;
+
     /// <summary>Applies committed commands. Runs on the group's event loop.</summary>
     public void Apply(ReadOnlySpan<ReadOnlyMemory<byte>> commands, in ApplyContext context)
     {
+        TableState? state;
+        bool writerMayHaveWork;
         lock (_lock)
         {
             var previousRevision = _core.Revision;
@@ -117,19 +145,21 @@ internal sealed class TableDriver
             }
 
             _expiration.Ttls.Prune(_core);
-            if (_core.Revision != previousRevision)
-                _instance.View.Publish(_core.Freeze());
+            state = _core.Revision != previousRevision ? _core.Freeze() : null;
+            if (state is not null && !IsDatabase)
+                _instance.View.Publish(state);
             if (_core.ExpiredRowCount != previousExpiredCount)
                 _recordExpiredRows(_core.ExpiredRowCount - previousExpiredCount);
 
-            // Wake the writer if a row now expires sooner, a lease may need attention, the outbox has jobs, or memory can be freed.
+            // Wake the writer if a row now expires sooner, a lease may need attention, the outbox has jobs, or rows await freeing or indexing.
             var involvesLeases = hadLeases || _core.Leases.Count > 0;
-            var writerMayHaveWork = _core.NextExpiry < previousExpiry || involvesLeases || !_core.Outbox.IsEmpty || _core.Rows.IsReclaiming;
-            if (!writerMayHaveWork)
-                return;
+            writerMayHaveWork = _core.NextExpiry < previousExpiry || involvesLeases || !_core.Outbox.IsEmpty || _core.IsReclaiming || _core.IsBuildingIndex;
         }
 
-        Writer.Wake();
+        if (state is not null)
+            Schemas?.Publish(state, _core.Count, isReplacement: false);
+        if (writerMayHaveWork)
+            Writer.Wake();
     }
 
     /// <summary>The number of repairs that have started on this node. Used only on the group's event loop.</summary>
@@ -142,7 +172,10 @@ internal sealed class TableDriver
         if (snapshot is not null)
             core.Load(snapshot);
         core.RepairCount = RepairCount;
-        _instance.View.Publish(core.Freeze());
+        if (Schemas is null)
+            _instance.View.Publish(core.Freeze());
+        else
+            Schemas.Publish(core.Freeze(), core.Count, isReplacement: true);
         lock (_lock)
         {
             _core = core;
@@ -160,7 +193,7 @@ internal sealed class TableDriver
         lock (_lock)
         {
             _core.SkipNumbers(skip);
-            _instance.View.Publish(_core.Freeze());
+            _instance.View.Publish(_core.Freeze(), _core.Count);
         }
     }
 
@@ -229,7 +262,7 @@ internal sealed class TableDriver
             _expiration.SetSoleHolder(Writer.IsSoleMember ? SessionId : null);
             var timestamp = _instance.Group.Time.NextTimestamp;
             var command = _expiration.GetNextCommand(_core, status.Core.Term.Value, timestamp, _context.Now, out var nextRunAt);
-            if (command is TableCommand.Expire && _core.Rows.IsReclaiming)
+            if (command is TableCommand.Expire && _core.IsReclaiming)
                 return _context.Now + ReclaimPause; // the command might have to skip millions of removed rows
             if (command is not null)
                 _ = SweepAsync(command, status.Core.Term); // not awaited, so that a mass expiration does not delay writes
@@ -242,9 +275,9 @@ internal sealed class TableDriver
     {
         lock (_lock)
         {
-            if (!_core.Rows.IsReclaiming)
+            if (!_core.IsReclaiming)
                 return TimeSpan.MaxValue;
-            _core.Rows.Reclaim(SweepsPerReclaim * Limits.MaxSweepRows);
+            _core.Reclaim(SweepsPerReclaim * Limits.MaxSweepRows);
         }
 
         _instance.Group.Loop.Wake(); // the group reports the new size to the quota
@@ -263,7 +296,24 @@ internal sealed class TableDriver
         TablesLog.TransactionNearLimit(_logger, _instance.StoreId, amount, limit, unit);
     }
 
-    private TableCore CreateCore() => new(Limits)
+    private MosaikException CreateException(Refusal refusal)
+    {
+        var catalog = DatabaseState.From(_instance.PublishedState).Catalog;
+        var index = catalog.Indexes.FirstOrDefault(index => refusal.Concerns(index.Id));
+        var table = catalog.Tables.FirstOrDefault(table => table.Id == index?.TableId || refusal.Concerns(table.Id));
+        if (refusal.Kind == RefusalKind.Duplicate && index is not null && table is not null)
+        {
+            Schemas?.RecordDuplicates(1);
+            return new DuplicateKeyException(_instance.StoreId, table.Name, index.Name);
+        }
+
+        var (kind, reason) = table is { Access: not TableAccess.Open }
+            ? (OfflineReason.MigrationPending, $"a migration is filling the table '{table.Name}', or has sealed it as its source; finish the deployment or the rollback")
+            : (OfflineReason.NotYetOnline, "a table or an index of this write was dropped, or is missing after a restore; retry when a replica has declared it again");
+        return new CollectionOfflineException<Unit>(_instance.StoreId, default, kind, $"{reason}. Nothing was written");
+    }
+
+    private TableCore CreateCore() => new(Limits, IsDatabase)
     {
         ValuesToShareWithLog = CopiedValues,
         OnRejected = (conflicts, condition) => Contention.OnTransactionRejected(conflicts, condition, Writer.LastCommitLatency),

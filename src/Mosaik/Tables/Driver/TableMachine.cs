@@ -4,6 +4,7 @@ using Mosaik.Groups.Protocol;
 using Mosaik.Groups.Protocol.Histories;
 using Mosaik.Primitives;
 using Mosaik.Tables.Protocol;
+using Mosaik.Tables.Protocol.Databases;
 
 namespace Mosaik.Tables.Driver;
 
@@ -18,9 +19,11 @@ internal sealed class TableMachine(UniqueId signature, TableDriver driver)
 {
     public UniqueId Signature => signature; // a fingerprint of the table's definition
 
-    public int MaxFeatureLevel => TableCommand.RangeLevel;
+    // All commands of a database have level 1, but a group rewinds its clock only at a higher level.
+    public int MaxFeatureLevel => driver.IsDatabase ? AgreedClock.RewindLevel : TableCommand.RangeLevel;
 
-    public IStateSync StateSync { get; } = TableKind.Instance.Sync with { RetainedCommands = driver.Limits.MaxRetainedCommands };
+    public IStateSync StateSync { get; } =
+        (driver.IsDatabase ? DatabaseKind.Instance.Sync : TableKind.Instance.Sync) with { RetainedCommands = driver.Limits.MaxRetainedCommands };
 
     public long? StateBytes => driver.ReadLocked(static core => core.HeapBytes);
 
@@ -82,15 +85,16 @@ internal sealed class TableMachine(UniqueId signature, TableDriver driver)
 
     public int GetFeatureLevel(ReadOnlySpan<byte> command, IDatumCodec<byte[]> codec) => command switch
     {
+        _ when driver.IsDatabase => 1,
         [>= TableCommand.FirstTagOfLevel4, ..] => 4,
         [>= TableCommand.FirstTagOfLevel3, ..] => 3,
         [>= TableCommand.FirstTagOfLevel2, ..] => 2,
         _ => 1,
     };
 
-    public bool IsKeepAlive(ReadOnlySpan<byte> command, IDatumCodec<byte[]> codec) => IsHousekeeping(command);
+    public bool IsKeepAlive(ReadOnlySpan<byte> command, IDatumCodec<byte[]> codec) => command is not [>= TableCommand.FirstDatabaseTag, ..] && IsHousekeeping(command);
 
-    public bool IsWellFormed(ReadOnlySpan<byte> command) => EncodedProposal.IsValidBatch(command) || TableCommand.Decode(command) is not null;
+    public bool IsWellFormed(ReadOnlySpan<byte> command) => EncodedProposal.IsValidBatch(command) || TableCommand.Decode(command, driver.IsDatabase) is not null;
 
     /// <summary>
     /// Whether a command stores no application data, but only expires something, or renews, revokes or releases a process's lease. If two
@@ -99,6 +103,7 @@ internal sealed class TableMachine(UniqueId signature, TableDriver driver)
     public bool IsHousekeeping(ReadOnlySpan<byte> command) => TableCommand.Decode(command) switch
     {
         TableCommand.IBatch batch => Array.TrueForAll(batch.Proposals, static proposal => proposal.Writes.Length == 0),
+        TableCommand.Declare { Drops: [] } or TableCommand.BuildIndex => true, // the replicas declare their schemas again
         var otherCommand => otherCommand is TableCommand.Expire or TableCommand.ExpireRows or TableCommand.Revoke or TableCommand.Release,
     };
 

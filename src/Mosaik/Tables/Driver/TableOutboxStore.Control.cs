@@ -27,7 +27,7 @@ internal sealed partial class TableOutboxStore
     {
         var status = instance.Group.When.Status.Current;
         var mayLackJobs = status.IsOnline
-            ? isJobUnknown || status.Core.ActiveLevel >= TableOutbox.RequiredFeatureLevel
+            ? isJobUnknown || driver.IsDatabase || status.Core.ActiveLevel >= TableOutbox.RequiredFeatureLevel
             : !status.HasState && instance.Options.AffectsReadiness && queue.Read(static replica => replica.Receipts.Bytes > 0);
         return instance.Group.Options.Safety != Safety.Available && (mayLackJobs || Find(GetAddress(queue)) is not null) ? [GetAddress(queue)] : [];
     }
@@ -66,7 +66,7 @@ internal sealed partial class TableOutboxStore
     public QuotaReserve GetReserve(Proposal proposal)
     {
         var writes = Array.FindAll(proposal.Writes, static write => !IsCancellation(write));
-        if (TableCore.EstimateGrowth(new Proposal([], writes), instance.PublishedState.Items) <= 0)
+        if (driver.EstimateGrowth(new Proposal([], writes), isExact: true) <= 0)
             return QuotaReserve.Full;
         if (GroupQuota.HandlerQueue.Value is null)
             return QuotaReserve.None;

@@ -23,7 +23,7 @@ internal sealed partial class TableOutboxStore(TableDriver driver, CollectionIns
     private readonly Lock _lock = new();
     private OutboxForwarder? _forwarder;
 
-    public string Name => $"the table {instance.StoreId:N}";
+    public string Name => $"the {instance.Definition.Type.Name} {instance.StoreId:N}";
 
     public bool SharesQuota => true; // the rows count against the same node quotas as the work queues
 
@@ -36,7 +36,7 @@ internal sealed partial class TableOutboxStore(TableDriver driver, CollectionIns
 
     public string ExplainUnknownAddress(string address, IEnumerable<JobDriver> queues) =>
         "This node has not opened the queue with the format and secret that the jobs were written for. "
-        + "If that queue is gone, call DiscardOutboxJobsAsync on the table.";
+        + "If that queue is gone, call DiscardOutboxJobsAsync on the table, or on any table of the database.";
 
     /// <summary>Deletes the rows of an address by acknowledging them without forwarding them. Returns whether there were any.</summary>
     public async ValueTask<bool> DiscardAsync(string address, CancellationToken cancellationToken)

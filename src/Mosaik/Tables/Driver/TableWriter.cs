@@ -3,10 +3,12 @@ using Mosaik.Collections.Driver;
 using Mosaik.Groups;
 using Mosaik.Groups.Driver;
 using Mosaik.Groups.Protocol.Calls;
+using Mosaik.Groups.Protocol.Raft.Messages;
 using Mosaik.Primitives;
 using Mosaik.Services.Driver.Sessions;
 using Mosaik.Services.Protocol.Sessions;
 using Mosaik.Tables.Protocol;
+using Mosaik.Tables.Protocol.Databases;
 using Mosaik.Waiting;
 
 namespace Mosaik.Tables.Driver;
@@ -26,7 +28,7 @@ internal sealed class TableWriter(TableDriver driver, CollectionInstance instanc
 {
     public const int MaxBatchBytes = 256 * 1024;
 
-    private const int RenewalsPerLeaseDuration = 10;
+    private const int RenewalsPerLeaseDuration = 10, BatchHeaderBytes = 64;
 
     private static readonly Proposal NoOp = new([], []);
 
@@ -58,6 +60,8 @@ internal sealed class TableWriter(TableDriver driver, CollectionInstance instanc
     /// </summary>
     private bool IsStalled => !Group.IsOnline || Group.IsSealed || IsBatchStalled;
 
+    public static int GetMaxCommandBytes(CollectionOptions options) => Math.Min(options.MaxCommandBytes, RaftWire.MaxCommandBytes - BatchHeaderBytes);
+
     /// <summary>Submits a transaction. Returns null if it was rejected, 0 if it changed nothing, and otherwise its revision.</summary>
     /// <remarks>
     /// <para><paramref name="historyDiscarded"/> cancels the call if the table's log is replaced, which invalidates the revisions that were
@@ -76,10 +80,10 @@ internal sealed class TableWriter(TableDriver driver, CollectionInstance instanc
         };
         lock (SyncRoot)
         {
-            Calls.Add(call);
+            var isFirstOfLane = Calls.Add(call, driver.IsDatabase ? GetLane(proposal) : 0);
             if (IsClosed)
                 OnClosed();
-            else if (Calls.WaitingCount == 1 && (!IsSending || IsStalled))
+            else if (isFirstOfLane && (!IsSending || IsStalled))
                 Wake(); // the loop must send the first waiting call, or watch its timeout
         }
 
@@ -87,11 +91,12 @@ internal sealed class TableWriter(TableDriver driver, CollectionInstance instanc
     }
 
     /// <summary>Activates a feature level before the first command that needs the level. Fails as a write would.</summary>
+    /// <remarks>Level 1 of a database has all commands.</remarks>
     public async ValueTask ActivateAsync(int level, CancellationToken cancellationToken)
     {
         try
         {
-            await Group.ActivateFeatureLevelAsync(level, cancellationToken).ConfigureAwait(false);
+            await Group.ActivateFeatureLevelAsync(driver.IsDatabase ? 1 : level, cancellationToken).ConfigureAwait(false);
         }
         catch (Exception error) when (error is GroupOfflineException or GroupTerminatedException or ObjectDisposedException)
         {
@@ -142,7 +147,7 @@ internal sealed class TableWriter(TableDriver driver, CollectionInstance instanc
             lock (SyncRoot)
             {
                 Calls.PostponeTimeouts(startedAt + LastCommitLatency); // a commit is progress, so the waiting calls' timeouts restart
-                Calls.CompleteBatch((call, _) => call.Outcome.TrySetResult(reply is null ? 0 : call.ReadOutcome(reply)));
+                Calls.CompleteBatch((call, _) => Complete(call, reply is null ? 0 : call.ReadOutcome(reply)));
             }
         }
         catch (Exception error)
@@ -160,6 +165,29 @@ internal sealed class TableWriter(TableDriver driver, CollectionInstance instanc
     }
 
     protected override void OnClosed() => Calls.ExpireRequests(now: TimeSpan.MaxValue); // fails every call
+
+    /// <summary>Returns the only table that a transaction writes, or else 0. Batches take from these lanes in turn, so a busy table delays no other.</summary>
+    private static ulong GetLane(Proposal proposal)
+    {
+        ulong lane = 0;
+        foreach (var write in proposal.Writes)
+        {
+            var table = write.Kind == WriteKind.Enqueue ? lane : WireKey.ReadId(write.SortKey);
+            if (lane != 0 && table != lane)
+                return 0;
+            lane = table;
+        }
+
+        return lane;
+    }
+
+    private void Complete(PendingCall call, ulong? outcome)
+    {
+        if (driver.CreateRefusal(outcome) is { } refusal)
+            call.Outcome.TrySetException(refusal);
+        else
+            call.Outcome.TrySetResult(outcome);
+    }
 
     /// <summary>Fills the batch with waiting calls. A clear is sent alone, and is returned in <paramref name="clearCall"/>.</summary>
     private void FillBatch(out PendingCall? clearCall)
@@ -190,11 +218,12 @@ internal sealed class TableWriter(TableDriver driver, CollectionInstance instanc
     // Each row of a small range gets a tombstone. Many range removals in one batch would therefore delay other writes.
     private long CountWrittenRows(Proposal proposal)
     {
+        var state = TableState.FromPublishedState(instance.PublishedState);
         long rows = proposal.Writes.Length;
         foreach (var write in proposal.Writes)
         {
             if (write.Kind == WriteKind.RemoveRange)
-                rows += instance.PublishedState.Items.LocateRange(write.Range).Count;
+                rows += state.GetTree(state.GetId(write.SortKey)).LocateRange(state.RemovePrefix(write.Range)).Count;
         }
 
         return rows;

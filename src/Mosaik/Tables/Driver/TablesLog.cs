@@ -19,4 +19,10 @@ internal static partial class TablesLog
     [LoggerMessage(5602, LogLevel.Warning, "Table '{Store:N}': a transaction needed {Amount} of at most {Limit} {Unit}. It will fail if its data keeps growing. "
         + "Read fewer rows with Take, remove ranges with RemoveRange or RemoveStartingWith, or use several transactions.")]
     public static partial void TransactionNearLimit(ILogger logger, StoreId store, long amount, int limit, string unit);
+
+    [LoggerMessage(5603, LogLevel.Error, "Database '{Store:N}': this node is not ready, because {Reason}.")]
+    public static partial void SchemaNotReady(ILogger logger, StoreId store, string reason);
+
+    [LoggerMessage(5604, LogLevel.Debug, "Database '{Store:N}': the schema could not be declared, so the node will retry: {Reason}")]
+    public static partial void DeclarationInterrupted(ILogger logger, StoreId store, string reason);
 }

@@ -16,16 +16,16 @@ internal sealed partial class TransactionRunner
     /// Wraps a waiting transaction so that the head of its queue can run it, in the waiting caller's execution context. The wrapper returns
     /// null if the transaction exceeds a limit or was canceled.
     /// </summary>
-    private Func<TableState, Proposal?> CreateChainedAttempt(Action<TransactionAttempt> function, CancellationToken cancellationToken)
+    private Func<RowOverlay, Proposal?> CreateChainedAttempt(Action<TransactionAttempt> function, CancellationToken cancellationToken)
     {
         var callerContext = ExecutionContext.Capture();
-        return state =>
+        return pending =>
         {
             Proposal? proposal = null;
             try
             {
                 if (callerContext is not null && !cancellationToken.IsCancellationRequested)
-                    ExecutionContext.Run(callerContext, _ => proposal = RunAttempt(function, conflictCount: 0, state).Proposal, state: null);
+                    ExecutionContext.Run(callerContext, _ => proposal = RunAttempt(function, conflictCount: 0, pending).Proposal, state: null);
             }
             catch (TableLimitException)
             {
@@ -120,6 +120,6 @@ internal sealed partial class TransactionRunner
     /// <summary>Runs the waiting transactions in order, until one cannot join the chain. Returns the waiters that have joined.</summary>
     private List<ContentionManager.Waiter> AppendWaitersToChain(TransactionChain chain, ContentionManager.Waiter headWaiter) =>
         driver.Contention.GetChainCandidates(headWaiter)
-            .TakeWhile(waiter => waiter.Attempt(chain.GetPendingState()) is { } proposal && !driver.Outbox.NeedsActivation(proposal) && chain.TryAdd(proposal))
+            .TakeWhile(waiter => waiter.Attempt(chain.Pending) is { } proposal && !driver.Outbox.NeedsActivation(proposal) && chain.TryAdd(proposal))
             .ToList();
 }

@@ -5,6 +5,7 @@ using Mosaik.Collections.Driver;
 using Mosaik.Groups.Driver;
 using Mosaik.Quotas.Driver;
 using Mosaik.Tables.Protocol;
+using Mosaik.Tables.Protocol.Databases;
 using Mosaik.Waiting;
 
 namespace Mosaik.Tables.Driver;
@@ -23,9 +24,18 @@ internal sealed partial class TransactionRunner(
 
     private long QuorumTimeMs => Instance.Group.Time.QuorumTimeMs;
 
+    public static void ThrowIfAsynchronous<TResult>(string parameterName)
+    {
+        var type = typeof(TResult);
+        var isValueTask = type == typeof(ValueTask) || (type.IsGenericType && type.GetGenericTypeDefinition() == typeof(ValueTask<>));
+        if (isValueTask || type.IsAssignableTo(typeof(Task)))
+            throw new ArgumentException("The function of a transaction must be synchronous. Await other work before or after TransactAsync.", parameterName);
+    }
+
     /// <summary>Runs a function until it commits. Returns the revision of its writes, or the table's revision if it changed nothing.</summary>
     public async ValueTask<Revision> RunAsync(Action<TransactionAttempt> transaction, CancellationToken cancellationToken)
     {
+        TransactionGuard.CheckWrite(Instance.Group.Quota);
         var deadline = context.Now + writeTimeout;
         const ulong NothingChanged = 0; // reported in place of a revision
         ContentionManager.Waiter? waiter = null; // this transaction's place in a key's queue
@@ -54,7 +64,7 @@ internal sealed partial class TransactionRunner(
                 }
 
                 // 2. Commit, unless other transactions are queued on a written key, or one with more conflicts needs that key.
-                var contention = driver.Contention.FindContendedKey(proposal, isQueued: waiter is not null);
+                var contention = FindContendedKey(proposal);
                 if (contention is null)
                 {
                     var needsLogEntry = NeedsCommit(proposal);
@@ -68,7 +78,7 @@ internal sealed partial class TransactionRunner(
                         error?.Throw(); // the reads were valid, so stale data did not cause the function's exception
                         if (hasJobs)
                             driver.Outbox.OnCommitted(proposal);
-                        return revision == NothingChanged ? new Revision(view.PublishedState.Revision) : new Revision(revision);
+                        return revision == NothingChanged ? new Revision(Instance.PublishedState.Revision) : new Revision(revision);
                     }
 
                     isCurrent = true; // the replica has applied the log up to the rejection
@@ -111,7 +121,11 @@ internal sealed partial class TransactionRunner(
         }
 
         [MethodImpl(MethodImplOptions.NoInlining)]
-        bool HasStateChanged() => view.State.Revision != state?.Revision;
+        bool HasStateChanged() => Instance.State.Revision != state?.Revision;
+
+        [MethodImpl(MethodImplOptions.NoInlining)]
+        (byte[] Key, TimeSpan Pause)? FindContendedKey(Proposal proposal) =>
+            driver.Contention.FindContendedKey(state!, proposal, isQueued: waiter is not null); // an attempt has set the state
 
         [MethodImpl(MethodImplOptions.NoInlining)]
         bool NeedsCommit(Proposal proposal) => NeedsLogEntry(state!, proposal, rejectedProposal); // an attempt has set the state
@@ -143,8 +157,9 @@ internal sealed partial class TransactionRunner(
     }
 
     /// <inheritdoc cref="TableWriter.SubmitAsync" path="/summary"/>
+    /// <remarks>The proposal's keys must not have the prefix of a database's table yet.</remarks>
     public ValueTask<ulong?> CommitAsync(Proposal proposal, TimeSpan timeout, CancellationToken cancellationToken) =>
-        CommitAsync(proposal, chain: null, timeout, driver.HistoryDiscarded, cancellationToken);
+        CommitAsync(WireKey.Prefix(view.TableId, proposal), chain: null, timeout, driver.HistoryDiscarded, cancellationToken);
 
     // A chain, if given, commits several local transactions in one round trip. historyDiscarded is canceled when the table's Raft log is
     // replaced by an unrelated log, which invalidates the revisions read earlier.
@@ -159,27 +174,30 @@ internal sealed partial class TransactionRunner(
 
         // Reserves quota, then submits. If the upper bound (bytes) does not fit, getGrowth also takes the existing rows into account.
         ValueTask<ulong?> Submit() => Instance.Group.Quota.AdmitAsync(
-            bytes: TableCore.EstimateGrowth(proposal),
-            state: (Driver: driver, View: view, proposal, chain, timeout, historyDiscarded, cancellationToken),
+            bytes: driver.EstimateGrowth(proposal, isExact: false),
+            state: (Driver: driver, proposal, chain, timeout, historyDiscarded, cancellationToken),
             submit: static call =>
                 call.Driver.Writer.SubmitAsync(call.proposal, call.chain, call.timeout, call.historyDiscarded, call.cancellationToken),
-            getGrowth: static call => TableCore.EstimateGrowth(call.proposal, call.View.PublishedState.Items),
+            getGrowth: static call => call.Driver.EstimateGrowth(call.proposal, isExact: true),
             getReserve: static call => call.Driver.Outbox.GetReserve(call.proposal));
     }
 
     /// <summary>
     /// Runs the function once. An exception is captured instead of thrown, because stale data may have caused it. The caller rethrows it
-    /// after the reads have been validated. In a chain, <paramref name="pendingState"/> includes the earlier transactions' uncommitted writes.
+    /// after the reads have been validated. In a chain, <paramref name="pending"/> includes the earlier transactions' uncommitted writes.
     /// </summary>
     private (TableState State, Proposal Proposal, ExceptionDispatchInfo? Error) RunAttempt(
-        Action<TransactionAttempt> function, uint conflictCount, TableState? pendingState = null)
+        Action<TransactionAttempt> function, uint conflictCount, RowOverlay? pending = null)
     {
-        var state = pendingState ?? TableState.FromPublishedState(view.ReadState());
-        var attempt = new TransactionAttempt(state, view.StoreId, maxCommandBytes);
+        var state = pending?.CommittedState ?? TableState.FromPublishedState(Instance.ReadState());
+        var attempt = new TransactionAttempt(state, view.StoreId, maxCommandBytes, pending);
         ExceptionDispatchInfo? failure = null;
         try
         {
-            function(attempt);
+            if (state is DatabaseState)
+                TransactionGuard.Run(Instance.Group.Quota, function, attempt);
+            else
+                function(attempt);
         }
         catch (Exception error) when (error is not (TableLimitException or OutOfMemoryException))
         {
@@ -202,16 +220,23 @@ internal sealed partial class TransactionRunner(
     /// </remarks>
     private bool NeedsLogEntry(TableState state, Proposal proposal, Proposal? rejectedProposal)
     {
-        return proposal.Writes.Length > 0 || (state.NextExpiry <= QuorumTimeMs
-            && Array.Exists(proposal.Conditions, read => state.Items.GetOverdueRows(read, QuorumTimeMs).Any(row => !WasJustChecked(row))));
+        return proposal.Writes.Length > 0 || (state.NextExpiry <= QuorumTimeMs && Array.Exists(proposal.Conditions, HasUncheckedOverdueRow));
 
-        bool WasJustChecked(TableItem row) =>
-            rejectedProposal is not null && Array.Exists(rejectedProposal.Conditions, condition => condition.Covers(row.KeyBytes));
+        bool HasUncheckedOverdueRow(ReadCondition read)
+        {
+            var id = state.GetId(read.From);
+            var index = state.FindIndexDefinition(id);
+            return state.GetTree(id).GetOverdueRows(state.RemovePrefix(read), QuorumTimeMs)
+                .Any(row => !WasJustChecked(WireKey.Prefix(id, index is null ? row.KeyBytes : IndexEntry.Create(index, row).KeyBytes)));
+        }
+
+        bool WasJustChecked(byte[] wireKey) =>
+            rejectedProposal is not null && Array.Exists(rejectedProposal.Conditions, condition => condition.Covers(wireKey));
     }
 
     private byte[]? FindStaleKey(Proposal proposal)
     {
-        var rows = view.State.Items;
-        return proposal.Conditions.Where(read => !rows.Satisfies(read)).Select(static read => read.From).FirstOrDefault();
+        var state = TableState.FromPublishedState(Instance.State);
+        return proposal.Conditions.Where(read => !state.Satisfies(read)).Select(static read => read.From).FirstOrDefault();
     }
 }

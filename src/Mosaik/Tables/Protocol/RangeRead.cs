@@ -7,13 +7,28 @@ namespace Mosaik.Tables.Protocol;
 /// Records which parts of a range a transaction has read, and which parts it has only counted. After the transaction's function has returned,
 /// it rejects reads of the parts that the commit does not validate.
 /// </summary>
-internal sealed class RangeRead(Tree<StoredItem> rows, KeyBound from, KeyBound to, TableKeyEncoder encoder)
+/// <remarks>Only the read of a whole table or index has <paramref name="siblings"/>: the attempt's reads, which <see cref="Narrow"/> extends.</remarks>
+internal sealed class RangeRead(Tree<StoredItem> rows, KeyBound from, KeyBound to, TableKeyEncoder? encoder, List<RangeRead>? siblings = null)
 {
     private readonly HashSet<RowSpan> _countedSpans = [];
     private List<RowSpan> _readSpans = []; // sorted, and neither overlapping nor adjacent
     private bool _isClosed;
 
-    /// <summary>All rows of the table, with the transaction's earlier writes.</summary>
+    /// <summary>The id of the table or index.</summary>
+    public ulong Id { get; init; }
+
+    public ulong TableId { get; init; }
+
+    /// <summary>Tracks the values that the function receives; null if they need no tracking.</summary>
+    public UnsavedChanges? Changes { get; set; }
+
+    public bool IsIndex => Id != TableId;
+
+    public bool IsUnusedWhole => siblings is not null && !IsUsed;
+
+    public bool IsNarrowed { get; private set; }
+
+    /// <summary>All rows of the table or entries of the index, with the transaction's earlier writes.</summary>
     public Tree<StoredItem> Rows => rows;
 
     public RowSpan Span => field.IsEmpty ? field = RowSpan.Between(rows.IndexOf(from), rows.IndexOf(to)) : field;
@@ -30,10 +45,27 @@ internal sealed class RangeRead(Tree<StoredItem> rows, KeyBound from, KeyBound t
     /// <summary>Whether the caller keeps a part of the range that the function has neither read nor counted.</summary>
     public bool IsRetained { get; private set; }
 
-    public bool IsPartlyUsed => IsUsed && !WasUsed(Span);
+    public bool IsPartlyUsed => IsUsed ? !WasUsed(Span) : IsUnusedWhole && !IsNarrowed;
 
     /// <summary>The spans of which only the number of rows is known.</summary>
     public IEnumerable<RowSpan> CountedSpans => _countedSpans.Where(span => !WasRead(span)).OrderBy(static span => (span.From, span.To));
+
+    /// <summary>
+    /// Opens a range of a whole table or index as its own read, or returns null. A mere span would reach to the neighboring rows, and would
+    /// conflict with inserts outside the range.
+    /// </summary>
+    public RangeRead? Narrow(KeyBound start, KeyBound end)
+    {
+        if (siblings is null || _isClosed)
+            return null;
+        IsNarrowed = true;
+        var read = new RangeRead(rows, start, end, encoder) { Id = Id, TableId = TableId, WriteCount = WriteCount, RemovalCount = RemovalCount, Changes = Changes };
+        siblings.Add(read);
+        return read;
+    }
+
+    /// <summary>The object that a snapshot locks to record a read.</summary>
+    public object SyncRoot => siblings ?? (object)this;
 
     public void OnRead(RowSpan span)
     {
@@ -58,7 +90,7 @@ internal sealed class RangeRead(Tree<StoredItem> rows, KeyBound from, KeyBound t
     /// <summary>Records a read of an existing row. Returns false if the row is outside the range.</summary>
     public bool TryReadRow(KeyBound key)
     {
-        if (!encoder.HasSignedEnums && !new ReadCondition(from.SortKey, to.SortKey, Count: 0, Revision: 0).Covers(key.SortKey))
+        if (encoder is not { HasSignedEnums: true } && !new ReadCondition(from.SortKey, to.SortKey, Count: 0, Revision: 0).Covers(key.SortKey))
             return false; // cheaper than the search
         var row = RowSpan.Row(rows.IndexOf(key));
         if (!Span.Contains(row))
@@ -81,7 +113,7 @@ internal sealed class RangeRead(Tree<StoredItem> rows, KeyBound from, KeyBound t
     /// <summary>Returns the sort keys of a span. Negative enums are stored last, so one span can have several ranges.</summary>
     public (byte[] From, byte[] To)[] GetStoredRanges(RowSpan span) => SignedEnumOrder.GetStoredRanges(GetBound(span.From), GetBound(span.To));
 
-    public void Close(List<RowSpan> validatedSpans) => (_readSpans, _isClosed) = (validatedSpans, true);
+    public void Close(List<RowSpan> validatedSpans) => (_readSpans, _isClosed, Changes) = (validatedSpans, true, null);
 
     private static void Add(List<RowSpan> spans, RowSpan span)
     {
@@ -126,7 +158,9 @@ internal sealed class RangeRead(Tree<StoredItem> rows, KeyBound from, KeyBound t
         if (point == Span.From || point == Span.To)
             return point == Span.From ? from : to;
         var index = (int)((point - 1) / 2);
-        var key = encoder.HasSignedEnums ? encoder.EncodeBound(rows.GetRowByIndex(index, encoder).GetPart(0)) : new(rows[index].KeyBytes.ToArray(), []);
+        var key = encoder is { HasSignedEnums: true }
+            ? encoder.EncodeBound(rows.GetRowByIndex(index, encoder).GetPart(0))
+            : new(rows[index].KeyBytes.ToArray(), []);
         return point % 2 == 1 ? key : key with { SortKey = [.. key.SortKey, 0] }; // a gap starts at the next possible key after a row
     }
 }

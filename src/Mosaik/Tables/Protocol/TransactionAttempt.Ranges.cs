@@ -1,5 +1,8 @@
 using System.Collections;
 using System.Runtime.CompilerServices;
+using Mosaik.Collections.Persistent;
+using Mosaik.Collections.Protocol;
+using Mosaik.Tables.Protocol.Databases;
 
 namespace Mosaik.Tables.Protocol;
 
@@ -7,49 +10,43 @@ namespace Mosaik.Tables.Protocol;
 // known which part the function has read.
 internal sealed partial class TransactionAttempt
 {
+    private static readonly (KeyBound From, KeyBound To) AllKeys = (new([], []), new([byte.MaxValue], []));
+
     // These fields are null until their first use, so that a transaction without ranges does not allocate them.
     private List<RangeRead>? _ranges;
     private List<ReadCondition>? _removals;
-    private RowIndex? _view; // a copy-on-write view of the table with the attempt's writes applied
-    private int _writesAppliedToView;
+    private RowOverlay? _view; // the state with the attempt's writes applied
+    private Dictionary<ulong, int>? _writesAppliedToView; // by table
+    private int _openedRangeCount;
     private bool _hasLazyResult;
 
     private int RemovalCount => _removals?.Count ?? 0;
 
-    public void RemoveRange((KeyBound From, KeyBound To) range)
+    public void RemoveRange(ulong table, (KeyBound From, KeyBound To) range)
     {
         ThrowIfClosed();
         foreach (var (from, to) in SignedEnumOrder.GetStoredRanges(range.From, range.To))
         {
             TableLimits.Validate(store, Math.Max(from.Length, to.Length), TableLimits.MaxSortKeyBytes, "bytes in the bound of a range", "Use a shorter key");
-            AddWrite(new RowWrite(WriteKind.RemoveRange, from, to));
+            AddWrite(table, new RowWrite(WriteKind.RemoveRange, from, to));
         }
     }
 
-    public RangeRead OpenRange((KeyBound From, KeyBound To) range, TableKeyEncoder encoder)
+    /// <summary>Opens a whole table or index, of which the function usually reads a narrower range. An index has no encoder.</summary>
+    public RangeRead OpenAll(ulong id, TableKeyEncoder? encoder = null) => OpenRange(id, AllKeys, encoder, isWhole: true);
+
+    public RangeRead OpenRange(ulong id, (KeyBound From, KeyBound To) range, TableKeyEncoder? encoder, bool isWhole = false)
     {
         ThrowIfClosed();
-        TableLimits.Validate(store, (_ranges ??= []).Count + 1, MaxRows, "ranges read in a transaction", "Read a snapshot outside the transaction");
-        if (_view is null)
+        TableLimits.Validate(store, ++_openedRangeCount, MaxRows, "ranges read in a transaction", "Read a snapshot outside the transaction");
+        var table = state.FindIndexDefinition(id)?.TableId ?? id;
+        (_ranges ??= []).Add(new RangeRead(GetTreeWithOwnWrites(id, table), range.From, range.To, encoder, isWhole ? _ranges : null)
         {
-            _view = RowIndex.CreateKeyIndex();
-            _view.Tree.Reset(state.Items);
-        }
-
-        for (; _writesAppliedToView < _writes.Count; _writesAppliedToView++)
-        {
-            var write = _writes[_writesAppliedToView];
-            if (write.Kind == WriteKind.Enqueue)
-                continue;
-            if (write.Kind == WriteKind.RemoveRange && _view.Tree.Current.LocateRange(write.Range) is var (start, count))
-                _view.Tree.RemoveRange(start, count);
-            else if (Read(write.SortKey) is { } writtenRow)
-                _view.Put(writtenRow);
-            else if (_view.Find(write.SortKey) is { } removedRow)
-                _view.Remove(removedRow);
-        }
-
-        _ranges.Add(new RangeRead(_view.Tree.Freeze(), range.From, range.To, encoder) { WriteCount = _writes.Count, RemovalCount = RemovalCount });
+            Id = id,
+            TableId = table,
+            WriteCount = _writes.Count,
+            RemovalCount = RemovalCount,
+        });
         return _ranges[^1];
     }
 
@@ -64,6 +61,30 @@ internal sealed partial class TransactionAttempt
         RetainedRanges.Mark(result, _ranges);
         RetainedRanges.Mark(function.Target, _ranges);
     }
+
+    private Tree<StoredItem> GetTreeWithOwnWrites(ulong id, ulong table)
+    {
+        if (_writes.Count == 0)
+            return GetOriginalTree(id);
+        for (var i = (_writesAppliedToView ??= []).GetValueOrDefault(table); i < _writes.Count; i++)
+        {
+            var write = _writes[i];
+            if (!IsWriteTo(table, write))
+                continue;
+            var rows = (_view ??= new(state, pending)).Edit(table);
+            if (write.Kind == WriteKind.RemoveRange && rows.Tree.Current.LocateRange(state.RemovePrefix(write.Range)) is var (start, count))
+                rows.Tree.RemoveRange(start, count);
+            else if (TryGetSeenRow(write.SortKey, out var writtenRow) && writtenRow is not null)
+                rows.Put(writtenRow);
+            else if (rows.Find(state.RemovePrefix(write.SortKey)) is { } removedRow)
+                rows.Remove(removedRow);
+        }
+
+        _writesAppliedToView[table] = _writes.Count;
+        return _view?.GetTree(id) ?? GetOriginalTree(id);
+    }
+
+    private bool IsWriteTo(ulong table, RowWrite write) => write.Kind != WriteKind.Enqueue && state.GetId(write.SortKey) == table;
 
     private void MarkResultAsRead(object? result)
     {
@@ -82,6 +103,15 @@ internal sealed partial class TransactionAttempt
     // 4. Counted rows are validated only by their number.
     private void CloseRanges(List<RangeRead> ranges, bool isReadOnly)
     {
+        // Opening a whole table must not make a transaction conflict with every write.
+        bool IsIgnored(RangeRead range) => range.IsUnusedWhole && !range.IsRetained && (range.IsNarrowed || !_hasLazyResult);
+        foreach (var range in ranges)
+        {
+            if (IsIgnored(range))
+                CloseRange(range, []);
+        }
+
+        ranges.RemoveAll(IsIgnored);
         var isPlanned = TryPlan(range => _hasLazyResult || range.IsRetained || !range.IsUsed ? [range.Span] : range.GetSpans(includeCounted: true))
             || TryPlan(static range => range.GetSpans(includeCounted: true))
             || TryPlan(static range => [range.Span]);
@@ -90,7 +120,8 @@ internal sealed partial class TransactionAttempt
         foreach (var range in ranges)
         {
             var spans = range.GetSpans(includeCounted: false);
-            foreach (var condition in CreateConditions(range, spans, state.Revision).Concat(CreateConditions(range, range.CountedSpans, ReadCondition.AnyRevision)))
+            var counts = CreateConditions(range, range.CountedSpans, ReadCondition.AnyRevision).Concat(CreateReplacedRowConditions(range));
+            foreach (var condition in CreateConditions(range, spans, state.Revision).Concat(counts))
                 AddCondition(condition);
             CloseRange(range, spans);
         }
@@ -114,13 +145,22 @@ internal sealed partial class TransactionAttempt
         void CloseRange(RangeRead range, List<RowSpan> spans) => range.Close(isReadOnly ? [range.Span] : spans);
     }
 
+    private IEnumerable<ReadCondition> GetWrittenRanges(RangeRead range) =>
+        _writes.Take(range.WriteCount).Where(write => IsWriteTo(range.TableId, write)).Select(write => state.RemovePrefix(write.Range));
+
+    private ReadCondition CreateRangeCondition(ulong id, byte[] from, byte[] to, ulong revision)
+    {
+        var range = new ReadCondition(from, to, Count: 0, revision);
+        return WireKey.Prefix(id, range with { Count = (uint)GetOriginalTree(id).LocateRange(range).Count });
+    }
+
     // The conditions omit the ranges that the attempt had removed before the read. A count also omits the keys that the attempt had written,
     // because it would otherwise depend on which of those keys exist.
     private IEnumerable<ReadCondition> CreateConditions(RangeRead range, IEnumerable<RowSpan> spans, ulong revision)
     {
-        var ownWrites = revision == ReadCondition.AnyRevision
-            ? _writes.Take(range.WriteCount).Where(static write => write.Kind != WriteKind.Enqueue).Select(static write => write.Range)
-            : _removals?.Take(range.RemovalCount) ?? [];
+        var ownWrites = revision == ReadCondition.AnyRevision && !range.IsIndex
+            ? GetWrittenRanges(range)
+            : _removals?.Take(range.RemovalCount).Where(removal => state.GetId(removal.From) == range.Id).Select(state.RemovePrefix).ToList() ?? [];
         foreach (var (from, to) in spans.SelectMany(range.GetStoredRanges))
         {
             var start = from;
@@ -138,7 +178,7 @@ internal sealed partial class TransactionAttempt
                 yield return Create(start, to);
         }
 
-        ReadCondition Create(byte[] from, byte[] to) => new(from, to, (uint)(state.Items.FindPosition(to) - state.Items.FindPosition(from)), revision);
+        ReadCondition Create(byte[] from, byte[] to) => CreateRangeCondition(range.Id, from, to, revision);
 
         static int Compare(ReadOnlySpan<byte> left, ReadOnlySpan<byte> right) => left.SequenceCompareTo(right);
     }

@@ -1,14 +1,17 @@
 using Mosaik.Collections;
+using Mosaik.Collections.Persistent;
 using Mosaik.Collections.Protocol;
 using Mosaik.Primitives;
+using Mosaik.Tables.Protocol.Databases;
 
 namespace Mosaik.Tables.Protocol;
 
 /// <summary>
 /// Collects the reads and writes of one run of a transaction's function, and turns them into a <see cref="Proposal"/>. Reads see
-/// <paramref name="state"/> with the attempt's own writes.
+/// <paramref name="state"/> with the <paramref name="pending"/> writes of a chain, and the attempt's own writes.
 /// </summary>
-internal sealed partial class TransactionAttempt(TableState state, StoreId store, int maxCommandBytes)
+/// <remarks>The methods receive the id of a table, and keys without a prefix. The fields hold keys as they are sent (<see cref="StateRouting"/>).</remarks>
+internal sealed partial class TransactionAttempt(TableState state, StoreId store, int maxCommandBytes, RowOverlay? pending = null)
 {
     private const int MaxRows = TableLimits.MaxTransactionRows;
 
@@ -24,32 +27,59 @@ internal sealed partial class TransactionAttempt(TableState state, StoreId store
 
     public TableCheckpoint Checkpoint => state.Checkpoint;
 
-    public TableItem? Read(byte[] sortKey)
+    public TableState CommittedState => state;
+
+    public static TableItem CreateWrittenRow(byte[] sortKey, byte[] content) =>
+        TableItem.Create(new SavedRow(sortKey, content, Revision: 0, ExpiresAt: 0, Owner: 0, TableChangeKind.Set));
+
+    public TableItem? Read(ulong table, byte[] sortKey)
     {
         ThrowIfClosed();
-        if (TryGetSeenRow(sortKey, out var item))
+        var wireKey = WireKey.Prefix(table, sortKey);
+        if (TryGetSeenRow(wireKey, out var item))
             return item;
-        item = state.Items.Find(sortKey);
-        AddCondition(ReadCondition.FromKey(sortKey, item?.Revision ?? 0)); // 0 requires that the row is still absent
-        _rowsByKey[sortKey] = (Row: item, WrittenContent: null, RemovalCount);
+        item = GetOriginalTree(table).Find(sortKey);
+        AddCondition(ReadCondition.FromKey(wireKey, item?.Revision ?? 0)); // 0 requires that the row is still absent
+        _rowsByKey[wireKey] = (Row: item, WrittenContent: null, RemovalCount);
         return item;
     }
 
+    /// <summary>Reads a row and moves its condition to the front, because a rejected transaction queues on its first outdated key.</summary>
+    public TableItem? ReadHotRow(ulong table, byte[] sortKey)
+    {
+        var (position, row) = (_conditions.Count, Read(table, sortKey));
+        if (position < _conditions.Count)
+            (_conditions[0], _conditions[position]) = (_conditions[position], _conditions[0]);
+        return row;
+    }
+
     /// <summary>Returns the row whose unknown fields a write must preserve: a row that was read or written, or is in an opened range.</summary>
-    public TableItem? FindOriginalRow(KeyBound key)
+    public TableItem? FindOriginalRow(ulong table, KeyBound key)
     {
         ThrowIfClosed();
-        if (TryGetSeenRow(key.SortKey, out var row) || _ranges is null || state.Items.Find(key.SortKey) is not { } storedRow)
+        if (TryGetSeenRow(WireKey.Prefix(table, key.SortKey), out var row) || _ranges is null || GetOriginalTree(table).Find(key.SortKey) is not { } storedRow)
             return row;
+        (ulong Id, KeyBound Key) entry = default; // the row's entry in the index that was checked last
         for (var i = _ranges.Count - 1; i >= 0; i--)
         {
-            if (_ranges[i].TryReadRow(key))
+            var range = _ranges[i];
+            if (range.TableId != table || range.IsUnusedWhole)
+                continue;
+            if (range.IsIndex && range.Id != entry.Id && state.FindIndexDefinition(range.Id) is { } index)
+                entry = (range.Id, new(IndexEntry.Create(index, storedRow).KeyBytes.ToArray(), []));
+            if (range.TryReadRow(range.IsIndex ? entry.Key : key))
                 return storedRow;
         }
 
         return null;
     }
 
+    /// <summary>Whether the attempt has set or removed a row after reading this version of the row.</summary>
+    public bool HasReplaced(ulong table, TableItem row) => TryGetSeenRow(WireKey.Prefix(table, row.KeyBytes), out var seenRow) && seenRow != row;
+
+    public void AddWrite(ulong table, RowWrite write) => AddWrite(WireKey.Prefix(table, write));
+
+    /// <summary>Adds a write that needs no further prefix, such as a job.</summary>
     public void AddWrite(RowWrite write)
     {
         ThrowIfClosed();
@@ -85,23 +115,20 @@ internal sealed partial class TransactionAttempt(TableState state, StoreId store
         static (long, int, string)? Check(long amount, int limit, string unit) => 4 * amount > 3L * limit ? (amount, limit, unit) : null;
     }
 
-    private bool TryGetSeenRow(byte[] sortKey, out TableItem? row)
+    private Tree<StoredItem> GetOriginalTree(ulong id) => pending?.GetTree(id) ?? state.GetTree(id);
+
+    private bool TryGetSeenRow(byte[] wireKey, out TableItem? row)
     {
         row = null;
-        var isSeen = _rowsByKey.TryGetValue(sortKey, out var seen);
+        var isSeen = _rowsByKey.TryGetValue(wireKey, out var seen);
         for (var i = seen.RemovalCount; _removals is not null && i < _removals.Count; i++)
         {
-            if (_removals[i].Covers(sortKey))
+            if (_removals[i].Covers(wireKey))
                 return true;
         }
 
         if (seen.WrittenContent is { } content)
-        {
-            var writtenRow = TableItem.Create(new SavedRow(sortKey, content, Revision: 0, ExpiresAt: 0, Owner: 0, TableChangeKind.Set));
-            seen = (writtenRow, null, RemovalCount);
-            _rowsByKey[sortKey] = seen;
-        }
-
+            _rowsByKey[wireKey] = seen = (CreateWrittenRow(state.RemovePrefix(wireKey), content), null, RemovalCount);
         row = seen.Row;
         return isSeen;
     }

@@ -1,10 +1,11 @@
 using Mosaik.Collections;
+using Mosaik.Tables.Protocol.Databases;
 
 namespace Mosaik.Tables.Protocol;
 
 /// <summary>
 /// Commits several local transactions that set the same contended (hot) row in one consensus round trip. Each transaction runs on the
-/// pending writes of its predecessors and gets its own revision. Either all of them commit or none does
+/// pending writes of its predecessors and gets its own revision. A transaction commits only if its predecessors do
 /// (docs/protocol/tables.md#transaction-chains).
 /// </summary>
 /// <remarks>
@@ -20,6 +21,8 @@ namespace Mosaik.Tables.Protocol;
 /// </code>
 /// If another writer has removed H, link 1 fails, but H's absence would look like success. G stops links 2 and 3 in that case.
 /// Readers see none of the intermediate states, because a batch is applied atomically. Members of every version can apply a chain.
+/// <para>In a database, a unique index can refuse a link, which would leave H removed. Each later link therefore has the condition
+/// <see cref="WireKey.PredecessorApplied"/> instead, and the chain has no guard. The links before a refused link stay committed.</para>
 /// </remarks>
 internal sealed class TransactionChain
 {
@@ -31,21 +34,20 @@ internal sealed class TransactionChain
     private readonly TableState _committedState;
     private readonly TableItem _hotRow;
     private readonly byte[] _hotKey;
-    private readonly RowIndex _pendingRows = RowIndex.CreateKeyIndex();
     private readonly List<ReadCondition> _conditions; // the reads of all transactions, hot row first; a read's To is null unless it is a range
     private readonly List<(Proposal Proposal, PendingTransaction Pending)> _links = [];
     private (LifetimeKind Kind, long Milliseconds) _hotLifetime; // the hot row's time to live after the last link
     private long _remainingBytes, _remainingRows = TableLimits.MaxTransactionRows;
 
-    private TransactionChain(TableState committedState, TableItem hotRow, int maxBytes)
+    private TransactionChain(TableState committedState, byte[] hotKey, TableItem hotRow, int maxBytes)
     {
         _committedState = committedState;
         _hotRow = hotRow;
-        _hotKey = hotRow.KeyBytes.ToArray();
+        _hotKey = hotKey;
         _remainingBytes = maxBytes - CreateGuard().CountBytes();
         _conditions = [ReadCondition.FromKey(_hotKey, hotRow.Revision)];
         _hotLifetime = (hotRow.ExpiresAt == 0 ? LifetimeKind.Unlimited : LifetimeKind.Until, hotRow.ExpiresAt);
-        _pendingRows.Tree.Reset(committedState.Items);
+        Pending = new RowOverlay(committedState);
     }
 
     /// <summary>The encoded key of the guard row. No real key has this encoding.</summary>
@@ -54,17 +56,20 @@ internal sealed class TransactionChain
     /// <summary>Whether a caller has canceled its transaction, so that the chain must not be sent or resent.</summary>
     public Func<bool> IsAnyTransactionCanceled { get; set; } = static () => false;
 
+    /// <summary>The state on which the next transaction must run.</summary>
+    public RowOverlay Pending { get; }
+
+    private bool HasGuard => _committedState is not DatabaseState;
+
     /// <summary>Starts a chain. Returns null if the hot row is absent or owned by a process, or if the transaction cannot be chained.</summary>
     public static TransactionChain? Start(TableState committedState, byte[] hotKey, Proposal first, int maxBytes)
     {
-        if (committedState.Items.Find(hotKey) is not { Owner: 0 } hotRow)
+        var isRow = committedState.FindIndexDefinition(committedState.GetId(hotKey)) is null; // transactions also queue on ranges of an index
+        if (!isRow || committedState.FindRow(hotKey) is not { Owner: 0 } hotRow)
             return null;
-        var chain = new TransactionChain(committedState, hotRow, maxBytes);
+        var chain = new TransactionChain(committedState, hotKey, hotRow, maxBytes);
         return chain.TryAdd(first) ? chain : null;
     }
-
-    /// <summary>Returns the state on which the next transaction must run.</summary>
-    public TableState GetPendingState() => _committedState.WithRows(_pendingRows.Tree.Freeze());
 
     /// <summary>Appends a transaction that has run on the pending state. Returns false if the transaction needs a later round.</summary>
     public bool TryAdd(Proposal proposal)
@@ -88,10 +93,13 @@ internal sealed class TransactionChain
         {
             if (IsHotRowWrite(write))
                 write = ResolveLifetime(write);
+            if (write.Kind == WriteKind.Enqueue)
+                continue;
+            var (pendingRows, sortKey) = (Pending.Edit(_committedState.GetId(write.SortKey)), _committedState.RemovePrefix(write.SortKey));
             if (write.Kind == WriteKind.Set)
-                _pendingRows.Put(new PendingItem(write, _links[^1].Pending));
-            else if (write.Kind == WriteKind.Remove && _pendingRows.Find(write.SortKey) is { } removedRow)
-                _pendingRows.Remove(removedRow);
+                pendingRows.Put(new PendingItem(write with { SortKey = sortKey }, _links[^1].Pending));
+            else if (write.Kind == WriteKind.Remove && pendingRows.Find(sortKey) is { } removedRow)
+                pendingRows.Remove(removedRow);
         }
 
         return true;
@@ -100,6 +108,8 @@ internal sealed class TransactionChain
     /// <summary>Returns the proposals, which must be applied consecutively in one batch.</summary>
     public Proposal[] CreateProposals()
     {
+        if (!HasGuard)
+            return [.. _links.Select((link, i) => link.Proposal with { Conditions = i == 0 ? [.. _conditions] : [WireKey.PredecessorApplied] })];
         ReadCondition[] successorConditions = [ReadCondition.FromKey(_hotKey, AbsentRevision), ReadCondition.FromKey(GuardKey, AbsentRevision)];
         var links = _links.Select((link, i) => new Proposal(
             Conditions: i == 0 ? [.. _conditions] : successorConditions,
@@ -114,11 +124,16 @@ internal sealed class TransactionChain
     {
         // An outcome is the new revision, null for a rejection, or 0 for no change. The first link always changes a row, so 0 means that
         // the chain was canceled or timed out, and no-ops were sent instead.
-        var firstLinkIndex = firstProposalIndex + 1; // after the guard
+        var firstLinkIndex = firstProposalIndex + (HasGuard ? 1 : 0);
         if (TableCore.ReadOutcome(reply, firstLinkIndex) == 0)
             return null;
         for (var i = 0; i < _links.Count; i++)
-            _links[i].Pending.Revision = TableCore.ReadOutcome(reply, firstLinkIndex + i);
+        {
+            // A refused transaction is repeated alone, so that only its own caller receives the error.
+            var outcome = TableCore.ReadOutcome(reply, firstLinkIndex + i);
+            _links[i].Pending.Revision = Refusal.From(outcome) is null ? outcome : null;
+        }
+
         return GetRevision(0);
     }
 
@@ -141,23 +156,35 @@ internal sealed class TransactionChain
             write is { Kind: WriteKind.Set } and ({ Lifetime: LifetimeKind.Until } or { Lifetime: LifetimeKind.Duration, Milliseconds: 0 }));
 
         // Enqueuing work queue jobs needs a newer command format. Only a chain's first transaction can switch the table to that format.
-        var needsNewerFormat = _links is [var first, ..] && link.HasJobs() && !first.Proposal.HasJobs();
+        var needsNewerFormat = HasGuard && _links is [var first, ..] && link.HasJobs() && !first.Proposal.HasJobs();
 
         // A range read returns a snapshot that the caller may keep, and that snapshot would show wrong revisions and lifetimes for
         // uncommitted rows.
-        bool CoversPendingWrite(ReadCondition range) =>
-            _links.Exists(earlierLink => Array.Exists(earlierLink.Proposal.Writes, write => range.Covers(write.SortKey)));
-        var readsPendingRange = Array.Exists(link.Conditions, read => read.To is not null && CoversPendingWrite(read));
+        var readsPendingRange = _links.Count > 0 && Array.Exists(link.Conditions, read => read.To is not null && CoversPendingWrite(read));
         var needsLaterRound = mayExpireImmediately || needsNewerFormat || readsPendingRange || link.NeedsRangeLevel();
 
         // IsMetadataNeeded means that the transaction has looked at the revision or lifetime of an uncommitted row, which is not known yet.
         return setsHotRow && !needsLaterRound && !_links.Exists(static earlierLink => earlierLink.Pending.IsMetadataNeeded);
     }
 
+    // The range has the count of the committed state, so a different count reveals a pending removal.
+    private bool CoversPendingWrite(ReadCondition range)
+    {
+        var items = Pending.GetTree(_committedState.GetId(range.From));
+        var (start, count) = items.LocateRange(_committedState.RemovePrefix(range));
+        foreach (var item in items.GetRange(start, Math.Min(count, TableLimits.MaxTransactionRows)))
+        {
+            if (item.AsRow() is PendingItem)
+                return true;
+        }
+
+        return count != range.Count;
+    }
+
     // Restates a read of the pending state in terms of the committed state, against which the first link validates it.
     private ReadCondition ToCommittedCondition(ReadCondition read) => read.To is null
-        ? read with { Revision = _committedState.Items.Find(read.From)?.Revision ?? AbsentRevision }
-        : read with { Count = (uint)_committedState.Items.LocateRange(read).Count };
+        ? read with { Revision = _committedState.FindRow(read.From)?.Revision ?? AbsentRevision }
+        : read with { Count = (uint)_committedState.GetTree(_committedState.GetId(read.From)).LocateRange(_committedState.RemovePrefix(read)).Count };
 
     // Replaces LifetimeKind.Unchanged with the actual lifetime. The state machine cannot look it up, because the hot row is absent between
     // two links.

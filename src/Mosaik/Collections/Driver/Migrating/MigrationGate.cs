@@ -7,7 +7,8 @@ namespace Mosaik.Collections.Driver.Migrating;
 
 /// <summary>
 /// Holds back the application's calls while a migration copies an older collection's items into this collection. A waiting call starts when
-/// the gate opens, or fails after its timeout. Once open, the gate stays open. Thread-safe.
+/// the gate opens, or fails after its timeout. A database also uses gates, and closes them again while its catalog does not match
+/// the application's schema. Thread-safe.
 /// </summary>
 internal sealed class MigrationGate(StoreId store, GroupsContext context)
 {
@@ -30,14 +31,27 @@ internal sealed class MigrationGate(StoreId store, GroupsContext context)
     /// <summary>Why the gate is closed, phrased to be embedded in a sentence.</summary>
     public string ClosedReason => _closedState.ClosedReason;
 
-    public CollectionOfflineException<T> CreatePendingException<T>(T arguments) => new(store, arguments, OfflineReason.MigrationPending, ClosedReason);
+    /// <summary>Returns why the group has no leader, or null.</summary>
+    public Func<string?>? DescribeOutage { get; init; }
 
-    /// <summary>Sets why the gate is closed. With <paramref name="failsFast"/>, calls fail immediately instead of waiting.</summary>
-    public void SetClosedReason(string reason, bool failsFast)
+    public CollectionOfflineException<T> CreatePendingException<T>(T arguments) =>
+        new(store, arguments, _closedState.Kind, DescribeOutage?.Invoke() is { } outage ? $"{ClosedReason} ({outage})" : ClosedReason);
+
+    public void Close(OfflineReason kind, string reason, bool failsFast)
     {
         lock (_lock)
         {
-            _closedState = new ClosedState(reason, failsFast);
+            SetClosedReason(reason, failsFast, kind);
+            _isOpen = false;
+        }
+    }
+
+    /// <summary>Sets why the gate is closed. With <paramref name="failsFast"/>, calls fail immediately instead of waiting.</summary>
+    public void SetClosedReason(string reason, bool failsFast, OfflineReason kind = OfflineReason.MigrationPending)
+    {
+        lock (_lock)
+        {
+            _closedState = new ClosedState(reason, failsFast, kind);
             if (failsFast)
                 ReleaseWaiters(isAdmitted: false);
         }
@@ -103,5 +117,5 @@ internal sealed class MigrationGate(StoreId store, GroupsContext context)
         }
     }
 
-    private sealed record ClosedState(string ClosedReason, bool FailsFast);
+    private sealed record ClosedState(string ClosedReason, bool FailsFast, OfflineReason Kind = OfflineReason.MigrationPending);
 }

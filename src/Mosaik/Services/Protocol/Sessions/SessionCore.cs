@@ -14,19 +14,33 @@ internal sealed class SessionCore<TRequest>(Action<TRequest, OfflineOutcome> fai
     // Extra time for the reply to a request that is already in flight. Without it, a request sent just before its deadline would often fail
     // with an unknown outcome.
     private readonly TimeSpan _replyGracePeriod = TimeSpan.FromSeconds(1);
-    private readonly Queue<TRequest> _waitingRequests = [];
+    private readonly Dictionary<ulong, Queue<TRequest>> _lanes = [];
+    private readonly Queue<Queue<TRequest>> _waitingLanes = []; // the lanes that have requests, in the order of their turns
     private readonly Stack<TRequest> _requeuedRequests = [];
     private readonly List<TRequest> _batch = [];
     private TimeSpan _timeoutsStartAt;
+    private int _laneRequestCount;
 
-    /// <summary>The oldest waiting request that is not part of the current batch.</summary>
-    public TRequest? NextRequest => _requeuedRequests.TryPeek(out var next) || _waitingRequests.TryPeek(out next) ? next : null;
+    /// <summary>The oldest waiting request of the lane whose turn it is.</summary>
+    public TRequest? NextRequest =>
+        _requeuedRequests.TryPeek(out var next) || (_waitingLanes.TryPeek(out var lane) && lane.TryPeek(out next)) ? next : null;
 
-    public int WaitingCount => _requeuedRequests.Count + _waitingRequests.Count;
+    public int WaitingCount => _requeuedRequests.Count + _laneRequestCount;
 
     public int BatchCount => _batch.Count;
 
-    public void Add(TRequest request) => _waitingRequests.Enqueue(request);
+    /// <summary>Queues a request. The requests of a lane keep their order, and the lanes take turns. Lanes are never removed.</summary>
+    /// <returns>Whether the request is the first of its lane, so that its deadline may be the next.</returns>
+    public bool Add(TRequest request, ulong laneId = 0)
+    {
+        if (!_lanes.TryGetValue(laneId, out var lane))
+            _lanes[laneId] = lane = [];
+        if (lane.Count == 0)
+            _waitingLanes.Enqueue(lane);
+        lane.Enqueue(request);
+        _laneRequestCount++;
+        return lane.Count == 1;
+    }
 
     /// <summary>Extends the deadlines so that no timeout is measured from earlier than <paramref name="start"/>.</summary>
     public void PostponeTimeouts(TimeSpan start) => _timeoutsStartAt = Max(_timeoutsStartAt, start);
@@ -90,12 +104,34 @@ internal sealed class SessionCore<TRequest>(Action<TRequest, OfflineOutcome> fai
 
         while (NextRequest is { } request && (GetDeadline(request) <= now || request.IsCanceled))
             failRequest(Dequeue(), OfflineOutcome.NotSubmitted);
-        return NextRequest is { } first ? Min(next, GetDeadline(first)) : next;
+        if (_requeuedRequests.TryPeek(out var first))
+            return Min(next, GetDeadline(first));
+        for (var turns = _waitingLanes.Count; turns > 0; turns--)
+        {
+            var lane = _waitingLanes.Dequeue();
+            for (; lane.TryPeek(out first) && GetDeadline(first) <= now; _laneRequestCount--)
+                failRequest(lane.Dequeue(), OfflineOutcome.NotSubmitted);
+            if (first is null)
+                continue;
+            next = Min(next, GetDeadline(first));
+            _waitingLanes.Enqueue(lane);
+        }
+
+        return next;
     }
 
     private TimeSpan GetDeadline(TRequest request) => Max(request.StartedAt, _timeoutsStartAt) + request.Timeout;
 
-    private TRequest Dequeue() => _requeuedRequests.TryPop(out var request) ? request : _waitingRequests.Dequeue();
+    private TRequest Dequeue()
+    {
+        if (_requeuedRequests.TryPop(out var request))
+            return request;
+        var lane = _waitingLanes.Dequeue();
+        if (lane.Count > 1)
+            _waitingLanes.Enqueue(lane);
+        _laneRequestCount--;
+        return lane.Dequeue();
+    }
 }
 
 internal abstract class SessionRequest

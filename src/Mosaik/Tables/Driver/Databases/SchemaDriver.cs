@@ -1,0 +1,182 @@
+using System.Diagnostics.CodeAnalysis;
+using System.Runtime.CompilerServices;
+using Microsoft.Extensions.Logging;
+using Mosaik.Collections.Driver;
+using Mosaik.Groups;
+using Mosaik.Groups.Driver;
+using Mosaik.Primitives;
+using Mosaik.Quotas.Driver;
+using Mosaik.Quotas.Protocol;
+using Mosaik.Tables.Protocol;
+using Mosaik.Tables.Protocol.Databases;
+using Mosaik.Waiting;
+
+namespace Mosaik.Tables.Driver.Databases;
+
+/// <summary>
+/// Drives one <see cref="SchemaReconciler"/>. Plans are made and applied to the gates while a state is published. A loop checks and sends the
+/// declarations; it has no timer while the schema is ready.
+/// </summary>
+[SuppressMessage("Design", "CA1001", Justification = "The CancellationTokenSource has no timer, and may be canceled repeatedly.")]
+internal sealed class SchemaDriver(SchemaRegistry registry, DatabaseView database, DatabaseTableView[] tables, IndexBinding[] indexes, ILogger logger)
+{
+    private static readonly TimeSpan RetryDelay = TimeSpan.FromMilliseconds(100), RecheckInterval = TimeSpan.FromSeconds(2);
+
+    private readonly SchemaReconciler _reconciler = new(
+        Array.ConvertAll(tables, static table => table.Declaration), Array.ConvertAll(indexes, static index => index.Definition));
+
+    private readonly DatabaseView[] _views = [.. tables, database];
+    private readonly CancellationTokenSource _stopSource = new();
+    private readonly Signal _wake = new(database.Instance.Group.NodeContext.Scheduler, database.Instance.Group.NodeContext.TimeProvider);
+    private volatile SchemaPlan _plan = new(null, []);
+    private SchemaPlan? _nextPlan; // a plan whose gates have been closed, but not opened yet
+    private Task _loop = Task.CompletedTask;
+
+    public CollectionInstance Instance => database.Instance;
+
+    public DatabaseTableView[] Tables => tables;
+
+    public IndexBinding[] Indexes => indexes;
+
+    public SchemaPlan Plan => _plan;
+
+    private GroupsContext Context => Instance.Group.NodeContext;
+
+    public void Start()
+    {
+        var readiness = new SchemaReadiness(this, logger);
+        _loop = Context.Scheduler.StartApplicationCode(() => RunAsync(readiness)); // checking an index deserializes rows
+    }
+
+    public Task StopAsync()
+    {
+        _stopSource.Cancel();
+        return _loop;
+    }
+
+    public void OnPublishing(DatabaseState state, bool isReplacement)
+    {
+        if (isReplacement)
+            _reconciler.OnStateReplaced();
+        if (isReplacement || !SchemaReconciler.HaveSamePlan(DatabaseState.From(Instance.PublishedState), state, _plan))
+            Replan(state);
+    }
+
+    /// <summary>Makes a plan and closes its gates. The caller holds the registry's lock until it has called <see cref="OpenGates"/>.</summary>
+    public void Replan(DatabaseState state)
+    {
+        _nextPlan = _reconciler.Plan(state);
+        database.HasProblems |= !_nextPlan.IsReady;
+        foreach (var view in _views)
+        {
+            if (_nextPlan.FindBlocker(view.TableId) is not { } problem)
+                continue;
+            var kind = problem.Kind == SchemaProblemKind.Filling ? OfflineReason.MigrationPending : OfflineReason.NotYetOnline;
+            view.Gate.Close(kind, problem.Reason, failsFast: problem.Kind != SchemaProblemKind.Pending);
+        }
+    }
+
+    public void OpenGates()
+    {
+        if (_nextPlan is not { } plan)
+            return;
+        foreach (var view in _views)
+        {
+            if (plan.FindBlocker(view.TableId) is null)
+                view.Gate.Open();
+        }
+
+        (_plan, _nextPlan) = (plan, null);
+        database.HasProblems = !plan.IsReady;
+        _wake.Set();
+    }
+
+    private async Task RunAsync(SchemaReadiness readiness)
+    {
+        _ = StopWithGroupAsync();
+        try
+        {
+            while (true)
+                await _wake.WaitAsync(await AdvanceAsync(readiness).ConfigureAwait(false), _stopSource.Token).ConfigureAwait(false);
+        }
+        catch (OperationCanceledException) when (_stopSource.IsCancellationRequested)
+        {
+            // The database was closed.
+        }
+        catch (Exception error)
+        {
+            await Instance.Group.Loop.PostAsync(() => throw new InvalidOperationException("The database's schema could not be declared.", error)).ConfigureAwait(false);
+        }
+
+        registry.Remove(this);
+        readiness.Dispose();
+        foreach (var view in _views.Where(static view => !view.Gate.IsOpen))
+            view.Gate.Close(OfflineReason.NotYetOnline, "its database was closed before it was ready", failsFast: true);
+    }
+
+    private async Task StopWithGroupAsync()
+    {
+        await Instance.Group.Completion.WaitAsync(_stopSource.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing); // the group reports its failure
+        _stopSource.Cancel();
+    }
+
+    /// <summary>Declares what is missing, reports problems, and returns how long to wait if the plan does not change.</summary>
+    private async Task<TimeSpan> AdvanceAsync(SchemaReadiness readiness)
+    {
+        if (_plan is { IsReady: true, Declaration: null })
+            return Timeout.InfiniteTimeSpan;
+        var driver = TableDriver.Of(Instance);
+        try
+        {
+            await Instance.Group.When.Online().WaitAsync(_stopSource.Token).ConfigureAwait(false);
+            await Instance.ReadBarrier.WaitAsync(TimeSpan.FromDays(1), _stopSource.Token).ConfigureAwait(false);
+            var (startedAt, historyDiscarded) = (Context.Now, driver.HistoryDiscarded);
+            if (CheckDeclaration() is { } declaration)
+            {
+                await driver.ExecuteAsync(declaration, historyDiscarded, _stopSource.Token).ConfigureAwait(false);
+                return RetryDelay;
+            }
+
+            readiness.Refresh();
+            var status = Instance.Group.When.Status; // conditions notice the gates that a refusal has opened only when a status is published
+            await Instance.Group.Loop.PostAsync(() => status.Publish(status.Current)).ConfigureAwait(false);
+            return RecheckInterval + (10 * (Context.Now - startedAt)); // scanning the rows may use 10% of a core
+        }
+        catch (Exception error) when (error is MosaikException or ObjectDisposedException or OperationCanceledException)
+        {
+            _stopSource.Token.ThrowIfCancellationRequested();
+            TablesLog.DeclarationInterrupted(logger, Instance.StoreId, error.Message);
+            return RetryDelay;
+        }
+    }
+
+    /// <summary>Returns the planned declaration, unless there is none or it is refused.</summary>
+    [MethodImpl(MethodImplOptions.NoInlining)] // the loop must not keep a state alive
+    private TableCommand.Declare? CheckDeclaration()
+    {
+        TableCommand.Declare? declaration;
+        DatabaseState state;
+        lock (registry.SyncRoot)
+            (declaration, state) = (_plan.Declaration, DatabaseState.From(Instance.State));
+        if (declaration is null)
+            return null;
+        var bindings = indexes.ToDictionary(static index => index.Definition.Id);
+        var refusal = SchemaReconciler.Check(declaration, state, Instance.Group.Quota.GetFreeBytes(QuotaReserve.None), (index, row) =>
+        {
+            _stopSource.Token.ThrowIfCancellationRequested();
+            return bindings[index.Id].FindMismatch(row.GetPart(1));
+        });
+        lock (registry.SyncRoot)
+        {
+            if (refusal?.Fix != _reconciler.Refusal?.Fix) // the cause has changing numbers, and each new plan wakes the loop
+            {
+                state = DatabaseState.From(Instance.State);
+                _reconciler.Refusal = refusal;
+                Replan(state);
+                OpenGates();
+            }
+        }
+
+        return refusal is null ? declaration : null;
+    }
+}

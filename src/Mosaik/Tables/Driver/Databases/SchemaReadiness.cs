@@ -1,0 +1,130 @@
+using Microsoft.Extensions.Logging;
+using Mosaik.Collections.Driver;
+using Mosaik.Collections.Protocol;
+using Mosaik.Diagnostics;
+using Mosaik.Discovery.Driver.Readiness;
+using Mosaik.Discovery.Protocol.Readiness;
+using Mosaik.Tables.Protocol.Databases;
+
+namespace Mosaik.Tables.Driver.Databases;
+
+/// <summary>Reports the problems of a schema to the readiness check, the status and the log. The node keeps voting despite them.</summary>
+internal sealed class SchemaReadiness : IReadinessComponent, IDisposable
+{
+    private const int MaxKeyLength = 80;
+
+    private readonly SchemaDriver _schema;
+    private readonly ILogger _logger;
+    private readonly IDisposable _findingsRegistration;
+    private volatile Tuple<ulong, string>? _duplicateRows; // by index id; finding them scans the index, which a status request must not do
+    private volatile bool _wasAwaitingReplicas;
+    private SchemaProblem? _loggedProblem;
+
+    public SchemaReadiness(SchemaDriver schema, ILogger logger)
+    {
+        (_schema, _logger) = (schema, logger);
+        var discovery = Instance.Group.NodeContext.Discovery.Driver;
+        discovery.Readiness.Add(this);
+        _findingsRegistration = discovery.Node.Findings.Register(ReadFindings);
+        Instance.Group.Readiness.Migration = this;
+    }
+
+    public string Kind => "schema of the database";
+
+    public string Name => Instance.Group.Readiness.Name;
+
+    public bool AffectsReadiness => Instance.Options.AffectsReadiness;
+
+    private CollectionInstance Instance => _schema.Instance;
+
+    public void Dispose()
+    {
+        Instance.Group.NodeContext.Discovery.Driver.Readiness.Remove(this);
+        _findingsRegistration.Dispose();
+        if (Instance.Group.Readiness.Migration == this)
+            Instance.Group.Readiness.Migration = null;
+    }
+
+    public ComponentReadiness CheckReadiness(ReadinessContext readinessContext)
+    {
+        if (_schema.Plan.Problems is not [var problem, ..]) // without the keys of rows, because a probe's response may be public
+        {
+            _wasAwaitingReplicas = false;
+            return ComponentReadiness.Ready;
+        }
+
+        // A new database has no quorum until the rollout continues, so its undeclared schema must not stop that rollout.
+        var isPending = problem.Kind == SchemaProblemKind.Pending;
+        if (isPending && !Instance.Group.IsOnline && Instance.Group.Readiness.CheckReadiness(readinessContext).State is not ComponentState.Ready and var groupState)
+        {
+            _wasAwaitingReplicas = groupState <= ComponentState.AwaitingReplicas;
+            return ComponentReadiness.Ready; // the group reports its own state
+        }
+
+        var state = problem.Kind == SchemaProblemKind.Filling ? ComponentState.AwaitingReplicas : ComponentState.NotReady;
+        var isNewDatabase = isPending && _wasAwaitingReplicas && Instance.Count == 0;
+        return new ComponentReadiness(isNewDatabase ? ComponentState.Bootstrapping : state, $"is not ready: {problem.Reason}");
+    }
+
+    /// <summary>Looks for two duplicate rows, and logs a new problem. Runs on the schema's loop.</summary>
+    public void Refresh()
+    {
+        if (_schema.Plan.Problems is not [{ Fix: not null } problem, ..])
+            return;
+        if (DatabaseState.From(Instance.PublishedState).FindIndex(problem.IndexId) is { } index && index.FindDuplicates() is var (first, second))
+        {
+            var renderer = _schema.Tables.First(table => table.TableId == index.Definition.TableId).Renderer.Value;
+            _duplicateRows = new(problem.IndexId, $"{FormatKey(first)} and {FormatKey(second)}");
+
+            string FormatKey(StoredItem row) => renderer.FormatKey(row) is var key && key.Length <= MaxKeyLength ? key : $"{key[..MaxKeyLength]}…";
+        }
+
+        if (problem != _loggedProblem && GetWorstProblem() is { } described)
+            TablesLog.SchemaNotReady(_logger, Instance.StoreId, described.Reason);
+        _loggedProblem = problem;
+    }
+
+    private SchemaProblem? GetWorstProblem() => _schema.Plan.Problems.FirstOrDefault() switch
+    {
+        { Kind: SchemaProblemKind.Duplicates } problem when _duplicateRows is var (index, rows) && index == problem.IndexId =>
+            problem with { Cause = $"{problem.Cause}, such as the rows {rows}" },
+        var problem => problem,
+    };
+
+    private IEnumerable<Finding> ReadFindings()
+    {
+        if (!Instance.Group.IsOnline) // the replica may still be replaying an earlier catalog
+            yield break;
+        var isPrivate = Instance.Options.Secret is not null;
+        var name = isPrivate ? $"{Instance.Group.Id:S}" : Name;
+        if (GetWorstProblem() is { } problem)
+        {
+            var (code, level, state) = problem.Kind switch
+            {
+                SchemaProblemKind.Refused => ("schema-refused", FindingLevel.Unhealthy, "has refused a release's schema"),
+                SchemaProblemKind.Duplicates => ("index-duplicates", FindingLevel.Unhealthy, "has duplicates in a unique index"),
+                SchemaProblemKind.Filling => ("migration-pending", FindingLevel.Degraded, "has an incomplete migration"),
+                _ => ("schema-pending", FindingLevel.Notice, "is adding tables or indexes"),
+            };
+            var impact = problem.Kind == SchemaProblemKind.Filling ? "Calls to the table fail." : "The reporting nodes are not ready, so a rollout waits.";
+            yield return Create(code, level, state, problem.Cause, impact, problem.Fix ?? "Let the rollout continue");
+        }
+
+        var database = DatabaseState.From(Instance.PublishedState);
+        if (_schema.Indexes.Select(index => database.FindIndex(index.Definition.Id)).FirstOrDefault(static index => index?.InvalidCount > 0) is { } invalid)
+        {
+            var index = SchemaReconciler.Describe(invalid.Definition, database.Catalog.FindTable(invalid.Definition.TableId));
+            yield return Create(
+                "index-invalid-rows", FindingLevel.Degraded, "has rows that an index cannot read",
+                FormattableString.Invariant($"{invalid.InvalidCount} rows have a value of the wrong type for {index}"),
+                "Lookups in the index miss these rows.", "Correct the rows, or finish the rollout of the release that writes them");
+        }
+
+        Finding Create(string code, FindingLevel level, string state, string cause, string impact, string fix) => new(
+            code, level, $"The database '{name}' {state}.", $"'{name}': {(isPrivate ? "the details are private" : cause)}.", impact,
+            isPrivate ? "See the readiness check and the log of the reporting nodes." : $"{fix}.")
+        {
+            Group = Instance.Group.Id,
+        };
+    }
+}

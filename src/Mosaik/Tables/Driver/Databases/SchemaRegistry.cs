@@ -1,0 +1,81 @@
+using System.Collections.Immutable;
+using Microsoft.Extensions.Logging;
+using Mosaik.Collections.Driver;
+using Mosaik.Tables.Protocol;
+using Mosaik.Tables.Protocol.Databases;
+
+namespace Mosaik.Tables.Driver.Databases;
+
+/// <summary>The schemas with which this node has opened one database. It publishes the database's states in step with their gates.</summary>
+internal sealed class SchemaRegistry(CollectionInstance instance, ILogger logger)
+{
+    private readonly Action<string, long> _recordTableSize = instance.Metrics.AddGauge(
+        instance.Services.Groups.Context.Meter.CreateGauge<long>("mosaik.collections.database.table.size", null, "Number of rows in a table of a database."), "table");
+
+    private ImmutableArray<SchemaDriver> _schemas = [];
+
+    public Action<long> RecordDuplicates { get; } = instance.Metrics.AddCounter(instance.Services.Groups.Context.Meter.CreateCounter<long>(
+        "mosaik.collections.database.duplicates", null, "Writes of this node that a unique index refused."));
+
+    /// <summary>Guards the reconcilers and orders their plans. It must not be acquired under the lock of the <see cref="TableDriver"/>.</summary>
+    public Lock SyncRoot { get; } = new();
+
+    public IEnumerable<DatabaseTableView> Tables => _schemas.SelectMany(static schema => schema.Tables);
+
+    /// <summary>The ids of the tables and indexes that this node declares.</summary>
+    public HashSet<ulong> DeclaredIds =>
+        [.. Tables.Select(static table => table.TableId), .. _schemas.SelectMany(static schema => schema.Indexes, static (_, index) => index.Definition.Id)];
+
+    /// <summary>Whether the group is online, and calls wait for a declaration or an index build.</summary>
+    public bool IsPending => instance.Group.IsOnline && _schemas.Any(static schema => schema.Plan.FindBlocker(tableId: 0) is not null);
+
+    public SchemaDriver Add(DatabaseView database, DatabaseTableView[] tables, IndexBinding[] indexes)
+    {
+        var schema = new SchemaDriver(this, database, tables, indexes, logger);
+        lock (SyncRoot)
+        {
+            _schemas = _schemas.Add(schema);
+            schema.Replan(DatabaseState.From(instance.PublishedState));
+            schema.OpenGates();
+        }
+
+        schema.Start();
+        return schema;
+    }
+
+    public void Remove(SchemaDriver schema)
+    {
+        lock (SyncRoot)
+            _schemas = _schemas.Remove(schema);
+    }
+
+    /// <summary>Closes the gates that a state invalidates, publishes the state, and then opens gates. Runs on the group's event loop.</summary>
+    public void Publish(TableState state, int rowCount, bool isReplacement)
+    {
+        RecordTableSizes(DatabaseState.From(instance.PublishedState), (DatabaseState)state);
+        lock (SyncRoot)
+        {
+            foreach (var schema in _schemas)
+                schema.OnPublishing((DatabaseState)state, isReplacement);
+            instance.View.Publish(state, rowCount);
+            foreach (var schema in _schemas)
+                schema.OpenGates();
+        }
+    }
+
+    private void RecordTableSizes(DatabaseState before, DatabaseState after)
+    {
+        var isSameCatalog = before.Catalog == after.Catalog;
+        foreach (var table in isSameCatalog ? [] : before.Catalog.Tables)
+        {
+            if (after.FindTable(table.Id) is null)
+                _recordTableSize(table.Name, 0);
+        }
+
+        for (var i = 0; i < after.Tables.Length; i++)
+        {
+            if (!isSameCatalog || before.Tables[i] != after.Tables[i])
+                _recordTableSize(after.Catalog.Tables[i].Name, after.Tables[i].Items.Count);
+        }
+    }
+}

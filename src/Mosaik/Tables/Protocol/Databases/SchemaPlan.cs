@@ -1,0 +1,43 @@
+namespace Mosaik.Tables.Protocol.Databases;
+
+/// <summary>The result of comparing a release's schema with a database's state.</summary>
+/// <param name="Declaration">The command that adds what the catalog lacks, or null. It must pass <see cref="SchemaReconciler.Check"/> first.</param>
+/// <param name="Problems">Why the schema is not fully usable, with the most severe problem first.</param>
+internal sealed record SchemaPlan(TableCommand.Declare? Declaration, SchemaProblem[] Problems)
+{
+    public bool IsReady => Problems.Length == 0;
+
+    /// <summary>Returns the problem that holds back calls to a table or, for id 0, the database's transactions and snapshots.</summary>
+    public SchemaProblem? FindBlocker(ulong tableId) =>
+        Array.Find(Problems, problem => tableId == 0 ? problem.Kind == SchemaProblemKind.Pending : problem.BlockedTable == tableId);
+}
+
+/// <param name="Kind">The kind of problem.</param>
+/// <param name="Cause">A clause that states the problem.</param>
+/// <param name="Fix">A sentence without its period, or null if the problem resolves itself.</param>
+internal sealed record SchemaProblem(SchemaProblemKind Kind, string Cause, string? Fix = null)
+{
+    /// <summary>The table that must not be used, or 0.</summary>
+    public ulong BlockedTable { get; init; }
+
+    /// <summary>The index that has the problem, or 0.</summary>
+    public ulong IndexId { get; init; }
+
+    public string Reason => Fix is null ? Cause : $"{Cause}. {Fix}";
+}
+
+/// <summary>The kinds of <see cref="SchemaProblem"/>, in order of severity.</summary>
+internal enum SchemaProblemKind
+{
+    /// <summary>A migration fills a table, which may need the rollout to continue.</summary>
+    Filling,
+
+    /// <summary>A table or an index is being declared or built. Calls wait.</summary>
+    Pending,
+
+    /// <summary>A unique index cannot be enforced. Its table stays usable, so that the rows can be corrected.</summary>
+    Duplicates,
+
+    /// <summary>The schema conflicts with the catalog, the rows or the quota.</summary>
+    Refused,
+}

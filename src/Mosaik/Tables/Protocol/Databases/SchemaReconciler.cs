@@ -1,0 +1,148 @@
+using Mosaik.Groups.Protocol.Layouts;
+using Mosaik.Postcard.Layouts;
+using Mosaik.Quotas.Protocol;
+
+namespace Mosaik.Tables.Protocol.Databases;
+
+/// <summary>
+/// Compares one release's schema with a database's catalog, and decides what to declare and which tables are usable
+/// (docs/protocol/databases.md). A schema is declared completely or not at all, so that a refused release leaves nothing behind.
+/// </summary>
+internal sealed class SchemaReconciler(CatalogTable[] tables, IndexDefinition[] indexes)
+{
+    // Merging prefers the local names, so two releases would overwrite each other's layouts forever. Each records its layout only once.
+    private readonly HashSet<ulong> _recordedLayouts = [];
+    private readonly Dictionary<ulong, byte[]> _proposedLayouts = [];
+
+    /// <summary>The last result of <see cref="Check"/>.</summary>
+    public SchemaProblem? Refusal { get; set; }
+
+    /// <summary>Whether two consecutive states lead to the same plan. Unlike <see cref="Plan"/>, this is cheap enough for every state.</summary>
+    public static bool HaveSamePlan(DatabaseState before, DatabaseState after, SchemaPlan plan) =>
+        ReferenceEquals(before.Catalog, after.Catalog) && (plan.IsReady || GetProgress(before) == GetProgress(after));
+
+    /// <summary>Returns why a declaration must not be sent, or null. The check reads all rows of the tables that get an index.</summary>
+    /// <param name="declaration">The planned declaration.</param>
+    /// <param name="state">The state for which it was planned.</param>
+    /// <param name="freeBytes">The free capacity of the tightest quota among the voters.</param>
+    /// <param name="findMismatch">Returns why a row's index key differs from its deserialized members, or null.</param>
+    public static SchemaProblem? Check(
+        TableCommand.Declare declaration, DatabaseState state, long freeBytes, Func<IndexDefinition, TableItem, string?> findMismatch)
+    {
+        long bytes = 0;
+        foreach (var index in declaration.Indexes.Select(static encoded => IndexDefinition.Decode(encoded)).OfType<IndexDefinition>())
+        {
+            if (state.FindTable(index.TableId) is not { Items: { Count: > 0 } rows })
+                continue;
+            var name = Describe(index, state.Catalog.FindTable(index.TableId));
+            bytes += IndexEntry.EstimateHeapBytes(index, rows);
+            if (bytes > freeBytes)
+            {
+                return new(
+                    SchemaProblemKind.Refused, $"{name} does not fit the quota: the new indexes need at least {Usage.FormatBytes(bytes)}",
+                    "Raise the memory or disk quota of all replicas, remove rows, or roll back");
+            }
+
+            foreach (var row in rows)
+            {
+                if (findMismatch(index, (TableItem)row) is { } mismatch)
+                    return new(SchemaProblemKind.Refused, $"{name} would be wrong for an existing row", mismatch.TrimEnd('.'));
+            }
+        }
+
+        return null;
+    }
+
+    public static string Describe(IndexDefinition index, CatalogTable? table) =>
+        $"the {(index.IsUnique ? "unique " : "")}index {index.Name} of the table '{table?.Name}'";
+
+    /// <summary>Called after a snapshot was loaded or the log was discarded, because the new catalog may predate this release.</summary>
+    public void OnStateReplaced() => _recordedLayouts.Clear();
+
+    public SchemaPlan Plan(DatabaseState state)
+    {
+        List<SchemaProblem> problems = [];
+        var changedTables = tables.Select(table => PlanTable(table, state.Catalog.FindTable(table.Name), problems)).OfType<CatalogTable>().ToArray();
+        var newIndexes = Array.FindAll(indexes, index => state.FindIndex(index.Id) is null);
+        problems.AddRange(newIndexes.Select(index => Await(index, "has not been declared yet")));
+
+        var declaration = changedTables.Length + newIndexes.Length == 0
+            ? null
+            : new TableCommand.Declare(state.Catalog.Version, changedTables, Array.ConvertAll(newIndexes, static index => index.Encoded), []);
+        var conflict = problems.Find(static problem => problem.Kind == SchemaProblemKind.Refused);
+        if (declaration is null)
+            Refusal = null;
+        else if (conflict is null && state.Catalog.FindProblem(declaration) is { } limit)
+            conflict = new(SchemaProblemKind.Refused, limit, "'mosaik database show' lists the tables and indexes");
+        if ((conflict ?? Refusal) is { } refusal)
+        {
+            // Nothing will be declared, so calls must not wait. A table that only lacks an index stays usable, so that rows can be corrected.
+            problems = problems.ConvertAll(problem =>
+                problem.Kind == SchemaProblemKind.Pending ? refusal with { BlockedTable = problem.IndexId == 0 ? problem.BlockedTable : 0 } : problem);
+        }
+
+        problems.AddRange(indexes.Select(index => FindProblem(state.FindIndex(index.Id))).OfType<SchemaProblem>());
+        return new SchemaPlan(conflict is null ? declaration : null, [.. problems.OrderByDescending(static problem => problem.Kind)]);
+    }
+
+    private static int GetProgress(DatabaseState state) => state.Indexes.Sum(static index => (index.IsComplete ? 1 : 0) + (index.IsReady ? 1 : 0));
+
+    /// <summary>Adds a table's problems to the list, and returns the catalog entry to declare, if any.</summary>
+    private CatalogTable? PlanTable(CatalogTable local, CatalogTable? stored, List<SchemaProblem> problems)
+    {
+        const string ConflictFix = "Restore the earlier types, or give the table a new name and fill it with TableOptions.Migration";
+        if (stored is null)
+        {
+            _recordedLayouts.Remove(local.Id);
+            Block(SchemaProblemKind.Pending, "has not been declared yet; await When.Online() before a synchronous read");
+            return local;
+        }
+
+        var (layout, storedLayout) = (Layout.Decode(local.Layout), Layout.Decode(stored.Layout));
+        var conflict = stored.Id != local.Id || stored.ValueType != local.ValueType
+            ? $"It has ({stored.KeyType}, {stored.ValueType}), but this release declares ({local.KeyType}, {local.ValueType})"
+            : storedLayout is null ? null : layout?.FindConflict(storedLayout, keysMayGrow: true);
+        if (conflict is not null)
+        {
+            Block(SchemaProblemKind.Refused, $"exists with incompatible types. {conflict.TrimEnd('.')}", ConflictFix);
+            return null;
+        }
+
+        if (stored.Access == TableAccess.Filling)
+            Block(SchemaProblemKind.Filling, "is being filled by a migration");
+        if (layout is null || _recordedLayouts.Contains(local.Id))
+            return null;
+        var merged = storedLayout is null ? local.Layout : new LayoutRecord(layout).Merge(storedLayout).Layout.Encoded.ToArray();
+        if (stored.Layout.SequenceEqual(merged) || (_proposedLayouts.TryGetValue(local.Id, out var proposed) && stored.Layout.SequenceEqual(proposed)))
+        {
+            _recordedLayouts.Add(local.Id);
+            return null;
+        }
+
+        // A row must not use a new member or enum value before the catalog protects its meaning from other releases.
+        if (storedLayout is null || !storedLayout.Merge(layout).Equals(storedLayout))
+            Block(SchemaProblemKind.Pending, "has changed types that have not been declared yet");
+        return stored with { Layout = _proposedLayouts[local.Id] = merged };
+
+        void Block(SchemaProblemKind kind, string predicate, string? fix = null) =>
+            problems.Add(new(kind, $"the table '{local.Name}' {predicate}", fix) { BlockedTable = local.Id });
+    }
+
+    private SchemaProblem? FindProblem(IndexState? index) => index switch
+    {
+        null or { IsReady: true } => null,
+        { IsComplete: false } => Await(index.Definition, "is being built"),
+        _ => new(
+            SchemaProblemKind.Duplicates, $"{Describe(index.Definition)} is not enforced, because rows have duplicate keys",
+            "Change or remove the rows that the status and the log name, for example with 'mosaik table', and the rollout continues")
+        {
+            IndexId = index.Definition.Id,
+        },
+    };
+
+    // The release relies on its unique indexes, so their tables wait for them.
+    private SchemaProblem Await(IndexDefinition index, string predicate) =>
+        new(SchemaProblemKind.Pending, $"{Describe(index)} {predicate}") { IndexId = index.Id, BlockedTable = index.IsUnique ? index.TableId : 0 };
+
+    private string Describe(IndexDefinition index) => Describe(index, Array.Find(tables, table => table.Id == index.TableId));
+}

@@ -1,0 +1,43 @@
+using Mosaik.Collections.Persistent;
+using Mosaik.Collections.Protocol;
+using Mosaik.Tables.Protocol.Databases;
+
+namespace Mosaik.Tables.Protocol;
+
+/// <summary>
+/// Lets transactions treat a standalone table and a database alike. In a database, each key of a proposal starts with the id of a table or an
+/// index. A standalone table has the id 0, and its keys have no prefix.
+/// </summary>
+internal static class StateRouting
+{
+    /// <summary>Returns the rows of a table, or the entries of an index.</summary>
+    public static Tree<StoredItem> GetTree(this TableState state, ulong id) =>
+        state is DatabaseState database ? database.FindTable(id)?.Items ?? database.FindIndex(id)?.Entries ?? default : state.Items;
+
+    public static IndexDefinition? FindIndexDefinition(this TableState state, ulong id) => (state as DatabaseState)?.FindIndex(id)?.Definition;
+
+    public static ulong GetId(this TableState state, byte[] wireKey) => state is DatabaseState ? WireKey.ReadId(wireKey) : 0;
+
+    public static byte[] RemovePrefix(this TableState state, byte[] wireKey) => state is DatabaseState ? wireKey[WireKey.IdBytes..] : wireKey;
+
+    public static ReadCondition RemovePrefix(this TableState state, ReadCondition read) =>
+        read with { From = state.RemovePrefix(read.From), To = read.To is null ? null : state.RemovePrefix(read.To) };
+
+    public static TableItem? FindRow(this TableState state, byte[] wireKey) =>
+        state.GetTree(state.GetId(wireKey)).Find(wireKey.AsSpan(state is DatabaseState ? WireKey.IdBytes : 0));
+
+    public static bool Satisfies(this TableState state, ReadCondition read) => state.GetTree(state.GetId(read.From)).Satisfies(state.RemovePrefix(read));
+
+    /// <summary>Whether a write changes a row that a condition covers, directly or through an index.</summary>
+    public static bool Invalidates(this TableState state, RowWrite write, ReadCondition read)
+    {
+        if (read.To is null || state.FindIndexDefinition(state.GetId(read.From)) is not { } index)
+            return read.Covers(write.SortKey);
+        if (write.Kind == WriteKind.Enqueue || state.GetId(write.SortKey) != index.TableId)
+            return false;
+        var newRow = write.Kind == WriteKind.Set ? TransactionAttempt.CreateWrittenRow(state.RemovePrefix(write.SortKey), write.Content) : null;
+        return IsCovered(newRow) || IsCovered(state.FindRow(write.SortKey));
+
+        bool IsCovered(TableItem? row) => row is not null && state.RemovePrefix(read).Covers(IndexEntry.Create(index, row).KeyBytes);
+    }
+}
