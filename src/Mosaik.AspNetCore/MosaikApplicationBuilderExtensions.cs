@@ -14,10 +14,11 @@ public static class MosaikApplicationBuilderExtensions
 {
     /// <summary>
     /// Adds middleware that responds with 503 Service Unavailable when a request fails because a group or collection
-    /// has no leader or has stopped on this replica. The request can succeed later or on another replica.
+    /// has no leader or has stopped on this replica. The request can succeed later or on another replica. A write that
+    /// violates a unique index gets 409 Conflict.
     /// </summary>
     /// <remarks>
-    /// The response is a problem details document (RFC 9457) with a <c>safeToRepeat</c> property. It includes
+    /// The 503 response is a problem details document (RFC 9457) with a <c>safeToRepeat</c> property. It includes
     /// <c>Retry-After</c>, unless a write may have taken effect and the HTTP method is not idempotent (for example
     /// <c>POST</c>). Other exceptions propagate, so call this method after <c>UseExceptionHandler</c>.
     /// </remarks>

@@ -14,12 +14,12 @@ using Mosaik.Quotas.Driver;
 namespace Mosaik.AspNetCore;
 
 /// <summary>
-/// Responds with 503 when Mosaik is unavailable on this replica. The exception's message is logged but not sent to the client, because it
-/// reveals node and group names.
+/// Responds with 503 when Mosaik is unavailable on this replica, and with 409 when a write violates a unique index. The exception's message
+/// is logged but not sent to the client, because it reveals node and group names.
 /// </summary>
 internal sealed partial class UnavailableHandler(ILoggerFactory loggers) : IExceptionHandler, IDeveloperPageExceptionFilter
 {
-    private const string Title = "Service Unavailable", SafeToRepeatProperty = "safeToRepeat";
+    private const string SafeToRepeatProperty = "safeToRepeat";
 
     /// <summary>The retry delay is short, because a leader election is usually almost complete by the time a call fails.</summary>
     private const string RetryAfterSeconds = "1";
@@ -48,7 +48,18 @@ internal sealed partial class UnavailableHandler(ILoggerFactory loggers) : IExce
 
     public async ValueTask<bool> TryHandleAsync(HttpContext httpContext, Exception exception, CancellationToken cancellationToken)
     {
-        if (FindMosaikCause(exception) is not { } error || !IsUnavailability(error) || httpContext.Response.HasStarted)
+        if (FindMosaikCause(exception) is not { } error || httpContext.Response.HasStarted)
+            return false;
+        if (error is DuplicateKeyException duplicate)
+        {
+            LogConflict(_logger, error.Message);
+            httpContext.Response.Clear();
+            httpContext.Response.StatusCode = StatusCodes.Status409Conflict;
+            await WriteProblemAsync(httpContext, "Conflict", $"The value of {duplicate.IndexName} is already in use.", isSafeToRepeat: null).ConfigureAwait(false);
+            return true;
+        }
+
+        if (!IsUnavailability(error))
             return false;
         LogRefused(_logger, error.Message);
         var isSafeToRepeat = IsIdempotent(httpContext.Request.Method) || (error.IsSafeToRepeat && !CallerWrites.HasWritten);
@@ -56,7 +67,10 @@ internal sealed partial class UnavailableHandler(ILoggerFactory loggers) : IExce
         httpContext.Response.StatusCode = StatusCodes.Status503ServiceUnavailable;
         if (isSafeToRepeat)
             httpContext.Response.Headers.RetryAfter = RetryAfterSeconds;
-        await WriteProblemAsync(httpContext, isSafeToRepeat).ConfigureAwait(false);
+        var detail = isSafeToRepeat
+            ? "This replica cannot serve the request at the moment. Retry the request."
+            : "This replica cannot determine whether the request took effect. Check the outcome before you retry.";
+        await WriteProblemAsync(httpContext, "Service Unavailable", detail, isSafeToRepeat).ConfigureAwait(false);
         return true;
     }
 
@@ -73,12 +87,11 @@ internal sealed partial class UnavailableHandler(ILoggerFactory loggers) : IExce
     private static bool IsIdempotent(string method) =>
         HttpMethods.IsGet(method) || HttpMethods.IsHead(method) || HttpMethods.IsPut(method) || HttpMethods.IsDelete(method) || HttpMethods.IsOptions(method);
 
-    private static async Task WriteProblemAsync(HttpContext context, bool isSafeToRepeat)
+    private static async Task WriteProblemAsync(HttpContext context, string title, string detail, bool? isSafeToRepeat)
     {
-        var detail = isSafeToRepeat
-            ? "This replica cannot serve the request at the moment. Retry the request."
-            : "This replica cannot determine whether the request took effect. Check the outcome before you retry.";
-        var problem = new ProblemDetails { Status = context.Response.StatusCode, Title = Title, Detail = detail, Extensions = { [SafeToRepeatProperty] = isSafeToRepeat } };
+        var problem = new ProblemDetails { Status = context.Response.StatusCode, Title = title, Detail = detail };
+        if (isSafeToRepeat is not null)
+            problem.Extensions[SafeToRepeatProperty] = isSafeToRepeat;
         if (context.RequestServices.GetService<IProblemDetailsService>() is { } service
             && await service.TryWriteAsync(new ProblemDetailsContext { HttpContext = context, ProblemDetails = problem }).ConfigureAwait(false))
         {
@@ -87,10 +100,15 @@ internal sealed partial class UnavailableHandler(ILoggerFactory loggers) : IExce
 
         // Write the JSON manually, because a Native AOT application has no serializer for ProblemDetails unless it registers one.
         context.Response.ContentType = "application/problem+json";
-        var json = new JsonObject { ["title"] = Title, ["status"] = context.Response.StatusCode, ["detail"] = detail, [SafeToRepeatProperty] = isSafeToRepeat };
+        var json = new JsonObject { ["title"] = title, ["status"] = context.Response.StatusCode, ["detail"] = detail };
+        if (isSafeToRepeat is not null)
+            json[SafeToRepeatProperty] = isSafeToRepeat;
         await context.Response.WriteAsync(json.ToJsonString(), context.RequestAborted).ConfigureAwait(false);
     }
 
     [LoggerMessage(7101, LogLevel.Information, "Responded to a request with 503 Service Unavailable: {Reason}")]
     private static partial void LogRefused(ILogger logger, string reason);
+
+    [LoggerMessage(7109, LogLevel.Debug, "Responded to a request with 409 Conflict: {Reason}")]
+    private static partial void LogConflict(ILogger logger, string reason);
 }

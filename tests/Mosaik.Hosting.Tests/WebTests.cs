@@ -44,6 +44,15 @@ public sealed class WebTests : IDisposable
     }
 
     [Fact]
+    public async Task A_duplicate_key_is_409()
+    {
+        await using var app = await StartAsync();
+        using var answer = await app.GetTestClient().GetAsync("/duplicate");
+        Assert.Equal(HttpStatusCode.Conflict, answer.StatusCode);
+        Assert.Equal("""{"title":"Conflict","status":409,"detail":"The value of Email is already in use."}""", await answer.Content.ReadAsStringAsync());
+    }
+
+    [Fact]
     public async Task Other_errors_propagate()
     {
         await using var app = await StartAsync();
@@ -90,6 +99,7 @@ public sealed class WebTests : IDisposable
         app.Map("/refused", static Task (HttpContext _) => throw new Failure(isTransient: true, isSafe: true));
         app.Map("/unknown", static Task (HttpContext _) => throw new Failure(isTransient: true, isSafe: false));
         app.Map("/wrong", static Task (HttpContext _) => throw new Failure(isTransient: false, isSafe: false));
+        app.MapGet("/duplicate", static void () => throw new Collections.DuplicateKeyException("main", "customers", "Email"));
         app.Map("/ended", async (HttpContext context) =>
         {
             await app.Services.GetRequiredService<Network>().DisposeAsync();

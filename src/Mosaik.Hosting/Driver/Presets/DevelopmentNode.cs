@@ -114,7 +114,7 @@ internal sealed partial class DevelopmentNode(IServiceProvider provider, string 
     /// <summary>Whether a group that this node can bring online alone has not been online yet.</summary>
     private static bool IsLoading(Network node) => node.Groups.Drivers.Any(static group =>
         group.Options is { Safety.VoterCount: 1, Role: not GroupRole.Learner, AllowBootstrap: true }
-        && group.Status.Current is { OnlineTransitionCount: 0, Suspension: null });
+        && group.Status.Current is { OnlineTransitionCount: 0, Suspension: null }) || node.Collections.HasPendingSchema;
 
     [LoggerMessage(9300, LogLevel.Information, "Mosaik is running a development node of \"{Network}\" with its data in {Directory}{Dashboard}")]
     private static partial void LogStarted(ILogger logger, string network, string? directory, string dashboard);
