@@ -12,6 +12,7 @@ public sealed class DatabaseSchemaTests : IDisposable
 
     private readonly SimulatedWorld _world = new();
     private readonly List<Network> _nodes = [];
+    private CollectionOptions? _options;
 
     public void Dispose() => _world.Dispose();
 
@@ -198,6 +199,50 @@ public sealed class DatabaseSchemaTests : IDisposable
     });
 
     [Fact]
+    public void Idle_tables_cause_no_work() => _world.Run(async () =>
+    {
+        await StartAsync(1);
+        var before = await MeasureAsync();
+        for (var i = 0; i < 20; i++)
+            await OpenTable<int, int>(0, $"t{i}").SetAsync(1, 1);
+        Assert.InRange(await MeasureAsync(), 1, before * 11 / 10);
+
+        // The whole node runs on this thread, so allocations are a measure of its work that does not depend on the machine.
+        async Task<long> MeasureAsync()
+        {
+            await _world.DelayAsync(TimeSpan.FromMinutes(2));
+            var start = GC.GetAllocatedBytesForCurrentThread();
+            await _world.DelayAsync(TimeSpan.FromMinutes(2));
+            return GC.GetAllocatedBytesForCurrentThread() - start;
+        }
+    });
+
+    [Fact]
+    public void The_feed_of_a_quiet_table_survives_a_snapshot_that_its_neighbor_causes() => _world.Run(async () =>
+    {
+        _options = new() { StateMachineSettings = new Mosaik.Tables.Protocol.TableLimits(MaxRetainedCommands: 4) };
+        var shops = await StartAsync(3);
+        await shops[2].Users.SetAsync(1, new("a"));
+        await using var running = shops[2].Users.WatchAsync(shops[2].Users.Snapshot().Checkpoint).GetAsyncEnumerator();
+        var (next, catalog) = (running.MoveNextAsync().AsTask(), shops[2].ReadState().Catalog);
+        await _world.DelayAsync(SettleTime);
+        _world.Isolate(_nodes[2]);
+        await _world.DelayAsync(3 * SettleTime);
+        for (var i = 0; i < 100; i++)
+            await shops[0].Stock.SetAsync(i, i);
+        await _world.DelayAsync(3 * SettleTime);
+        _world.Heal();
+        await shops[2].When.Online();
+        await using var moved = shops[0].Users.WatchAsync((await shops[2].Users.GetSnapshotAsync()).Checkpoint).GetAsyncEnumerator();
+        var both = Task.WhenAll(next, moved.MoveNextAsync().AsTask());
+        await _world.DelayAsync(SettleTime);
+        await shops[1].Users.RemoveAsync(1);
+        await both;
+        Assert.NotSame(catalog, shops[2].ReadState().Catalog); // a snapshot was loaded
+        Assert.Equal((TableChangeKind.Removed, TableChangeKind.Removed), (running.Current.Kind, moved.Current.Kind));
+    });
+
+    [Fact]
     public void A_database_owns_its_tables() => _world.Run(async () =>
     {
         var (first, second) = ((await StartAsync(1))[0], Open(0));
@@ -246,7 +291,7 @@ public sealed class DatabaseSchemaTests : IDisposable
 
     private Finding GetFinding(int node, string code) => Assert.Single(_nodes[node].Discovery.Driver.Node.Findings.GetFindings(), finding => finding.Code == code);
 
-    private Shop Open(int node, bool isUnique = false) => _nodes[node].Collections.Database("main", schema => new Shop(schema, isUnique));
+    private Shop Open(int node, bool isUnique = false) => _nodes[node].Collections.Database("main", schema => new Shop(schema, isUnique), _options);
 
     private Table<TKey, TValue> OpenTable<TKey, TValue>(int node, string name, TableOptions? options = null)
         where TKey : notnull => _nodes[node].Collections.Database("main", schema => new OneTable<TKey, TValue>(schema, name, options)).Rows;
