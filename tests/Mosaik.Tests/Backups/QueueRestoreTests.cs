@@ -1,5 +1,6 @@
 using Mosaik.Backups.Driver;
 using Mosaik.Backups.Protocol;
+using Mosaik.Collections;
 using Mosaik.Groups;
 using Mosaik.Jobs;
 using Mosaik.Monitoring.Driver.Operations;
@@ -25,13 +26,14 @@ public sealed class QueueRestoreTests : IDisposable
     [Theory]
     [InlineData("orders", 0, false), InlineData("orders", 60, false), InlineData("orders", 60, true)]
     [InlineData("mails", 0, false), InlineData("mails", 60, false), InlineData("mails", 60, true)]
-    public void After_a_total_loss_each_order_has_exactly_one_job(string lagging, int lastUploadAt, bool takesSnapshots) => _world.Run(async () =>
+    [InlineData("orders", 60, false, true), InlineData("orders", 60, true, true), InlineData("mails", 0, false, true), InlineData("mails", 60, true, true)]
+    public void After_a_total_loss_each_order_has_exactly_one_job(string lagging, int lastUploadAt, bool takesSnapshots, bool isDatabase = false) => _world.Run(async () =>
     {
-        await LoseClusterAsync(lagging, lastUploadAt, takesSnapshots, idleSeconds: 0);
+        await LoseClusterAsync(lagging, lastUploadAt, takesSnapshots, idleSeconds: 0, isDatabase);
 
         // The table starts a new epoch before the queue is restored.
         var node = await _world.StartAsync("shop", Options with { RestoreFrom = Options.Backup });
-        var orders = node.Collections.Table<int, int>("orders");
+        var orders = OpenOrders(node, isDatabase);
         await orders.When.Online();
         await WaitAsync(5);
         var mails = StartWorker(node);
@@ -159,12 +161,12 @@ public sealed class QueueRestoreTests : IDisposable
     });
 
     // The queue of a SQL outbox has receipts too, but no table reports an outbox.
-    [Theory, InlineData(false), InlineData(true)]
-    public void A_single_queue_is_refused_only_if_a_table_could_be_restored_with_it(bool hasTable) => _world.Run(async () =>
+    [Theory, InlineData(false, false), InlineData(true, false), InlineData(true, true)]
+    public void A_single_queue_is_refused_only_if_a_table_could_be_restored_with_it(bool hasTable, bool isDatabase) => _world.Run(async () =>
     {
         var node = await _world.StartAsync("shop", Options);
         var mails = node.Jobs.WorkQueue<int>("mails");
-        await node.Collections.Table<int, int>("orders").TransactAsync(t => t.Enqueue(mails, 1));
+        await OpenOrders(node, isDatabase).TransactAsync(t => t.Enqueue(mails, 1));
         var client = new ClusterClient((await _world.StartAsync("shop", new NetworkOptions())).Local, static _ => null);
         await WaitAsync(10);
         var groups = (await client.ListGroupsAsync(node.Local.Address, default)).ConvertAll(static member => new[] { member });
@@ -175,14 +177,17 @@ public sealed class QueueRestoreTests : IDisposable
         Assert.Equal(hasTable, plan.Refusal is not null);
     });
 
+    private static Table<int, int> OpenOrders(Network node, bool isDatabase) =>
+        isDatabase ? node.Collections.Database("orders", static schema => new Shop(schema)).Orders : node.Collections.Table<int, int>("orders");
+
     private static IEnumerable<string> GetFindings(Network node) => node.Local.Findings.GetFindings().Select(static finding => finding.Code);
 
     // Commits 100 orders, and crashes. The objects that one group has uploaded after the order lastUploadAt never arrive.
-    private async Task LoseClusterAsync(string lagging, int lastUploadAt, bool takesSnapshots, int idleSeconds)
+    private async Task LoseClusterAsync(string lagging, int lastUploadAt, bool takesSnapshots, int idleSeconds, bool isDatabase = false)
     {
         var limits = takesSnapshots ? new BackupLimits { SnapshotThresholdBytes = 1 } : new();
         var node = await _world.StartAsync("shop", Options with { AdjustBackup = settings => settings with { Limits = limits } });
-        var (orders, mails) = (node.Collections.Table<int, int>("orders"), node.Jobs.WorkQueue<int>("mails"));
+        var (orders, mails) = (OpenOrders(node, isDatabase), node.Jobs.WorkQueue<int>("mails"));
         await orders.SetAsync(-1, 0);
         await mails.EnqueueAsync(-1);
         await WaitAsync(3);
@@ -227,4 +232,9 @@ public sealed class QueueRestoreTests : IDisposable
         Task.WhenAll(Enumerable.Range(0, 3).Select(_ => _world.StartAsync(network, options with { Replicas = 3 })));
 
     private Task WaitAsync(double seconds) => _world.DelayAsync(TimeSpan.FromSeconds(seconds));
+
+    private sealed class Shop(DatabaseSchema schema) : Database(schema)
+    {
+        public Table<int, int> Orders { get; } = schema.Table<int, int>("rows");
+    }
 }

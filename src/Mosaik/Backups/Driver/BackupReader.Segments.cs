@@ -8,8 +8,8 @@ namespace Mosaik.Backups.Driver;
 // Lets a restore search the backups of other groups. A search goes backwards by segments: a snapshot and the log that follows it.
 internal sealed partial class BackupReader
 {
-    /// <summary>Returns the directories and names of the groups of one data type.</summary>
-    public async Task<List<(string Directory, string Name)>> ListGroupsOfTypeAsync(string type, CancellationToken cancellationToken)
+    /// <summary>Returns the directories and names of the groups whose latest epoch matches a condition.</summary>
+    public async Task<List<(string Directory, string Name)>> ListGroupsAsync(Func<EpochRecord, bool> isMatch, CancellationToken cancellationToken)
     {
         List<(string, string)> groups = [];
         var names = await client.ListAsync(BackupNames.NamesPrefix, cancellationToken).ConfigureAwait(false);
@@ -18,7 +18,7 @@ internal sealed partial class BackupReader
             // With a time before all snapshots, damage to an unrelated group is no error.
             foreach (var index in await Task.WhenAll(batch.Select(directory => ReadIndexAsync(directory, maxTime: -1, cancellationToken))).ConfigureAwait(false))
             {
-                if (index.Epochs is [.., { Record: var record }] && record.Label.StartsWith($"{type} ", StringComparison.Ordinal))
+                if (index.Epochs is [.., { Record: var record }] && isMatch(record))
                     groups.Add((index.GroupDirectory, record.Name));
             }
         }

@@ -66,6 +66,8 @@ internal sealed record EpochRecord(GroupHistory History, long CreatedAt, string 
         return reader.IsValid() ? record : null;
     }
 
+    public bool IsOfType(string type) => Label.StartsWith($"{type} ", StringComparison.Ordinal);
+
     public byte[] Encode()
     {
         var writer = new PostcardWriter([]);

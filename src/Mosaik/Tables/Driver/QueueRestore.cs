@@ -7,12 +7,14 @@ using Mosaik.Jobs.Protocol;
 using Mosaik.Jobs.Protocol.Outbox;
 using Mosaik.Postcard;
 using Mosaik.Tables.Protocol;
+using Mosaik.Tables.Protocol.Databases;
 
 namespace Mosaik.Tables.Driver;
 
 /// <summary>
 /// Makes a restored work queue agree with the tables whose outboxes feed it (docs/protocol/outbox.md#restoring). Groups upload independently,
 /// so their backups end at different moments. The queue adapts and the tables do not, so the groups can be restored in any order.
+/// A database has one outbox, so it counts as one table.
 /// </summary>
 /// <remarks>This class only downloads. <see cref="QueueLogTail"/> decides what to drop, and <see cref="OutboxLedger"/> what to add.</remarks>
 internal sealed class QueueRestore(GroupBackup group, BackupReader reader, QueueInstance instance) : IRestoreAdjuster
@@ -51,7 +53,8 @@ internal sealed class QueueRestore(GroupBackup group, BackupReader reader, Queue
 
     public async Task<(RestorePoint Point, ulong LastIndex)> ChoosePointAsync(RestorePoint plannedPoint)
     {
-        var tables = await reader.ListGroupsOfTypeAsync(TableKind.Instance.Name, group.StopToken).ConfigureAwait(false);
+        var tables = await reader.ListGroupsAsync(
+            static record => record.IsOfType(TableKind.Instance.Name) || record.IsOfType(DatabaseKind.Instance.Name), group.StopToken).ConfigureAwait(false);
         Report(null);
         _ledgersStartAt = plannedPoint.Time - (2 * QueueLogTail.MaxTruncationMs);
         foreach (var batch in tables.Chunk(BackupReader.MaxParallelRequests))
@@ -147,7 +150,8 @@ internal sealed class QueueRestore(GroupBackup group, BackupReader reader, Queue
     private async Task<OutboxLedger> ReadLedgerAsync(RestorePoint point)
     {
         var ledger = new OutboxLedger(TableOutboxStore.GetAddress(Queue), _ledgersStartAt);
-        if (point.Snapshot?.Manifest.FeatureLevel >= TableOutbox.RequiredFeatureLevel)
+        var outboxLevel = point.Epoch.Record.IsOfType(DatabaseKind.Instance.Name) ? 1 : TableOutbox.RequiredFeatureLevel;
+        if (point.Snapshot?.Manifest.FeatureLevel >= outboxLevel)
             await reader.ReadStateChunksAsync(point, group.StopToken).AllAsync(chunks => chunks.TrueForAll(ledger.TryLoad), group.StopToken).ConfigureAwait(false);
         await foreach (var (_, time, command) in reader.ReadCommandsAsync(point, group.StopToken).ConfigureAwait(false))
             ledger.Apply(command.Span, time);
