@@ -62,7 +62,7 @@ internal sealed class StatusHandler(NetworkId network, StatusSource source, Link
     };
 
     /// <summary>
-    /// Encodes a report within the size limit. If necessary, it omits the stream, group and function details first, and then all details.
+    /// Encodes a report within the size limit. If necessary, it omits the stream, group, function and database details first, and then all details.
     /// </summary>
     private static byte[] EncodeWithinLimit(NodeFigures report)
     {
@@ -70,7 +70,7 @@ internal sealed class StatusHandler(NetworkId network, StatusSource source, Link
         if (bytes.Length > WireProtocol.Status.MaxInboundPayload && report.Details is { } details)
         {
             var configuration = details.Configuration is null ? null : details.Configuration with { Groups = [] };
-            bytes = StatusCodec.Encode(report with { Details = details with { Streams = [], Groups = [], Functions = [], Configuration = configuration } });
+            bytes = StatusCodec.Encode(report with { Details = details with { Streams = [], Groups = [], Functions = [], Databases = [], Configuration = configuration } });
         }
 
         return bytes.Length > WireProtocol.Status.MaxInboundPayload ? StatusCodec.Encode(report with { Details = null }) : bytes;

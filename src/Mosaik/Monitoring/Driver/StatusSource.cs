@@ -1,4 +1,5 @@
 using System.Reflection;
+using Mosaik.Collections.Driver;
 using Mosaik.Diagnostics;
 using Mosaik.Discovery;
 using Mosaik.Functions;
@@ -17,6 +18,8 @@ using Mosaik.Quotas.Driver;
 using Mosaik.Quotas.Protocol;
 using Mosaik.Services.Driver;
 using Mosaik.Streams;
+using Mosaik.Tables.Driver;
+using Mosaik.Tables.Protocol.Databases;
 
 namespace Mosaik.Monitoring.Driver;
 
@@ -77,6 +80,7 @@ internal sealed class StatusSource(
                 Quotas = BudgetMonitor.CreateReport(groups, UsageReport.MaxGroups),
                 Findings = _node.Findings.GetFindings(),
                 Functions = FunctionDetails.FromSnapshot(readFunctions()),
+                Databases = [.. ReadDatabases()],
                 Tags = [.. discovery.Driver.Local.Entry.Tags.Select(static tag => (tag, Name: tag.Name ?? "")).Where(static tag => tag.Name.Length > 0)],
                 Streams = [.. report.Streams.Take(StatusCodec.MaxListLength).Select(GetDetails)],
                 Groups = [.. report.Groups.Take(StatusCodec.MaxListLength).Select(GetDetails)],
@@ -122,6 +126,19 @@ internal sealed class StatusSource(
 
     /// <summary>Returns the other nodes that announce membership in a group.</summary>
     public IEnumerable<PeerId> GetMembers(GroupId id) => discovery.Catalog.PeersOf(id).Select(static peer => peer.Id);
+
+    private IEnumerable<(GroupId, SchemaObject[])> ReadDatabases()
+    {
+        foreach (var group in groups.Drivers.OrderBy(static group => group.GroupId))
+        {
+            if (group.Options.OwningService is not CollectionInstance { CustomStateMachine: TableMachine { Driver.Schemas: { } schemas } } database)
+                continue;
+
+            // A truncated list must keep the objects that can be dropped.
+            var objects = SchemaObject.List(DatabaseState.From(database.PublishedState), schemas.DeclaredIds).OrderBy(static item => item.IsDeclared);
+            yield return (group.GroupId, [.. objects.Select(item => database.Options.Secret is null ? item : new SchemaObject(item.Id, item.IsDeclared))]);
+        }
+    }
 
     private string FormatNames(IEnumerable<PeerId> peers) =>
         Phrases.FormatList(peers.Select(peer => peerNames.GetName(peer) is { Length: > 0 } name ? name : $"{peer:S}"));
@@ -229,9 +246,12 @@ internal sealed class StatusSource(
         return new GroupFigures
         {
             Id = id,
-            Machine = collection?.Definition is { } definition
-                ? $"{definition.Type.DisplayName}<{string.Join(", ", definition.TypeArguments.Select(FormatTypeName))}>"
-                : FormatTypeName(group.MachineType),
+            Machine = collection?.Definition switch
+            {
+                null => FormatTypeName(group.MachineType),
+                { Type: DatabaseKind kind } => kind.DisplayName,
+                var definition => $"{definition.Type.DisplayName}<{string.Join(", ", definition.TypeArguments.Select(FormatTypeName))}>",
+            },
             Role = status.IsVoter ? GroupRole.Voter : GroupRole.Learner,
             IsOnline = status.Core.IsOnline,
             Leader = status.Core.Leader,

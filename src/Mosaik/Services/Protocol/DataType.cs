@@ -83,7 +83,11 @@ internal record DataType(string Name, params string[] Roles)
 internal sealed record OfflineReplica(Action<Queue<ReadOnlyMemory<byte>>> Load, Action<ReadOnlySpan<byte>, long> Apply, Func<ExportedState> Export);
 
 /// <summary>A point-in-time export of a replica. <c>Count</c> is an upper bound on the number of items.</summary>
-internal sealed record ExportedState(int Count, IEnumerable<ExportedItem> Items);
+internal sealed record ExportedState(int Count, IEnumerable<ExportedItem> Items)
+{
+    /// <summary>The description and the Base64 layout of a database's table, or null if those of the group apply.</summary>
+    public (string Description, string Layout)? Schema { get; init; }
+}
 
 /// <summary>An item of an export.</summary>
 /// <param name="Parts">

@@ -85,11 +85,11 @@ internal sealed class ClusterClient(LocalNode node, Func<MemberReport, GroupKey?
 
     /// <summary>Reads a member's copy of a collection. <c>Content</c> is the export's header, or null if the request was rejected.</summary>
     public async Task<(ClusterReply.ExportHeader? Content, List<ExportedItem> Items, string? Refusal)> ExportAsync(
-        MemberReport member, CancellationToken cancellationToken)
+        MemberReport member, CancellationToken cancellationToken, string table = "")
     {
         ClusterReply.ExportHeader? header = null;
         List<ExportedItem> items = [];
-        var rejectionReason = await SendAsync(member.Node, ClusterOperation.Export, member, [], TryHandleReply, cancellationToken).ConfigureAwait(false);
+        var rejectionReason = await SendAsync(member.Node, ClusterOperation.Export, member, [], TryHandleReply, cancellationToken, table: table).ConfigureAwait(false);
         return (rejectionReason is null ? header : null, items, rejectionReason);
 
         bool TryHandleReply(ClusterReply reply)
@@ -175,7 +175,7 @@ internal sealed class ClusterClient(LocalNode node, Func<MemberReport, GroupKey?
     // That callback returns false for an unexpected reply, which aborts the connection.
     private async Task<string?> SendAsync(
         EndpointAddress peer, ClusterOperation operation, MemberReport? member, UniqueId[] historiesToDiscard, Func<ClusterReply, bool> tryHandleReply,
-        CancellationToken cancellationToken, DateTimeOffset time = default, PeerId source = default, ulong restoreId = 0)
+        CancellationToken cancellationToken, DateTimeOffset time = default, PeerId source = default, ulong restoreId = 0, string table = "")
     {
         var link = await Deadline.RunAsync(
             node.Links.TimeProvider, ConnectTimeout, "Connecting", peer.Id,
@@ -189,6 +189,7 @@ internal sealed class ClusterClient(LocalNode node, Func<MemberReport, GroupKey?
             RestoreTime = Math.Max(0, time.ToUnixTimeMilliseconds()),
             RepairSource = source,
             RestoreId = restoreId,
+            Table = table,
         };
         await link.SendRawAsync(request.Encode(), cancellationToken).ConfigureAwait(false);
         while (true)

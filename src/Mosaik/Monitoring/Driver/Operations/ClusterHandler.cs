@@ -1,5 +1,6 @@
 using Microsoft.Extensions.Logging;
 using Mosaik.Backups.Driver;
+using Mosaik.Collections.Driver;
 using Mosaik.Groups;
 using Mosaik.Groups.Driver;
 using Mosaik.Groups.Driver.Bonds;
@@ -13,6 +14,7 @@ using Mosaik.Networking.Protocol;
 using Mosaik.Primitives;
 using Mosaik.Services.Driver;
 using Mosaik.Services.Protocol;
+using Mosaik.Tables.Protocol.Databases;
 
 namespace Mosaik.Monitoring.Driver.Operations;
 
@@ -91,7 +93,8 @@ internal sealed partial class ClusterHandler(NetworkGroups groups) : IProtocolHa
 
     private static IEnumerable<ClusterReply> Export(GroupContext group, ExportedState state)
     {
-        yield return new ClusterReply.ExportHeader(GroupDefinition.RemoveCollectionId(group.Label), group.Layouts?.Record.Text ?? "", state.Count);
+        var (description, layout) = state.Schema ?? (GroupDefinition.RemoveCollectionId(group.Label), group.Layouts?.Record.Text ?? "");
+        yield return new ClusterReply.ExportHeader(description, layout, state.Count);
         var (batch, bytes) = (new List<ExportedItem>(), 0);
         foreach (var item in state.Items)
         {
@@ -156,6 +159,9 @@ internal sealed partial class ClusterHandler(NetworkGroups groups) : IProtocolHa
             case ClusterOperation.Repair:
                 var repairTask = group.RepairAsync(request.RepairSource);
                 return ([], await AwaitWithProgressAsync(link, repairTask, groups.Context.TimeProvider, CancellationToken.None).ConfigureAwait(false));
+            case ClusterOperation.Export when group.Options.OwningService is CollectionInstance { PublishedState: DatabaseState database }:
+                var (table, refusal) = TableExport.Create(database, request.Table);
+                return table is null ? ([], refusal) : (Export(group.Context, table), null);
             case ClusterOperation.Export:
                 if (group.Status.Current.Committed.IsZero || (group.Options.OwningService as ServiceInstance)?.Export() is not { } state)
                     return ([], "this node has no copy of such a collection or work queue");

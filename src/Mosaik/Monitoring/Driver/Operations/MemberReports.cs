@@ -5,7 +5,9 @@ using Mosaik.Groups.Protocol.Raft;
 using Mosaik.Jobs.Driver;
 using Mosaik.Monitoring.Protocol.Operations;
 using Mosaik.Primitives;
+using Mosaik.Services.Driver;
 using Mosaik.Tables.Driver;
+using Mosaik.Tables.Protocol.Databases;
 
 namespace Mosaik.Monitoring.Driver.Operations;
 
@@ -28,6 +30,7 @@ internal static class MemberReports
             | GetFlagIf(status.IsVoterSetComplete, MemberReportFlags.HasAllVoters)
             | GetFlagIf(QueueRestore.UsesOutbox(group.Options.OwningService), MemberReportFlags.UsesOutbox)
             | GetFlagIf(group.Options.OwningService is QueueInstance, MemberReportFlags.IsQueue)
+            | GetFlagIf(group.Options.OwningService is ServiceInstance { Definition.Type: DatabaseKind }, MemberReportFlags.IsDatabase)
             | MemberReportFlags.SupportsHolds;
         return new MemberReport(context.LocalId, group.GroupId, flags)
         {

@@ -61,6 +61,7 @@ internal sealed partial class HealthAnalyzer(NetworkOverview overview)
             analyzer.FindFullNodes(); // rules that are called without RunRule assign their own codes
             analyzer.AddRemainingFindings();
             analyzer.FindQueueProblems();
+            analyzer.RunRule("schema-unused", analyzer.FindUnusedSchemaObjects);
             analyzer.RunRule("node-unreachable", analyzer.FindUnreachableFromWatcher);
             analyzer.RunRule("node-slow", analyzer.FindSlowNodes);
         }

@@ -25,7 +25,7 @@ internal static class DetailsCodec
 
     private const byte NameTag = 0xb2, DetailsTag = 0xb3, ConfigurationTag = 0xb4;
     private const byte AbsentVotersTag = 0xb7, ConflictsTag = 0xb8, MissingVotersTextsTag = 0xb9, QuotasTag = 0xba, FindingsTag = 0xbb;
-    private const byte FunctionsTag = 0xbc;
+    private const byte FunctionsTag = 0xbc, DatabasesTag = 0xbd;
     private const int MaxEventTextLength = 120, MaxLongTextLength = 600;
     private const int HasPeerFlag = 1, HasOtherPeerFlag = 2, HasSubjectFlag = 4; // an event's subject is the affected group or stream
 
@@ -74,6 +74,12 @@ internal static class DetailsCodec
             Write(ref writer, finding);
         foreach (var function in BeginSection(ref writer, FunctionsTag, details.Functions, FunctionDetails.MaxCount))
             function.Write(ref writer);
+        foreach (var (id, objects) in BeginSection(ref writer, DatabasesTag, details.Databases, MaxListLength))
+        {
+            writer.WriteRaw(id.AsSpan());
+            foreach (var item in BeginList(ref writer, objects, SchemaObject.MaxCount))
+                item.Write(ref writer);
+        }
     }
 
     public static NodeFigures Read(ref PostcardReader reader, NodeFigures report) => report with
@@ -101,6 +107,8 @@ internal static class DetailsCodec
         Quotas = reader.TryReadSectionTag(QuotasTag) && reader.TryReadBytes(out var quotas) ? UsageReport.Decode(quotas) : null,
         Findings = reader.TryReadSectionTag(FindingsTag) ? reader.ReadList(FindingSources.MaxFindings, ReadFinding) : [],
         Functions = reader.TryReadSectionTag(FunctionsTag) ? reader.ReadList(FunctionDetails.MaxCount, FunctionDetails.Read) : [],
+        Databases = reader.TryReadSectionTag(DatabasesTag)
+            ? reader.ReadList(MaxListLength, static (ref r) => ((GroupId)r.ReadId(), r.ReadList(SchemaObject.MaxCount, SchemaObject.Read))) : [],
     };
 
     private static void Write(ref PostcardWriter writer, StreamDetails stream)

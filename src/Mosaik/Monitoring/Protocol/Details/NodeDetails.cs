@@ -52,6 +52,9 @@ internal sealed record NodeDetails
     /// <summary>The functions that the node serves or has recently called.</summary>
     public IReadOnlyList<FunctionDetails> Functions { get; init; } = [];
 
+    /// <summary>The tables and indexes of the node's databases.</summary>
+    public IReadOnlyList<(GroupId Id, SchemaObject[] Objects)> Databases { get; init; } = [];
+
     /// <summary>The node's work queues, except those with a secret.</summary>
     public IReadOnlyList<(GroupId Id, WorkQueueStatistics Statistics)> Queues { get; init; } = [];
 }

@@ -1,11 +1,11 @@
 using Mosaik.Groups;
 using Mosaik.Groups.Protocol.Histories;
-using Mosaik.Groups.Protocol.Layouts;
 using Mosaik.Groups.Protocol.Raft.Verifying;
 using Mosaik.Monitoring.Protocol.Details;
 using Mosaik.Postcard;
 using Mosaik.Primitives;
 using Mosaik.Services.Protocol;
+using Mosaik.Tables.Protocol.Databases;
 using static Mosaik.Monitoring.Protocol.Details.DetailFields;
 
 namespace Mosaik.Monitoring.Protocol.Operations;
@@ -20,7 +20,7 @@ internal abstract record ClusterReply
 
     private const byte EndTag = 0, MemberTag = 1, ExportHeaderTag = 2, BatchTag = 3, RestorePlanTag = 4, ProgressTag = 5, ComparisonTag = 6;
     private const int MaxTextLength = 4096, MaxNameLength = 256, MaxVoters = 64, MaxPartsPerItem = 3;
-    private const int MaxLayoutLength = 2 * GroupLayouts.MaxBytes; // leaves room for Base64
+    private const int MaxLayoutLength = 2 * Catalog.MaxLayoutBytes; // leaves room for Base64; the layout of a group is smaller
     private const long MaxUnixMilliseconds = 253_402_300_799_999; // the end of the year 9999
 
     /// <summary>Reads a reply, or returns null if it is malformed. Trailing bytes are reserved for later releases.</summary>

@@ -35,6 +35,9 @@ internal sealed record ClusterRequest(
     /// <summary>The member whose state is copied. Only <see cref="ClusterOperation.Repair"/> has this field.</summary>
     public PeerId RepairSource { get; init; }
 
+    /// <summary>The table to export from a database, or an empty string. Only <see cref="ClusterOperation.Export"/> has this field.</summary>
+    public string Table { get; init; } = "";
+
     private bool HasRestoreTime => Operation is ClusterOperation.PlanRestore or ClusterOperation.Restore or ClusterOperation.Hold
         or ClusterOperation.Release or ClusterOperation.Revert;
 
@@ -49,6 +52,8 @@ internal sealed record ClusterRequest(
             request = request with { RestoreTime = (long)reader.ReadUInt64(AgreedClock.MaxTimestamp), RestoreId = reader.IsAtEnd ? 0 : reader.ReadUInt64() };
         if (request.Operation == ClusterOperation.Repair)
             request = request with { RepairSource = reader.ReadPeerUnchecked() };
+        if (request.Operation == ClusterOperation.Export && !reader.IsAtEnd)
+            request = request with { Table = reader.ReadString(MaxBytes) };
         return reader.IsValid() ? request : null;
     }
 
@@ -67,6 +72,8 @@ internal sealed record ClusterRequest(
             writer.WriteUInt64(RestoreId);
         if (Operation == ClusterOperation.Repair)
             writer.WriteRaw(RepairSource.AsSpan());
+        if (Table.Length > 0)
+            writer.WriteString(Table);
         return writer.ToArrayAndDispose();
     }
 }

@@ -105,4 +105,5 @@ internal enum MemberReportFlags
     UsesOutbox = 2048,
 
     IsQueue = 4096,
+    IsDatabase = 8192,
 }

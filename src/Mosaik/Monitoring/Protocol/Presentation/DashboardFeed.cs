@@ -96,7 +96,12 @@ internal sealed class DashboardFeed(IReadOnlyList<(string Key, double?[] Values)
         .Add("voters", group.Quorum > 0 ? group.PresentVoterCount : null).Add("of", group.Quorum > 0 ? group.TargetVoterCount : null)
         .Add("needed", NullIfZero(group.Quorum)).Add("writes", Round(group.Rate)).Add("writeMs", Round(group.WriteLatency?.TotalMilliseconds))
         .Add("items", group.ItemCount).Add("log", Round(NullIfZero(group.LogBytes))).Add("bytes", NullIfZero(group.StateBytes))
-        .Add("members", JsonTree.FromItems(group.Members, member => nodeKeys[member.Node], ToJson));
+        .Add("members", JsonTree.FromItems(group.Members, member => nodeKeys[member.Node], ToJson))
+        .Add("schema", group.Schema.Count == 0 ? null : JsonTree.FromItems(group.NamedSchema, static item => item.Details.IdText, item => ToJson(item, nodeKeys)));
+
+    private static JsonTree ToJson(SchemaView item, Dictionary<PeerId, string> nodeKeys) => new JsonTree()
+        .Add("table", item.Details.Table).Add("index", item.Details.Index).Add("type", item.Summary).Add("items", item.Details.Count)
+        .Add("bytes", item.Details.Bytes).AddList("declaredBy", item.DeclaredBy.Select(peer => nodeKeys[peer]));
 
     private static JsonTree ToJson(MemberView member) => new JsonTree().Add("role", member.Role).Add("behind", Round(NullIfZero(member.Lag)));
 

@@ -40,9 +40,10 @@ internal sealed class JsonTree
 
     public JsonTree AddList(string name, IEnumerable<JsonTree> trees) => AddJson(name, EncodeArray(trees.Select(static tree => tree.ToString())));
 
-    public JsonTree Add(string name, JsonTree tree)
+    public JsonTree Add(string name, JsonTree? tree)
     {
-        _members[name] = tree;
+        if (tree is not null)
+            _members[name] = tree;
         return this;
     }
 

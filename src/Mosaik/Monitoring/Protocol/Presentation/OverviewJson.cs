@@ -163,6 +163,13 @@ internal static class OverviewJson
         ("commandsPerSecond", Round(group.Rate)),
         ("writeMs", Round(group.WriteLatency?.TotalMilliseconds)),
         ("members", group.Members.Select(ToJson)),
+        ("schema", group.Schema.Count == 0 ? null : group.NamedSchema.Select(ToJson)),
+    ];
+
+    private static Properties ToJson(SchemaView item) =>
+    [
+        ("id", item.Details.IdText), ("table", item.Details.Table), ("index", item.Details.IsIndex ? item.Details.Index : null), ("kind", item.Details.Kind),
+        ("state", item.Details.State), ("items", item.Details.Count), ("stateBytes", item.Details.Bytes), ("unused", item.IsUnused),
     ];
 
     private static Properties ToJson(MemberView member) =>

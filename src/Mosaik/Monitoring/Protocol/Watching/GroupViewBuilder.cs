@@ -185,6 +185,7 @@ internal sealed class GroupViewBuilder
             Rate = commitRate is < MaxCommitRate ? commitRate : null,
             WriteLatency = GetMeanWriteLatency(id, reportingMembers),
             ItemCount = (representative?.Status ?? lastStatuses.FirstOrDefault())?.Items,
+            Schema = SchemaView.Build(id, representative?.NodeDetails, nodes, voters),
             StateBytes = representative?.NodeDetails?.Quotas?.FindGroup(GroupSize.GetKey(id))?.Memory,
             LogBytes = representative?.Details?.LogBytes,
         };

@@ -265,6 +265,11 @@ internal sealed record GroupView(GroupId Id, string Name)
     /// <summary>The number of items in a collection, or null for other groups.</summary>
     public long? ItemCount { get; init; }
 
+    /// <summary>The tables and indexes of a database. They have no names if the database has a secret.</summary>
+    public IReadOnlyList<SchemaView> Schema { get; init; } = [];
+
+    public IEnumerable<SchemaView> NamedSchema => Schema.Where(static item => item.Details.Table.Length > 0);
+
     public long? LogBytes { get; init; }
 
     /// <summary>The size of the group's state in bytes, as counted against a member's memory quota.</summary>

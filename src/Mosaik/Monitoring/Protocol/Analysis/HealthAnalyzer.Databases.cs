@@ -1,0 +1,17 @@
+namespace Mosaik.Monitoring.Protocol.Analysis;
+
+// The notice for tables and indexes that remain after a deployment or a rollback. No single member can know that the others do not declare them.
+internal sealed partial class HealthAnalyzer
+{
+    private void FindUnusedSchemaObjects()
+    {
+        foreach (var group in _overview.Groups.Where(static group => group.Schema.Any(static item => item.IsUnused)))
+        {
+            var titles = group.NamedSchema.Where(static item => item.IsUnused).Select(static item => item.Details.Title).DefaultIfEmpty("them");
+            _problems.Add(new Problem(
+                Level.Healthy, $"The database '{group.Name}' has unused tables or indexes.", $"No member declares {Phrases.FormatList(titles)}.",
+                "They use memory, and a unique index still rejects duplicates.",
+                "List them with 'mosaik database show'. If no rollback needs them, remove them with 'mosaik database drop'."));
+        }
+    }
+}
