@@ -5,7 +5,9 @@ using Mosaik.Collections.Protocol;
 using Mosaik.Monitoring.Protocol.Presentation;
 using Mosaik.Primitives;
 using Mosaik.Tables.Driver;
+using Mosaik.Tables.Driver.Databases;
 using Mosaik.Tables.Protocol;
+using Mosaik.Tables.Protocol.Databases;
 
 namespace Mosaik.Ui;
 
@@ -25,11 +27,16 @@ internal sealed class DataEndpoint(string[]? exposedNames)
         var wantsHtml = request.GetQueryText("view") is null;
         var search = request.GetQueryText("search", MaxSearchLength) ?? "";
         var start = int.CreateSaturating(request.GetQueryNumber("from") ?? 0);
-        var names = exposedNames ?? collections.Services.GetInstances<CollectionInstance>().Select(static c => c.StoreId.Name).OfType<string>();
+        var instances = collections.Services.GetInstances<CollectionInstance>();
+        var tables = ListDatabaseTables(instances).ToList();
+        var names = (exposedNames ?? instances.Select(static c => c.StoreId.Name).OfType<string>())
+            .Where(candidate => !instances.Exists(c => c.Definition.Type is DatabaseKind && c.StoreId == StoreId.From(candidate)));
         if (request.GetQueryText("collection") is not { } name)
-            return wantsHtml ? request.WritePageAsync("data") : request.WriteAsync(new JsonTree().AddList("names", names));
+            return wantsHtml ? request.WritePageAsync("data") : request.WriteAsync(new JsonTree().AddList("names", names.Union(tables.Select(static t => t.Name), StringComparer.Ordinal)));
 
         var collection = names.Contains(name, StringComparer.Ordinal) ? collections.Browse(StoreId.From(name)) : null;
+        if (collection is null && tables.Find(table => table.Name == name).View is { } view)
+            collection = (view.Renderer.Value, view.ReadState(), view.Instance.Group.IsOnline);
         var (renderer, state, isOnline) = collection ?? throw new BadHttpRequestException(
             "This collection is not open on this replica, or its name was not passed to MapMosaikData.", StatusCodes.Status404NotFound);
         if (wantsHtml)
@@ -46,6 +53,13 @@ internal sealed class DataEndpoint(string[]? exposedNames)
             .Add("from", start).Add("next", nextPosition - range.Start).Add("pageSize", ItemRenderer.RowsPerPage).AddList("columns", renderer.Columns)
             .AddList("rows", rows.Select(row => ToJson(state.Items[row.Position]).Add("position", row.Position).AddList("cells", row.Cells))));
     }
+
+    // The name of a database exposes its own tables, but no collection whose name merely starts with the same text.
+    private IEnumerable<(string Name, DatabaseTableView View)> ListDatabaseTables(List<CollectionInstance> instances) =>
+        from instance in instances
+        from view in (instance.CustomStateMachine as TableMachine)?.Driver.Schemas?.Tables ?? []
+        where exposedNames is null || exposedNames.Select(StoreId.From).Any(id => id == instance.StoreId || id == view.StoreId)
+        select (view.StoreId.Name ?? view.Name, view);
 
     private static (int Start, int End) Seek(ItemRenderer renderer, CollectionState state, string key)
     {

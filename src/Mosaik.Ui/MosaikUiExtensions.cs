@@ -68,7 +68,10 @@ public static class MosaikUiExtensions
     /// </example>
     /// <param name="endpoints">The application. Its services must include a <see cref="Network"/>.</param>
     /// <param name="pattern">The path of the data browser.</param>
-    /// <param name="collections">The names of the collections to show. No other collection can be read.</param>
+    /// <param name="collections">
+    /// The names of the collections to show. No other collection can be read. The name of a database shows all tables that the node declares,
+    /// and a name such as <c>main/orders</c> shows one table.
+    /// </param>
     /// <param name="key">The key that was passed to <c>AddKeyedMosaik</c>, or null for the node that <c>AddMosaik</c> registered.</param>
     /// <returns>A builder for conventions such as authorization.</returns>
     /// <exception cref="ArgumentException"><paramref name="collections"/> is empty, or contains an empty name.</exception>

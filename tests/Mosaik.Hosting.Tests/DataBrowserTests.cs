@@ -93,6 +93,26 @@ public sealed class DataBrowserTests
         Assert.Equal(["-7", "\"job\"", "true"], Assert.Single(page.Rows).Cells);
     }
 
+    [Fact]
+    public async Task A_database_shows_only_the_exposed_tables()
+    {
+        await using var app = await StartAsync();
+        var collections = app.Services.GetRequiredService<Network>().Collections;
+        var options = new CollectionOptions { WriteTimeout = BusyMachine.Timeout };
+        await using var whole = collections.Database("whole", static schema => new Club(schema), options);
+        await using var part = collections.Database("part", static schema => new Club(schema), options);
+        await using var neighbor = collections.Table<int, int>("whole/standalone");
+        await part.People.SetAsync(7, new Person("Ann", 1), cancellationToken: TestContext.Current.CancellationToken);
+        using var client = app.GetTestClient();
+
+        var names = await client.GetStringAsync(new Uri("/data?view=collections", UriKind.Relative), TestContext.Current.CancellationToken);
+
+        Assert.Equal(["part/people", "whole/fees", "whole/people"], names.Split('"').Where(static name => name is "whole" || name.Contains('/')).Order(StringComparer.Ordinal), StringComparer.Ordinal);
+        Assert.Equal(["7", """{"Name":"Ann","Points":1}"""], Assert.Single((await GetAsync(app, "key=7", "part/people")).Rows).Cells);
+        foreach (var hidden in (string[])["part/fees", "whole/standalone", "whole"])
+            Assert.Equal(HttpStatusCode.NotFound, (await Assert.ThrowsAsync<HttpRequestException>(() => GetAsync(app, "", hidden))).StatusCode);
+    }
+
     private static async Task<Page> GetAsync(WebApplication app, string query, string collection = "people")
     {
         using var client = app.GetTestClient();
@@ -109,7 +129,7 @@ public sealed class DataBrowserTests
             .AddMap<string, Person>("json", static options => WithLongTimeout(options) with { Format = DatumFormat.Json() });
         builder.Services.AddAuthorization().AddAuthentication().AddBearerToken();
         var app = builder.Build();
-        string[] names = ["people", "json", "queue", "misspelled"];
+        string[] names = ["people", "json", "queue", "misspelled", "whole", "part/people"];
         app.MapMosaikData("/data", names).RequireAuthorization(static policy => policy.RequireAssertion(static _ => true));
         app.MapMosaikData("/denied", names).RequireAuthorization();
         app.MapMosaikData("/anonymous", names).RequireAuthorization().AllowAnonymous();
@@ -125,4 +145,11 @@ public sealed class DataBrowserTests
     public sealed record Page(string[] Columns, Row[] Rows, int? Next);
 
     public sealed record Row(int Position, string[] Cells);
+
+    private sealed class Club(DatabaseSchema schema) : Database(schema)
+    {
+        public Table<int, Person> People { get; } = schema.Table<int, Person>("people");
+
+        public Table<int, int> Fees { get; } = schema.Table<int, int>("fees");
+    }
 }

@@ -10,6 +10,7 @@ const [shop, browser] = await Promise.all([startShop(program, 'web-1', settings)
 
 await shop.post('imports', { count: 100_000 });
 await shop.post('stock', { count: 120 });
+await shop.post('customers', { count: 80 });
 await shop.post('shifts', { count: 420, text: 'Жук 🐞 <b>\u009b\u202e' });
 await shop.post('orders', { key: UNSAFE }, { [UNSAFE]: UNSAFE, long: 'x'.repeat(30_000) });
 const revision = await shop.post('orders', { key: 'order/1', ttl: 36_000 }, '{"id":9007199254740993,"lines":[{"sku":"a, {b}"}]}');
@@ -62,7 +63,8 @@ async function testLayoutAndInertData() {
     nodes: ['nodes', '#node-list', 'a<img>'],
     streams: ['streams', '#stream-list', 'prices'],
     functions: ['functions', '#function-list', /pricing.quote.*web-1.*1,024/],
-    data: ['data', '#group-list', 'Browse'],
+    data: ['data', '#group-list', /mainDatabase.*main\/customers.*Browse.*Emailunique index/],
+    rows: ['data?collection=main/customers&key=7', '#item-list', 'customer-7@'],
     items: ['data?collection=orders', '#item-list', 'onerror'],
     seek: ['data?collection=shifts&key=Friday', '#item-list', '<b>\\u009B\\u202E'],
     queues: ['jobs', '#queue-list', '100,000'],

@@ -32,6 +32,7 @@ const shop = await startShop(program, 'web-1', settings, 'Development');
 const others = await Promise.all(['web-2', 'web-3'].map(name => startShop(program, name, { ...settings, Peers: shop.address })));
 await shop.post('stock', { count: 50_000 });
 for (let write = 0; write < 100; write++) await shop.post('stock', { count: 1 }); // the average latency should not be that of the bulk load
+await shop.post('customers', { count: 1200 });
 await shop.post('mail', { delay: 86_400 });
 generateTraffic(shop);
 

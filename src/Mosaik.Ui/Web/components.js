@@ -53,24 +53,27 @@ function renderSearch(fields, action = 'Search') {
 /**
  * Renders a table. Each row needs a unique "key". A column has a title, cell(row), and optionally a CSS class and sort(row).
  * With details(row), the first cell expands the row. Columns in which every value is unknown are omitted.
+ * The "children" of a row stay below that row in any sort order.
  */
 function renderTable({ id, rows, columns, details, empty, isPaged }) {
   if (isPaged && loaded.isOutdated) return loaded.isBusy && renderEmpty('Loading…');
   if (!rows.length) return renderEmpty(route.find ? `Nothing matches “${route.find}”.` : empty);
-  const visible = columns.filter(column => rows.some(row => column.cell(row) !== UNKNOWN));
+  const visible = columns.filter(column => withChildren(rows).some(row => column.cell(row) !== UNKNOWN));
   const isLong = !isPaged && rows.length > SHORT_TABLE_ROWS;
   const shown = sortRows(rows, columns, sortOrders.get(id)).slice(0, isLong && !expandedKeys.has(id) ? SHORT_TABLE_ROWS : Infinity);
   const renderRow = row => {
     const key = `${id}/${row.key}`;
     const cells = visible.map((column, index) => h('td', { key: column.title, class: column.class, 'data-label': column.title },
       details && !index ? renderToggle(key, column.cell(row)) : column.cell(row)));
-    return [h('tr', { key }, cells), expandedKeys.has(key) && h('tr.details', { key }, h('td', { colspan: visible.length }, details(row)))];
+    return [h('tr', { key, class: row.class }, cells), expandedKeys.has(key) && h('tr.details', { key }, h('td', { colspan: visible.length }, details(row)))];
   };
   return [
-    h('div.scroll', h('table.list', { id }, h('thead', h('tr', visible.map(column => renderColumnHeader(id, column)))), h('tbody', shown.map(renderRow)))),
+    h('div.scroll', h('table.list', { id }, h('thead', h('tr', visible.map(column => renderColumnHeader(id, column)))), h('tbody', withChildren(shown).map(renderRow)))),
     isLong && h('footer', renderToggle(id, `All ${formatCount(rows.length)} rows`)),
   ];
 }
+
+const withChildren = rows => rows.flatMap(row => [row, ...row.children ?? []]);
 
 function sortRows(rows, columns, order) {
   if (!order) return rows;

@@ -54,6 +54,12 @@ function resolveReferences(status) {
   const toRows = items => Object.entries(items).map(([key, item]) => ({ ...item, key }));
   const nodes = Object.fromEntries(toRows(status.nodes).map(node => [node.key, node]));
   const toParticipants = items => toRows(items).map(item => ({ ...item, node: nodes[item.key] }));
+  const toSchemaRows = group => toRows(group.schema ?? {})
+    .sort((a, b) => compareNames(a.table, b.table) || compareNames(a.index ?? '', b.index ?? ''))
+    .map(item => ({
+      ...item, id: item.key, key: `${group.key}/${item.key}`, name: item.index ?? `${group.name}/${item.table}`, class: item.index ? 'grandchild' : 'child',
+      members: toParticipants(group.members), declaredBy: item.declaredBy.map(key => nodes[key]),
+    }));
   for (const node of Object.values(nodes)) {
     node.series = 'n' + node.id.slice(0, 10);
     node.paths = Object.entries(status.paths[node.key] ?? {}).map(([to, path]) => typeof path === 'string'
@@ -64,7 +70,7 @@ function resolveReferences(status) {
     ...status,
     nodes: Object.values(nodes),
     problems: toRows(status.problems),
-    groups: toRows(status.groups).map(group => ({ ...group, leader: nodes[group.leader], members: toParticipants(group.members) })),
+    groups: toRows(status.groups).map(group => ({ ...group, leader: nodes[group.leader], members: toParticipants(group.members), children: toSchemaRows(group) })),
     streams: toRows(status.streams).map(stream => ({ ...stream, producers: stream.producers.map(key => nodes[key]), consumers: toParticipants(stream.consumers) })),
     functions: toRows(status.functions ?? {}).map(row => ({
       ...row, handlers: toParticipants(row.handlers), callers: toParticipants(row.callers),

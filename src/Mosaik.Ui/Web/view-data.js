@@ -37,11 +37,15 @@ function renderVoters({ voters, of, needed }) {
   return needed ? [renderBadge(`${voters} of ${of}`, voters < needed ? 'bad' : voters < of ? 'warn' : 'good'), h('small', `quorum ${needed}`)] : UNKNOWN;
 }
 
+const findCollection = name => withChildren(cluster?.groups ?? []).find(row => !row.index && row.name === name);
+
 function renderGroups(browsable) {
   const reported = cluster?.groups ?? [];
-  const unreported = [...browsable?.keys() ?? []].filter(name => !reported.some(group => group.name === name)).map(name => ({ key: name, name, members: [] }));
-  const rows = filterRows([...reported, ...unreported], group => [group.type, group.key, ...group.members.map(member => member.node.name)]);
-  const renderLink = ({ name }) => {
+  const unreported = [...browsable?.keys() ?? []].filter(name => !findCollection(name)).map(name => ({ key: name, name, members: [] }));
+  const rows = filterRows([...reported, ...unreported], group =>
+    [group.type, group.key, ...group.members.map(member => member.node.name), ...withChildren([group]).map(row => row.name)]);
+  const renderLink = ({ name, index }) => {
+    if (index) return UNKNOWN;
     if (browsable?.has(name)) return h('a.button', { href: createAddress('data', { collection: name }), 'aria-label': `Browse ${name}` }, 'Browse');
     return cluster.jobs.some(queue => queue.name === name) ? h('a.button', { href: createAddress('jobs', { find: name }) }, 'Jobs') : UNKNOWN;
   };
@@ -49,7 +53,7 @@ function renderGroups(browsable) {
     { title: 'Name', cell: group => renderName(group, group.type), sort: group => group.name },
     { title: 'Leader', cell: group => group.leader ? renderNodeLink(group.leader) : group.trouble ? renderBadge('None', 'bad') : UNKNOWN, sort: group => group.leader?.name },
     { title: 'Voters', cell: renderVoters, sort: group => group.voters },
-    { title: 'Slowest member', cell: group => renderSlowest(group.members, NOTABLE_MEMBER_LAG) },
+    { title: 'Slowest member', cell: group => group.table ? UNKNOWN : renderSlowest(group.members, NOTABLE_MEMBER_LAG) },
     createNumberColumn('Items', 'items'),
     createNumberColumn('Size', 'bytes', formatBytes),
     { title: 'Memory quota', cell: renderQuotaShare, sort: group => group.bytes },
@@ -57,7 +61,9 @@ function renderGroups(browsable) {
     createNumberColumn('Latency', 'writeMs', formatLatency),
     { title: 'Content', class: 'actions', cell: renderLink },
   ];
-  const details = group => renderFacts([
+  const details = group => renderFacts(group.table ? [
+    ['Declared by', group.declaredBy.map(node => node.name).join(', ') || 'no reporting member'], ['Id', h('code', group.id)],
+  ] : [
     ...group.members.map(member => [renderNodeLink(member.node), describeMember(member)]), ['Log size', formatBytes(group.log)], ['Id', h('code', group.key)],
   ]);
   return [
@@ -68,7 +74,7 @@ function renderGroups(browsable) {
 }
 
 function renderItems(page) {
-  const group = cluster?.groups.find(candidate => candidate.name === route.collection), keyIndex = page.columns.indexOf('key');
+  const group = findCollection(route.collection), keyIndex = page.columns.indexOf('key');
   const rows = page.rows.map(row => ({ ...row, key: row.cells[keyIndex] ?? row.position }));
   const titles = page.columns.map(title => title[0].toUpperCase() + title.slice(1));
   const columns = [
