@@ -5,6 +5,7 @@ using Mosaik.Cli.Cluster;
 using Mosaik.Cli.Collections;
 using Mosaik.Cli.Commands;
 using Mosaik.Cli.Consoles;
+using Mosaik.Cli.Databases;
 using Mosaik.Cli.Groups;
 using Mosaik.Cli.Jobs;
 using Mosaik.Primitives;
@@ -115,6 +116,7 @@ internal static class Program
             GroupCommands.Create(),
             ClusterCommands.Create(),
             BackupCommands.Create(),
+            DatabaseCommands.Create(),
             JobsCommand.Create(),
             DhtCommand.Create(),
             BenchStreamsCommand.Create(),

@@ -13,7 +13,7 @@ namespace Mosaik.Cli.Backups;
 /// <summary><c>mosaik backup list</c> and <c>verify</c>, which read a continuous backup without a running cluster.</summary>
 internal static class BackupCommands
 {
-    private static readonly Argument<string> Url =
+    public static readonly Argument<string> Url =
         GroupCommands.CreateNonEmptyArgument("URL", "The value of Mosaik:Backup, such as file:///backups/shop or s3://bucket/shop.");
 
     private static readonly Option<string> Group = new("--group") { HelpName = "NAME", Description = "Reads only the group with this name. Default: all groups." };
@@ -34,6 +34,7 @@ internal static class BackupCommands
         Create("list", "Lists the periods to which each group can be restored. A period ends with its last write, whose state a later time restores too.", verifiesData: false),
         Create("verify", "Downloads and checks the whole backup. Exits with 1 if an object is missing or damaged.", verifiesData: true),
         BackupRestoreCommand.Create(),
+        BackupExportCommand.Create(),
     };
 
     public static string FormatTime(DateTimeOffset time) => BackupLocation.FormatTime(time.ToUnixTimeMilliseconds());
@@ -50,7 +51,12 @@ internal static class BackupCommands
 
     private static async Task RunAsync(ParseResult parseResult, bool verifiesData, CancellationToken cancellation)
     {
-        var groups = await ReadAsync(parseResult, verifiesData, cancellation);
+        List<BackedUpGroup> groups = [];
+        await ReadAsync(parseResult, async reader =>
+        {
+            DateTimeOffset? since = parseResult.GetValue(Since) is { } text ? BackupLocation.ParseTime(text) : null;
+            groups = await reader.DescribeAllAsync(new BackupQuery(verifiesData, parseResult.GetValue(Group), since), cancellation);
+        });
         if (groups.Count == 0 && parseResult.GetValue(Group) is not null)
             throw new ToolException("the URL holds no backup of that group; omit --group to list the names");
         if (groups.Count == 0)
@@ -66,7 +72,7 @@ internal static class BackupCommands
             await stderr.WriteLineAsync($"the backup of {Phrases.FormatCount(groups.Count, "group")} is intact");
     }
 
-    private static async Task<List<BackedUpGroup>> ReadAsync(ParseResult parseResult, bool verifiesData, CancellationToken cancellation)
+    public static async Task ReadAsync(ParseResult parseResult, Func<BackupReader, Task> read)
     {
         try
         {
@@ -74,8 +80,7 @@ internal static class BackupCommands
             if (location.Time is not null)
                 throw new UsageException("the URL must not have a time");
             using var client = BackupClient.Open(location, Key.ReadValue(parseResult), PreviousKey.ReadValue(parseResult));
-            DateTimeOffset? since = parseResult.GetValue(Since) is { } text ? BackupLocation.ParseTime(text) : null;
-            return await new BackupReader(client).DescribeAllAsync(new BackupQuery(verifiesData, parseResult.GetValue(Group), since), cancellation);
+            await read(new BackupReader(client));
         }
         catch (FormatException error)
         {

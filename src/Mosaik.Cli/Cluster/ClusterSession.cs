@@ -1,4 +1,5 @@
 using Mosaik.Cli.Commands;
+using Mosaik.Cli.Databases;
 using Mosaik.Cli.DataDirectories;
 using Mosaik.Groups;
 using Mosaik.Monitoring.Driver;
@@ -51,13 +52,19 @@ internal sealed class ClusterSession(CommandContext context, TimeSpan defaultTim
         var groups = responses.SelectMany(static response => response ?? []).GroupBy(static member => member.Group)
             .Where(IsSelected)
             .Select(static members => members.ToArray()).OrderBy(static members => members[0].DisplayName, StringComparer.Ordinal).ToList();
+        if (groups.Count == 0 && TablePath.Parse(group ?? "") is { } path
+            && responses.SelectMany(static response => response ?? []).Any(member => IsDatabase(member, path)))
+        {
+            throw new ToolException(
+                $"'{path.Database}' is a database, and this command applies to all of its tables together; pass '{path.Database}', or restore the rows of one table "
+                + $"with 'mosaik backup export URL {group} FILE --to TIME' and 'mosaik table import {group} FILE'");
+        }
+
         if (groups.Count == 0 && group is not null)
             throw new ToolException($"no running node has a group '{group}'{(IncludesAllGroups ? "" : " with the safety mode Majority or Strict")}");
         return groups;
 
-        // Store is the id that is derived from a collection's name.
-        bool IsSelected(IGrouping<GroupId, MemberReport> members) => group is null || GroupIdPrefix.Matches(members.Key, group)
-            || members.Any(member => member.Name == group || member.Store == StoreId.From(group));
+        bool IsSelected(IGrouping<GroupId, MemberReport> members) => group is null || GroupIdPrefix.Matches(members.Key, group) || members.Any(member => HasName(member, group));
 
         async Task<List<MemberReport>?> TryQueryNodeAsync(PeerId peer)
         {
@@ -70,6 +77,15 @@ internal sealed class ClusterSession(CommandContext context, TimeSpan defaultTim
                 return null; // FindBlocker later names this node as the reason why its groups cannot be changed
             }
         }
+    }
+
+    /// <summary>Returns the database and the table that a name denotes, or null if the name belongs to a group or to nothing.</summary>
+    public async Task<TablePath?> FindTableAsync(string name, CancellationToken cancellation)
+    {
+        if (TablePath.Parse(name) is not { } path)
+            return null;
+        var members = (await QueryMembersAsync(group: null, cancellation)).SelectMany(static group => group).ToList();
+        return !members.Exists(member => HasName(member, name)) && members.Exists(member => IsDatabase(member, path)) ? path : null;
     }
 
     /// <summary>Polls until the member reports of every listed group satisfy <paramref name="isDone"/>. Returns false on timeout.</summary>
@@ -108,6 +124,12 @@ internal sealed class ClusterSession(CommandContext context, TimeSpan defaultTim
     }
 
     public ValueTask DisposeAsync() => _watcher.DisposeAsync();
+
+    // Store is the id that is derived from a collection's name.
+    private static bool HasName(MemberReport member, string name) => member.Name == name || member.Store == StoreId.From(name);
+
+    private static bool IsDatabase(MemberReport member, TablePath path) =>
+        member.HasFlag(MemberReportFlags.IsDatabase) && (HasName(member, path.Database) || GroupIdPrefix.Matches(member.Group, path.Database));
 
     /// <summary>Returns whichever credential from the command line matches the key fingerprint that the member reports, or null.</summary>
     private GroupKey? FindGroupKey(MemberReport member) => Array.Find<GroupKey?>(

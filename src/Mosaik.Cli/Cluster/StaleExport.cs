@@ -22,7 +22,9 @@ internal static class StaleExport
         var parseResult = context.ParseResult;
         var nodeName = parseResult.GetValue(From);
         await using var session = new ClusterSession(context, timeout, CollectionCommands.GetSecret(parseResult), groupKey: null);
-        var members = (await session.QueryMembersAsync(name, cancellation)).SelectMany(static group => group)
+        var path = await session.FindTableAsync(name, cancellation);
+        var members = (await session.QueryMembersAsync(path?.Database ?? name, cancellation)).SelectMany(static group => group)
+            .Where(member => path is null || member.HasFlag(MemberReportFlags.IsDatabase))
             .Where(member => nodeName is null || session.MatchesNameOrId(member.Node, nodeName)).ToList();
         if (nodeName is null && members.Exists(static member => member.HasFlag(MemberReportFlags.HasLeader)))
             return false;
@@ -37,7 +39,7 @@ internal static class StaleExport
         if (nodeName is null && membersWithData.Exists(member => member.HistoryId != source.HistoryId || member.ConflictingHistoryId is not null))
             throw new ToolException($"'{name}' has conflicting histories; list them with 'mosaik cluster resolve', and choose a node with --from");
 
-        var (content, items, rejectionReason) = await session.Client.ExportAsync(source, cancellation);
+        var (content, items, rejectionReason) = await session.Client.ExportAsync(source, cancellation, path?.Table ?? "");
         if (content is null)
             throw new ToolException($"{session.GetNodeName(source.Node)} has refused the export: {rejectionReason}");
 

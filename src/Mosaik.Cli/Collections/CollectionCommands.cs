@@ -2,6 +2,7 @@ using System.CommandLine;
 using System.CommandLine.Parsing;
 using Mosaik.Cli.Cluster;
 using Mosaik.Cli.Commands;
+using Mosaik.Cli.Databases;
 using Mosaik.Cli.Groups;
 using Mosaik.Cli.Values;
 using Mosaik.Codecs.Json;
@@ -10,6 +11,8 @@ using Mosaik.Groups;
 using Mosaik.Groups.Protocol.Raft.Messages;
 using Mosaik.Hosting.Settings;
 using Mosaik.Primitives;
+using Mosaik.Tables.Protocol;
+using Mosaik.Tables.Protocol.Databases;
 
 namespace Mosaik.Cli.Collections;
 
@@ -24,6 +27,8 @@ internal static class CollectionCommands
         "--collection-secret", "MOSAIK_COLLECTION_SECRET", SettingText.Read,
         "The collection secret, if the members use one (CollectionOptions.Secret). Default: none.");
 
+    public static readonly TimeSpan DefaultWait = TimeSpan.FromSeconds(15);
+
     // Floats cannot be keys: equal numbers have several encodings, NaN equals nothing, and their order differs between implementations.
     private const string FloatType = "f64";
 
@@ -36,7 +41,7 @@ internal static class CollectionCommands
     private static readonly Option<string> PriorityTypeOption = CreateTypeOption(
         "--priority", "-P", "The type of the queue's priorities. Default: the members' type, or u64 if they do not announce it.", "u64", FloatType);
 
-    private static readonly Option<Safety?> SafetyOption = new("--safety")
+    public static readonly Option<Safety?> SafetyOption = new("--safety")
     {
         HelpName = "available|majority:N[:MEMBERS]|strict:ID,ID",
         Description = "The safety mode of the collection, which must match that of its members. "
@@ -48,7 +53,7 @@ internal static class CollectionCommands
         "--capacity",
         "The maximum number of entries in the queue, which must match the members' setting. Default: unlimited.", 1);
 
-    private static readonly Option<TimeSpan?> WaitOption = NodeOptions.CreateTimeoutOption(
+    public static readonly Option<TimeSpan?> WaitOption = NodeOptions.CreateTimeoutOption(
         "--wait", "The longest time to wait for a member of the collection and its data. Default: 15s.");
 
     private static readonly Option<bool> MemberOption = new("--member", "-m")
@@ -92,7 +97,7 @@ internal static class CollectionCommands
             new("get", "Prints the value of a key.", ["KEY"]),
             new("set", "Sets the value of a key.", ["KEY", "VALUE"]) { IsWrite = true },
             new("remove", "Removes a key.", ["KEY"]) { IsWrite = true }, Dump, Watch);
-        yield return Create("table", "Reads or changes a replicated table.", [KeyTypeOption, ValueTypeOption],
+        yield return Create("table", "Reads or changes a replicated table. A table of a database is named DATABASE/TABLE.", [KeyTypeOption, ValueTypeOption],
             new("get", "Prints the value of a key, or the whole row with --json.", ["KEY"]),
             new("set", "Sets the value of a key.", ["KEY", "VALUE"]) { IsWrite = true },
             new("remove", "Removes a key.", ["KEY"]) { IsWrite = true }, Dump, Watch);
@@ -186,8 +191,9 @@ internal static class CollectionCommands
             ? await ImportFile.OpenAsync(parseResult.GetRequiredValue(verb.FileArgument!), cancellation).ConfigureAwait(false)
             : null;
         var import = file is null ? null : new ItemImport(file, stderr);
-        var title = $"{kind} '{parseResult.GetRequiredValue(Name)}'";
-        var maxWait = parseResult.GetValue(WaitOption) ?? TimeSpan.FromSeconds(15);
+        var name = parseResult.GetRequiredValue(Name);
+        var title = $"{kind} '{name}'";
+        var maxWait = parseResult.GetValue(WaitOption) ?? DefaultWait;
         var secret = GetSecret(parseResult);
         // With --from, export that member's possibly stale copy, which needs no leader.
         if (parseResult.GetValue(StaleExport.From) is not null && await TryStaleExportAsync().ConfigureAwait(false))
@@ -196,27 +202,33 @@ internal static class CollectionCommands
         // Find the members, open a local replica, and wait for its data.
         using var timeoutCancellation = CancellationTokenSource.CreateLinkedTokenSource(cancellation);
         timeoutCancellation.CancelAfter(maxWait);
-        var (shape, safety) = await ResolveShapeAsync(context, kind, title, secret, maxWait, timeoutCancellation.Token, cancellation).ConfigureAwait(false);
-        var collection = Open(context, shape, safety, secret);
-        await using var readerScope = collection.Reader.ConfigureAwait(false);
-
-        // Suppress the collection's warnings, which advise starting a writer when there is no leader. An export can run without a leader,
-        // and prints its own warning in that case.
-        if (verb == Export)
-            collection.Reader.SharedInstance.Warnings.Dispose();
-        try
+        var search = CreateSearch(context, kind, secret);
+        var (shape, safety) = await ResolveShapeAsync(context, search, title, maxWait, timeoutCancellation.Token, cancellation).ConfigureAwait(false);
+        var path = shape.Kind is DatabaseKind ? TablePath.Parse(name) : null;
+        await using var database = path is null ? null : context.Network.Collections.OpenRawDatabase(path.Database, CreateOptions(parseResult, shape, safety, secret));
+        if (path is not null && database is not null)
         {
-            await collection.Reader.When.Online().WaitAsync(timeoutCancellation.Token).ConfigureAwait(false);
-        }
-        catch (OperationCanceledException) when (!cancellation.IsCancellationRequested)
-        {
-            // A collection that needs a quorum may have lost it. An export then falls back to the most complete copy on any member.
-            var canExportWithoutLeader = verb == Export && safety != Safety.Available && parseResult.GetValue(PrefixOption) is null;
-            if (canExportWithoutLeader && await TryStaleExportAsync().ConfigureAwait(false))
+            if (!await WaitOrExportAsync(database.Schema.Handle).ConfigureAwait(false))
                 return ExitCode.Success;
-            throw new ToolException(
-                $"the {title} has no leader, or its data did not arrive within {DurationText.Format(maxWait)}; run 'mosaik status' to see why, or increase --wait");
+            await database.CatchUpAsync(cancellation).ConfigureAwait(false);
+
+            // The members of a standalone table with the whole name may have been discovered later than those of the database.
+            if (search.Find(context.Network.Discovery.Catalog) is { } standalone)
+                ((shape, safety), path) = (standalone, null);
+            else
+                shape = GetTableShape(database, path, search);
         }
+
+        var options = CreateOptions(parseResult, shape, safety, secret);
+        var collection = new CollectionOpener(context.Network.Collections, path?.Table ?? name, options, search.QueueCapacity)
+        {
+            Database = path is null ? null : database,
+            Prefix = parseResult.GetValue(PrefixOption),
+            Lifetime = parseResult.GetValue(TtlOption) ?? RowLifetime.Unlimited,
+        }.Open(shape);
+        await using var readerScope = collection.Reader.ConfigureAwait(false);
+        if (path is null && !await WaitOrExportAsync(collection.Reader).ConfigureAwait(false))
+            return ExitCode.Success;
 
         // The layout is the schema of the members' types, which is needed to convert their values to and from JSON.
         var layout = await collection.Reader.GetPeerLayoutAsync().ConfigureAwait(false);
@@ -245,17 +257,49 @@ internal static class CollectionCommands
             printer.PrintItem(values.FirstOrDefault(""));
         return ExitCode.Success;
 
-        Task<bool> TryStaleExportAsync() =>
-            StaleExport.TryRunAsync(context, CollectionShape.GetKind(kind), parseResult.GetRequiredValue(Name), maxWait, cancellation);
+        Task<bool> TryStaleExportAsync() => StaleExport.TryRunAsync(context, CollectionShape.GetKind(kind), name, maxWait, cancellation);
+
+        // Returns false if the group stayed offline, and a stale copy was exported instead.
+        async Task<bool> WaitOrExportAsync(CollectionReader reader)
+        {
+            // Suppress the collection's warnings, which advise starting a writer when there is no leader. An export can run without a leader,
+            // and prints its own warning in that case.
+            if (verb == Export)
+                reader.SharedInstance.Warnings.Dispose();
+            try
+            {
+                await reader.When.Online().WaitAsync(timeoutCancellation.Token).ConfigureAwait(false);
+                return true;
+            }
+            catch (OperationCanceledException) when (!cancellation.IsCancellationRequested)
+            {
+                // A collection that needs a quorum may have lost it. An export then falls back to the most complete copy on any member.
+                var canExportWithoutLeader = verb == Export && safety != Safety.Available && parseResult.GetValue(PrefixOption) is null;
+                if (canExportWithoutLeader && await TryStaleExportAsync().ConfigureAwait(false))
+                    return false;
+                throw CreateOfflineError(title, maxWait);
+            }
+        }
     }
 
-    /// <summary>
-    /// Determines the collection's types and safety mode. Without <c>--member</c>, waits until an existing member is found. If no other
-    /// node held the collection, a write would be lost when the command exits.
-    /// </summary>
-    private static async Task<(CollectionShape Shape, Safety Safety)> ResolveShapeAsync(
-        CommandContext context, string kind, string title, UniqueId? secret, TimeSpan maxWait,
-        CancellationToken timeoutCancellation, CancellationToken cancellation)
+    public static ToolException CreateOfflineError(string title, TimeSpan maxWait) =>
+        new($"the {title} has no leader, or its data did not arrive within {DurationText.Format(maxWait)}; run 'mosaik status' to see why, or increase --wait");
+
+    public static CollectionSearch CreateDatabaseSearch(CommandContext context, string name, UniqueId? secret) =>
+        new(context, name, CollectionShape.Database, isTypeSpecified: []) { Safety = context.ParseResult.GetValue(SafetyOption), Secret = secret };
+
+    private static CollectionShape GetTableShape(Database database, TablePath path, CollectionSearch search)
+    {
+        var (table, refusal) = TableExport.FindReadable(database.ReadState().Catalog, path.Table);
+        if (table is null)
+            throw new ToolException(refusal);
+        var shape = new CollectionShape(TableKind.Instance, [TextType.FromWireName(table.KeyType), TextType.FromWireName(table.ValueType)]);
+        return search.MatchesTypes(shape)
+            ? shape
+            : throw new ToolException($"the table '{table.Name}' has the types {shape.Types[0].Name} and {shape.Types[1].Name}; omit --key and --value");
+    }
+
+    private static CollectionSearch CreateSearch(CommandContext context, string kind, UniqueId? secret)
     {
         var parseResult = context.ParseResult;
         var collectionKind = CollectionShape.GetKind(kind);
@@ -269,17 +313,32 @@ internal static class CollectionCommands
         var usesQuorum = parseResult.GetValue(SafetyOption)?.Digest is not null; // only the modes with a quorum have a digest
         if (kind == "table" && parseResult.GetValue(MemberOption) && !usesQuorum)
             throw new UsageException("a table needs a quorum; with --member, pass --safety majority:N, where N is the number of replicas");
-        if (parseResult.GetValue(MemberOption))
-            return (assumedShape, parseResult.GetValue(SafetyOption) ?? Safety.Available);
 
         // Types that the user has specified must match. The search takes the other types from the members.
         var isExplicit = Array.ConvertAll(argumentNames, name => parseResult.GetResult(GetTypeOption(name).Option) is { Implicit: false });
-        var search = new CollectionSearch(context, parseResult.GetRequiredValue(Name), assumedShape, isExplicit)
+        return new CollectionSearch(context, parseResult.GetRequiredValue(Name), assumedShape, isExplicit)
         {
             Safety = parseResult.GetValue(SafetyOption),
             Secret = secret,
             QueueCapacity = parseResult.GetValue(CapacityOption) ?? ulong.MaxValue,
+            Fallback = kind == "table" && TablePath.Parse(parseResult.GetRequiredValue(Name)) is { } path ? CreateDatabaseSearch(context, path.Database, secret) : null,
         };
+    }
+
+    /// <summary>
+    /// Determines the collection's types and safety mode. Without <c>--member</c>, waits until an existing member is found. If no other
+    /// node held the collection, a write would be lost when the command exits.
+    /// </summary>
+    public static async Task<(CollectionShape Shape, Safety Safety)> ResolveShapeAsync(
+        CommandContext context, CollectionSearch search, string title, TimeSpan maxWait, CancellationToken timeoutCancellation, CancellationToken cancellation)
+    {
+        if (context.ParseResult.GetValue(MemberOption))
+        {
+            if (search.Fallback is not null)
+                await context.ParseResult.InvocationConfiguration.Error.WriteLineAsync("warning: --member opens a standalone table; omit the option for a table of a database");
+            return (search.AssumedShape, search.Safety ?? Safety.Available);
+        }
+
         try
         {
             return await search.FindAsync(timeoutCancellation).ConfigureAwait(false);
@@ -290,6 +349,10 @@ internal static class CollectionCommands
                 throw await SeedDiagnostics.CreateNoPeersErrorAsync(context, maxWait, cancellation).ConfigureAwait(false);
             if (search.MismatchDescription?.StartsWith("work-queue", StringComparison.Ordinal) == true)
                 throw new ToolException($"the members do not have the {title}, but a work queue of that name; use 'mosaik jobs'");
+            if (search.AssumedShape.Kind is DatabaseKind || search is { Fallback: not null, MismatchDescription: null })
+                throw new ToolException($"no member of the {title} was found within {DurationText.Format(maxWait)}; check the name, --peer, --safety and the collection secret");
+            if (search.MismatchDescription?.StartsWith(DatabaseKind.Instance.Name, StringComparison.Ordinal) == true)
+                throw new ToolException($"the members do not have the {title}, but a database of that name; use 'mosaik database show', or 'mosaik table' with DATABASE/TABLE");
             throw new ToolException(search.MismatchDescription is { } mismatch
                 ? $"the members do not have the {title}, but a {mismatch}; check the command and its options (--key, --value, --safety, --capacity). "
                     + "Collections with tickets, custom Sync options or a priority comparer are not supported"
@@ -299,10 +362,8 @@ internal static class CollectionCommands
         }
     }
 
-    private static TextCollection Open(CommandContext context, CollectionShape shape, Safety safety, UniqueId? secret)
-    {
-        var parseResult = context.ParseResult;
-        var options = new CollectionOptions
+    public static CollectionOptions CreateOptions(ParseResult parseResult, CollectionShape shape, Safety safety, UniqueId? secret) =>
+        new()
         {
             Safety = safety,
             Secret = secret,
@@ -313,12 +374,6 @@ internal static class CollectionCommands
             // If a temporary client became the leader, it could bootstrap a second, empty collection.
             Preference = parseResult.GetValue(MemberOption) ? LeadershipPreference.Normal : LeadershipPreference.Observer,
         };
-        return new CollectionOpener(context.Network.Collections, parseResult.GetRequiredValue(Name), options, parseResult.GetValue(CapacityOption) ?? ulong.MaxValue)
-        {
-            Prefix = parseResult.GetValue(PrefixOption),
-            Lifetime = parseResult.GetValue(TtlOption) ?? RowLifetime.Unlimited,
-        }.Open(shape);
-    }
 
     public static UniqueId? GetSecret(ParseResult parseResult) => Secret.ReadValue(parseResult) is { } secret ? UniqueId.From(secret) : default(UniqueId?);
 

@@ -1,4 +1,5 @@
 using Mosaik.Collections;
+using Mosaik.Tables.Driver.Databases;
 using Mosaik.Tables.Protocol;
 
 namespace Mosaik.Cli.Collections;
@@ -14,6 +15,9 @@ internal sealed record CollectionOpener(NetworkCollections Collections, string N
 
     /// <summary>The time to live of a table row written by <c>mosaik table set</c>.</summary>
     public RowLifetime Lifetime { get; init; }
+
+    /// <summary>The database that contains the table, or null for a collection with its own group.</summary>
+    public RawDatabase? Database { get; init; }
 
     public TextCollection Open(CollectionShape shape) => shape.Types switch
     {
@@ -33,7 +37,8 @@ internal sealed record CollectionOpener(NetworkCollections Collections, string N
     {
         public TextCollection Visit<T>(TextType<T> type)
             where T : notnull => IsTable
-            ? new TextTableAdapter<TKey, T>(Opener.Collections.Table<TKey, T>(Opener.Name, Opener.Options), Key, type, Opener)
+            ? new TextTableAdapter<TKey, T>(
+                Opener.Database?.OpenTable<TKey, T>(Opener.Name, Opener.Options.Format) ?? Opener.Collections.Table<TKey, T>(Opener.Name, Opener.Options), Key, type, Opener)
             : new TextMap<TKey, T>(Opener.Collections.Map<TKey, T>(Opener.Name, Opener.Options), Key, type);
     }
 

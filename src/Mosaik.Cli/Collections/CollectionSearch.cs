@@ -29,8 +29,13 @@ internal sealed class CollectionSearch(CommandContext commandContext, string nam
     /// <summary>The capacity of a priority queue, which is part of the base id.</summary>
     public ulong QueueCapacity { get; init; }
 
+    /// <summary>The search for a database that may contain the table, which applies while no collection has the whole name.</summary>
+    public CollectionSearch? Fallback { get; init; }
+
     /// <summary>Describes an announced collection that has the name but does not match the command's options; null if there is none.</summary>
     public string? MismatchDescription { get; private set; }
+
+    public CollectionShape AssumedShape => assumedShape;
 
     private GroupKey Key => GroupKey.FromName(StoreId.From(name), Secret);
 
@@ -39,14 +44,14 @@ internal sealed class CollectionSearch(CommandContext commandContext, string nam
     {
         await foreach (var update in commandContext.Network.Discovery.WatchCatalogAsync(cancellation).ConfigureAwait(false))
         {
-            if (Find(update.Catalog) is { } found)
+            if ((Find(update.Catalog) ?? Fallback?.Find(update.Catalog)) is { } found)
                 return found;
         }
 
         throw new ToolException("the node has stopped");
     }
 
-    private (CollectionShape, Safety)? Find(Catalog catalog)
+    public (CollectionShape, Safety)? Find(Catalog catalog)
     {
         var collectionsContext = commandContext.Network.Collections.Context;
 
@@ -82,11 +87,13 @@ internal sealed class CollectionSearch(CommandContext commandContext, string nam
         };
     }
 
+    public bool MatchesTypes(CollectionShape shape) =>
+        Enumerable.Range(0, isTypeSpecified.Length).All(i => !isTypeSpecified[i] || shape.Types[i] == assumedShape.Types[i]);
+
     // Compare only the kind of safety mode, not the voter count. The members' configured voter count may have changed since the group was
     // bootstrapped.
     private bool MatchesOptions(CollectionShape shape, Safety safety) =>
-        shape.Kind == assumedShape.Kind && (Safety is null || Safety.GetType() == safety.GetType())
-        && Enumerable.Range(0, isTypeSpecified.Length).All(i => !isTypeSpecified[i] || shape.Types[i] == assumedShape.Types[i]);
+        shape.Kind == assumedShape.Kind && (Safety is null || Safety.GetType() == safety.GetType()) && MatchesTypes(shape);
 
     private CollectionShape EnsureSupported(CollectionShape shape, Catalog catalog, GroupId id)
     {

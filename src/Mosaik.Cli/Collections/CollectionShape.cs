@@ -5,6 +5,7 @@ using Mosaik.Jobs.Protocol;
 using Mosaik.Postcard.Layouts;
 using Mosaik.Services.Protocol;
 using Mosaik.Tables.Protocol;
+using Mosaik.Tables.Protocol.Databases;
 
 namespace Mosaik.Cli.Collections;
 
@@ -16,8 +17,10 @@ internal sealed record CollectionShape(DataType Kind, TextType[] Types)
     private static readonly DataType[] Kinds =
     [
         CollectionKind.Map, CollectionKind.Set, CollectionKind.Vec, CollectionKind.Register, CollectionKind.Cell, CollectionKind.Once,
-        CollectionKind.PriorityQueue, TableKind.Instance, QueueType.Instance,
+        CollectionKind.PriorityQueue, TableKind.Instance, QueueType.Instance, DatabaseKind.Instance,
     ];
+
+    public static CollectionShape Database => new(DatabaseKind.Instance, Array.ConvertAll(DatabaseKind.WireNames, TextType.FromWireName));
 
     /// <summary>The type names that are used to derive the collection's id.</summary>
     public string[] WireNames => Array.ConvertAll(Types, static type => type.WireName);

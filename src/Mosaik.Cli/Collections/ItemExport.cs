@@ -15,10 +15,12 @@ internal static class ItemExport
     public static Argument<string> DestinationArgument { get; } =
         GroupCommands.CreateNonEmptyArgument("FILE", "The file to create, which must not exist, or - for stdout.");
 
+    public static Argument<string> OptionalDestinationArgument { get; } = CreateOptionalDestination();
+
     /// <summary>Writes the rows to the <see cref="DestinationArgument"/>. A canceled export leaves no file behind.</summary>
     public static void Write(ParseResult parseResult, IEnumerable<TextRow> rows, int estimatedCount, CancellationToken cancellation)
     {
-        var path = parseResult.GetRequiredValue(DestinationArgument);
+        var path = parseResult.GetValue(DestinationArgument) ?? parseResult.GetValue(OptionalDestinationArgument) ?? "-";
         var (output, stderr) = (parseResult.InvocationConfiguration.Output, parseResult.InvocationConfiguration.Error);
         var printsToTerminal = path == "-" && !Console.IsOutputRedirected; // a progress bar would garble the output
         var count = 0;
@@ -43,6 +45,13 @@ internal static class ItemExport
         }
 
         stderr.WriteLine($"exported {count} {(count == 1 ? "item" : "items")}");
+    }
+
+    private static Argument<string> CreateOptionalDestination()
+    {
+        var argument = GroupCommands.CreateNonEmptyArgument("FILE", "The file to create, which must not exist. Default: stdout.");
+        argument.Arity = ArgumentArity.ZeroOrOne;
+        return argument;
     }
 
     private static void WriteFile(string path, IEnumerable<string> lines) => NewFile.Write(path, "an export", file =>

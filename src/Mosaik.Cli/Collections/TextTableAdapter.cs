@@ -1,5 +1,6 @@
 using System.Globalization;
 using System.Text.Json;
+using Mosaik.Cli.Values;
 using Mosaik.Codecs.Json;
 using Mosaik.Collections;
 using Mosaik.Postcard;
@@ -81,13 +82,9 @@ internal sealed class TextTableAdapter<TKey, TValue>(Table<TKey, TValue> table, 
         {
             // Skip expired rows, because writing an expired row would delete an existing row with the same key.
             var now = DateTimeOffset.UtcNow.ToUnixTimeMilliseconds();
-            import.ExpiredCount += writes.RemoveAll(write => write.Lifetime == LifetimeKind.Until && write.Milliseconds <= now);
+            import.ExpiredCount += writes.RemoveAll(row => row.Write.Lifetime == LifetimeKind.Until && row.Write.Milliseconds <= now);
             foreach (var chunk in writes.Chunk(TableLimits.MaxTransactionRows))
-            {
-                var transaction = new Proposal(Conditions: [], Writes: chunk);
-                await table.CommitAsync(transaction, opener.Options.WriteTimeout, cancellation).ConfigureAwait(false);
-            }
-
+                await ImportRowsAsync(chunk, cancellation).ConfigureAwait(false);
             return table.Revision;
         },
         cancellation);
@@ -111,11 +108,16 @@ internal sealed class TextTableAdapter<TKey, TValue>(Table<TKey, TValue> table, 
 
     private TKey ParseKey(string text)
     {
-        var key = keyType.Parse(text);
         try
         {
+            var isArray = _keyParser.HasMembers && keyType is RawType { Transcoder.IsJsonString: false } && text.TrimStart().StartsWith('[');
+            var key = isArray && new RawBytes(_keyParser.ParseMembers(text)) is TKey members ? members : keyType.Parse(text);
             table.Codec.EncodeSortKey(key); // only to validate the key
             return key;
+        }
+        catch (FormatException error)
+        {
+            throw new ToolException($"'{text}' is not a valid {keyType.Name}: {error.Message}");
         }
         catch (ArgumentException)
         {
@@ -123,12 +125,33 @@ internal sealed class TextTableAdapter<TKey, TValue>(Table<TKey, TValue> table, 
         }
     }
 
-    private RowWrite ReadRowWrite(JsonElement item)
+    // A refusal names only the index, so bisect the transaction to find the row.
+    private async Task ImportRowsAsync((TKey Key, RowWrite Write)[] rows, CancellationToken cancellation)
+    {
+        try
+        {
+            var transaction = new Proposal(Conditions: [], Writes: Array.ConvertAll(rows, static row => row.Write));
+            await table.CommitAsync(transaction, opener.Options.WriteTimeout, cancellation).ConfigureAwait(false);
+        }
+        catch (DuplicateKeyException error) when (rows is [var (key, _)])
+        {
+            throw new ToolException(
+                $"the import stopped at the key {keyType.ToField("key", key).Json}, and all earlier lines were imported: another row has the same "
+                + $"{error.IndexName}, which a unique index forbids; change or remove one of the two rows, and repeat the import");
+        }
+        catch (DuplicateKeyException)
+        {
+            await ImportRowsAsync(rows[..(rows.Length / 2)], cancellation).ConfigureAwait(false);
+            await ImportRowsAsync(rows[(rows.Length / 2)..], cancellation).ConfigureAwait(false);
+        }
+    }
+
+    private (TKey Key, RowWrite Write) ReadRowWrite(JsonElement item)
     {
         var key = keyType.Read(item, "key");
         try
         {
-            return table.Codec.EncodeSet(table.Codec.EncodeSortKey(key), key, valueType.Read(item, "value"), ReadLifetime(item));
+            return (key, table.Codec.EncodeSet(table.Codec.EncodeSortKey(key), key, valueType.Read(item, "value"), ReadLifetime(item)));
         }
         catch (Exception error) when (error is TableLimitException or ArgumentException or CollectionEncodingException)
         {

@@ -10,6 +10,8 @@ namespace Mosaik.Cli.Commands;
 /// <summary><c>mosaik status</c>: reports the health of a network as text or JSON, and as an exit code.</summary>
 internal static class NetworkStatusCommand
 {
+    private const int MaxSchemaLines = 20; // the findings must stay on the screen
+
     private static readonly TimeSpan DefaultWait = TimeSpan.FromSeconds(10);
 
     private static readonly Option<TimeSpan?> Wait = NodeOptions.CreateTimeoutOption(
@@ -42,6 +44,15 @@ internal static class NetworkStatusCommand
             yield return $"The fullest {resource} quota is at {usage.Percent}%: {usage} on {node}.";
         var groupSizes = largestGroups.Select(static group => $"{group.Name} {Usage.FormatBytes(group.StateBytes ?? 0)}");
         yield return $"Data in memory: {string.Join(", ", groupSizes)}.";
+        foreach (var database in overview.Groups.Where(static group => group.NamedSchema.Any()))
+        {
+            var lines = database.NamedSchema.Select(static item =>
+                $"{HealthText.FormatIndentedName(item.Details)} ({item.Summary}): {Phrases.FormatCount(item.Details.Count, "row")}, {Usage.FormatBytes(item.Details.Bytes)}");
+            foreach (var line in lines.Take(MaxSchemaLines).Prepend($"Database {database.Name}:"))
+                yield return line;
+            if (database.Schema.Count > MaxSchemaLines)
+                yield return "  'mosaik database show' lists the remaining tables and indexes.";
+        }
     }
 
     private static async Task<int> RunAsync(CommandContext context, CancellationToken cancellation)

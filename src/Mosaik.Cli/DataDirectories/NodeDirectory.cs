@@ -79,13 +79,18 @@ internal sealed record NodeDirectory(string Path, PeerId Peer, NetworkId Network
     /// <summary>Returns the single group that matches an id prefix, a name or a state machine type.</summary>
     public GroupId ResolveGroup(string text)
     {
-        var collectionId = StoreId.From(text).ToString();
-        return GroupIds.Where(id => GroupIdPrefix.Matches(id, text) || MatchesMetadata(id)).ToArray() switch
+        return FindGroups(text) switch
         {
             [var match] => match,
             [] => throw new ToolException($"'{Path}' has no group '{text}'; run 'mosaik group list' to see its groups"),
             var matches => throw new ToolException($"'{text}' matches several groups; use one of these ids: {string.Join(", ", matches)}"),
         };
+    }
+
+    public GroupId[] FindGroups(string text)
+    {
+        var collectionId = StoreId.From(text).ToString();
+        return [.. GroupIds.Where(id => GroupIdPrefix.Matches(id, text) || MatchesMetadata(id))];
 
         // The label is the state machine's type, or a description of a collection that contains the collection's id.
         bool MatchesMetadata(GroupId id) => TryReadMetadata(id) is { } metadata

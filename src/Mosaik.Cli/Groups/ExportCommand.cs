@@ -1,5 +1,6 @@
 using System.CommandLine;
 using Mosaik.Cli.Collections;
+using Mosaik.Cli.Databases;
 using Mosaik.Cli.DataDirectories;
 using Mosaik.Cli.Values;
 using Mosaik.Codecs.Json;
@@ -12,6 +13,8 @@ using Mosaik.Groups.Protocol.Definitions;
 using Mosaik.Groups.Protocol.Layouts;
 using Mosaik.Groups.Protocol.Raft;
 using Mosaik.Services.Protocol;
+using Mosaik.Tables.Protocol;
+using Mosaik.Tables.Protocol.Databases;
 
 namespace Mosaik.Cli.Groups;
 
@@ -23,10 +26,13 @@ namespace Mosaik.Cli.Groups;
 /// </remarks>
 internal static class ExportCommand
 {
+    /// <summary>Passes a group's snapshot, if it has one, to <paramref name="restore"/>, and each later command to <paramref name="apply"/>.</summary>
+    public delegate void ReplaySource(Action<IEnumerable<ReadOnlyMemory<byte>>, LogCursor> restore, Action<ReadOnlySpan<byte>> apply);
+
     public static Command Create()
     {
         var command = new Command(
-            "export", "Writes one member's copy of a collection or work queue as JSON Lines, without a network. Safe to use while the node is running.")
+            "export", "Writes one member's copy of a collection, work queue or DATABASE/TABLE as JSON Lines, without a network. Safe to use while the node is running.")
         {
             GroupCommands.Group, ItemExport.DestinationArgument, GroupCommands.DataDirectory,
         };
@@ -37,28 +43,53 @@ internal static class ExportCommand
 
     private static void Run(ParseResult parseResult, CancellationToken cancellation)
     {
-        var (node, id) = GroupCommands.ResolveGroup(parseResult);
+        var (node, name) = (NodeDirectory.Open(parseResult.GetRequiredValue(GroupCommands.DataDirectory)), parseResult.GetRequiredValue(GroupCommands.Group));
+        var path = TablePath.Parse(name) is { } parsed && node.FindGroups(name) is [] && node.FindGroups(parsed.Database) is not [] ? parsed : null;
+        var id = node.ResolveGroup(path?.Database ?? name);
         using var directory = node.CaptureGroup(id); // a frozen, read-only view of the files
         var group = GroupCommands.ReadGroup(directory, id);
-        var shape = CollectionShape.Parse(GroupDefinition.RemoveCollectionId(group.Metadata.Label), static name => new RawType(name))
-            ?? throw new ToolException($"group {id:S} is a state machine, not a collection; use 'mosaik group backup'");
-        shape.ApplyLayout(group.Metadata.Layout is { } layout ? LayoutRecord.Parse(layout) : null);
+        Export(
+            parseResult, $"group {id:S}", group.Metadata.Label, group.Metadata.Layout, path?.Table,
+            (restore, apply) => Replay(group, restore, apply, cancellation), cancellation);
+    }
+
+    /// <summary>Replays a group and writes its items, or the rows of <paramref name="table"/> if the group is a database.</summary>
+    public static void Export(ParseResult parseResult, string title, string label, string? layout, string? table, ReplaySource replay, CancellationToken cancellation)
+    {
+        var shape = ParseShape(GroupDefinition.RemoveCollectionId(label));
+        if (table is not null && shape.Kind is not DatabaseKind)
+            throw new ToolException($"{title} is a {shape.Kind.Name}, not a database; omit '/{table}'");
         ExportedState state;
-        if (shape.Kind.CreateOfflineReplica() is { } offlineReplica)
+        if ((shape.Kind is DatabaseKind ? CreateDatabaseReplica(table ?? "") : shape.Kind.CreateOfflineReplica()) is { } offlineReplica)
         {
-            state = RebuildOfflineReplica(group, offlineReplica, shape.Kind.UsesLeaderTimestamps, cancellation);
+            state = RebuildOfflineReplica(replay, offlineReplica, shape.Kind.UsesLeaderTimestamps);
         }
         else if (shape.Kind is CollectionKind kind)
         {
-            var replica = new Replica(CreateCore(shape), node.Peer, TimeProvider.System.GetUtcNow, maxRequestAge: TimeSpan.Zero);
-            state = kind.Export(RebuildItems(group, replica, cancellation));
+            state = kind.Export(RebuildItems(replay, new Replica(CreateCore(shape), localPeer: default, TimeProvider.System.GetUtcNow, maxRequestAge: TimeSpan.Zero)));
         }
         else
         {
             throw new ToolException($"the directory of a {shape.Kind.Name} cannot be exported; use 'mosaik group backup'");
         }
 
+        if (state.Schema is { } schema)
+            (shape, layout) = (ParseShape(schema.Description), schema.Layout);
+        shape.ApplyLayout(layout is null ? null : LayoutRecord.Parse(layout));
         ItemExport.Write(parseResult, state.Items.Select(shape.ToRow), state.Count, cancellation);
+
+        CollectionShape ParseShape(string description) => CollectionShape.Parse(description, static name => new RawType(name))
+            ?? throw new ToolException($"{title} is a state machine, not a collection; use 'mosaik group backup'");
+    }
+
+    private static OfflineReplica CreateDatabaseReplica(string table)
+    {
+        var core = new TableCore(TableLimits.Default, isDatabase: true);
+        return new(core.Load, (command, time) => core.Apply(command, term: 0, time), () =>
+        {
+            var (state, refusal) = TableExport.Create(DatabaseState.From(core.Freeze()), table);
+            return state ?? throw new ToolException(refusal);
+        });
     }
 
     private static CollectionCore CreateCore(CollectionShape shape)
@@ -68,7 +99,7 @@ internal static class ExportCommand
         // WireNames lists the collection's type names, with the value type last.
         var valueCodec = JsonTranscoder.IsFormatName(shape.WireNames[^1]) ? null : keyCodec;
         if (shape.Kind == CollectionKind.PriorityQueue)
-            throw new ToolException("the directory of a queue does not record its capacity and order; use 'mosaik queue export' with a running member");
+            throw new ToolException("the stored data of a queue does not include its capacity and order; use 'mosaik queue export' with a running member");
         return shape.Kind.Name switch
         {
             "map" => new MapCore(keyCodec, valueCodec),
@@ -79,22 +110,23 @@ internal static class ExportCommand
         };
     }
 
-    public static Tree<StoredItem> RebuildItems(StoredGroup group, Replica replica, CancellationToken cancellation)
+    public static Tree<StoredItem> RebuildItems(StoredGroup group, Replica replica, CancellationToken cancellation) =>
+        RebuildItems((restore, apply) => Replay(group, restore, apply, cancellation), replica);
+
+    private static Tree<StoredItem> RebuildItems(ReplaySource replay, Replica replica)
     {
-        Replay(
-            group,
+        replay(
             restore: (chunks, cursor) => new ItemSnapshotStore(replica).Restore(chunks, cursor),
-            apply: command => replica.Core.Apply(command.ToArray()),
-            cancellation);
+            apply: command => replica.Core.Apply(command.ToArray()));
         return replica.Core.FreezeItems();
     }
 
-    private static ExportedState RebuildOfflineReplica(StoredGroup group, OfflineReplica replica, bool hasTimestamps, CancellationToken cancellation)
+    private static ExportedState RebuildOfflineReplica(ReplaySource replay, OfflineReplica replica, bool hasTimestamps)
     {
         // In a group with timestamps, the first snapshot chunk holds the replicated clock, and each command starts with the leader's time.
         // In any other group, the commands are applied with the timestamp 0.
         var clock = new AgreedClock();
-        Replay(group, (chunks, _) => Load(new(chunks)), hasTimestamps ? ApplyTimestamped : command => replica.Apply(command, 0), cancellation);
+        replay((chunks, _) => Load(new(chunks)), hasTimestamps ? ApplyTimestamped : command => replica.Apply(command, 0));
         return replica.Export();
 
         void Load(Queue<ReadOnlyMemory<byte>> chunks)

@@ -1,4 +1,5 @@
 using Mosaik.Monitoring.Protocol.Analysis;
+using Mosaik.Monitoring.Protocol.Details;
 using Mosaik.Monitoring.Protocol.Watching;
 
 namespace Mosaik.Cli.Watching;
@@ -29,6 +30,8 @@ internal static class HealthText
 
         return parts.SelectMany(part => TextWidth.Wrap(part.Label, part.Text, width));
     }
+
+    public static string FormatIndentedName(SchemaObject item) => item.IsIndex ? $"    {item.Index}" : $"  {item.Table}";
 
     public static string FormatEvent(EventView item, DateTimeOffset now) => $"{FormatTime(item.At, now)}  {GetSeverityMarker(item.Level)}{item.Text}. {item.Reason}".TrimEnd();
 

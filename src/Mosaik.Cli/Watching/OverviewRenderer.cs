@@ -192,6 +192,8 @@ internal static class OverviewRenderer
                 HealthText.GetSeverityMarker(overview.Health.GetLevel(group.Id)) + group.Name, FormatCell(group.ItemCount),
                 group.Leader is { } leader ? overview.GetNodeName(leader) : Unknown, FormatVoters(group), FormatCell(group.Members.Count), maxLag,
                 FormatCell(group.Rate), FormatCell(group.WriteLatency), group.Type, committed, group.Id.ToString("S"));
+            foreach (var item in group.NamedSchema)
+                table.Add(HealthText.FormatIndentedName(item.Details), FormatCell(item.Details.Count), "", "", "", "", "", "", item.Summary, "", "");
         }
 
         return table;
@@ -200,7 +202,8 @@ internal static class OverviewRenderer
     private static IEnumerable<PeerId> GetNodes(StreamView stream) => stream.Producers.Concat(stream.Consumers.Select(static c => c.Node));
 
     private static IEnumerable<GroupView> GetVisibleGroups(NetworkOverview overview, ScreenState screen) => screen.Sort(
-        overview.Groups.Where(group => screen.Matches([group.Name, group.Type, .. group.Members.Select(m => overview.GetNodeName(m.Node))])),
+        overview.Groups.Where(group => screen.Matches(
+            [group.Name, group.Type, .. group.Schema.Select(static item => item.Details.Table), .. group.Members.Select(m => overview.GetNodeName(m.Node))])),
         group => (group.Name, overview.Health.GetLevel(group.Id), Load: group.Rate, Delay: group.WriteLatency?.TotalSeconds));
 
     private static string FormatVoters(GroupView group) => group.Quorum > 0 ? $"{group.PresentVoterCount} of {group.TargetVoterCount}" : Unknown;

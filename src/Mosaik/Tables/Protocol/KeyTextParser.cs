@@ -17,6 +17,8 @@ internal sealed class KeyTextParser(Layout layout, int keyType)
 {
     private const string Base64Prefix = "base64:";
 
+    public bool HasMembers => layout.Nodes[keyType].Kind == NodeKind.Record;
+
     /// <summary>Returns the bytes with which the sort keys of the selected rows start.</summary>
     /// <exception cref="FormatException">The text is neither a key nor a prefix.</exception>
     public byte[] ParsePrefix(string text, Func<byte[], bool> hasRows) => Parse(text, hasRows, (bytes, fields) =>
@@ -32,12 +34,18 @@ internal sealed class KeyTextParser(Layout layout, int keyType)
     public byte[] ParseKey(string text, Func<byte[], bool> exists) => Parse(text, exists, (bytes, fields) =>
         fields.Length == GetFields().Length ? bytes : throw new FormatException("only a table can be searched by a part of its key"));
 
-    private byte[] Parse(string text, Func<byte[], bool> exists, Func<byte[], LayoutMember[], byte[]> convert)
+    /// <summary>Returns a whole key in the postcard format, from a JSON array of its members.</summary>
+    /// <exception cref="FormatException">The text is not such an array.</exception>
+    public byte[] ParseMembers(string text) => Parse(text, exists: null, (bytes, fields) =>
+        fields.Length == GetFields().Length ? bytes : throw new FormatException($"the member {GetFields()[fields.Length].Name} is missing"));
+
+    // Without "exists", the text is never read literally.
+    private byte[] Parse(string text, Func<byte[], bool>? exists, Func<byte[], LayoutMember[], byte[]> convert)
     {
         var fields = GetFields();
         var reason = "";
-        var literal = TryRead(() => ReadJson(JsonText.Quote(text)));
-        if (literal is not null && exists(literal))
+        var literal = exists is null ? null : TryRead(() => ReadJson(JsonText.Quote(text)));
+        if (literal is not null && exists?.Invoke(literal) == true)
             return literal;
         var structured = text.Trim() switch
         {
@@ -48,7 +56,7 @@ internal sealed class KeyTextParser(Layout layout, int keyType)
 
         // A mistake in the members must not look like an empty result.
         var isMemberList = fields.Length > 1 && text.TrimStart() is ['{' or '[', .. var rest] && rest.TrimStart().StartsWith('"');
-        var advice = fields.Length > 1
+        var advice = fields.Length > 1 && exists is not null
             ? $"; give the first member's value, or the leading members as JSON in the order [{string.Join(", ", fields.Select(static field => field.Name))}]"
             : "";
         return structured ?? (isMemberList ? null : literal) ?? throw new FormatException(reason.TrimEnd('.') + advice);
