@@ -15,7 +15,10 @@ internal sealed class Project(string folder, bool isWeb)
         ["System", "System.Collections.Generic", "System.IO", "System.Linq", "System.Net.Http", "System.Threading", "System.Threading.Tasks"];
 
     private static readonly string[] WebUsings =
-        ["Microsoft.AspNetCore.Builder", "Microsoft.AspNetCore.Http", "Microsoft.Extensions.DependencyInjection", "Microsoft.Extensions.Hosting"];
+    [
+        "Microsoft.AspNetCore.Builder", "Microsoft.AspNetCore.Http", "Microsoft.Extensions.Configuration", "Microsoft.Extensions.DependencyInjection",
+        "Microsoft.Extensions.Hosting",
+    ];
 
     private static readonly string WebLibraries = Path.GetFullPath(Path.Combine(Programs.PathOf("Shop"), ".."));
     private static readonly string Runtime = RuntimeEnvironment.GetRuntimeDirectory();
@@ -69,18 +72,19 @@ internal sealed class Project(string folder, bool isWeb)
         var framework = (isWeb ? WebFramework : ConsoleFramework).Value;
         var own = _libraries.FindAll(library => !Array.Exists(framework, f => Path.GetFileName(f.Display) == Path.GetFileName(library)));
         var usings = string.Concat(ConsoleUsings.Concat(isWeb ? WebUsings : []).Select(static name => $"global using {name};"));
+        var assembly = Path.GetFileName(Folder); // the shop names its network after the application
         var compilation = CSharpCompilation.Create(
-            "program",
+            assembly,
             [CSharpSyntaxTree.ParseText(usings), .. _files.Select(static file => CSharpSyntaxTree.ParseText(file.Value, path: file.Key))],
             [.. framework, .. own.Select(static library => MetadataReference.CreateFromFile(library))],
             new CSharpCompilationOptions(OutputKind.ConsoleApplication, nullableContextOptions: NullableContextOptions.Enable));
-        var program = Path.Combine(output, "program.dll");
+        var program = Path.Combine(output, $"{assembly}.dll");
         var problems = compilation.Emit(program).Diagnostics.Where(static d => d.Severity >= DiagnosticSeverity.Warning).ToArray();
         Assert.True(problems.Length == 0, string.Join<Diagnostic>('\n', problems));
         foreach (var library in own)
             File.Copy(library, Path.Combine(output, Path.GetFileName(library)));
         File.WriteAllText(
-            Path.Combine(output, "program.runtimeconfig.json"),
+            Path.Combine(output, $"{assembly}.runtimeconfig.json"),
             $$"""{ "runtimeOptions": { "framework": { "name": "Microsoft.{{(isWeb ? "AspNetCore" : "NETCore")}}.App", "version": "{{Environment.Version.Major}}.0.0" } } }""");
         return _built = program;
     }

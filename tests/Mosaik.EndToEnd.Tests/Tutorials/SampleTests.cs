@@ -28,6 +28,10 @@ public sealed class SampleTests
         }
     }
 
+    [Theory, InlineData("Program.cs"), InlineData("ShopDatabase.cs")]
+    public void The_shop_is_the_program_of_its_tutorial(string file) => Assert.Contains(
+        File.ReadAllText(Repository.PathOf("samples", "Shop", file)), File.ReadAllText(Repository.PathOf("docs", "start", "shop.md")), StringComparison.Ordinal);
+
     [Fact, Slow]
     public async Task Every_recipe_of_the_manual_survives_the_crash_of_each_replica()
     {

@@ -40,7 +40,7 @@ internal sealed partial class TutorialRunner : IAsyncDisposable
                 }
                 else if (lines[i] != "```mermaid")
                 {
-                    Save(caption, string.Join('\n', lines[first..end]));
+                    Save(caption, lines[first..end], isDiff: lines[i] == "```diff");
                 }
             }
             catch (Exception e)
@@ -61,11 +61,22 @@ internal sealed partial class TutorialRunner : IAsyncDisposable
         _folder.Delete(recursive: true);
     }
 
-    private void Save(string caption, string text)
+    private void Save(string caption, string[] lines, bool isDiff)
     {
         Assert.Matches("^`.+/.+`:$", caption);
         var path = caption[1..^2].Split('/', 3);
-        _projects[$"{path[0]}/{path[1]}"].Write(path[2], FillPlaceholders(text));
+        var project = _projects[$"{path[0]}/{path[1]}"];
+        project.Write(path[2], FillPlaceholders(isDiff ? Patch(File.ReadAllText(Path.Combine(project.Folder, path[2])), lines) : string.Join('\n', lines)));
+    }
+
+    /// <summary>Applies one hunk that only adds lines.</summary>
+    private static string Patch(string text, string[] diff)
+    {
+        var around = text.Split(Join(diff.Where(static line => !line.StartsWith('+'))));
+        Assert.True(around.Length == 2, "The unchanged lines of the listing must occur once in the file.");
+        return string.Join(Join(diff), around);
+
+        static string Join(IEnumerable<string> lines) => string.Concat(lines.Select(static line => line.Length == 0 ? "\n" : $"{line[1..]}\n"));
     }
 
     /// <returns>Whether the line was expected output.</returns>
