@@ -29,6 +29,17 @@ internal sealed class Auction(Network node, CollectionOptions options)
         await Winner.WriteAsync(Bids.TryPeekMax(out var best) ? best.Value : "nobody");
         return await Winner.WaitForValueAsync();
     }
+
+    /// <summary>
+    /// Draws a watcher for a prize. Sets and maps use deterministic hashing, so equal content has one order on all replicas, whatever the
+    /// order of the writes. A <c>HashSet</c> does not guarantee that.
+    /// </summary>
+    public async Task<string?> DrawWatcherAsync(int number)
+    {
+        await Watchers.CatchUpAsync();
+        var watchers = Watchers.Snapshot();
+        return watchers.Count == 0 ? null : watchers.ElementAt(number % watchers.Count);
+    }
 }
 
 internal static class AuctionDemo
@@ -60,6 +71,14 @@ internal static class AuctionDemo
         Check.That(
             newest.Lot.TryRead(out var lot) && (lot, newest.Addresses["bob"], newest.Watchers.Count, newest.Questions.Count) is ("clock", "Oslo", 2, 1),
             "The collections have outlived all three original replicas.");
+
+        string[] guests = ["cy", "di", "ed", "flo", "gus", "hal"];
+        await cluster[0].Watchers.AddManyAsync(guests);
+        var drawn = await Task.WhenAll(Enumerable.Range(0, 8).Select(cluster[0].DrawWatcherAsync));
+        await cluster[1].Watchers.ClearAsync();
+        await cluster[1].Watchers.AddManyAsync([.. guests.Reverse(), "bob", "ann"]);
+        var redrawn = await Task.WhenAll(Enumerable.Range(0, 8).Select(newest.DrawWatcherAsync));
+        Check.That(drawn.SequenceEqual(redrawn), "Another replica draws the same watchers after they have joined again in reverse order.");
 
         var display = await cluster.StartNodeAsync();
         await using var winner = display.Collections.OnceReader<string>("winner", options);

@@ -8,6 +8,7 @@ OrderedDictionary<string, Func<Task>> recipes = new(StringComparer.Ordinal)
 {
     ["counter"] = Simulate(CounterDemo.RunAsync),
     ["idempotency"] = IdempotencyDemo.RunAsync, // a web host needs real sockets and real time
+    ["uniqueness"] = Simulate(UniquenessDemo.RunAsync),
     ["paging"] = Simulate(PagingDemo.RunAsync),
     ["presence"] = Simulate(PresenceDemo.RunAsync),
     ["saga"] = Simulate(SagaDemo.RunAsync),
