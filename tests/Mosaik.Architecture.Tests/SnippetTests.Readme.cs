@@ -40,6 +40,10 @@ public sealed partial class SnippetTests
         foreach (var probe in pods.SelectMany(pod => RecipeProbe().Matches(recipe).Select(match => pod + match.Groups["path"].Value)))
             await program.WaitForAsync(probe, "Healthy");
         await program.RestockAsync(pods[0], pods[2]);
+
+        var order = $"orders/{Guid.NewGuid()}?item=apple";
+        Assert.Equal(["already ordered", "already ordered", "ordered"], (await Task.WhenAll(pods.Select(pod => program.PutAsync($"{pod}/{order}")))).Order());
+        Assert.Equal("sold out", await program.PutAsync($"{pods[1]}/orders/{Guid.NewGuid()}?item=pear"));
     }
 
     private static int FindFreePort()
@@ -98,6 +102,12 @@ public sealed partial class SnippetTests
             using var response = await _http.PostAsync(new Uri($"{writer}/restock/apple"), null);
             response.EnsureSuccessStatusCode();
             await WaitForAsync($"{reader}/stock/apple", "100");
+        }
+
+        public async Task<string> PutAsync(string url)
+        {
+            using var response = await _http.PutAsync(new Uri(url), null);
+            return await response.EnsureSuccessStatusCode().Content.ReadAsStringAsync();
         }
 
         public async Task WaitForAsync(string url, string expected)

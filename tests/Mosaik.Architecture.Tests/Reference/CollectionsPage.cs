@@ -4,15 +4,21 @@ using Mosaik.Collections;
 
 namespace Mosaik.Architecture.Tests.Reference;
 
-/// <summary>Generates docs/reference/collections.md: the methods and properties of each collection, with their summaries.</summary>
+/// <summary>Generates docs/reference/collections.md: the methods and properties of each collection and database type, with their summaries.</summary>
 internal static class CollectionsPage
 {
     private const BindingFlags Declared = BindingFlags.Public | BindingFlags.DeclaredOnly;
 
+    private static readonly Type[] DatabaseTypes =
+    [
+        typeof(Database), typeof(DatabaseSchema), typeof(IDatabaseReader), typeof(DatabaseTransaction), typeof(TableIndex<,,>), typeof(UniqueIndex<,,>),
+        typeof(IndexSnapshot<,,>),
+    ];
+
     public static IEnumerable<string> Generate()
     {
         var kinds = ApiPage.Types.Where(static type => type.IsSealed && type.IsSubclassOf(typeof(CollectionReader)));
-        foreach (var kind in kinds.Prepend(typeof(CollectionReader)))
+        foreach (var kind in kinds.Prepend(typeof(CollectionReader)).Concat(DatabaseTypes))
         {
             yield return $"\n## {kind.Name.Split('`')[0]}";
             yield return Markdown.FormatHeader("Member", "Returns", "Declared in", "Summary");
@@ -21,7 +27,7 @@ internal static class CollectionsPage
             {
                 foreach (var row in MembersOf(type).Select(member => FormatRow(type, member)).Distinct(StringComparer.Ordinal).Order(StringComparer.Ordinal))
                     yield return row;
-                type = DefinitionOf(type.BaseType!); // the loop ends before it reaches object
+                type = DefinitionOf(type.BaseType ?? typeof(object));
             }
             while (type.IsSubclassOf(typeof(CollectionReader)));
         }
@@ -31,7 +37,8 @@ internal static class CollectionsPage
 
     /// <summary>The members and extension methods of a type, without the former names of renamed members.</summary>
     private static IEnumerable<MemberInfo> MembersOf(Type type) => type.GetMembers(Declared | BindingFlags.Instance)
-        .Concat(ApiPage.Types.Where(other => other.Namespace == type.Namespace).SelectMany(static other => other.GetMethods(Declared | BindingFlags.Static))
+        .Concat(ApiPage.Types.Where(other => other.Namespace == type.Namespace || other == typeof(TableEnumerable))
+            .SelectMany(static other => other.GetMethods(Declared | BindingFlags.Static))
             .Where(method => method.GetParameters() is [var first, ..] && DefinitionOf(first.ParameterType) == type))
         .Where(static member => member is PropertyInfo or MethodInfo { IsSpecialName: false, Name: not (nameof(ToString) or "GetEnumerator") })
         .Where(static member => member.GetCustomAttribute<EditorBrowsableAttribute>()?.State != EditorBrowsableState.Never);
