@@ -1,5 +1,5 @@
 // A program of a user that is published as a native one: what is found by reflection alone is missing there, and shows only when
-// the program runs. Streams of nested types, criteria over an enum, a group whose commands are classes of one family, and a JSON map.
+// the program runs. Streams of nested types, criteria over an enum, a group whose commands are classes of one family, a JSON map and a database.
 using System.Diagnostics;
 using System.Net;
 using System.Runtime.CompilerServices;
@@ -41,9 +41,14 @@ var areRowsRight = await IsKeptAsync(Guid.NewGuid()) && await IsKeptAsync(DateOn
     && await IsKeptAsync(("a", OrderKind.Sell, Guid.NewGuid()));
 var areCallsRight = await IsCalledAsync(DatumFormat.Postcard, order) && await IsCalledAsync(DatumFormat.Json(NativeJson.Default), order.Lines[0]);
 
+await using var corpus = shop.Collections.Database(
+    "corpus", static schema => new IndexCorpus(schema, DatumFormat.Json(IndexCorpus.Json.Default)), new() { Safety = Safety.Majority(1) });
+var indexFaults = await corpus.FindFaultsAsync();
+Array.ForEach(indexFaults, static index => Console.WriteLine($"wrong answer from {index}"));
+
 Console.WriteLine($"{(RuntimeFeature.IsDynamicCodeSupported ? "with the runtime" : "native")}: received {order}, the sum is {sum}");
 Console.WriteLine($"the first node ran {started.TotalMilliseconds:F0} ms after the start of the process");
-return isOrderRight && isLineRight && areRowsRight && areCallsRight && sum == 80 ? 0 : 1;
+return isOrderRight && isLineRight && areRowsRight && areCallsRight && indexFaults is [] && sum == 80 ? 0 : 1;
 
 async Task<bool> IsCalledAsync<T>(DatumFormat format, T value)
 {
