@@ -39,7 +39,7 @@ public sealed class DatabaseCoreTests
         WriteSample();
         Assert.True((StoredLog, StoredSnapshot) == (Hex(_log), Hex(_core.Save())), $"log={Hex(_log)}; snapshot={Hex(_core.Save())};");
         var loaded = Load([.. StoredSnapshot.Split(' ').Select(Convert.FromHexString)]);
-        Assert.Equal((StoredSnapshot, 1), (Hex(loaded.Save()), ((DatabaseState)loaded.Freeze()).FindIndex(Plain.Id)!.Entries.Count));
+        Assert.Equal((StoredSnapshot, 1), (Hex(loaded.Save()), ((DatabaseState)loaded.Freeze()).FindIndex(Plain.Id)!.EntryCount));
     }
 
     [Fact]
@@ -177,8 +177,9 @@ public sealed class DatabaseCoreTests
             foreach (var (index, rebuilt) in State.Indexes.Zip(((DatabaseState)Load(_core.Save()).Freeze()).Indexes))
             {
                 var rows = GetRows(index.Definition.IsUnique ? Users : Other);
-                var indexed = rows.Take(index.IsComplete ? rows.Count : rebuilt.Entries.Count).ToList();
-                var entries = Enumerable.Range(0, index.Entries.Count).Select(i => index.Entries[i].AsRow());
+                var indexed = rows.Take(index.IsComplete ? rows.Count : rebuilt.EntryCount).ToList();
+                var tree = index.IsComplete ? index.Entries : _core.FindIndex(index.Definition.Id)!.Current;
+                var entries = Enumerable.Range(0, tree.Count).Select(i => tree[i].AsRow());
                 Assert.True(indexed.OrderBy(row => Convert.ToHexString(index.Definition.GetKey(row.GetPart(1), out _)), StringComparer.Ordinal).SequenceEqual(entries));
                 var values = indexed.Select(static row => Encoding.UTF8.GetString(row.GetPart(1))).Where(static json => json != """{"e":null}""").ToList();
                 Assert.Equal(index.Definition.IsUnique ? values.Count - values.Distinct(StringComparer.Ordinal).Count() : 0, index.DuplicateCount);

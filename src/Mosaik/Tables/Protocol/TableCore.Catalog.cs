@@ -27,7 +27,7 @@ internal sealed partial class TableCore
 
     private TableRows? FindTable(ulong id) => Catalog.TryLocateTable(id, out var position) ? _tables[position] : null;
 
-    private SecondaryIndex? FindIndex(ulong id) => Catalog.TryLocateIndex(id, out var position) ? _indexes[position] : null;
+    public SecondaryIndex? FindIndex(ulong id) => Catalog.TryLocateIndex(id, out var position) ? _indexes[position] : null;
 
     private DatabaseState FreezeDatabase()
     {

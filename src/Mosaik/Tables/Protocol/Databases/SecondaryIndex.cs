@@ -38,7 +38,9 @@ internal sealed class SecondaryIndex(IndexDefinition definition, TableRows table
         ? _entryBytes
         : _entryBytes + ((table.Count - _entries.Count) * (_entries.Count == 0 ? IndexEntry.Overhead : _entryBytes / _entries.Count));
 
-    public IndexState Freeze() => _frozen ??= new(definition, _entries.Freeze(), Cursor is null, IsEnforced, _duplicateCount, _invalidCount, HeapBytes);
+    // Freezing an incomplete tree would double the build time, because the next step would copy a leaf for nearly every entry that it adds.
+    public IndexState Freeze() => _frozen ??= new(
+        definition, Cursor is null ? _entries.Freeze() : default, _entries.Count, Cursor is null, IsEnforced, _duplicateCount, _invalidCount, HeapBytes);
 
     /// <summary>Returns the first row that has an index key, or null.</summary>
     public TableItem? FindHolder(ReadOnlySpan<byte> key) => FindEntry(_entries.FindPosition(RowProbe.FromSortKey(key)), key)?.Row;
