@@ -40,6 +40,22 @@ public sealed class IndexMemberTests
     }
 
     [Fact]
+    public void A_lambda_keeps_its_definition_so_that_an_upgrade_rebuilds_no_index() => Assert.Equal(
+        "010001" + "04000001" + "0556616c7565" + "0130" + "03" + "054c6f63616c04" + "0b556e73706563696669656400" + "0355746302",
+        Convert.ToHexStringLower(new IndexDefinition(1, isUnique: false, Resolve((Wrapper<DateTimeKind> w) => w.Value).Member).Encoded));
+
+    [Fact]
+    public void An_id_with_a_converter_is_normalized_like_its_content()
+    {
+        Assert.Equal(
+            [IndexType.Guid, IndexType.Timestamp, IndexType.Timestamp, IndexType.Duration, IndexType.Scalar, IndexType.Scalar],
+            [Describe<Guid>(), Describe<DateTime>(), Describe<DateTimeOffset>(), Describe<TimeSpan>(), Describe<string>(), Describe<long>()]);
+        Assert.Throws<MosaikConfigurationException>(() => Describe<KeyValuePair<int, int>>());
+
+        static IndexType Describe<T>() => Resolve((Wrapper<T> w) => w, new() { Converters = { new WrapperConverter<T>() } }).Member.Type;
+    }
+
+    [Fact]
     public void A_row_whose_json_differs_from_its_value_is_reported()
     {
         var index = new IndexBinding<User>(
@@ -85,6 +101,15 @@ public sealed class IndexMemberTests
 
     private static string[] GetDefaults<TValue, T>(Expression<Func<TValue, T>> member) =>
         Array.ConvertAll(Resolve(member).Member.Path, static step => Encoding.UTF8.GetString(step.Default));
+
+    private readonly record struct Wrapper<T>(T? Value);
+
+    private sealed class WrapperConverter<T> : JsonConverter<Wrapper<T>>
+    {
+        public override Wrapper<T> Read(ref Utf8JsonReader reader, Type typeToConvert, JsonSerializerOptions options) => new(JsonSerializer.Deserialize<T>(ref reader, options));
+
+        public override void Write(Utf8JsonWriter writer, Wrapper<T> value, JsonSerializerOptions options) => JsonSerializer.Serialize(writer, value.Value, options);
+    }
 
     private sealed record Address(int Zip, string City = "Oslo");
 

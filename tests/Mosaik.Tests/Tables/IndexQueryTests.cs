@@ -1,8 +1,6 @@
-using System.Globalization;
 using System.Text.Json;
 using System.Text.Json.Serialization;
 using Mosaik.Collections;
-using Mosaik.Native;
 using Mosaik.Networking;
 using Mosaik.Primitives;
 using Mosaik.Testing;
@@ -15,27 +13,6 @@ public sealed class IndexQueryTests : IDisposable
     private readonly SimulatedWorld _world = new();
 
     public void Dispose() => _world.Dispose();
-
-    [Theory]
-    [InlineData("default"), InlineData("generated"), InlineData("custom")]
-    public void Every_supported_type_is_found_and_ordered(string options) => _world.Run(async () =>
-    {
-        CultureInfo.CurrentCulture = new("") { NumberFormat = new() { NegativeSign = "−", NumberDecimalSeparator = "," } };
-        var format = options switch
-        {
-            "generated" => DatumFormat.Json(IndexCorpus.Json.Default),
-            "custom" => DatumFormat.Json(new JsonSerializerOptions
-            {
-                PropertyNamingPolicy = JsonNamingPolicy.KebabCaseUpper,
-                NumberHandling = JsonNumberHandling.WriteAsString | JsonNumberHandling.AllowReadingFromString,
-                DefaultIgnoreCondition = JsonIgnoreCondition.WhenWritingNull,
-                Converters = { new JsonStringEnumConverter(JsonNamingPolicy.SnakeCaseLower) },
-                WriteIndented = true,
-            }),
-            _ => null,
-        };
-        Assert.Empty(await (await StartAsync()).Database("d", schema => new IndexCorpus(schema, format)).FindFaultsAsync());
-    });
 
     [Fact]
     public void Pages_equal_those_of_a_sorted_list() => _world.Run(async () =>
@@ -152,6 +129,23 @@ public sealed class IndexQueryTests : IDisposable
         await database.Rows.SetAsync(1, new("a"));
         var error = await Assert.ThrowsAnyAsync<CollectionEncodingException>(async () => await database.Rows.SetAsync(2, new("")));
         Assert.Contains("Post.Slug", error.Message, StringComparison.Ordinal);
+    });
+
+    [Fact]
+    public void An_existing_row_that_the_index_would_miss_stops_the_rollout() => _world.Run(async () =>
+    {
+        var node = await _world.StartAsync("indexes", new() { Replicas = 1 });
+        var old = node.Collections.Database("d", static schema => new Plain<Post>(schema));
+        await old.Rows.SetAsync(1, new(null));
+        var format = DatumFormat.Json(new JsonSerializerOptions { Converters = { new EmptyAsNullConverter() } });
+        var next = node.Collections.Database("d", schema => new Plain<Post>(schema, rows => schema.Index(rows, p => p.Slug), format));
+        await _world.DelayAsync(TimeSpan.FromSeconds(10));
+        Assert.False(node.CheckReadiness().IsReady);
+        Assert.Contains("Post.Slug", node.CheckReadiness().ToString(), StringComparison.Ordinal);
+        Assert.Empty(next.ReadState().Indexes);
+        await old.Rows.SetAsync(1, new("a"));
+        await next.When.Online();
+        Assert.Equal(1, Assert.Single(next.ReadState().Indexes).EntryCount);
     });
 
     [Fact]

@@ -56,7 +56,8 @@ internal static class IndexDefaults
     private static bool MayBeClockReading(IndexType type, object? leaf, string json) => leaf is not null && type switch
     {
         IndexType.Timestamp => json.AsSpan(1) is not (['0', '0', '0', '1', ..] or ['9', '9', '9', '9', ..]),
-        IndexType.Integer => json.Count(char.IsAsciiDigit) >= 10 && leaf is not (int.MinValue or int.MaxValue or uint.MaxValue or long.MinValue or long.MaxValue or ulong.MaxValue),
+        IndexType.Integer or IndexType.Decimal or IndexType.Scalar => json.TrimStart('"', '0').TakeWhile(char.IsAsciiDigit).Count() >= 10
+            && leaf is not (int.MaxValue or uint.MaxValue or long.MaxValue or ulong.MaxValue or decimal.MaxValue),
         _ => false,
     };
 

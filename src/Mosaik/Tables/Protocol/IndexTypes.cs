@@ -6,7 +6,6 @@ using System.Text.Json;
 using System.Text.Json.Serialization;
 using System.Text.Json.Serialization.Metadata;
 using Mosaik.Postcard;
-using Mosaik.Primitives;
 
 namespace Mosaik.Tables.Protocol;
 
@@ -26,6 +25,14 @@ internal static class IndexTypes
         (IndexType.Bytes, [new byte[] { 0xff }], "\"/w==\"", "\"AAAA\""),
     }.SelectMany(static row => row.Item2.Select(sample => (row.Item1, sample, row.Item3, row.Item4))).ToDictionary(static row => row.sample.GetType());
 
+    private static readonly (IndexType Type, object Value, string Unusual, string Malformed)[] Spellings =
+    [
+        (IndexType.Decimal, 12m, "012", "01a"),
+        (IndexType.Guid, Guid.AllBitsSet, "FFFFFFFF-ffff-ffff-ffff-ffffffffffff", "GFFFFFFF-ffff-ffff-ffff-ffffffffffff"),
+        (IndexType.Timestamp, DateTime.UnixEpoch.AddYears(54), "2024-01-01T00:00Z", "2024-13-13T00:00Z"),
+        (IndexType.Duration, new TimeSpan(13, 2, 0), "13:02", "13:62"),
+    ];
+
     /// <summary>Returns a member without a path, or throws the exception that <paramref name="refuse"/> creates from a reason and a fix.</summary>
     public static IndexMember Describe(JsonTypeInfo contract, bool hasConverter, Func<string, string, Exception> refuse)
     {
@@ -39,7 +46,7 @@ internal static class IndexTypes
         }
 
         if (hasConverter && TrySerialize(CreateZero(type), contract) is not [(byte)'{' or (byte)'[', ..])
-            return new(FindWrappedType(type, contract) ?? IndexType.Scalar);
+            return new(FindWrappedType(contract) ?? IndexType.Scalar);
         throw refuse($"{type.GetDisplayName()} has no order in an index", contract.Kind switch
         {
             JsonTypeInfoKind.Enumerable or JsonTypeInfoKind.Dictionary => "Store each element as a row of another table, whose key is the element and this row's key",
@@ -81,16 +88,19 @@ internal static class IndexTypes
         return isSame;
     }
 
-    // A strongly typed id whose converter writes its only field is normalized like that field. Generated ids may also have a Boolean flag.
-    private static IndexType? FindWrappedType(Type type, JsonTypeInfo contract)
+    // A converter parses a type if it rewrites an unusual spelling of a value and rejects a near miss. Reflection on the id's fields would
+    // give another answer under Native AOT.
+    private static IndexType? FindWrappedType(JsonTypeInfo contract)
     {
-        if (MemberStorage.GetMembers(type).OfType<FieldInfo>().Where(static member => member.FieldType != typeof(bool)).ToArray() is not [var inner]
-            || !BuiltInTypes.TryGetValue(inner.FieldType, out var builtIn) || builtIn.Type == IndexType.String)
-            return null;
-        var sample = Probe(() => JsonSerializer.Deserialize(builtIn.Json, contract)) ?? Probe(() => JsonSerializer.Deserialize($"\"{builtIn.Json}\"", contract));
-        return sample is not null && builtIn.Sample.Equals(inner.GetValue(sample)) && HasSameKey(new(builtIn.Type), TrySerialize(sample, contract), builtIn.Sample)
-            ? builtIn.Type
-            : null;
+        foreach (var (type, value, unusual, malformed) in Spellings)
+        {
+            if (Rewrite(unusual) is { } json && !Ascii.Equals(json, $"\"{unusual}\"") && HasSameKey(new(type), json, value) && Rewrite(malformed) is null)
+                return type;
+        }
+
+        return null;
+
+        byte[]? Rewrite(string text) => Probe(() => JsonSerializer.SerializeToUtf8Bytes(JsonSerializer.Deserialize($"\"{text}\"", contract), contract));
     }
 
     // Even an enum that this release writes as a number needs its names, because the CLI or another release may write those.
