@@ -42,7 +42,7 @@ internal sealed record SchemaObject(ulong Id, bool IsDeclared, string Table = ""
                 var definition = index.Definition;
                 yield return new(
                     definition.Id, declaredIds.Contains(definition.Id), table.Name, definition.Name, definition.IsUnique ? "unique index" : "index",
-                    index.IsReady ? Ready : index.IsComplete ? "duplicates" : "building", index.Entries.Count, index.HeapBytes);
+                    index.IsReady ? Ready : index.IsComplete ? "duplicates" : "building", index.EntryCount, index.HeapBytes);
             }
         }
     }
