@@ -102,10 +102,13 @@ public sealed partial class MosaikBuilder
         if (wouldDefaultToJson && LiveSettings.FindAll(starter.Services).Any(settings => settings.Name == name))
             options = options with { Format = DatumFormat.Postcard };
 
-        // A migration copies its data from an older collection, which has its own configuration section.
-        if (options.Migration?.Source.Name is not { } source)
-            return options;
+        return options.Migration?.Source.Name is { } source ? options with { MigrationSourceOptions = ReadSourceOptions(starter, source) } : options;
+    }
+
+    // A migration copies its data from an older collection, which has its own configuration section.
+    private static CollectionOptions ReadSourceOptions(NodeStarter starter, string source)
+    {
         starter.AddMigrationSource(source);
-        return options with { MigrationSourceOptions = ReadCollectionOptions(starter, source, configure: null) };
+        return ReadCollectionOptions(starter, source, configure: null);
     }
 }

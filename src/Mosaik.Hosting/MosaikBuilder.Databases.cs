@@ -32,7 +32,8 @@ public sealed partial class MosaikBuilder
         return Add(
             "database", name,
             starter => starter.Network.Collections.Database(
-                name, schema => ActivatorUtilities.CreateInstance<T>(starter.Services, schema), ReadCollectionOptions(starter, name, configure)),
+                name, schema => ActivatorUtilities.CreateInstance<T>(starter.Services, schema),
+                ReadCollectionOptions(starter, name, configure) with { ReadMigrationSourceOptions = source => ReadSourceOptions(starter, source) }),
             (component, resolve) =>
             {
                 // Resolving a table that its own database's constructor asks for would never return.

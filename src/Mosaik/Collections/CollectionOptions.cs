@@ -99,6 +99,9 @@ public sealed record CollectionOptions : ReplicationOptions
     /// <summary>The options for the <see cref="Migration"/>'s source collection, from the .NET host's configuration.</summary>
     internal CollectionOptions? MigrationSourceOptions { get; init; }
 
+    /// <summary>For a database in a host: returns the configured options of a collection from which one of its tables migrates.</summary>
+    internal Func<string, CollectionOptions>? ReadMigrationSourceOptions { get; init; }
+
     /// <summary>For a reader that has adopted its writers' settings, the options that the application has passed.</summary>
     internal CollectionOptions? RequestedOptions { get; init; }
 

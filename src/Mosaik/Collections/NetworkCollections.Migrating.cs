@@ -26,21 +26,12 @@ public sealed partial class NetworkCollections
         OptionCheck.Require(
             usesQuorum, nameof(options.Migration),
             "needs a quorum, or both sides of a network partition would copy. Set Replicas first, to 1 for a single process");
-        OptionCheck.Require(
-            migration.ItemType == plan.ItemType, nameof(options.Migration),
-            $"returns items of type {migration.ItemType.GetDisplayName()}, but the collection {store:N} needs {plan.ItemType.GetDisplayName()}");
-        var source = migration.OpenSource(this, options.MigrationSourceOptions, isWriter);
+        var source = OpenSource(migration, store, (UniqueId)baseId, options.MigrationSourceOptions, plan, isWriter);
         try
         {
-            var sourceId = source.SharedInstance.Group.Definition.IdWithoutSafety;
-            OptionCheck.Require(
-                sourceId != baseId, nameof(options.Migration),
-                $"has the collection {store:N} itself as its source, because the names, wire names and formats are equal. "
-                + "Give the new collection a new name");
-
             // Each pair of target and source has its own register, with a name such as "orders.migration-1a2b3c4d".
             var targetName = store.Name ?? $"{store:S}";
-            var pairHash = ((UniqueId)baseId).Derive((UniqueId)sourceId);
+            var pairHash = ((UniqueId)baseId).Derive(source.View.Identity);
             var registerName = StoreId.From($"{targetName}.migration-{Convert.ToHexStringLower(pairHash.AsSpan()[..4])}");
 
             // A backup of the target does not include the progress register, so a restore has to bootstrap the register.
@@ -53,13 +44,27 @@ public sealed partial class NetworkCollections
                 AllowsEarlyReads = true,
             };
             var register = isWriter ? Register<string>(registerName, registerOptions) : RegisterReader<string>(registerName, registerOptions);
-            return new MigrationHandles(source, register);
+            return new MigrationHandles(source, new RegisterProgress(register));
         }
         catch
         {
             DisposeInBackground(source);
             throw;
         }
+    }
+
+    private CollectionReader OpenSource(CollectionMigration migration, StoreId store, UniqueId target, CollectionOptions? options, MigrationPlan plan, bool isWriter)
+    {
+        OptionCheck.Require(
+            migration.ItemType == plan.ItemType, nameof(options.Migration),
+            $"returns items of type {migration.ItemType.GetDisplayName()}, but the collection {store:N} needs {plan.ItemType.GetDisplayName()}");
+        var source = migration.OpenSource(this, options, isWriter);
+        if (source.View.Identity != target)
+            return source;
+        DisposeInBackground(source);
+        throw new MosaikConfigurationException(
+            nameof(options.Migration),
+            $"has the collection {store:N} itself as its source, because the names, wire names and formats are equal. Give the new collection a new name");
     }
 
     private void DisposeInBackground(IAsyncDisposable? handles)

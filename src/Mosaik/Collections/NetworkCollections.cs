@@ -75,7 +75,7 @@ public sealed partial class NetworkCollections
     /// </summary>
     internal async Task<string?> CatchUpAllAsync(TimeSpan timeout, CancellationToken cancellationToken)
     {
-        var instances = Services.GetInstances<CollectionInstance>().FindAll(static instance => instance.Options.AffectsReadiness);
+        var instances = Services.GetInstances<CollectionInstance>().FindAll(static instance => instance.Group.Readiness.AffectsReadiness);
         var failures = await Task.WhenAll(instances.Select(CatchUpAsync)).ConfigureAwait(false);
         return Array.Find(failures, static failure => failure is not null);
 
@@ -92,15 +92,6 @@ public sealed partial class NetworkCollections
             }
         }
     }
-
-    /// <summary>
-    /// Returns a function that applies a command to a throwaway collection, and returns its item count. A migration uses it for a dry run.
-    /// </summary>
-    private static Func<byte[], int> CreateScratchReplica(CollectionCore core) => command =>
-    {
-        core.Apply(command);
-        return core.Count;
-    };
 
     /// <summary>Opens a handle. The first handle creates this node's replica and joins its Raft group. Later handles share the replica.</summary>
     /// <param name="kind">The kind of collection, such as a map or a set.</param>
@@ -189,11 +180,9 @@ public sealed partial class NetworkCollections
             instance.Warnings = new OfflineWarnings(instance, _logger, _context);
             instance.Merger.Start();
             instance.CustomStateMachine?.Start();
-            if (migrationHandles is not null && options.Migration is { } migration)
+            if (migrationHandles is not null && options.Migration is { } migration && instance.MigrationGate is { } gate)
             {
-                var copier = new MigrationCopier(instance, migration, migrationPlan, () =>
-                    instance.CustomStateMachine?.CreateScratchReplica() ?? CreateScratchReplica(createCore!())); // createCore is set
-                instance.Migrator = new Migrator(instance, migrationHandles, copier, _context, _logger);
+                instance.Migrator = new Migrator(new MigrationTarget(instance.View, gate, migrationPlan), migrationHandles, migration, _context, _logger);
                 migrationHandles = null;
             }
 

@@ -215,6 +215,8 @@ public sealed record GroupOptions : ReplicationOptions
     /// <summary>The <see cref="OwningService"/>, while it would adopt the settings of the group's writers; otherwise null.</summary>
     internal Driver.Definitions.IWriterFollower? Follower => OwningService is Driver.Definitions.IWriterFollower { FollowsWriters: true } owner ? owner : null;
 
+    internal Driver.Definitions.IDataOwner? DataOwner => OwningService as Driver.Definitions.IDataOwner;
+
     /// <summary>
     /// Whether commands create tracing spans. A work queue disables this, because it traces individual jobs rather than its internal
     /// commands.

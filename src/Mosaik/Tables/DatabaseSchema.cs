@@ -15,6 +15,7 @@ public sealed partial class DatabaseSchema
     private readonly CollectionHandleContext _context;
     private readonly List<DatabaseTableView> _tables = [];
     private readonly List<IndexBinding> _indexes = [];
+    private readonly List<Action<SchemaDriver>> _migrations = [];
     private readonly DatabaseView _view;
     private Database? _database;
     private SchemaDriver? _driver;
@@ -57,7 +58,10 @@ public sealed partial class DatabaseSchema
             !_tables.Exists(table => table.Name == name), nameof(name), $"must differ for each table, but \"{name}\" was declared twice");
         var view = _context.Collections.CreateTableView<TKey, TValue>(_context, name, options ?? new TableOptions());
         _tables.Add(view);
-        return CreateTable<TKey, TValue>(view);
+        var handle = CreateTable<TKey, TValue>(view);
+        if (options?.Migration is { } migration)
+            _migrations.Add(driver => _context.Collections.StartMigration(_context, driver, view, handle.Codec, migration));
+        return handle;
     }
 
     internal Table<TKey, TValue> CreateTable<TKey, TValue>(DatabaseTableView view)
@@ -75,7 +79,9 @@ public sealed partial class DatabaseSchema
     {
         if (database is null || !ReferenceEquals(database, _database))
             throw new InvalidOperationException("The function must return a new database that was constructed with the given schema.");
-        _driver = TableDriver.Of(_context.Instance).Schemas!.Add(_view, [.. _tables], [.. _indexes]); // a database always has a registry
+        _driver = TableDriver.Of(_context.Instance).Schemas!.Add(_view, [.. _tables], [.. _indexes], _context.Collections.Marks); // a database always has a registry
+        _driver.AddMarks([.. _tables.Select(table => PeerMarks.GetFamily(table.Name, _context.Options.Secret))], isMigration: false);
+        _migrations.ForEach(start => start(_driver));
     }
 
     internal async ValueTask CloseAsync()

@@ -31,10 +31,7 @@ public sealed partial class NetworkCollections
     {
         ArgumentNullException.ThrowIfNull(create);
         OptionCheck.Require(options?.Migration is null, nameof(options.Migration), "must not be set for a database. Set TableOptions.Migration for each table");
-        var schema = new DatabaseSchema(Open(
-            DatabaseKind.Instance, name, (options ?? new()) with { TypeNames = DatabaseKind.WireNames }, isWriter: true, createCore: null,
-            types: [], valueCodec: null, keyParts: [], migrationPlan: null!, // only a migration uses the plan
-            (instance, signature) => new TableMachine(signature, new TableDriver(instance, Services, _logger))));
+        var schema = new DatabaseSchema(OpenDatabase(name, options ?? new()));
         try
         {
             var database = create(schema);
@@ -43,7 +40,7 @@ public sealed partial class NetworkCollections
         }
         catch
         {
-            DisposeInBackground(schema.Handle);
+            _context.Discovery.Driver.StartBackgroundTask(() => schema.CloseAsync().AsTask());
             throw;
         }
     }
@@ -66,5 +63,17 @@ public sealed partial class NetworkCollections
             Options = options,
             Renderer = new(() => new ItemRenderer([("key", typeNames[0], key.Item3), ("value", typeNames[1], codec.Converter)])),
         };
+    }
+
+    private CollectionHandleContext OpenDatabase(StoreId name, CollectionOptions options)
+    {
+        _hasOpenedDatabase = true;
+        var handle = Open(
+            DatabaseKind.Instance, name, options with { TypeNames = DatabaseKind.WireNames }, isWriter: true, createCore: null,
+            types: [], valueCodec: null, keyParts: [], migrationPlan: null!, // only a migration uses the plan
+            (instance, signature) => new TableMachine(signature, new TableDriver(instance, Services, _logger)));
+        if (options.AffectsReadiness)
+            handle.Instance.Group.Readiness.AffectsReadiness = true; // the first handle may be the source of a migration
+        return handle;
     }
 }

@@ -1,4 +1,3 @@
-using Mosaik.Collections.Protocol.Migrating;
 using Mosaik.Networking;
 using Mosaik.Primitives;
 using Mosaik.Tables.Driver;
@@ -25,20 +24,11 @@ public sealed partial class NetworkCollections
         var format = TableKind.Instance.ResolveFormat(options?.Format, _context.DefaultFormat);
         var codec = new RowCodec<TKey, TValue>(store, CreateValueCodec<TValue>(store, format));
 
-        // The commands with which a migration copies another collection into this table.
-        var migrationPlan = MigrationPlan.Create<KeyValuePair<TKey, TValue>>(
-            encodeAdd: row => new TableCommand.Copy(EncodeRow(row, lifetime: default)).Encode(),
-            encodeClear: static _ => new TableCommand.Clear().Encode(),
-            encodeAddWithExpiry: (row, expiresAt) => new TableCommand.CopyExpiring(EncodeRow(row, RowLifetime.Until(expiresAt))).Encode());
-
         // A table has its own state machine (the last argument), so it needs no core for the state machine that other collections share.
         return new(Open(
             TableKind.Instance, store, options, isWriter: true, createCore: null,
-            [typeof(TKey), typeof(TValue)], codec.ValueCodec, [DescribeKeyType<TKey>("key")], migrationPlan,
-            (instance, signature) => new TableMachine(signature, new TableDriver(instance, Services, _logger))));
-
-        RowWrite EncodeRow(KeyValuePair<TKey, TValue> row, RowLifetime lifetime) =>
-            codec.EncodeSet(codec.EncodeSortKey(row.Key), row.Key, row.Value, lifetime);
+            [typeof(TKey), typeof(TValue)], codec.ValueCodec, [DescribeKeyType<TKey>("key")], CreateMigrationPlan(codec, tableId: 0),
+            (instance, signature) => new TableMachine(signature, new TableDriver(instance, Services, _logger)) { EmptyStartGuard = CreateGuard(instance) }));
     }
 
     private void ValidateTableKey<TKey>(bool isRaw)

@@ -6,6 +6,7 @@ using Mosaik.Groups.Protocol.Definitions;
 using Mosaik.Primitives;
 using Mosaik.Testing;
 using Mosaik.Tests.Groups.Restarts;
+using Account = Mosaik.Tests.Codecs.MigrationTests.Account;
 
 namespace Mosaik.Tests.Backups;
 
@@ -171,6 +172,69 @@ public sealed class ChangedDefinitionBackupTests : IDisposable
             await group.ExecuteAsync(1);
             await WaitAsync();
         }
+    });
+
+    [Theory, InlineData(true), InlineData(false)]
+    public void A_restore_does_not_start_a_table_empty_that_has_moved_into_or_out_of_a_database(bool movesIn) => _world.Run(async () =>
+    {
+        var node = await _world.StartAsync("shop", Options);
+        await OpenTable(!movesIn).SetAsync(1, new("a"));
+        await RestoreAsync();
+        var table = OpenTable(movesIn);
+        await WaitAsync();
+        Assert.False(table.When.Online().IsMet);
+        Assert.Contains("the backup has a", string.Join(' ', node.CheckReadiness().Reasons), StringComparison.Ordinal);
+
+        await RestoreAsync();
+        table = OpenTable(movesIn, movesIn
+            ? TableMigration.From<int, Account, KeyValuePair<int, Account>>("old", static row => [new(row.Key, row.Value)])
+            : TableMigration.FromDatabase<int, Account, KeyValuePair<int, Account>>("main", "old", static row => [new(row.Key, row.Value)]));
+        await WaitAsync();
+        Assert.Single(table);
+        if (movesIn && table.SharedInstance.Group is var group)
+        {
+            var earlier = DateTimeOffset.FromUnixTimeMilliseconds(table.SharedInstance.LastImportTime - 1);
+            var rollback = Assert.IsType<Mosaik.Backups.Driver.GroupBackup>(group.Driver.BackupPort).Rollback;
+            var refusal = await Assert.ThrowsAsync<BackupException>(() => rollback.PlanAsync(group.When.Status.Current.Core, earlier, CancellationToken.None));
+            Assert.Contains("precedes the migration", refusal.Message, StringComparison.Ordinal);
+        }
+
+        await RestoreAsync();
+        table = OpenTable(movesIn);
+        await WaitAsync();
+        Assert.Single(table);
+
+        Table<int, Account> OpenTable(bool isInDatabase, CollectionMigration? migration = null) => isInDatabase
+            ? node.Collections.Database("main", schema => new Codecs.MigrationTests.Accounts(schema, "old", migration)).Table
+            : node.Collections.Table<int, Account>("old", new() { Migration = migration });
+
+        async Task RestoreAsync()
+        {
+            await WaitAsync();
+            await node.DisposeAsync();
+            node = await _world.StartAsync("shop", Options with { RestoreFrom = Options.Backup });
+        }
+    });
+
+    [Fact]
+    public void The_backup_of_a_database_continues_while_a_table_is_being_filled() => _world.Run(async () =>
+    {
+        var failing = CollectionMigration.FromMap<int, int, Account>("old", static _ => throw new InvalidOperationException("The conversion fails."));
+        var node = await _world.StartAsync("shop", Options);
+        await WriteAsync(Open(node, "old", secret: null));
+        OpenTable("new", failing);
+        await OpenTable("neighbor", migration: null).SetAsync(1, new("a"));
+        await WaitAsync();
+        await node.DisposeAsync();
+
+        node = await _world.StartAsync("shop", Options with { RestoreFrom = Options.Backup });
+        var (neighbor, table) = (OpenTable("neighbor", migration: null), OpenTable("new", migration: null));
+        await WaitAsync();
+        Assert.Single(neighbor);
+        Assert.ThrowsAny<CollectionOfflineException>(() => table.Count);
+
+        Table<int, Account> OpenTable(string name, CollectionMigration? migration) =>
+            node.Collections.Database("main", schema => new Codecs.MigrationTests.Accounts(schema, name, migration)).Table;
     });
 
     // Returns the first node of a cluster, and the options with which later nodes require that cluster.

@@ -6,6 +6,7 @@ using Mosaik.Groups.Protocol.Bootstrap;
 using Mosaik.Groups.Protocol.Histories;
 using Mosaik.Groups.Protocol.Raft;
 using Mosaik.Networking.Driver;
+using Mosaik.Primitives;
 
 namespace Mosaik.Backups.Driver;
 
@@ -112,6 +113,9 @@ internal sealed class GroupBackup : IGroupBackup
     public void ExcludeFromRollback() => Rollback.IsExcluded = true;
 
     public BackupLookupResult? LookUpRestorePoint() => Restore.GetDecision();
+
+    public Task<(List<(UniqueId Family, string Label)> Groups, string? Error)> FindGroupsAsync(UniqueId[] families, CancellationToken cancellationToken) =>
+        RestorePlanner.FindGroupsAsync(NodeBackup, families, cancellationToken);
 
     public void StartRestore() => Restore.Start();
 

@@ -59,6 +59,13 @@ internal sealed partial class GroupRollback(GroupBackup group)
         if (status.History is { AwaitsFirstWrite: true, RecoveryTerm.IsZero: true }) // RecoveryTerm is zero after a bootstrap
             return new RollbackPlan(Point: null, "it has never been written");
 
+        // The sealed source is not restored, so repeating the copy would give one table later rows than the other tables have.
+        // An import time in the future comes from a wrong clock, and must not prevent every restore.
+        var importTime = group.Context.Options.DataOwner?.LastImportTime ?? 0;
+        Require(
+            time is null || importTime == 0 || time.Value.ToUnixTimeMilliseconds() >= importTime || importTime > group.UnixTimeMs + TimeSpan.MillisecondsPerMinute,
+            "the time precedes the migration of one of its tables; choose a later time, or use Mosaik:RestoreFrom with the release of that time");
+
         // A history that still waits at the barrier has no backup of its own.
         var isUnused = status.History?.Hold is { IsUnused: true };
         var (reader, upload) = (GetReader(), GetUploadStatus());

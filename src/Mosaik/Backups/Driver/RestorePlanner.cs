@@ -69,6 +69,31 @@ internal sealed class RestorePlanner(GroupBackup groupBackup)
         return await CreatePlanAsync(source, restoreFrom.Time, isSameBackup ? owner : null, stopToken).ConfigureAwait(false);
     }
 
+    /// <inheritdoc cref="GroupBackup.FindGroupsAsync"/>
+    public static async Task<(List<(UniqueId Family, string Label)> Groups, string? Error)> FindGroupsAsync(NodeBackup node, UniqueId[] families, CancellationToken stopToken)
+    {
+        List<(UniqueId, string)> groups = [];
+        var familiesByPrefix = families.ToLookup(BackupNames.GetNamePrefix, StringComparer.Ordinal);
+        try
+        {
+            foreach (var reader in new[] { node.Destination, node.Source }.OfType<BackupReader>())
+            {
+                foreach (var name in await reader.Client.ListAsync(BackupNames.NamesPrefix, stopToken).ConfigureAwait(false))
+                {
+                    var prefix = name[..(name.LastIndexOf('/') + 1)];
+                    if (familiesByPrefix.Contains(prefix) && await ReadLatestEpochAsync(reader, name[prefix.Length..], stopToken).ConfigureAwait(false) is { } epoch)
+                        groups.Add((familiesByPrefix[prefix].First(), epoch.Label));
+                }
+            }
+
+            return (groups, null);
+        }
+        catch (BackupException error)
+        {
+            return (groups, error.Message);
+        }
+    }
+
     private static BackupException CreateMismatchException(string reason) => new(BackupProblem.Mismatch, reason);
 
     // A stateless group only elects a leader, so its snapshots hold no application data.
@@ -114,7 +139,8 @@ internal sealed class RestorePlanner(GroupBackup groupBackup)
         var definitions = context.NodeContext.Definitions;
         var openedDirectories = definitions.GetOpenedIdsWithoutSafety().Select(BackupNames.GetGroupDirectory).ToHashSet(StringComparer.Ordinal);
         var comparesNames = ComparesNames();
-        var listedPrefix = comparesNames || context.Variants is not null ? BackupNames.NamesPrefix : groupBackup.NamePrefix;
+        var guard = context.Options.DataOwner?.EmptyStartGuard;
+        var listedPrefix = comparesNames || guard is not null || context.Variants is not null ? BackupNames.NamesPrefix : groupBackup.NamePrefix;
         var names = (await reader.Client.ListAsync(listedPrefix, stopToken).ConfigureAwait(false))
             .Select(static name => (Prefix: name[..(name.LastIndexOf('/') + 1)], Directory: name[(name.LastIndexOf('/') + 1)..]))
             .Where(name => name.Directory != groupBackup.GroupDirectory).ToLookup(name => openedDirectories.Contains(name.Directory));
@@ -125,6 +151,13 @@ internal sealed class RestorePlanner(GroupBackup groupBackup)
         {
             if (await ReadLatestEpochAsync(reader, directory, stopToken).ConfigureAwait(false) is { } other)
                 throw CreateChangedException(other, "other types, another key or other options", hint: "");
+        }
+
+        foreach (var (prefix, directory) in unopened.Take(MaxComparedGroups))
+        {
+            if (BackupNames.ParseNamePrefix(prefix) is { } container && guard?.DescribeUnopened("the backup", container) is { } reason
+                && await ReadLatestEpochAsync(reader, directory, stopToken).ConfigureAwait(false) is { } epoch && guard.IsContainer(epoch.Label))
+                throw CreateMismatchException(reason);
         }
 
         if (!comparesNames)

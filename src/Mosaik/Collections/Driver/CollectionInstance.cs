@@ -15,7 +15,7 @@ namespace Mosaik.Collections.Driver;
 /// This node's replica of a collection: the Raft group and the latest state, which all handles (such as a <c>Map</c>) share.
 /// Application reads go through <see cref="ReadState"/>, which rejects them while the local state is unusable.
 /// </summary>
-internal sealed class CollectionInstance(ServiceDefinition definition, CollectionOptions options) : ServiceInstance(definition), IWriterFollower
+internal sealed class CollectionInstance(ServiceDefinition definition, CollectionOptions options) : ServiceInstance(definition), IWriterFollower, IDataOwner
 {
     // Nodes that write to the collection are preferred as its leader. Each writer handle requests a factor for this node's election
     // timeout, so a lower factor means more willing to lead. _lowestFactor is the lowest factor of the open handles, or 0 without any.
@@ -55,6 +55,10 @@ internal sealed class CollectionInstance(ServiceDefinition definition, Collectio
 
     /// <summary>This instance, or the one to which its readers have moved.</summary>
     public CollectionInstance Latest => Successor is { } successor ? ((CollectionInstance)successor).Latest : this;
+
+    public IEmptyStartGuard? EmptyStartGuard => (CustomStateMachine as IDataOwner)?.EmptyStartGuard;
+
+    public long LastImportTime => (CustomStateMachine as IDataOwner)?.LastImportTime ?? 0;
 
     public bool FollowsWriters => Adoption is not null;
 

@@ -20,6 +20,9 @@ internal class CollectionView(CollectionInstance instance, StoreId store)
     /// <summary>The id of a table in a database, and otherwise 0.</summary>
     public virtual ulong TableId => 0;
 
+    /// <summary>Identifies the collection, or the table of a database, in all safety modes.</summary>
+    public UniqueId Identity => (UniqueId)instance.Group.Definition.IdWithoutSafety is var group && TableId == 0 ? group : group.Derive(FormattableString.Invariant($"{TableId:x16}"));
+
     /// <summary>The codec of the values; null for a set.</summary>
     public ValueCodec? Codec { get; init; }
 
@@ -45,6 +48,8 @@ internal class CollectionView(CollectionInstance instance, StoreId store)
     public virtual CollectionState State => PublishedState is var state && state != CollectionState.Unloaded ? state : ThrowUnloaded();
 
     public virtual ValueTask<Layout?> GetPeerLayoutAsync() => instance.Group.GetPeerLayoutAsync();
+
+    public virtual MigrationSource CreateMigrationSource(CollectionReader handle) => new(handle, instance.Group.NodeContext);
 
     /// <summary>Returns the state for an application read. Logs a warning if no state has arrived yet.</summary>
     public CollectionState ReadState()

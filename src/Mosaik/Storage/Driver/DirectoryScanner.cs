@@ -49,6 +49,12 @@ internal static class DirectoryScanner
         var scan = new DirectoryScan(ConflictingGroups: [], ConversionSourceMembers: [], relatedIds)
         {
             UnopenedGroups = unopenedIds,
+            Containers = context.Options.DataOwner?.EmptyStartGuard is not { } guard ? [] :
+            [
+                .. dataDirectory.GroupFiles.Find(file => guard.IsContainer(file.Label), earlierListings)
+                    .Where(r => !localGroups.WasOpen(r.Id) && r.File.History is { AwaitsFirstWrite: false })
+                    .Select(static r => r.File.DefinitionFingerprint).OfType<string>().Select(static family => UniqueId.From(family)),
+            ],
             HasNamesake = namesakes.Exists(r => localGroups.WasOpen(r.Id) || HasEntries(dataDirectory, r.Id, r.File)),
         };
         var variants = relatedIds.Count > 0 ? context.Variants?.Enumerate() : null;
@@ -114,7 +120,7 @@ internal static class DirectoryScanner
         return [.. candidates.Take(MaxUnopenedGroups).Where(r => HasEntries(dataDirectory, r.Id, r.File)).Select(static r => r.Id)];
     }
 
-    private static bool HasEntries(NodeDataDirectory dataDirectory, GroupId id, GroupFile file) =>
+    public static bool HasEntries(NodeDataDirectory dataDirectory, GroupId id, GroupFile file) =>
         DirectoryProbe.Run(dataDirectory.GroupsDirectory.OpenDirectory($"{id}"), file).HasEntries;
 
     /// <summary>

@@ -1,5 +1,6 @@
 using Mosaik.Collections.Driver;
 using Mosaik.Groups;
+using Mosaik.Groups.Driver.Definitions;
 using Mosaik.Groups.Protocol;
 using Mosaik.Groups.Protocol.Histories;
 using Mosaik.Primitives;
@@ -15,7 +16,7 @@ namespace Mosaik.Tables.Driver;
 /// </summary>
 [WireName("mosaik::collections::Table")]
 internal sealed class TableMachine(UniqueId signature, TableDriver driver)
-    : ICustomStateMachine, ISnapshotable, IResettable, IFeatureLevels<byte[]>
+    : ICustomStateMachine, ISnapshotable, IResettable, IFeatureLevels<byte[]>, IDataOwner
 {
     public UniqueId Signature => signature; // a fingerprint of the table's definition
 
@@ -49,6 +50,10 @@ internal sealed class TableMachine(UniqueId signature, TableDriver driver)
     public bool TryUnload() => driver.TryUnload(); // frees memory for an incoming snapshot
 
     public void OnRepairStarting() => driver.RepairCount++;
+
+    public IEmptyStartGuard? EmptyStartGuard { get; init; }
+
+    public long LastImportTime => driver.ReadLocked(static core => core.Catalog).Tables.Max(static table => TableMigrationRecord.Of(table)?.ImportTime) ?? 0;
 
     public TableDriver Driver => driver;
 

@@ -129,12 +129,12 @@ internal sealed class StoredWorld : IDisposable
         return Assert.IsType<StorageException>(ended.InnerException);
     }
 
-    /// <summary>Makes a stopped host the only voter of groups with three voters, as <c>mosaik group restore</c> does.</summary>
-    public void Restore(Host host, PeerId peer, IEnumerable<GroupId> groups)
+    /// <summary>Makes a stopped host the only voter of groups, as <c>mosaik group restore</c> does.</summary>
+    public void Restore(Host host, PeerId peer, IEnumerable<GroupId> groups, int voterCount = 3)
     {
         foreach (var id in groups)
         {
-            var folder = new GroupDirectory(host.FolderOf(id), id, Assert.IsType<GroupFile>(GroupFile.Read(host.FolderOf(id))), initialVoterCount: 3);
+            var folder = new GroupDirectory(host.FolderOf(id), id, Assert.IsType<GroupFile>(GroupFile.Read(host.FolderOf(id))), voterCount);
             var journal = folder.Open(new InMemoryLogStore(), mayQuarantine: false, _random, new SegmentSizes());
             using var files = journal.Files;
             folder.StartHistory(journal, isRestore: true, _random, World.Time.GetUtcNow());

@@ -22,6 +22,8 @@ internal sealed class MigrationGate(StoreId store, GroupsContext context)
 
     public bool IsOpen => _isOpen;
 
+    public bool FailsFast => _closedState.FailsFast;
+
     /// <summary>
     /// Whether the local replica has received all migrated items. If so, other nodes may already be using the collection, even if this
     /// node's gate stays closed.

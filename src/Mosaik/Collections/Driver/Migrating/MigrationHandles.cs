@@ -1,4 +1,3 @@
-using Mosaik.Collections.Protocol;
 using Mosaik.Collections.Protocol.Migrating;
 using Mosaik.Groups;
 using Mosaik.Groups.Driver;
@@ -8,27 +7,17 @@ using Mosaik.Primitives;
 namespace Mosaik.Collections.Driver.Migrating;
 
 /// <summary>
-/// A migration copies an old collection (the source) into a new one (the target). This record holds the two collections that the migration
-/// keeps open besides the target: the source, and a register (a single replicated value) that records the progress.
+/// A migration copies an old collection (the source) into a new one (the target). This record holds what the migration keeps open
+/// besides the target.
 /// </summary>
 /// <param name="Source">The old collection.</param>
-/// <param name="ProgressRegister">
-/// The register that stores the <see cref="MigrationRecord"/>. It is a writable <see cref="Register{T}"/> if the target is open for
-/// writing.
-/// </param>
-internal sealed record MigrationHandles(CollectionReader Source, RegisterReader<string> ProgressRegister) : IAsyncDisposable
+/// <param name="Progress">Stores the <see cref="MigrationRecord"/>.</param>
+internal sealed record MigrationHandles(CollectionReader Source, IMigrationProgress Progress) : IAsyncDisposable
 {
-    /// <summary>Returns the recorded progress, or null if there is none or the register cannot be read on this node.</summary>
-    public MigrationRecord? ReadRecord()
-    {
-        var hasReadableValue = ProgressRegister.SharedInstance is { BlockingSuspension: null, State.Items.Count: > 0 };
-        return hasReadableValue && ProgressRegister.TryRead(out var text) ? MigrationRecord.Parse(text) : null;
-    }
+    /// <summary>Returns the recorded progress, or null if there is none or it cannot be read on this node.</summary>
+    public MigrationRecord? ReadRecord() => Progress.Read() is { } text ? MigrationRecord.Parse(text) : null;
 
-    /// <summary>
-    /// Returns the peers that can write to a collection but are not configured with the migration. Such peers have not opened the progress
-    /// register.
-    /// </summary>
+    /// <summary>Returns the peers that can write to a collection but are not configured with the migration.</summary>
     /// <param name="collection">The source or the target.</param>
     /// <param name="context">The local node's context.</param>
     /// <param name="includesUnbonded">
@@ -40,9 +29,7 @@ internal sealed record MigrationHandles(CollectionReader Source, RegisterReader<
         // Every peer advertises the Raft groups that it has open, one per collection. Writers are voters, and readers are learners.
         // Suspended means that the peer keeps the group offline. Inferred means that the peer advertises only the group's id.
         var advertisedGroups = context.Definitions.PeerDefinitionCache;
-        var peersWithMigration = advertisedGroups.Find(ProgressRegister.SharedInstance.Group.Definition, includeInferred: false)
-            .Where(static group => !group.HasFlags(GroupStateFlags.Suspended))
-            .Select(static group => group.Peer);
+        var peersWithMigration = Progress.FindPeersWithMigration();
 
         // Earlier releases and Rust nodes advertise no role, so their groups are Inferred. Assume that they write.
         var bondedWriters = collection.Group.Bonds
@@ -56,16 +43,6 @@ internal sealed record MigrationHandles(CollectionReader Source, RegisterReader<
         return [.. bondedWriters.Union(advertisedWriters).Except(peersWithMigration).OfType<PeerId>().Order()];
     }
 
-    /// <summary>
-    /// Whether the source has changed since it was copied. Deleting the source's data directories does not count as a change.
-    /// </summary>
-    public static bool HasSourceChanged(CollectionState source, MigrationRecord record)
-    {
-        // Such a deletion leaves the source empty, and sets its revision (log index) back.
-        var hasKeptItsData = source.Items.Count > 0 || source.Revision >= record.SourceRevision;
-        return hasKeptItsData && MigrationPlan.ComputeDigest(source) != record.Digest;
-    }
-
     public async ValueTask DisposeAsync() =>
-        await Task.WhenAll(Source.DisposeAsync().AsTask(), ProgressRegister.DisposeAsync().AsTask()).ConfigureAwait(false);
+        await Task.WhenAll(Source.DisposeAsync().AsTask(), Progress.DisposeAsync().AsTask()).ConfigureAwait(false);
 }

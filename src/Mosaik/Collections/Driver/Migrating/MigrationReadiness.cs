@@ -15,7 +15,7 @@ namespace Mosaik.Collections.Driver.Migrating;
 /// <para>The source and the register are the dependencies. They are ignored once the migration is complete and both have been ready. Otherwise
 /// they would block the rollout of a later release without the migration, during which they lose their quorum.</para>
 /// </remarks>
-internal sealed class MigrationReadiness(CollectionInstance target, MigrationHandles handles, MigrationGate gate) : IReadinessComponent
+internal sealed class MigrationReadiness(CollectionInstance target, MigrationHandles handles, MigrationGate gate, string? tableName) : IReadinessComponent
 {
     private volatile MigrationStep _step = MigrationStep.VerifySourceName;
     private volatile string? _lateWritesWarning;
@@ -23,9 +23,9 @@ internal sealed class MigrationReadiness(CollectionInstance target, MigrationHan
 
     public string Kind => "migration to"; // followed by Name in messages
 
-    public string Name => target.Group.Readiness.Name;
+    public string Name => tableName ?? target.Group.Readiness.Name;
 
-    public bool AffectsReadiness => target.Options.AffectsReadiness;
+    public bool AffectsReadiness => target.Group.Readiness.AffectsReadiness;
 
     public MigrationStep Step { get => _step; set => _step = value; }
 
@@ -47,7 +47,7 @@ internal sealed class MigrationReadiness(CollectionInstance target, MigrationHan
         }
 
         var sourceReadiness = CheckDependency(handles.Source.SharedInstance, $"its source {handles.Source.StoreId:N}", readinessContext);
-        var registerReadiness = CheckDependency(handles.ProgressRegister.SharedInstance, "the register with its progress", readinessContext);
+        var registerReadiness = CheckDependency(handles.Progress.Instance, tableName is null ? "the register with its progress" : "its database", readinessContext);
         var worstDependency = sourceReadiness.State >= registerReadiness.State ? sourceReadiness : registerReadiness; // ordered by severity
         if (step == MigrationStep.Open) // the migration is complete
         {
@@ -85,7 +85,7 @@ internal sealed class MigrationReadiness(CollectionInstance target, MigrationHan
 
         // A reason has the form "cause; fix". It can contain the source's name, which other nodes must not learn if the source has a
         // collection secret.
-        var isSourcePrivate = handles.Source.SharedInstance.Options.Secret is not null;
+        var isSourcePrivate = handles.Source.SharedInstance.Options.Secret is not null || (tableName is not null && target.Options.Secret is not null);
         var reason = warning ?? (isSourcePrivate ? "the reason is private; see the readiness check of the reporting nodes" : gate.ClosedReason);
         var parts = reason.Split("; ", 2);
         var fix = parts is [_, var advice]

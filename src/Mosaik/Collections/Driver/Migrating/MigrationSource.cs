@@ -1,3 +1,5 @@
+using Mosaik.Collections.Protocol;
+using Mosaik.Collections.Protocol.Migrating;
 using Mosaik.Groups.Driver;
 using Mosaik.Groups.Protocol;
 using Mosaik.Groups.Protocol.Definitions;
@@ -10,11 +12,11 @@ namespace Mosaik.Collections.Driver.Migrating;
 /// The old collection from which a migration copies its items. This class keeps that source <i>sealed</i> (read-only), so that the copy
 /// misses no write, and checks whether the source exists.
 /// </summary>
-internal sealed class MigrationSource(CollectionReader source, GroupsContext context)
+internal class MigrationSource(CollectionReader source, GroupsContext context)
 {
     private List<(Primitives.GroupId Id, string? Name)>? _similarStoredGroups;
 
-    public bool IsSealed => Instance.Group.IsSealed;
+    public virtual bool IsSealed => Instance.Group.IsSealed;
 
     /// <summary>Whether this migration requires the source to stay sealed. The source's Raft group counts such migrations.</summary>
     public bool RequiresSeal
@@ -23,7 +25,7 @@ internal sealed class MigrationSource(CollectionReader source, GroupsContext con
         set
         {
             if (field != value)
-                Instance.Group.AdjustSealHolderCount(value ? 1 : -1);
+                OnRequiresSealChanged(value);
             field = value;
         }
     }
@@ -31,14 +33,14 @@ internal sealed class MigrationSource(CollectionReader source, GroupsContext con
     /// <summary>Whether the source does not exist: no data is being loaded, its log is empty, and no peer reports it as bootstrapped.</summary>
     public bool IsAbsent => !Instance.Group.Quota.IsLoading && Instance.Group.LogPosition.Index.IsZero && !IsBootstrappedOnAnyPeer;
 
-    private CollectionInstance Instance => source.SharedInstance;
+    protected CollectionInstance Instance => source.SharedInstance;
 
     // includeInferred also matches peers that announce only the group's id.
     private bool IsBootstrappedOnAnyPeer => context.Definitions.PeerDefinitionCache.Find(Instance.Group.Definition, includeInferred: true)
         .Exists(static peer => peer.HasFlags(GroupStateFlags.Bootstrapped));
 
     // While offline, an empty replica may just be lagging, so the source must also be absent on the peers.
-    private bool IsUnwritten => Instance.State.Items.Count == 0 && (Instance.Group.IsOnline ? !WasWritten(Instance) : IsAbsent);
+    public virtual bool IsUnwritten => Instance.State.Items.Count == 0 && (Instance.Group.IsOnline ? !WasWritten(Instance) : IsAbsent);
 
     /// <summary>Whether the collection was ever written. Until then, the time of its first write is the maximum timestamp.</summary>
     public static bool WasWritten(CollectionInstance collection) =>
@@ -47,11 +49,26 @@ internal sealed class MigrationSource(CollectionReader source, GroupsContext con
     /// <summary>Only a collection with a quorum can be sealed. The safety mode without a quorum is the only one without a digest.</summary>
     public static bool CanBeSealed(CollectionReader source) => source.SharedInstance.Options.Safety.Digest is not null;
 
+    public virtual string ComputeDigest(CollectionState state) => MigrationPlan.ComputeDigest(state);
+
+    /// <summary>Whether the source has changed since it was copied. Deleting the source's data directories does not count as a change.</summary>
+    public bool HasChanged(CollectionState state, MigrationRecord record)
+    {
+        // Such a deletion leaves the source empty, and sets its revision (log index) back.
+        var hasKeptItsData = state.Items.Count > 0 || state.Revision >= record.SourceRevision;
+        return hasKeptItsData && ComputeDigest(state) != record.Digest;
+    }
+
+    /// <summary>Returns "cause; fix" if the source exists with other types or options, and otherwise null.</summary>
+    public virtual string? FindConflict() => Instance.BlockingSuspension is { Kind: SuspensionKind.DefinitionConflict } conflict
+        ? $"its source cannot be opened, because {conflict.Cause}; {conflict.Fix ?? CollectionMigration.SourceMismatchHint}"
+        : null;
+
     /// <summary>
     /// Asks the source's leader to seal the source, and returns what blocks sealing, if known. A table must first forward the jobs in its
     /// transactional outbox to their work queue, because a sealed table cannot delete them.
     /// </summary>
-    public async ValueTask<string?> RequestSealAsync() => Instance.CustomStateMachine is { HasOutboxJobs: true }
+    public virtual async ValueTask<string?> RequestSealAsync(CancellationToken cancellationToken) => Instance.CustomStateMachine is { HasOutboxJobs: true }
         ? "its outbox still has jobs; open their work queue in this release and make sure that the queue has free space, or call DiscardOutboxJobsAsync"
         : await Instance.Group.RequestSealAsync().ConfigureAwait(false);
 
@@ -60,7 +77,7 @@ internal sealed class MigrationSource(CollectionReader source, GroupsContext con
     /// the same kind and types that this node has not opened. That is probably the intended source. Returns a description of that collection,
     /// or null if there is none, as in a new installation.
     /// </summary>
-    public async ValueTask<string?> FindIntendedSourceAsync()
+    public virtual async ValueTask<string?> FindIntendedSourceAsync()
     {
         if (!source.SharedInstance.Options.AllowBootstrap || !IsUnwritten)
             return null;
@@ -83,4 +100,6 @@ internal sealed class MigrationSource(CollectionReader source, GroupsContext con
             .Select(static group => $"{group.Peer:N} has a collection");
         return onDisk.Concat(onPeers).FirstOrDefault();
     }
+
+    protected virtual void OnRequiresSealChanged(bool isRequired) => Instance.Group.AdjustSealHolderCount(isRequired ? 1 : -1);
 }

@@ -2,7 +2,6 @@ using Microsoft.Extensions.Logging;
 using Mosaik.Collections.Protocol;
 using Mosaik.Collections.Protocol.Migrating;
 using Mosaik.Groups.Driver;
-using Mosaik.Groups.Protocol.Definitions;
 using Mosaik.Networking.Driver;
 using Mosaik.Primitives;
 using Mosaik.Quotas.Driver;
@@ -22,7 +21,8 @@ namespace Mosaik.Collections.Driver.Migrating;
 /// <item>Keep watching for <i>late writes</i>: writes to the source after the copy, which the target lacks.</item>
 /// </list>
 /// </summary>
-/// <remarks>A reason is a fragment of a log or exception message. "It" in a reason is the target.</remarks>
+/// <remarks>A reason is a fragment of a log or exception message. "It" in a reason is the target. A table of a database
+/// has its record in the catalog instead of a register.</remarks>
 internal sealed class Migrator : IAsyncDisposable
 {
     private const string LateWritesReason = "the old collection was written after it had been copied, and the new one lacks those writes; migrate to a "
@@ -44,6 +44,7 @@ internal sealed class Migrator : IAsyncDisposable
     private static readonly TimeSpan StartupGracePeriod = TimeSpan.FromSeconds(3);
 
     private readonly CollectionInstance _target;
+    private readonly MigrationTarget _destination; // the part of the target's group that is filled
     private readonly MigrationCopier _copier;
     private readonly MigrationSource _source;
     private readonly MigrationReadiness _readiness; // holds the current step, and reports it to the node's readiness check
@@ -63,27 +64,31 @@ internal sealed class Migrator : IAsyncDisposable
     private TimeSpan _nextDryRunAt;
     private Dictionary<PeerId, TimeSpan> _targetWriterFirstSeenAt = [];
 
-    public Migrator(CollectionInstance target, MigrationHandles handles, MigrationCopier copier, GroupsContext context, ILogger logger)
+    public Migrator(MigrationTarget destination, MigrationHandles handles, CollectionMigration migration, GroupsContext context, ILogger logger)
     {
-        _target = target;
-        _copier = copier;
+        var target = _target = destination.Instance;
+        _destination = destination;
         _context = context;
         _logger = logger;
         _initialHandles = _handles = handles;
         _tasks = new TaskSet(context.Scheduler);
         _startedAt = context.Now;
-        _source = new MigrationSource(handles.Source, context) { RequiresSeal = true };
-        _readiness = new MigrationReadiness(target, handles, Gate);
+        _source = handles.Source.View.CreateMigrationSource(handles.Source);
+        _source.RequiresSeal = true;
+        _copier = new MigrationCopier(destination, migration, _source);
+        _readiness = new MigrationReadiness(target, handles, Gate, destination.ContainsRecord ? TargetId.Name : null);
         context.Discovery.Driver.Readiness.Add(_readiness);
-        target.Group.Readiness.Migration = _readiness;
+        target.Group.Readiness.Migration ??= _readiness;
 
-        // Tell backups whether the migration is still pending.
-        target.Group.MarkAsMigrationTargetForBackup(() => !Gate.IsOpen && !Gate.IsCopyComplete);
+        // Tell backups whether the migration is still pending, unless the state itself shows that.
+        target.Group.MarkAsMigrationTargetForBackup(() => !destination.ContainsRecord && !Gate.IsOpen && !Gate.IsCopyComplete);
         _findingsRegistration = context.Discovery.Driver.Node.Findings.Register(_readiness.ReadFindings);
         _tasks.Start(RunAsync);
     }
 
-    private MigrationGate Gate => _target.MigrationGate!; // set for every collection that has a migration
+    private MigrationGate Gate => _destination.Gate;
+
+    private StoreId TargetId => _destination.View.StoreId;
 
     private StoreId SourceId => _handles.Source.StoreId;
 
@@ -97,7 +102,7 @@ internal sealed class Migrator : IAsyncDisposable
     /// </summary>
     public bool TryUpgradeToWriter(MigrationHandles handles)
     {
-        if (IsWritable(_handles) || !IsWritable(handles))
+        if (_handles.Progress.IsWritable || !handles.Progress.IsWritable)
             return false;
         _handles = handles;
         return true;
@@ -115,8 +120,6 @@ internal sealed class Migrator : IAsyncDisposable
         _stopSource.Dispose();
     }
 
-    private static bool IsWritable(MigrationHandles handles) => handles.ProgressRegister is Register<string>; // not just a RegisterReader
-
     private async Task RunAsync()
     {
         var pollDelay = new Signal(_context.Scheduler, _context.TimeProvider); // never set; only its timeout is used
@@ -125,6 +128,7 @@ internal sealed class Migrator : IAsyncDisposable
             while (_target.Group.State != Groups.GroupState.Terminated)
             {
                 await AdvanceAndHandleErrorsAsync().ConfigureAwait(false);
+                _destination.OnGateChanged();
 
                 // A failed migration (RejectCalls) must let the old release write to the source again.
                 _source.RequiresSeal = _readiness.Step != MigrationStep.RejectCalls && !AllowsSourceWrites;
@@ -148,7 +152,7 @@ internal sealed class Migrator : IAsyncDisposable
         }
         catch (MigrationFailedException failure)
         {
-            _lastConversion = (_handles.Source.SharedInstance.PublishedState, HasFailed: true);
+            _lastConversion = (_handles.Source.View.PublishedState, HasFailed: true);
             FailMigration(failure.Message, failure.InnerException);
         }
         catch (InvalidDataException error)
@@ -156,9 +160,10 @@ internal sealed class Migrator : IAsyncDisposable
             FailMigration(
                 "the register with its progress was overwritten; remove the declaration if the migration was complete, or migrate to a new name", error);
         }
-        catch (Exception error) when (error is MosaikException or IOException or UnauthorizedAccessException or ObjectDisposedException)
+        catch (Exception error) when (error is MosaikException or IOException or UnauthorizedAccessException or ObjectDisposedException
+            || (error is OperationCanceledException && !_stopSource.IsCancellationRequested)) // a database has discarded its log
         {
-            CollectionsLog.MigrationInterrupted(_logger, error, _target.StoreId, SourceId);
+            CollectionsLog.MigrationInterrupted(_logger, error, TargetId, SourceId);
         }
     }
 
@@ -167,9 +172,11 @@ internal sealed class Migrator : IAsyncDisposable
         var wasSealed = _source.IsSealed;
 
         // A settled replica has caught up with its leader.
-        var isRecordCurrent = handles.ProgressRegister.SharedInstance.Group.When.Status.Current.Core.IsSettled;
+        var isRecordCurrent = handles.Progress.Instance.Group.When.Status.Current.Core.IsSettled;
         var record = handles.ReadRecord();
         Gate.IsCopyComplete = record is { IsComplete: true } && _target.ContainsRevision(record.TargetRevision);
+        if (Gate.IsOpen && _destination.ContainsRecord && record is not { IsComplete: true }) // a restore or a drop has undone the copy
+            Gate.Close(Groups.OfflineReason.MigrationPending, "its migration is starting again", failsFast: false);
         var hasLateWrites = record is { IsComplete: true } ? await HasLateWritesAsync(handles.Source, record).ConfigureAwait(false) : null;
 
         // Treat the source as sealed (read-only) only if it was sealed both before and after the check for late writes. That check catches
@@ -185,35 +192,38 @@ internal sealed class Migrator : IAsyncDisposable
     private async Task RunNextStepAsync(MigrationHandles handles, MigrationRecord? record, bool isRecordCurrent, bool isSealed, bool? hasLateWrites)
     {
         var source = handles.Source.SharedInstance;
-        if (source.BlockingSuspension is { Kind: SuspensionKind.DefinitionConflict } conflict) // the source exists with other types or options
+        var mayCopy = record is not { IsComplete: true } && _target.Group.IsOnline;
+        if ((_source.FindConflict() ?? (mayCopy ? _destination.FindObstacle(_source) : null)) is { } obstacle)
         {
-            FailMigration($"its source cannot be opened, because {conflict.Cause}; {conflict.Fix ?? CollectionMigration.SourceMismatchHint}");
+            FailMigration(obstacle);
             return;
         }
 
         // Find the unaware writers. An unbonded peer advertises the collection but is not connected to its group.
         var sourceWriters = isSealed ? [] : handles.FindWritersWithoutMigration(source, _context, includesUnbonded: Elapsed < ConnectTimeout);
         var targetWriters = handles.FindWritersWithoutMigration(_target, _context, includesUnbonded: false);
+        if (_destination.ContainsRecord && record is { IsComplete: true }) // the old release is a member of the database too, but uses the source
+            targetWriters.RemoveAll(peer => _context.Definitions.PeerDefinitionCache.IsMember(peer, source.Group.Id));
         _targetWriterFirstSeenAt = targetWriters.ToDictionary(static peer => peer, peer => _targetWriterFirstSeenAt.GetValueOrDefault(peer, _context.Now));
-        if (record is null && sourceWriters.Count == 0 && await BlockIfSourceMisspelledAsync().ConfigureAwait(false))
+        if (record is null && (sourceWriters.Count == 0 || handles.Source.View.TableId != 0) && await BlockIfSourceMisspelledAsync().ConfigureAwait(false))
             return;
 
         // A backup may have restored only the target. If no node has the source and it may not be created, it will never come online.
-        var isRestored = _copier.IsTargetRestored && _target.Group.IsOnline && isRecordCurrent;
+        var isRestored = _destination.IsRestored && _target.Group.IsOnline && isRecordCurrent && (record is not null || !_destination.ContainsRecord);
         var isRestoredWithoutSource = isRestored && !source.Options.AllowBootstrap && Elapsed >= ConnectTimeout && _source.IsAbsent;
         var step = new MigrationRule
         {
             Progress = record,
-            IsProgressRegisterOnline = handles.ProgressRegister.When.Online().IsMet,
+            IsProgressRegisterOnline = handles.Progress.IsOnline,
             IsSourceOnline = handles.Source.When.Online().IsMet,
             HasSourceChangedSinceCopy = hasLateWrites,
             MustSealSource = !isSealed && !AllowsSourceWrites && MigrationSource.CanBeSealed(handles.Source),
             IsRestoredWithoutSource = isRestoredWithoutSource,
             IsTargetOnline = _target.Group.IsOnline,
-            IsTargetLeader = _target.Group.IsLeader && IsWritable(handles),
+            IsTargetLeader = _target.Group.IsLeader && handles.Progress.IsWritable,
             TargetRevision = _target.State.Revision,
             IsCopyDiscarded = record is { IsComplete: true } && !_target.ContainsRevision(record.TargetRevision),
-            IsTargetEmpty = _copier.CanTargetReceiveCopy,
+            IsTargetEmpty = _destination.CanReceiveCopy,
             HasUnawareSourceWriters = sourceWriters.Count > 0,
             HasUnawareTargetWriters = targetWriters.Count > 0,
             AreUnawareTargetWritersRecent = _targetWriterFirstSeenAt.Values.All(firstSeenAt => _context.Now - firstSeenAt < StartupGracePeriod),
@@ -228,21 +238,21 @@ internal sealed class Migrator : IAsyncDisposable
     {
         var hasLostSeal = record is { KeepsSourceSealed: true } && !isSealed;
         if (hasLostSeal && !AllowsSourceWrites && _target.Group.IsOnline)
-            await _source.RequestSealAsync().ConfigureAwait(false);
+            await _source.RequestSealAsync(_stopSource.Token).ConfigureAwait(false);
         if (hasLateWrites && _readiness.LateWritesWarning is null)
-            CollectionsLog.LateWrites(_logger, _target.StoreId, SourceId);
+            CollectionsLog.LateWrites(_logger, TargetId, SourceId);
         _readiness.LateWritesWarning = hasLateWrites ? LateWritesReason : null;
         if (record is { IsComplete: true })
             return;
-        if (handles.ProgressRegister is Register<string> register && register.When.Online().IsMet && handles.Source.When.Online().IsMet)
-            await _copier.RecreateLostRecordAsync(handles.Source, register, _stopSource.Token).ConfigureAwait(false);
+        if (handles.Progress is { IsWritable: true, IsOnline: true } && handles.Source.When.Online().IsMet)
+            await _copier.RecreateLostRecordAsync(handles.Source, handles.Progress, _stopSource.Token).ConfigureAwait(false);
     }
 
     /// <summary>Blocks calls and returns true if the source was never written, but an unopened collection with the same types exists.</summary>
     private async Task<bool> BlockIfSourceMisspelledAsync()
     {
         // Quota.IsLoading means that the target is still loading its state, so it may only appear to be empty.
-        if (_target.Options.AllowEmptyStart || _target.Group.Quota.IsLoading || !_copier.CanTargetReceiveCopy)
+        if (_destination.AllowsEmptyStart || _target.Group.Quota.IsLoading || !_destination.CanReceiveCopy)
             return false;
         if (await _source.FindIntendedSourceAsync().ConfigureAwait(false) is not { } similarCollection)
             return false;
@@ -271,6 +281,7 @@ internal sealed class Migrator : IAsyncDisposable
             case MigrationStep.Open:
                 _lastConversion = null; // it would keep an old version of the source alive
                 Gate.Open();
+                _destination.OnGateChanged();
                 _readiness.Step = step;
 
                 // Publish the unchanged status again, so that conditions such as When.Online() notice the open gate.
@@ -284,7 +295,7 @@ internal sealed class Migrator : IAsyncDisposable
                 DryRun(handles.Source);
                 var reason = $"it is copied from {SourceId:N} when all replicas declare the migration, and {unawareWriters[0]:N} does not yet";
                 if (_readiness.Step != step)
-                    CollectionsLog.MigrationPending(_logger, _target.StoreId, reason);
+                    CollectionsLog.MigrationPending(_logger, TargetId, reason);
                 BlockCalls(step, reason);
                 break;
             case MigrationStep.Seal:
@@ -307,11 +318,11 @@ internal sealed class Migrator : IAsyncDisposable
     {
         if (handles.ReadRecord() is null)
             DryRun(handles.Source); // test the conversion first, because sealing irreversibly raises the source's feature level
-        var blocker = await _source.RequestSealAsync().ConfigureAwait(false);
+        var blocker = await _source.RequestSealAsync(_stopSource.Token).ConfigureAwait(false);
         var detail = blocker is null ? "which needs a leader and a complete voter set" : $"but {blocker}";
         var reason = $"its source {SourceId:N} has to be sealed first, {detail}";
         if (Gate.ClosedReason != reason)
-            CollectionsLog.MigrationPending(_logger, _target.StoreId, reason);
+            CollectionsLog.MigrationPending(_logger, TargetId, reason);
         BlockCalls(MigrationStep.Seal, reason);
     }
 
@@ -319,14 +330,14 @@ internal sealed class Migrator : IAsyncDisposable
     {
         var isFirstAttempt = _readiness.Step != MigrationStep.Copy;
         if (isFirstAttempt && !MigrationSource.CanBeSealed(handles.Source))
-            CollectionsLog.SourceNotSealed(_logger, _target.StoreId, SourceId);
+            CollectionsLog.SourceNotSealed(_logger, TargetId, SourceId);
         var reason = $"this node is copying it from {SourceId:N}";
         if (isFirstAttempt)
-            CollectionsLog.MigrationPending(_logger, _target.StoreId, reason);
+            CollectionsLog.MigrationPending(_logger, TargetId, reason);
         BlockCalls(MigrationStep.Copy, reason);
-        var copiedCount = await _copier.CopyAsync(handles.Source, (Register<string>)handles.ProgressRegister, _stopSource.Token).ConfigureAwait(false);
+        var copiedCount = await _copier.CopyAsync(handles.Source, handles.Progress, _stopSource.Token).ConfigureAwait(false);
         if (copiedCount is { } count)
-            CollectionsLog.Migrated(_logger, count == 0 ? LogLevel.Warning : LogLevel.Information, _target.StoreId, count, SourceId);
+            CollectionsLog.Migrated(_logger, count == 0 ? LogLevel.Warning : LogLevel.Information, TargetId, count, SourceId);
     }
 
     /// <summary>
@@ -359,7 +370,7 @@ internal sealed class Migrator : IAsyncDisposable
         }
 
         // Comparing the items is expensive, so reuse the last result unless there is a newer state to examine.
-        var state = source.SharedInstance.State;
+        var state = source.View.State;
         if (_lastLateWriteCheck is { } lastCheck)
         {
             var isStateCurrent = source.When.Online().IsMet || _source.IsSealed;
@@ -367,7 +378,7 @@ internal sealed class Migrator : IAsyncDisposable
                 return lastCheck.HasChanged;
         }
 
-        var hasChanged = MigrationHandles.HasSourceChanged(state, record);
+        var hasChanged = _source.HasChanged(state, record);
         _lastLateWriteCheck = (state, record, hasChanged);
         return hasChanged;
     }
@@ -376,13 +387,14 @@ internal sealed class Migrator : IAsyncDisposable
     private void BlockCalls(MigrationStep step, string reason)
     {
         Gate.SetClosedReason(reason, failsFast: step is MigrationStep.AwaitRollout or MigrationStep.RejectCalls);
+        _destination.OnGateChanged();
         _readiness.Step = step;
     }
 
     private void FailMigration(string reason, Exception? cause = null)
     {
         if (Gate.ClosedReason != reason)
-            CollectionsLog.MigrationStopped(_logger, cause, _target.StoreId, SourceId, reason);
+            CollectionsLog.MigrationStopped(_logger, cause, TargetId, SourceId, reason);
         Gate.SetClosedReason(reason, failsFast: true);
         if (!Gate.IsOpen)
             _readiness.Step = MigrationStep.RejectCalls;

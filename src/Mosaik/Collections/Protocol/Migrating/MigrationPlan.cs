@@ -34,11 +34,15 @@ internal sealed record MigrationPlan(Type ItemType, Func<object, IEnumerable<byt
     /// <summary>
     /// Hashes a collection's items, to detect changes. The log position is unsuitable for that, because a leader election also changes it.
     /// </summary>
-    public static string ComputeDigest(CollectionState state)
+    public static string ComputeDigest(CollectionState state, Func<StoredItem, bool>? isIncluded = null)
     {
         using var hash = IncrementalHash.CreateHash(HashAlgorithmName.SHA256);
         foreach (var item in state.Items)
-            AppendWithLength(hash, item.Bytes);
+        {
+            if (isIncluded?.Invoke(item) != false)
+                AppendWithLength(hash, item.Bytes);
+        }
+
         return Convert.ToHexStringLower(hash.GetHashAndReset(), 0, 16);
     }
 

@@ -109,13 +109,22 @@ internal sealed class BootstrapDriver(GroupContext context, DefinitionDriver def
             ConnectedVoterWithData = Array.Find(members, bond => bond.Extension?.Role == GroupRole.Voter && gate?.BelongsToHistory(bond.PeerId) == true)?.PeerId,
             FormerMembers = definitions.Scan?.ConversionSourceMembers ?? [],
             IsClusterIdConfigured = context.NodeContext.ClusterId is not null,
-            Backup = backup?.LookUpRestorePoint() ?? context.Migrator?.LookUp(bonds.PublicView),
+            Backup = backup?.LookUpRestorePoint() ?? context.Migrator?.LookUp(bonds.PublicView) ?? ObserveContainers(),
             Anchor = ObserveAnchor(attempt),
             FindSilentPeers = FindSilentPeers,
             Elapsed = context.Now - attempt.StartedAt,
             RejoinTimeout = context.Options.RejoinTimeout,
             BootstrapDelay = context.Options.Consensus.BootstrapDelay,
         };
+    }
+
+    // Data in another group keeps this group from starting empty, as a backup that cannot be restored does.
+    private BackupLookupResult? ObserveContainers()
+    {
+        if (context.Options.DataOwner?.EmptyStartGuard is not { } guard)
+            return null;
+        var stored = (definitions.Scan?.Containers ?? []).Select(family => guard.DescribeUnopened("the data directory", family)).OfType<string>();
+        return (guard.FindObstacle() ?? stored.FirstOrDefault()) is { } reason ? new(ShouldRestore: false, reason) : null;
     }
 
     // Version.Update is the time of the last update of the peer entry, in Unix milliseconds.

@@ -70,6 +70,9 @@ internal sealed class DefinitionRegistry(NetworkDiscovery discovery, TimeProvide
         }
     }
 
+    /// <summary>Whether the node is leaving the network, so that its peer entry must not change.</summary>
+    public bool IsStopped => Volatile.Read(ref _isStopped);
+
     public int Count
     {
         get

@@ -86,6 +86,13 @@ internal sealed class PeerDefinitions
         return matches;
     }
 
+    /// <summary>Returns the groups that peers announce in a family, ordered by peer.</summary>
+    public List<DiscoveredGroup> Find(UniqueId family)
+    {
+        lock (_lock)
+            return [.. _peers.Values.SelectMany(peer => peer.GroupsByFamily[DefinitionCodec.GetFamilyKey(family)])];
+    }
+
     /// <summary>Whether a peer lists itself as a member of a group.</summary>
     public bool IsMember(PeerId peer, GroupId group)
     {

@@ -2,6 +2,7 @@ using Mosaik.Groups.Protocol.Bootstrap;
 using Mosaik.Groups.Protocol.Histories;
 using Mosaik.Groups.Protocol.Raft;
 using Mosaik.Groups.Protocol.Readiness;
+using Mosaik.Primitives;
 
 namespace Mosaik.Groups.Driver.Ports;
 
@@ -29,6 +30,9 @@ internal interface IGroupBackup : IAsyncDisposable
 
     /// <summary>Starts a lookup if one is due, and returns the latest result: restore, wait, or null to bootstrap empty.</summary>
     BackupLookupResult? LookUpRestorePoint();
+
+    /// <summary>Returns the labels of the other groups that the stores have in some families (names), and why the search failed, if it did.</summary>
+    Task<(List<(UniqueId Family, string Label)> Groups, string? Error)> FindGroupsAsync(UniqueId[] families, CancellationToken cancellationToken);
 
     void StartRestore();
 

@@ -37,7 +37,7 @@ internal sealed class GroupReadiness(GroupsContext context, GroupInstance group)
 
     public string Name => (group.Options.Collection is { } collection ? collection.Name : group.Options.Name ?? group.Id.Name) ?? $"{group.Id:S}";
 
-    public bool AffectsReadiness => group.Options.AffectsReadiness;
+    public bool AffectsReadiness { get => field || group.Options.AffectsReadiness; set; }
 
     public bool HasMultiVoterQuorum => group.Driver.Status.Current is { IsOnline: true, Core.QuorumStatus.QuorumSize: > 1 };
 

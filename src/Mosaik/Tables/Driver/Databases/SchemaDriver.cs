@@ -18,7 +18,7 @@ namespace Mosaik.Tables.Driver.Databases;
 /// declarations; it has no timer while the schema is ready.
 /// </summary>
 [SuppressMessage("Design", "CA1001", Justification = "The CancellationTokenSource has no timer, and may be canceled repeatedly.")]
-internal sealed class SchemaDriver(SchemaRegistry registry, DatabaseView database, DatabaseTableView[] tables, IndexBinding[] indexes, ILogger logger)
+internal sealed partial class SchemaDriver(SchemaRegistry registry, DatabaseView database, DatabaseTableView[] tables, IndexBinding[] indexes, ILogger logger)
 {
     private static readonly TimeSpan RetryDelay = TimeSpan.FromMilliseconds(100), RecheckInterval = TimeSpan.FromSeconds(2);
 
@@ -48,10 +48,11 @@ internal sealed class SchemaDriver(SchemaRegistry registry, DatabaseView databas
         _loop = Context.Scheduler.StartApplicationCode(() => RunAsync(readiness)); // checking an index deserializes rows
     }
 
-    public Task StopAsync()
+    public async Task StopAsync()
     {
         _stopSource.Cancel();
-        return _loop;
+        await _loop.ConfigureAwait(false);
+        await StopMigrationsAsync().ConfigureAwait(false);
     }
 
     public void OnPublishing(DatabaseState state, bool isReplacement)
@@ -72,7 +73,7 @@ internal sealed class SchemaDriver(SchemaRegistry registry, DatabaseView databas
             if (_nextPlan.FindBlocker(view.TableId) is not { } problem)
                 continue;
             var kind = problem.Kind == SchemaProblemKind.Filling ? OfflineReason.MigrationPending : OfflineReason.NotYetOnline;
-            view.Gate.Close(kind, problem.Reason, failsFast: problem.Kind != SchemaProblemKind.Pending);
+            view.Gate.Close(kind, problem.Reason, failsFast: problem.FailsFast);
         }
     }
 
@@ -123,15 +124,18 @@ internal sealed class SchemaDriver(SchemaRegistry registry, DatabaseView databas
     /// <summary>Declares what is missing, reports problems, and returns how long to wait if the plan does not change.</summary>
     private async Task<TimeSpan> AdvanceAsync(SchemaReadiness readiness)
     {
-        if (_plan is { IsReady: true, Declaration: null })
+        if (_plan is { IsReady: true, Declaration: null } && !HasSealedTable)
             return Timeout.InfiniteTimeSpan;
         var driver = TableDriver.Of(Instance);
         try
         {
+            await Guard.ScanDiskAsync().ConfigureAwait(false);
             await Instance.Group.When.Online().WaitAsync(_stopSource.Token).ConfigureAwait(false);
             await Instance.ReadBarrier.WaitAsync(TimeSpan.FromDays(1), _stopSource.Token).ConfigureAwait(false);
             var (startedAt, historyDiscarded) = (Context.Now, driver.HistoryDiscarded);
-            if (CheckDeclaration() is { } declaration)
+            var catalog = GetCatalog();
+            var guardRefusal = await Guard.CheckAsync(catalog, _stopSource.Token).ConfigureAwait(false);
+            if ((PlanUnsealing() ?? CheckDeclaration(catalog, guardRefusal)) is { } declaration)
             {
                 await driver.ExecuteAsync(declaration, historyDiscarded, _stopSource.Token).ConfigureAwait(false);
                 return RetryDelay;
@@ -140,7 +144,7 @@ internal sealed class SchemaDriver(SchemaRegistry registry, DatabaseView databas
             readiness.Refresh();
             var status = Instance.Group.When.Status; // conditions notice the gates that a refusal has opened only when a status is published
             await Instance.Group.Loop.PostAsync(() => status.Publish(status.Current)).ConfigureAwait(false);
-            return RecheckInterval + (10 * (Context.Now - startedAt)); // scanning the rows may use 10% of a core
+            return (HasSealedTable ? UnsealPollInterval : RecheckInterval) + (10 * (Context.Now - startedAt)); // scanning the rows may use 10% of a core
         }
         catch (Exception error) when (error is MosaikException or ObjectDisposedException or OperationCanceledException)
         {
@@ -150,18 +154,21 @@ internal sealed class SchemaDriver(SchemaRegistry registry, DatabaseView databas
         }
     }
 
+    [MethodImpl(MethodImplOptions.NoInlining)] // the loop must not keep a state alive
+    private Catalog GetCatalog() => DatabaseState.From(Instance.State).Catalog;
+
     /// <summary>Returns the planned declaration, unless there is none or it is refused.</summary>
     [MethodImpl(MethodImplOptions.NoInlining)] // the loop must not keep a state alive
-    private TableCommand.Declare? CheckDeclaration()
+    private TableCommand.Declare? CheckDeclaration(Catalog guardedCatalog, SchemaProblem? guardRefusal)
     {
         TableCommand.Declare? declaration;
         DatabaseState state;
         lock (registry.SyncRoot)
             (declaration, state) = (_plan.Declaration, DatabaseState.From(Instance.State));
-        if (declaration is null)
+        if (declaration is null || state.Catalog != guardedCatalog) // a new catalog wakes the loop
             return null;
         var bindings = indexes.ToDictionary(static index => index.Definition.Id);
-        var refusal = SchemaReconciler.Check(declaration, state, Instance.Group.Quota.GetFreeBytes(QuotaReserve.None), (index, row) =>
+        var refusal = guardRefusal ?? SchemaReconciler.Check(declaration, state, Instance.Group.Quota.GetFreeBytes(QuotaReserve.None), (index, row) =>
         {
             _stopSource.Token.ThrowIfCancellationRequested();
             return bindings[index.Id].FindMismatch(row.GetPart(1));

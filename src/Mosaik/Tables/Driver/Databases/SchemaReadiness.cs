@@ -33,7 +33,7 @@ internal sealed class SchemaReadiness : IReadinessComponent, IDisposable
 
     public string Name => Instance.Group.Readiness.Name;
 
-    public bool AffectsReadiness => Instance.Options.AffectsReadiness;
+    public bool AffectsReadiness => Instance.Group.Readiness.AffectsReadiness;
 
     private CollectionInstance Instance => _schema.Instance;
 
@@ -55,9 +55,12 @@ internal sealed class SchemaReadiness : IReadinessComponent, IDisposable
 
         // A new database has no quorum until the rollout continues, so its undeclared schema must not stop that rollout.
         var isPending = problem.Kind == SchemaProblemKind.Pending;
-        if (isPending && !Instance.Group.IsOnline && Instance.Group.Readiness.CheckReadiness(readinessContext).State is not ComponentState.Ready and var groupState)
+        if ((isPending || problem.Kind == SchemaProblemKind.Filling) && !Instance.Group.IsOnline
+            && Instance.Group.Readiness.CheckReadiness(readinessContext).State is not ComponentState.Ready and var groupState)
         {
             _wasAwaitingReplicas = groupState <= ComponentState.AwaitingReplicas;
+            if (_wasAwaitingReplicas && Instance.Group.LogPosition.Index.IsZero && _schema.Guard.Check(Catalog.Empty) is { } refusal)
+                return ComponentReadiness.NotReady($"is not ready: {refusal.Reason}");
             return ComponentReadiness.Ready; // the group reports its own state
         }
 
@@ -97,17 +100,15 @@ internal sealed class SchemaReadiness : IReadinessComponent, IDisposable
             yield break;
         var isPrivate = Instance.Options.Secret is not null;
         var name = isPrivate ? $"{Instance.Group.Id:S}" : Name;
-        if (GetWorstProblem() is { } problem)
+        if (GetWorstProblem() is { Kind: not SchemaProblemKind.Filling } problem) // a migration has its own findings
         {
             var (code, level, state) = problem.Kind switch
             {
                 SchemaProblemKind.Refused => ("schema-refused", FindingLevel.Unhealthy, "has refused a release's schema"),
                 SchemaProblemKind.Duplicates => ("index-duplicates", FindingLevel.Unhealthy, "has duplicates in a unique index"),
-                SchemaProblemKind.Filling => ("migration-pending", FindingLevel.Degraded, "has an incomplete migration"),
                 _ => ("schema-pending", FindingLevel.Notice, "is adding tables or indexes"),
             };
-            var impact = problem.Kind == SchemaProblemKind.Filling ? "Calls to the table fail." : "The reporting nodes are not ready, so a rollout waits.";
-            yield return Create(code, level, state, problem.Cause, impact, problem.Fix ?? "Let the rollout continue");
+            yield return Create(code, level, state, problem.Cause, "The reporting nodes are not ready, so a rollout waits.", problem.Fix ?? "Let the rollout continue");
         }
 
         var database = DatabaseState.From(Instance.PublishedState);

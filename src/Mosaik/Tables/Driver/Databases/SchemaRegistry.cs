@@ -13,6 +13,7 @@ internal sealed class SchemaRegistry(CollectionInstance instance, ILogger logger
         instance.Services.Groups.Context.Meter.CreateGauge<long>("mosaik.collections.database.table.size", null, "Number of rows in a table of a database."), "table");
 
     private ImmutableArray<SchemaDriver> _schemas = [];
+    private ImmutableArray<ulong> _sourceIds = [];
 
     public Action<long> RecordDuplicates { get; } = instance.Metrics.AddCounter(instance.Services.Groups.Context.Meter.CreateCounter<long>(
         "mosaik.collections.database.duplicates", null, "Writes of this node that a unique index refused."));
@@ -22,16 +23,16 @@ internal sealed class SchemaRegistry(CollectionInstance instance, ILogger logger
 
     public IEnumerable<DatabaseTableView> Tables => _schemas.SelectMany(static schema => schema.Tables);
 
-    /// <summary>The ids of the tables and indexes that this node declares.</summary>
+    /// <summary>The ids of the tables and indexes that this node declares, also as the source of a migration.</summary>
     public HashSet<ulong> DeclaredIds =>
-        [.. Tables.Select(static table => table.TableId), .. _schemas.SelectMany(static schema => schema.Indexes, static (_, index) => index.Definition.Id)];
+        [.. _sourceIds, .. Tables.Select(static table => table.TableId), .. _schemas.SelectMany(static schema => schema.Indexes, static (_, index) => index.Definition.Id)];
 
     /// <summary>Whether the group is online, and calls wait for a declaration or an index build.</summary>
     public bool IsPending => instance.Group.IsOnline && _schemas.Any(static schema => schema.Plan.FindBlocker(tableId: 0) is not null);
 
-    public SchemaDriver Add(DatabaseView database, DatabaseTableView[] tables, IndexBinding[] indexes)
+    public SchemaDriver Add(DatabaseView database, DatabaseTableView[] tables, IndexBinding[] indexes, PeerMarks marks)
     {
-        var schema = new SchemaDriver(this, database, tables, indexes, logger);
+        var schema = new SchemaDriver(this, database, tables, indexes, logger) { Marks = marks };
         lock (SyncRoot)
         {
             _schemas = _schemas.Add(schema);
@@ -42,6 +43,9 @@ internal sealed class SchemaRegistry(CollectionInstance instance, ILogger logger
         schema.Start();
         return schema;
     }
+
+    public void SetMigrationSource(ulong tableId, bool isSource) =>
+        ImmutableInterlocked.Update(ref _sourceIds, ids => isSource ? ids.Add(tableId) : ids.Remove(tableId));
 
     public void Remove(SchemaDriver schema)
     {

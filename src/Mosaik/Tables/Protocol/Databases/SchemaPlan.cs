@@ -8,8 +8,9 @@ internal sealed record SchemaPlan(TableCommand.Declare? Declaration, SchemaProbl
     public bool IsReady => Problems.Length == 0;
 
     /// <summary>Returns the problem that holds back calls to a table or, for id 0, the database's transactions and snapshots.</summary>
-    public SchemaProblem? FindBlocker(ulong tableId) =>
-        Array.Find(Problems, problem => tableId == 0 ? problem.Kind == SchemaProblemKind.Pending : problem.BlockedTable == tableId);
+    public SchemaProblem? FindBlocker(ulong tableId) => tableId == 0
+        ? Array.Find(Problems, static problem => problem.Kind == SchemaProblemKind.Pending)
+        : Problems.Where(problem => problem.BlockedTable == tableId).MaxBy(static problem => problem.FailsFast);
 }
 
 /// <param name="Kind">The kind of problem.</param>
@@ -22,6 +23,9 @@ internal sealed record SchemaProblem(SchemaProblemKind Kind, string Cause, strin
 
     /// <summary>The index that has the problem, or 0.</summary>
     public ulong IndexId { get; init; }
+
+    /// <summary>Whether calls fail immediately instead of waiting.</summary>
+    public bool FailsFast { get; init; } = Kind != SchemaProblemKind.Pending;
 
     public string Reason => Fix is null ? Cause : $"{Cause}. {Fix}";
 }

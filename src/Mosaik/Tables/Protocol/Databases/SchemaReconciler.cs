@@ -14,6 +14,10 @@ internal sealed class SchemaReconciler(CatalogTable[] tables, IndexDefinition[] 
     private readonly HashSet<ulong> _recordedLayouts = [];
     private readonly Dictionary<ulong, byte[]> _proposedLayouts = [];
 
+    // A complete copy is not enough to use a table: its migration must also have checked the source for late writes.
+    private readonly Dictionary<ulong, (string Reason, bool FailsFast)?> _migrationBlockers = tables.Where(static table => table.Access == TableAccess.Filling)
+        .ToDictionary(static table => table.Id, static (string, bool)? (_) => ("its migration is starting", false));
+
     /// <summary>The last result of <see cref="Check"/>.</summary>
     public SchemaProblem? Refusal { get; set; }
 
@@ -56,6 +60,19 @@ internal sealed class SchemaReconciler(CatalogTable[] tables, IndexDefinition[] 
     public static string Describe(IndexDefinition index, CatalogTable? table) =>
         $"the {(index.IsUnique ? "unique " : "")}index {index.Name} of the table '{table?.Name}'";
 
+    /// <summary>Returns why a release's types cannot read the stored table of the same name, or null.</summary>
+    public static string? FindConflict(CatalogTable local, CatalogTable stored) => stored.Id != local.Id || stored.ValueType != local.ValueType
+        ? $"It has ({stored.KeyType}, {stored.ValueType}), but this release declares ({local.KeyType}, {local.ValueType})"
+        : Layout.Decode(stored.Layout) is { } layout ? Layout.Decode(local.Layout)?.FindConflict(layout, keysMayGrow: true) : null;
+
+    /// <summary>Records why a table's migration holds back calls, or null if it admits them. Returns false if nothing has changed.</summary>
+    public bool TrySetMigrationBlocker(ulong tableId, (string Reason, bool FailsFast)? blocker)
+    {
+        var hasChanged = _migrationBlockers[tableId] != blocker;
+        _migrationBlockers[tableId] = blocker;
+        return hasChanged;
+    }
+
     /// <summary>Called after a snapshot was loaded or the log was discarded, because the new catalog may predate this release.</summary>
     public void OnStateReplaced() => _recordedLayouts.Clear();
 
@@ -81,7 +98,8 @@ internal sealed class SchemaReconciler(CatalogTable[] tables, IndexDefinition[] 
                 problem.Kind == SchemaProblemKind.Pending ? refusal with { BlockedTable = problem.IndexId == 0 ? problem.BlockedTable : 0 } : problem);
         }
 
-        problems.AddRange(indexes.Select(index => FindProblem(state.FindIndex(index.Id))).OfType<SchemaProblem>());
+        problems.AddRange(indexes.Where(index => state.Catalog.FindTable(index.TableId)?.Access != TableAccess.Filling)
+            .Select(index => FindProblem(state.FindIndex(index.Id))).OfType<SchemaProblem>());
         return new SchemaPlan(conflict is null ? declaration : null, [.. problems.OrderByDescending(static problem => problem.Kind)]);
     }
 
@@ -91,6 +109,8 @@ internal sealed class SchemaReconciler(CatalogTable[] tables, IndexDefinition[] 
     private CatalogTable? PlanTable(CatalogTable local, CatalogTable? stored, List<SchemaProblem> problems)
     {
         const string ConflictFix = "Restore the earlier types, or give the table a new name and fill it with TableOptions.Migration";
+        if (_migrationBlockers.GetValueOrDefault(local.Id) is var (reason, failsFast))
+            problems.Add(new(SchemaProblemKind.Filling, $"the table '{local.Name}' awaits its migration: {reason}") { BlockedTable = local.Id, FailsFast = failsFast });
         if (stored is null)
         {
             _recordedLayouts.Remove(local.Id);
@@ -99,16 +119,15 @@ internal sealed class SchemaReconciler(CatalogTable[] tables, IndexDefinition[] 
         }
 
         var (layout, storedLayout) = (Layout.Decode(local.Layout), Layout.Decode(stored.Layout));
-        var conflict = stored.Id != local.Id || stored.ValueType != local.ValueType
-            ? $"It has ({stored.KeyType}, {stored.ValueType}), but this release declares ({local.KeyType}, {local.ValueType})"
-            : storedLayout is null ? null : layout?.FindConflict(storedLayout, keysMayGrow: true);
-        if (conflict is not null)
+        if (FindConflict(local, stored) is { } conflict)
         {
             Block(SchemaProblemKind.Refused, $"exists with incompatible types. {conflict.TrimEnd('.')}", ConflictFix);
             return null;
         }
 
-        if (stored.Access == TableAccess.Filling)
+        if (stored.Access == TableAccess.Filling && local.Access != TableAccess.Filling)
+            Block(SchemaProblemKind.Refused, "has an incomplete migration", "Declare its TableOptions.Migration, or remove the table with 'mosaik database drop'");
+        else if (stored.Access == TableAccess.Filling)
             Block(SchemaProblemKind.Filling, "is being filled by a migration");
         if (layout is null || _recordedLayouts.Contains(local.Id))
             return null;

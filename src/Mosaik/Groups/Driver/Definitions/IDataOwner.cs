@@ -1,0 +1,23 @@
+namespace Mosaik.Groups.Driver.Definitions;
+
+/// <summary>The service that owns a group, if its data can move between groups of different names. A table can move out of a database, for example.</summary>
+internal interface IDataOwner
+{
+    /// <summary>The check that keeps the group from starting empty, or null if the group needs none.</summary>
+    IEmptyStartGuard? EmptyStartGuard { get; }
+
+    /// <summary>When a migration last copied another group's data into a part of this group, in Unix milliseconds, or 0.</summary>
+    long LastImportTime { get; }
+}
+
+/// <summary>Keeps a new group from starting empty while a container, which is a group of another name, may hold its data. Thread-safe.</summary>
+internal interface IEmptyStartGuard
+{
+    bool IsContainer(string label);
+
+    /// <summary>Returns "cause; fix" for a container that this process has not opened, or null if a peer reports what the container holds.</summary>
+    string? DescribeUnopened(string place, Primitives.UniqueId family);
+
+    /// <summary>Returns why the group must not start empty, judging by the containers that this node and its peers have open, or null.</summary>
+    string? FindObstacle();
+}
