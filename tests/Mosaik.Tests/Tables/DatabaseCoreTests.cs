@@ -152,6 +152,18 @@ public sealed class DatabaseCoreTests
         Assert.Empty(State.FindCurrentTable(Other.Id)!.GetChangesAfter(neighbor.Checkpoint, null));
     }
 
+    [Theory, InlineData(10), InlineData(100)]
+    public void A_removed_range_leaves_no_entries_in_a_large_index(int count)
+    {
+        Declare(indexes: [Unique]);
+        RowWrite[] writes = [.. Enumerable.Range(0, 750).Select(static i => Set(0, $"{i % 7}-{i}") with { SortKey = WireKey.Prefix(Users.Id, [(byte)(i / 3), (byte)(i % 3)]) })];
+        Write(writes);
+        Write(RemoveRange(5, 5 + count));
+        Assert.Equal(750 - (3 * count), State.FindIndex(Unique.Id)!.Entries.Count);
+        Assert.Null(Write(Set(251, "1-15")));
+        Assert.NotNull(Write(Set(252, "0-14")));
+    }
+
     [Theory, InlineData(1, 12), InlineData(2, 30), InlineData(3, 250)]
     public void Indexes_equal_a_rebuild_after_every_command(int seed, int keyCount)
     {

@@ -10,7 +10,8 @@ namespace Mosaik.Tables.Protocol.Databases;
 internal sealed class SecondaryIndex(IndexDefinition definition, TableRows table)
 {
     // Removing one entry takes about as long as copying this many entries to a new tree.
-    private const int CopiesPerRemoval = 32;
+    private const int CopiesPerRemoval = 16;
+    private const int CopyBatchSize = 256;
 
     private readonly TreeEditor<StoredItem> _entries = new();
     private long _entryBytes;
@@ -90,15 +91,22 @@ internal sealed class SecondaryIndex(IndexDefinition definition, TableRows table
         ReadOnlySpan<byte> first = rows[0].KeyBytes, last = rows[rows.Count - 1].KeyBytes;
         Clear();
         IndexEntry? previous = null;
-        foreach (var item in entries)
+        var batch = new List<IndexEntry>(CopyBatchSize);
+        for (var start = 0; start < entries.Count; start += CopyBatchSize)
         {
-            var entry = (IndexEntry)item;
-            var rowKey = entry.RowKey;
-            if (rowKey.SequenceCompareTo(first) >= 0 && rowKey.SequenceCompareTo(last) <= 0)
-                continue;
-            _entries.Add(RowProbe.FromSortKey(entry.KeyBytes).Rank, entry);
-            Count(entry, 1, isDuplicate: MayCollide(entry) && previous is not null && previous.IndexKey.SequenceEqual(entry.IndexKey));
-            previous = entry;
+            // The cast touches each entry. In a loop this short, the processor overlaps the cache misses.
+            batch.Clear();
+            foreach (var item in entries.GetRange(start, CopyBatchSize))
+                batch.Add((IndexEntry)item);
+            foreach (var entry in batch)
+            {
+                var rowKey = entry.RowKey;
+                if (rowKey.SequenceCompareTo(first) >= 0 && rowKey.SequenceCompareTo(last) <= 0)
+                    continue;
+                _entries.Add(RowProbe.FromSortKey(entry.KeyBytes).Rank, entry);
+                Count(entry, 1, isDuplicate: MayCollide(entry) && previous is not null && previous.IndexKey.SequenceEqual(entry.IndexKey));
+                previous = entry;
+            }
         }
     }
 
