@@ -139,7 +139,9 @@ public sealed partial class MigrationTests
         _stored.Restore(hosts[0], peer, hasSource ? [table.GroupId, old.GroupId] : [table.GroupId], voterCount: 1);
 
         await RestartAsync(hosts);
-        await RefusedAsync(hosts[0], OpenAccounts(hosts[0], "old", Alone), "has an incomplete migration");
+        table = OpenAccounts(hosts[0], "old", Alone);
+        await RefusedAsync(hosts[0], table, "has an incomplete migration");
+        await World.UntilAsync(() => table.SharedInstance.Count > 0, 60, "the copied rows are loaded");
         await RestartAsync(hosts);
         table = OpenAccounts(hosts[0], "old", Alone, FromStandalone(Alone));
         await (hasSource ? HasRowsAsync(RowCount, table) : RefusedAsync(hosts[0], table, "restore the source too"));

@@ -47,6 +47,14 @@ internal sealed partial class SchemaDriver
         }
     }
 
+    private static SchemaReconciler CreateReconciler(DatabaseTableView[] tables, IndexBinding[] indexes)
+    {
+        var reconciler = new SchemaReconciler(Array.ConvertAll(tables, static table => table.Declaration), Array.ConvertAll(indexes, static index => index.Definition));
+        foreach (var table in tables.Where(static table => table.Options.Migration is not null))
+            reconciler.TrySetMigrationBlocker(table.TableId, ("its migration is starting", FailsFast: false));
+        return reconciler;
+    }
+
     private async Task StopMigrationsAsync()
     {
         Migrator[] migrators;

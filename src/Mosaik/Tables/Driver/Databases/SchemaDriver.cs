@@ -22,9 +22,7 @@ internal sealed partial class SchemaDriver(SchemaRegistry registry, DatabaseView
 {
     private static readonly TimeSpan RetryDelay = TimeSpan.FromMilliseconds(100), RecheckInterval = TimeSpan.FromSeconds(2);
 
-    private readonly SchemaReconciler _reconciler = new(
-        Array.ConvertAll(tables, static table => table.Declaration), Array.ConvertAll(indexes, static index => index.Definition));
-
+    private readonly SchemaReconciler _reconciler = CreateReconciler(tables, indexes);
     private readonly DatabaseView[] _views = [.. tables, database];
     private readonly CancellationTokenSource _stopSource = new();
     private readonly Signal _wake = new(database.Instance.Group.NodeContext.Scheduler, database.Instance.Group.NodeContext.TimeProvider);

@@ -15,8 +15,7 @@ internal sealed class SchemaReconciler(CatalogTable[] tables, IndexDefinition[] 
     private readonly Dictionary<ulong, byte[]> _proposedLayouts = [];
 
     // A complete copy is not enough to use a table: its migration must also have checked the source for late writes.
-    private readonly Dictionary<ulong, (string Reason, bool FailsFast)?> _migrationBlockers = tables.Where(static table => table.Access == TableAccess.Filling)
-        .ToDictionary(static table => table.Id, static (string, bool)? (_) => ("its migration is starting", false));
+    private readonly Dictionary<ulong, (string Reason, bool FailsFast)?> _migrationBlockers = [];
 
     /// <summary>The last result of <see cref="Check"/>.</summary>
     public SchemaProblem? Refusal { get; set; }
@@ -68,7 +67,7 @@ internal sealed class SchemaReconciler(CatalogTable[] tables, IndexDefinition[] 
     /// <summary>Records why a table's migration holds back calls, or null if it admits them. Returns false if nothing has changed.</summary>
     public bool TrySetMigrationBlocker(ulong tableId, (string Reason, bool FailsFast)? blocker)
     {
-        var hasChanged = _migrationBlockers[tableId] != blocker;
+        var hasChanged = _migrationBlockers.GetValueOrDefault(tableId) != blocker;
         _migrationBlockers[tableId] = blocker;
         return hasChanged;
     }
