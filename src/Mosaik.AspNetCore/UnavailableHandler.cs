@@ -7,9 +7,9 @@ using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Logging;
 using Mosaik.Collections;
 using Mosaik.Groups;
+using Mosaik.Groups.Driver.Calls;
 using Mosaik.Networking;
 using Mosaik.Primitives;
-using Mosaik.Quotas.Driver;
 
 namespace Mosaik.AspNetCore;
 

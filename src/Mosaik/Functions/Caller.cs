@@ -4,8 +4,8 @@ using Mosaik.Collections.Driver;
 using Mosaik.Diagnostics;
 using Mosaik.Functions.Driver;
 using Mosaik.Functions.Protocol;
+using Mosaik.Groups.Driver.Calls;
 using Mosaik.Primitives;
-using Mosaik.Quotas.Driver;
 
 namespace Mosaik.Functions;
 

@@ -121,11 +121,11 @@ public partial class Group<TCommand, TQuery, TResult>
 
             // Check first whether this node has applied the command, because even an attempt that seemed to fail may have committed.
             if (deduplicatedCall.Result is { } appliedCommand)
-                return (appliedCommand.Index, appliedCommand);
+                return (CallerWrites.OnWritten(appliedCommand.Index), appliedCommand);
             if (!result.IsSuccess)
                 ThrowIfDisposed();
             if (result is { IsSuccess: true, AssignedRange: { } range })
-                return (range.Start, Applied: null); // committed, but skipped as a duplicate
+                return (CallerWrites.OnWritten(range.Start), Applied: null); // committed, but skipped as a duplicate
 
             // This node has installed a snapshot that may include the command's effect but no longer its id, so the outcome is unknown.
             if (call.IdMayBeEvicted)

@@ -359,14 +359,14 @@ public partial class Group<TCommand, TQuery, TResult> : IAsyncDisposable, IDispo
     private async ValueTask<LogIndex> AwaitIndexAsync(TCommand command, CommandCall call, CancellationToken cancellationToken)
     {
         var result = await call.Result.WaitAsync(cancellationToken).ConfigureAwait(false);
-        return result is { IsSuccess: true, AssignedRange: { } range } ? range.Start : throw CreateOfflineException([command], result);
+        return result is { IsSuccess: true, AssignedRange: { } range } ? CallerWrites.OnWritten(range.Start) : throw CreateOfflineException([command], result);
     }
 
     [AsyncMethodBuilder(typeof(PoolingAsyncValueTaskMethodBuilder<>))]
     private async ValueTask<LogRange> AwaitRangeAsync(TCommand[] commands, CommandCall call, CancellationToken cancellationToken)
     {
         var result = await call.Result.WaitAsync(cancellationToken).ConfigureAwait(false);
-        return result is { IsSuccess: true, AssignedRange: { } range } ? range : throw CreateOfflineException(commands, result);
+        return result is { IsSuccess: true, AssignedRange: { } range } ? CallerWrites.OnWritten(range) : throw CreateOfflineException(commands, result);
     }
 
     private GroupQueryOfflineException<TQuery> CreateNotYetOnlineError(TQuery query) => new(Id, query, OfflineReason.NotYetOnline, MissingVoters);

@@ -113,7 +113,7 @@ public sealed class Group<TCommand, TQuery, TResult, TReply> : Group<TCommand, T
     {
         var result = await call.Result.WaitAsync(cancellationToken).ConfigureAwait(false);
         return result is { IsSuccess: true, AssignedRange: { } range } && call.Replies is [var reply]
-            ? new ReplyAt<TReply>(reply, range.Start)
+            ? CallerWrites.OnWritten(new ReplyAt<TReply>(reply, range.Start))
             : throw CreateOfflineException([command], result);
     }
 
@@ -126,6 +126,6 @@ public sealed class Group<TCommand, TQuery, TResult, TReply> : Group<TCommand, T
         var results = new ReplyAt<TReply>[replies.Length];
         for (var i = 0; i < results.Length; i++)
             results[i] = new ReplyAt<TReply>(replies[i], new LogIndex(range.Start.Value + (ulong)i));
-        return results;
+        return CallerWrites.OnWritten(results);
     }
 }

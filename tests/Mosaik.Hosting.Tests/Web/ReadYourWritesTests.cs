@@ -18,7 +18,7 @@ namespace Mosaik.Hosting.Tests.Web;
 /// <summary>Each request sees all earlier writes on a lagging replica, however it reaches the data.</summary>
 public sealed class ReadYourWritesTests : IAsyncDisposable
 {
-    private static readonly string[] ReadingPaths = ["/table", "/map", "/store", "/controller", "/lazy", "/signed-in", "/early"];
+    private static readonly string[] ReadingPaths = ["/table", "/map", "/store", "/controller", "/lazy", "/signed-in", "/early", "/database", "/rows", "/index"];
     private static readonly CollectionOptions Impatient = new() { WriteTimeout = TimeSpan.FromMilliseconds(50) };
 
     private readonly TestCluster _cluster = new(replicas: 3, lag: TimeSpan.FromMilliseconds(40));
@@ -125,6 +125,7 @@ public sealed class ReadYourWritesTests : IAsyncDisposable
     private Uri Url(string path) => new(_apps[2].Urls.Single() + path);
 
     private async Task WriteAsync(int count) => await Task.WhenAll(
+        _apps[0].Services.GetRequiredService<Depot>().Bins.SetAsync(1, new("apple", count)).AsTask(),
         Stock(0).SetAsync("apple", count).AsTask(), _apps[0].Services.GetRequiredService<Map<string, int>>().SetAsync("apple", count).AsTask());
 
     private async Task StartAsync(string environment)
@@ -133,7 +134,7 @@ public sealed class ReadYourWritesTests : IAsyncDisposable
         {
             var builder = WebApplication.CreateEmptyBuilder(new() { EnvironmentName = environment });
             builder.WebHost.UseKestrelCore().UseUrls("http://127.0.0.1:0");
-            builder.AddMosaikCluster("shop").UseReadYourWrites().AddTable<string, int>("stock").AddMap<string, int>("prices");
+            builder.AddMosaikCluster("shop").UseReadYourWrites().AddTable<string, int>("stock").AddMap<string, int>("prices").AddDatabase<Depot>("depot");
             builder.Services.AddRouting().AddMvcCore().AddApplicationPart(typeof(StockController).Assembly);
             builder.Services.AddWebEncoders().AddAuthenticationCore(static options => options.AddScheme<SignIn>("table", null));
             _cluster.AddReplica(builder.Services);
@@ -160,6 +161,9 @@ public sealed class ReadYourWritesTests : IAsyncDisposable
             return stock.Find("apple")?.Value;
         });
         app.MapGet("/map", static (Map<string, int> prices) => prices["apple"]);
+        app.MapGet("/database", static (Depot depot) => depot.Snapshot().Find(depot.Bins, 1)?.Value.Count);
+        app.MapGet("/rows", static (Depot depot) => depot.Bins.Select(static row => row.Value.Count));
+        app.MapGet("/index", static (Depot depot) => depot.ByItem.Find("apple")?.Value.Count);
         app.MapGet("/store", () => Task.Run(() => heldTable.Snapshot().Find("apple")?.Value));
         app.MapGet("/lazy", () => heldTable.Select(static row => row.Value));
         app.MapGet("/signed-in", static (HttpRequest request) => request.HttpContext.Items["count"]);
@@ -178,6 +182,18 @@ public sealed class ReadYourWritesTests : IAsyncDisposable
         app.MapGet("/revision", () => heldTable.Revision.Value);
         app.MapGet("/stale", () => Read(app.Services)).AllowStaleReads();
         app.MapGet("/nothing", () => { _finishedRequest = ExecutionContext.Capture(); });
+    }
+
+    private sealed record Bin(string Item, int Count);
+
+    private sealed class Depot : Database
+    {
+        public Depot(DatabaseSchema schema)
+            : base(schema) => ByItem = schema.UniqueIndex(Bins = schema.Table<int, Bin>("bins"), bin => bin.Item);
+
+        public Table<int, Bin> Bins { get; }
+
+        public UniqueIndex<string, int, Bin> ByItem { get; }
     }
 
     private sealed class SignIn(IOptionsMonitor<AuthenticationSchemeOptions> options, ILoggerFactory loggers, UrlEncoder encoder)

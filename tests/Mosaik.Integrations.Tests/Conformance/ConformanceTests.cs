@@ -1,7 +1,9 @@
 using System.Reflection;
 using Mosaik.Discovery;
 using Mosaik.Groups;
+using Mosaik.Groups.Driver.Calls;
 using Mosaik.Groups.Protocol.Definitions;
+using Mosaik.Jobs;
 using Mosaik.Monitoring.Driver.Operations;
 using Mosaik.Networking;
 using Mosaik.Primitives;
@@ -142,19 +144,50 @@ public sealed class ConformanceTests
     {
         var members = await cluster.FillAsync();
         await cluster.CrashAsync(members);
-
-        // 'mosaik group restore' takes these steps after it has unpacked the files.
-        var (source, id) = (members[0], members[0].Group.GroupId);
-        var files = source.Disk.Root.OpenDirectory(NodeDataDirectory.GroupsDirectoryName).OpenDirectory($"{id}");
-        var folder = new GroupDirectory(files, id, Assert.IsType<GroupFile>(GroupFile.Read(files)), members.Length);
-        var journal = folder.Open(new InMemoryLogStore(), mayQuarantine: false, cluster.Random, new SegmentSizes());
-        using (journal.Files)
-        {
-            folder.StartHistory(journal, isRestore: true, cluster.Random, cluster.World.Time.GetUtcNow());
-            GroupDirectory.Recover(journal, source.Key.PeerId);
-        }
-
+        var source = Restore(cluster, members);
         await cluster.ExpectAsync(hasItem: true, await cluster.StartAsync(restartOf: source), await cluster.StartAsync(), await cluster.StartAsync());
+    });
+
+    [Fact]
+    public void A_sequence_skips_the_ids_that_a_restore_has_lost() => Deployment.Run("database", 3, static async cluster =>
+    {
+        var members = await cluster.FillAsync();
+        await cluster.CrashAsync(members[0]);
+        var lostId = await NextAsync(members[1]);
+        await cluster.CrashAsync(members[1..]);
+        members = [await cluster.StartAsync(restartOf: Restore(cluster, members)), await cluster.StartAsync(), await cluster.StartAsync()];
+        await cluster.ExpectAsync(hasItem: true, members);
+        var id = await NextAsync(members[1]);
+        Assert.InRange(id, lostId + 1, 1L << 52);
+        Assert.Equal(id + 1, await NextAsync(members[0]));
+
+        static ValueTask<long> NextAsync(Member member)
+        {
+            var notes = (Notes)member.Handle.Owner;
+            return notes.TransactAsync(t => t.Next(notes.Ids));
+        }
+    });
+
+    [Theory, MemberData(nameof(Types))]
+    public void A_write_makes_a_request_unsafe_to_repeat(string type) => Deployment.Run(type, 1, async cluster =>
+    {
+        CallerWrites.Track();
+        var member = await cluster.StartAsync();
+        await cluster.UntilAsync(() => member.Status.IsOnline && member.IsReady);
+        Assert.False(CallerWrites.HasWritten);
+        await member.Handle.WriteAsync();
+        Assert.Equal(type != "locks", CallerWrites.HasWritten); // a failed request releases its locks
+    });
+
+    [Fact]
+    public void Job_control_is_a_write_and_a_status_query_is_not() => Deployment.Run("work queue", 1, static async cluster =>
+    {
+        var queue = (WorkQueue<int>)(await cluster.FillAsync())[0].Handle.Owner;
+        CallerWrites.Track();
+        await queue.GetStatusAsync("job");
+        Assert.False(CallerWrites.HasWritten);
+        await queue.PauseAsync();
+        Assert.True(CallerWrites.HasWritten);
     });
 
     [Theory, MemberData(nameof(Types)), Trait(Option, nameof(ReplicationOptions.AffectsReadiness))]
@@ -232,6 +265,22 @@ public sealed class ConformanceTests
         member = await cluster.StartAsync(restartOf: member);
         await cluster.ExpectAsync(hasItem: true, member);
         await cluster.ExpectAsync(hasItem: false, await cluster.StartAsync(changed with { AllowEmptyStart = true }, ticket: Ticket));
+    }
+
+    private static Member Restore(Deployment cluster, Member[] members)
+    {
+        // 'mosaik group restore' takes these steps after it has unpacked the files.
+        var (source, id) = (members[0], members[0].Group.GroupId);
+        var files = source.Disk.Root.OpenDirectory(NodeDataDirectory.GroupsDirectoryName).OpenDirectory($"{id}");
+        var folder = new GroupDirectory(files, id, Assert.IsType<GroupFile>(GroupFile.Read(files)), members.Length);
+        var journal = folder.Open(new InMemoryLogStore(), mayQuarantine: false, cluster.Random, new SegmentSizes());
+        using (journal.Files)
+        {
+            folder.StartHistory(journal, isRestore: true, cluster.Random, cluster.World.Time.GetUtcNow());
+            GroupDirectory.Recover(journal, source.Key.PeerId);
+        }
+
+        return source;
     }
 
     private static async Task ExpectExportAsync(Deployment cluster, Member tool, Member source)

@@ -39,6 +39,7 @@ internal sealed record Subject(Func<Network, ReplicationOptions, Handle> Open, p
         ["once"] = Collection(static (c, o) => c.Once<int>(Name, o), static async once => await once.WriteAsync(1)),
         ["priority queue"] = Collection(static (c, o) => c.PriorityQueue<int, int, int>(Name, options: o), static async queue => await queue.SetAsync(1, 1, 1)),
         ["table"] = Collection(static (c, o) => c.Table<int, int>(Name, o), static async table => await table.SetAsync(1, 1)) with { Gaps = [Quorum, Private] },
+        ["database"] = new(OpenDatabase, Quorum, Private),
         ["work queue"] = new(OpenQueue, Quorum, Private),
         ["locks"] = new(OpenLocks, Quorum, Transient),
         ["rate limits"] = new(OpenRateLimits, Transient),
@@ -59,6 +60,14 @@ internal sealed record Subject(Func<Network, ReplicationOptions, Handle> Open, p
             await collection.CatchUpAsync();
             return collection.Count == 1;
         });
+
+    private static Handle OpenDatabase(Network node, ReplicationOptions options)
+    {
+        var notes = node.Collections.Database(Name, static schema => new Notes(schema), new CollectionOptions(options));
+        return new(
+            notes, async () => await notes.TransactAsync(t => t.Set(notes.Rows, 1, new Note("a"))),
+            async () => (await notes.GetSnapshotAsync()).Matching(notes.ByText, "a").Count == 1);
+    }
 
     private static Handle OpenQueue(Network node, ReplicationOptions options)
     {

@@ -1,9 +1,9 @@
 using System.Diagnostics;
 using System.Security.Cryptography;
 using Mosaik.Functions;
+using Mosaik.Groups.Driver.Calls;
 using Mosaik.Networking;
 using Mosaik.Primitives;
-using Mosaik.Quotas.Driver;
 using Mosaik.Tickets;
 using static Mosaik.Tests.Functions.FunctionWorld;
 

@@ -1,4 +1,5 @@
 using Mosaik.Groups;
+using Mosaik.Groups.Driver.Calls;
 using Mosaik.Groups.Protocol.Calls;
 using Mosaik.Jobs.Protocol;
 using Mosaik.Quotas.Driver;
@@ -52,6 +53,8 @@ internal sealed partial class JobDriver
     private async ValueTask<int> SubmitAsync(Call call, CancellationToken cancellationToken)
     {
         cancellationToken.ThrowIfCancellationRequested();
+        if (!call.IsBarrier)
+            TransactionGuard.CheckWrite(Group.Quota);
 
         // A group that is awaiting replicas gets no leader until more are deployed. Fail immediately, unless the application has raised the timeout.
         var isWaitForLeaderPointless = Options.WriteTimeout <= RetrySettings.DefaultTimeout && Group.IsAwaitingReplicas;
@@ -74,7 +77,7 @@ internal sealed partial class JobDriver
             Wake();
         await call.Done.WaitAsync(cancellationToken).ConfigureAwait(false);
         if (call.Result is >= 0 and int result)
-            return result;
+            return call.IsBarrier ? result : CallerWrites.OnWritten(result);
         cancellationToken.ThrowIfCancellationRequested();
         throw call.Result switch
         {
@@ -103,6 +106,8 @@ internal sealed partial class JobDriver
     private sealed class Call(TaskScheduler scheduler, CancellationToken cancellationToken) : JobRequest
     {
         public Completion Done { get; } = new(scheduler);
+
+        public bool IsBarrier => Control is { Verb: ControlVerb.Barrier } || Operation == RequestQueue.NoOpOperation;
 
         public override bool IsCanceled => cancellationToken.IsCancellationRequested;
     }

@@ -1,5 +1,6 @@
 using System.Runtime.CompilerServices;
 using Mosaik.Groups;
+using Mosaik.Groups.Driver.Calls;
 using Mosaik.Quotas.Protocol;
 
 namespace Mosaik.Quotas.Driver;

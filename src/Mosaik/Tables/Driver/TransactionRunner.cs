@@ -3,6 +3,7 @@ using System.Runtime.ExceptionServices;
 using Mosaik.Collections;
 using Mosaik.Collections.Driver;
 using Mosaik.Groups.Driver;
+using Mosaik.Groups.Driver.Calls;
 using Mosaik.Quotas.Driver;
 using Mosaik.Tables.Protocol;
 using Mosaik.Tables.Protocol.Databases;

@@ -1,6 +1,6 @@
 using System.Runtime.CompilerServices;
 
-namespace Mosaik.Quotas.Driver;
+namespace Mosaik.Groups.Driver.Calls;
 
 /// <summary>
 /// Records whether a unit of work, such as a web request, has completed a write. Repeating that work is then unsafe, even if the call that
@@ -16,4 +16,11 @@ internal static class CallerWrites
     public static void Track() => Ambient.Value ??= new();
 
     public static void OnWritten() => Ambient.Value?.Value = true;
+
+    /// <summary>Records a write, and returns its result.</summary>
+    public static T OnWritten<T>(T result)
+    {
+        OnWritten();
+        return result;
+    }
 }
