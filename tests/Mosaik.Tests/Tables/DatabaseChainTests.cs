@@ -82,6 +82,28 @@ public sealed class DatabaseChainTests : IDisposable
     });
 
     [Fact]
+    public void A_duplicate_in_a_chain_fails_only_its_caller_and_costs_one_round() => _world.Run(async () =>
+    {
+        var club = (await OpenAsync())[0];
+        var start = club.Instance.Group.LogPosition.Index.Value;
+        var errors = await Task.WhenAll(Enumerable.Range(0, 60).Select(async i =>
+        {
+            try
+            {
+                await club.TransactAsync(t => t.Set(club.Players, t.Next(club.Ids), new($"{i / 3}", 0, i)));
+                return 0;
+            }
+            catch (DuplicateKeyException)
+            {
+                return 1;
+            }
+        }));
+        Assert.Equal(Enumerable.Range(0, 60).Where(i => errors[i] == 0), club.Players.Select(static row => row.Value.Score).Order());
+        Assert.Equal((40, 20L), (errors.Sum(), club.Players.Last().Key));
+        Assert.InRange(club.Instance.Group.LogPosition.Index.Value - start, 0UL, 45UL);
+    });
+
+    [Fact]
     public void Writers_yield_to_a_transaction_that_keeps_losing_its_index_range() => _world.Run(async () =>
     {
         var clubs = await OpenAsync();

@@ -31,12 +31,15 @@ internal sealed class ContentionManager(GroupsContext context, bool isDatabase)
     // The inserts of all nodes share a sequence's row, so a database gives followers their turn sooner.
     private int StarvationThreshold => isDatabase ? 2 : 3;
 
+    // A follower's retry needs two of the leader's round trips, so a pause of only two round trips often expires too early.
+    private int ExtraRoundTrips => isDatabase ? 1 : 0;
+
     /// <summary>Called when the replica rejects any node's transaction. A starving one gets priority for one round trip per conflict.</summary>
     public void OnTransactionRejected(uint conflictCount, ReadCondition condition, TimeSpan roundTrip)
     {
         if (conflictCount < StarvationThreshold)
             return;
-        var pause = Math.Min(Math.Clamp(roundTrip.Ticks, MinPause.Ticks, MaxPause.Ticks) * conflictCount, MaxPause.Ticks);
+        var pause = Math.Min(Math.Clamp(roundTrip.Ticks, MinPause.Ticks, MaxPause.Ticks) * (conflictCount + ExtraRoundTrips), MaxPause.Ticks);
         lock (_lock)
         {
             if (_starvingTransactions.Count == MaxStarvingTransactions)

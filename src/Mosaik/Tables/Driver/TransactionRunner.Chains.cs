@@ -66,6 +66,8 @@ internal sealed partial class TransactionRunner
             try
             {
                 var headRevision = await CommitAllOrFirstAsync().ConfigureAwait(false);
+                if (chain.Duplicate is var (index, refusal) && driver.CreateRefusal(refusal.Outcome) is { } duplicate)
+                    (index == 0 ? outcome : callers[index].Turn).TrySetException(duplicate);
                 outcome.TrySetResult(headRevision);
                 for (var i = 0; i < chainedWaiters.Count; i++)
                 {
@@ -103,8 +105,8 @@ internal sealed partial class TransactionRunner
                     return revision;
                 }
 
-                if (FindStaleKey(proposal) is not null)
-                    return null; // the first transaction has a conflict itself, so it would also fail alone
+                if (chain.Duplicate is not null || FindStaleKey(proposal) is not null)
+                    return null; // the first transaction has a duplicate or a conflict itself, so it would also fail alone
             }
             catch (QuotaExceededException)
             {

@@ -59,6 +59,9 @@ internal sealed class TransactionChain
     /// <summary>The state on which the next transaction must run.</summary>
     public RowOverlay Pending { get; }
 
+    /// <summary>The transaction that a unique index has refused, or null. Its reads were valid, so the refusal is final.</summary>
+    public (int TransactionIndex, Refusal Refusal)? Duplicate { get; private set; }
+
     private bool HasGuard => _committedState is not DatabaseState;
 
     /// <summary>Starts a chain. Returns null if the hot row is absent or owned by a process, or if the transaction cannot be chained.</summary>
@@ -129,9 +132,11 @@ internal sealed class TransactionChain
             return null;
         for (var i = 0; i < _links.Count; i++)
         {
-            // A refused transaction is repeated alone, so that only its own caller receives the error.
+            // A refusal other than a duplicate can stem from the reads of any link, so the transaction is repeated alone.
             var outcome = TableCore.ReadOutcome(reply, firstLinkIndex + i);
             _links[i].Pending.Revision = Refusal.From(outcome) is null ? outcome : null;
+            if (Refusal.From(outcome) is { Kind: RefusalKind.Duplicate } refusal)
+                Duplicate = (i, refusal);
         }
 
         return GetRevision(0);
