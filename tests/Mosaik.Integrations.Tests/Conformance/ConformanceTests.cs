@@ -286,7 +286,8 @@ public sealed class ConformanceTests
     private static async Task ExpectExportAsync(Deployment cluster, Member tool, Member source)
     {
         var client = new ClusterClient(tool.Node.Local, static _ => null);
-        var (_, items, refusal) = await client.ExportAsync(Assert.Single(await client.ListGroupsAsync(source.Node.Local.Address, default)), default);
+        var table = source.Handle.Owner is Notes ? "notes" : ""; // a database exports one table at a time
+        var (_, items, refusal) = await client.ExportAsync(Assert.Single(await client.ListGroupsAsync(source.Node.Local.Address, default)), default, table);
         Assert.Equal(cluster.Subject.Has(Feature.Export) ? (1, false) : (0, true), (items.Count, refusal is not null));
     }
 
