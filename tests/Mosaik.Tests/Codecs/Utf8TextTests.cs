@@ -49,6 +49,29 @@ public sealed partial class Utf8TextTests
         Assert.Equal(line, codec.Decode(codec.Encode(line)));
     }
 
+    [Fact]
+    public void A_converter_of_raw_json_is_found_on_a_property_of_a_nested_derived_type()
+    {
+        var codec = ValueCodec.Create<Dictionary<int, Document[]>>(DatumFormat.Json(), "test");
+        var signed = new SignedDocument(@"[""\u0436""]");
+        Assert.Equal(signed, codec.Decode(codec.Encode(new() { [1] = [signed] }))[1][0]);
+    }
+
+    [Theory]
+    [InlineData(typeof(Chain), false)]
+    [InlineData(typeof(Dictionary<string, Line[]>), false)]
+    [InlineData(typeof(List<JsonElement?>), true)]
+    [InlineData(typeof(Dictionary<string, object>), true)]
+    public void Only_types_that_can_see_escapes_are_serialized_twice(Type type, bool seesEscapes) =>
+        Assert.Equal(seesEscapes, JsonEscapes.AreVisibleTo(JsonSerializerOptions.Default.GetTypeInfo(type), []));
+
+    internal sealed record Chain(Chain? Next, DateTime? At, DayOfWeek Day);
+
+    [JsonDerivedType(typeof(SignedDocument), "signed")]
+    internal abstract record Document;
+
+    internal sealed record SignedDocument([property: JsonConverter(typeof(RawConverter))] string Json) : Document;
+
     internal sealed record Line(string Id, int Count);
 
     [JsonSerializable(typeof(Line))]

@@ -1,6 +1,10 @@
 using System.Buffers;
 using System.Globalization;
 using System.Text;
+using System.Text.Json;
+using System.Text.Json.Nodes;
+using System.Text.Json.Serialization.Metadata;
+using Mosaik.Primitives;
 
 namespace Mosaik.Codecs.Protocol;
 
@@ -41,6 +45,20 @@ internal static class JsonEscapes
         var result = length == json.Length ? json : output[..length];
         ArrayPool<byte>.Shared.Return(output);
         return result;
+    }
+
+    /// <summary>Whether a value of the type can depend on how its JSON was escaped, because a part has a custom converter or is untyped JSON.</summary>
+    public static bool AreVisibleTo(JsonTypeInfo? contract, HashSet<Type> visitedTypes)
+    {
+        if (contract is null || contract.HasCustomConverter())
+            return true;
+        var type = contract.Type;
+        if (type == typeof(object) || type == typeof(JsonElement) || type == typeof(JsonDocument) || type.IsAssignableTo(typeof(JsonNode)))
+            return true;
+        Type?[] parts = [contract.KeyType, contract.ElementType, .. contract.PolymorphismOptions?.DerivedTypes.Select(static derived => derived.DerivedType) ?? []];
+        var properties = contract.Properties.Where(static property => property.Get is not null || property.Set is not null);
+        return visitedTypes.Add(type) && parts.OfType<Type>().Select(contract.Options.FindContract)
+            .Concat(properties.Select(JsonContracts.GetValueContract)).Any(part => AreVisibleTo(part, visitedTypes));
     }
 
     // Controls, line separators and bidirectional overrides stay inert for tools that print the stored bytes.

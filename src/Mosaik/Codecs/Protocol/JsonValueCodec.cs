@@ -17,6 +17,7 @@ namespace Mosaik.Codecs.Protocol;
 /// </remarks>
 internal sealed class JsonValueCodec<T>(DatumFormat format, JsonDatumCodec<T> codec, StoreId store) : ValueCodec<T>(format, store)
 {
+    private readonly Lazy<bool> _mayKeepRawJson = new(() => JsonEscapes.AreVisibleTo(codec.UnderlyingReadContract, []));
     private readonly JsonDocumentOptions _documentOptions = new()
     {
         AllowTrailingCommas = true,
@@ -34,7 +35,7 @@ internal sealed class JsonValueCodec<T>(DatumFormat format, JsonDatumCodec<T> co
             return Verify(value, escaped);
 
         // A converter that keeps raw JSON, such as a signed document, would return other text. Its value must keep the escapes.
-        if (codec.Encode(copy).AsSpan().Count(@"\u"u8) < escaped.AsSpan().Count(@"\u"u8))
+        if (_mayKeepRawJson.Value && codec.Encode(copy).AsSpan().Count(@"\u"u8) < escaped.AsSpan().Count(@"\u"u8))
             return Verify(value, escaped);
         VerifyRoundTrip(value, copy, minimal);
         return minimal;
