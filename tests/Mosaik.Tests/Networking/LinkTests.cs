@@ -485,6 +485,30 @@ public sealed class LinkTests : IDisposable
     });
 
     [Fact]
+    public void A_steady_round_trip_is_reported_rarely_until_it_changes() => _world.Run(async () =>
+    {
+        var (client, server) = await _world.OpenAsync();
+        Assert.Equal(32, await CountReportsAsync(messages: 32));
+        Assert.Equal(2, await CountReportsAsync(messages: 16));
+        _world.Net.Links.Default = new() { MinLatency = TimeSpan.FromMilliseconds(20), MaxLatency = TimeSpan.FromMilliseconds(20) };
+        Assert.Equal(16, await CountReportsAsync(messages: 16));
+
+        async Task<int> CountReportsAsync(int messages)
+        {
+            var reports = 0;
+            _world.ServerContext.RttObserver = (_, _) => reports++;
+            for (var i = 0; i < messages; i++)
+            {
+                await client.SendRawAsync(new byte[1]);
+                await server.ReceiveAsync();
+                await Delay(0.5);
+            }
+
+            return reports;
+        }
+    });
+
+    [Fact]
     public void Disposing_closes_with_102_unless_it_is_closed() => _world.Run(async () =>
     {
         var (client, server) = await _world.OpenAsync();

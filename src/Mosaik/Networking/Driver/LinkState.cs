@@ -10,7 +10,11 @@ namespace Mosaik.Networking.Driver;
 /// </summary>
 internal sealed class LinkState
 {
-    private static readonly TimeSpan RttInterval = TimeSpan.FromMilliseconds(250);
+    /// <summary>The number of similar samples after which the observer's moving average has converged.</summary>
+    private const int SamplesUntilSteady = 32;
+
+    private static readonly TimeSpan RttInterval = TimeSpan.FromMilliseconds(250), SteadyRttInterval = TimeSpan.FromSeconds(4);
+    private static readonly TimeSpan MinRttChange = TimeSpan.FromMilliseconds(1);
 
     private readonly Lock _lock = new();
     private readonly CancellationToken _ownerToken;
@@ -19,7 +23,8 @@ internal sealed class LinkState
     private bool _isOwnerCancelled;
 
     // 0 means that no sample was taken yet, so a timestamp of 0 is stored as 1.
-    private long _rttSampledAt;
+    private long _rttSampledAt, _rttReportedAt, _similarSampleCount;
+    private TimeSpan _referenceRtt;
 
     public LinkState(
         LinkContext context,
@@ -95,6 +100,7 @@ internal sealed class LinkState
     }
 
     /// <summary>Reports the round-trip time to the observer, at most every 250 ms.</summary>
+    /// <remarks>Each report wakes the discovery loop, so a steady round-trip time is reported only every 4 seconds.</remarks>
     public void SampleRtt()
     {
         if (Context.RttObserver is not { } observer)
@@ -104,8 +110,14 @@ internal sealed class LinkState
         if (lastSampledAt != 0 && Context.TimeProvider.GetElapsedTime(lastSampledAt, now) < RttInterval)
             return;
         var wonRace = Interlocked.CompareExchange(ref _rttSampledAt, now == 0 ? 1 : now, lastSampledAt) == lastSampledAt;
-        if (wonRace && Connection.Rtt is { } rtt)
-            observer(RemoteId, rtt);
+        if (!wonRace || Connection.Rtt is not { } rtt)
+            return;
+        if ((rtt - _referenceRtt).Duration() > TimeMath.Max(MinRttChange, _referenceRtt / 16))
+            (_referenceRtt, _similarSampleCount) = (rtt, 0);
+        if (++_similarSampleCount > SamplesUntilSteady && Context.TimeProvider.GetElapsedTime(_rttReportedAt, now) < SteadyRttInterval)
+            return;
+        _rttReportedAt = now;
+        observer(RemoteId, rtt);
     }
 
     /// <summary>
