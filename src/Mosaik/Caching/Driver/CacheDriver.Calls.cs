@@ -12,7 +12,7 @@ namespace Mosaik.Caching.Driver;
 /// </content>
 internal sealed partial class CacheDriver
 {
-    private readonly Queue<(long Sequence, PendingWrite Completion, bool IsLarge)> _pendingWrites = [], _pendingLargeWrites = [];
+    private readonly Queue<(long Sequence, CallResult<bool> Completion, bool IsLarge)> _pendingWrites = [], _pendingLargeWrites = [];
     private readonly Dictionary<Lookup, LookupWaiters> _waiters = [];
     private (int Count, PeerId Peer) _unconfirmedWrites; // since the last report; Peer is the last node that failed to acknowledge
 
@@ -43,7 +43,7 @@ internal sealed partial class CacheDriver
 
     public ValueTask WriteAsync(byte[] key, byte[]? value, Expiry expiry, CancellationToken cancellationToken)
     {
-        var completion = new PendingWrite(_context.Scheduler);
+        var completion = new CallResult<bool>(_context.Scheduler);
         lock (_lock)
         {
             ThrowIfClosed();
@@ -53,12 +53,12 @@ internal sealed partial class CacheDriver
         }
 
         Metrics.RecordWrite();
-        return completion.WaitAsync(cancellationToken);
+        return completion.WaitUntypedAsync(cancellationToken);
     }
 
     public ValueTask RemoveByPrefixAsync(byte[] prefix, CancellationToken cancellationToken)
     {
-        var completion = new PendingWrite(_context.Scheduler);
+        var completion = new CallResult<bool>(_context.Scheduler);
         lock (_lock)
         {
             ThrowIfClosed();
@@ -67,7 +67,7 @@ internal sealed partial class CacheDriver
         }
 
         Metrics.RecordWrite();
-        return completion.WaitAsync(cancellationToken);
+        return completion.WaitUntypedAsync(cancellationToken);
     }
 
     /// <summary>Enumerates this node's unexpired values. Enumeration does not affect sliding expiration or eviction.</summary>
@@ -236,11 +236,11 @@ internal sealed partial class CacheDriver
             CompleteWrite(write.Sequence, _pendingLargeWrites.Dequeue().Completion);
     }
 
-    private void CompleteWrite(long sequenceNumber, PendingWrite completion)
+    private void CompleteWrite(long sequenceNumber, CallResult<bool> completion)
     {
         if (_core.FindPeerWithoutAck(sequenceNumber) is { } peer)
             _unconfirmedWrites = (_unconfirmedWrites.Count + 1, peer);
-        completion.CompleteWrite();
+        completion.TrySetResult(true);
     }
 
     /// <summary>
@@ -265,43 +265,13 @@ internal sealed partial class CacheDriver
         foreach (var waiters in _waiters.Values)
             waiters.Result.TrySetException(CreateClosedException());
         while (_pendingWrites.TryDequeue(out var write) || _pendingLargeWrites.TryDequeue(out write))
-            write.Completion.CompleteWrite(CreateClosedException());
+            write.Completion.TrySetException(CreateClosedException());
     }
 
     private void ThrowIfClosed()
     {
         if (_isClosed)
             throw CreateClosedException();
-    }
-
-    /// <summary>Completes one write for its only caller. It needs one allocation and no lock; a <see cref="Completion"/> needs four.</summary>
-    private sealed class PendingWrite(TaskScheduler scheduler) : WaitSource<bool>(scheduler)
-    {
-        private int _isCompleted;
-
-        public ValueTask WaitAsync(CancellationToken cancellationToken)
-        {
-            Token = cancellationToken;
-            RegisterCancellation();
-            return UntypedTask;
-        }
-
-        public void CompleteWrite(Exception? error = null)
-        {
-            if (Interlocked.Exchange(ref _isCompleted, 1) != 0)
-                return;
-            if (error is null)
-                Succeed(true);
-            else
-                Fail(error);
-        }
-
-        protected override void TryCancel(CancellationToken token) => CompleteWrite(new OperationCanceledException(token));
-
-        protected override void OnReleased()
-        {
-            // The object is not reused, because a canceled write stays in the queue until it is acknowledged.
-        }
     }
 
     /// <summary>The local callers that wait for one lookup.</summary>

@@ -82,7 +82,7 @@ internal sealed partial class CacheCore
 
         // This is the writer's first message. If its node had another writer id before, the cache on that node has restarted.
         if (sender.Node is null)
-            _writers.Disconnect(other => other == node, hasLeft: true);
+            _writers.OnRestarted(node);
         if (sender.LastReceivedTick is null)
             _isHeartbeatDue = true; // let a new or reconnected sender know that its messages arrive
 

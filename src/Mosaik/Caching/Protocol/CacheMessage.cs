@@ -76,7 +76,7 @@ internal sealed class CacheMessage
     /// The reassembled and validated record, if <see cref="Chunk"/> was the last chunk of its value. The receiver sets this property; it is
     /// not serialized.
     /// </summary>
-    public CacheRecord? AssembledRecord { get; set; }
+    public CacheRecord? AssembledRecord { get => Chunk?.AssembledRecord; set => Chunk?.AssembledRecord = value; }
 
     /// <summary>Whether the message carries data, as opposed to only a heartbeat or an acknowledgement.</summary>
     public bool HasData => WatermarkAfterWrites != WatermarkBeforeWrites || Chunk is not null || Page is not null || LookupResponses.Count > 0;
@@ -122,7 +122,11 @@ internal readonly record struct CacheRecord(
 }
 
 /// <summary>One chunk of a large value. <paramref name="Record"/> holds the bytes from <paramref name="Offset"/>.</summary>
-internal sealed record CacheChunk(CacheRecord Record, int Offset, int TotalLength);
+internal sealed record CacheChunk(CacheRecord Record, int Offset, int TotalLength)
+{
+    /// <summary>Stores <see cref="CacheMessage.AssembledRecord"/>, which would otherwise enlarge every message by a quarter.</summary>
+    public CacheRecord? AssembledRecord { get; set; }
+}
 
 /// <summary>Extends the sliding expiration of an entry. It is not a write, so it cannot restore a removed entry.</summary>
 [StructLayout(LayoutKind.Auto)]

@@ -306,7 +306,7 @@ internal static class CacheWire
         public void ReadList<T>(List<T> items, ItemReader<T> read, int max = MaxItems)
         {
             var remainingCount = ReadNumber(max);
-            items.EnsureCapacity((int)Math.Min(remainingCount, MaxPreallocatedItems));
+            items.Capacity = (int)Math.Min(remainingCount, MaxPreallocatedItems); // EnsureCapacity would allocate at least four items
             for (; remainingCount > 0 && !HasFailed; remainingCount--)
                 items.Add(read(ref this));
         }

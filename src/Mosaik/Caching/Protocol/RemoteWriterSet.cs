@@ -31,7 +31,7 @@ internal sealed class RemoteWriterSet(ulong localWriterId)
     private readonly Dictionary<ulong, RemoteWriter> _byId = [];
     private long _highestDroppedLocalSequence;
 
-    public IReadOnlyList<RemoteWriter> All => _writers;
+    public List<RemoteWriter> All => _writers;
 
     public long LatestDroppedTimestamp { get; private set; }
 
@@ -69,6 +69,9 @@ internal sealed class RemoteWriterSet(ulong localWriterId)
 
         return wasAnyConnected;
     }
+
+    /// <summary>Marks the writers on a node as gone, because the node has opened its cache again.</summary>
+    public void OnRestarted(PeerId node) => Disconnect(other => other == node, hasLeft: true);
 
     /// <summary>Removes the disconnected writers whose <see cref="WriterRetention"/> has elapsed.</summary>
     public void Prune(long nowTimestamp)

@@ -32,7 +32,8 @@ internal sealed partial record JobCommand(
 
     private bool HasValidLeaseAndOffers() => WorkerHeartbeat.LeaseMs is > 0 and <= JobLimits.MaxLeaseMs
         && Array.TrueForAll(WorkerHeartbeat.Offers, static offer => IsValidName(offer.Group) && offer.Slots is >= 0 and <= JobLimits.MaxConcurrency)
-        && WorkerHeartbeat.Offers.DistinctBy(static offer => offer.Group, StringComparer.Ordinal).Count() == WorkerHeartbeat.Offers.Length;
+        && (WorkerHeartbeat.Offers.Length < 2
+            || WorkerHeartbeat.Offers.DistinctBy(static offer => offer.Group, StringComparer.Ordinal).Count() == WorkerHeartbeat.Offers.Length);
 
     private bool HasValidSettings() =>
         AdmissionSettings is { Groups.Length: <= JobLimits.MaxConsumerGroups, DeduplicationWindowMs: >= 0 and <= JobLimits.MaxDelayMs }

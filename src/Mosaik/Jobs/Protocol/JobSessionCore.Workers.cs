@@ -1,3 +1,5 @@
+using static Mosaik.Primitives.TimeMath;
+
 namespace Mosaik.Jobs.Protocol;
 
 // Runs the jobs that a replicated work queue assigns to this process. Each worker offers the queue a number of slots (concurrent jobs) in
@@ -32,9 +34,9 @@ internal sealed partial class JobSessionCore
     /// <summary>Whether the workers take no new jobs, because data that their handlers may need is not ready on this node.</summary>
     public bool IsSuspended { get; set; }
 
-    private TimeSpan NextWorkerDeadline => _workers.Select(static worker => worker.LeaveDeadline ?? worker.DrainDeadline ?? TimeSpan.MaxValue)
-        .Append(_nextHandlerExitDeadline)
-        .Append(_attempts.Exists(DependsOnLease) ? _leases.ValidUntil : TimeSpan.MaxValue).Min();
+    private TimeSpan NextWorkerDeadline => _workers.Aggregate(
+        Min(_nextHandlerExitDeadline, _attempts.Exists(DependsOnLease) ? _leases.ValidUntil : TimeSpan.MaxValue),
+        static (next, worker) => Min(next, worker.LeaveDeadline ?? worker.DrainDeadline ?? TimeSpan.MaxValue));
 
     /// <summary>Adds a worker. This process must not already have a worker in the same consumer group.</summary>
     public void AddWorker(LocalWorker worker) => _workers.Add(worker);

@@ -26,6 +26,7 @@ internal sealed class DiskJobTracker(GroupContext context, DiskWorkers workers, 
 
     // Passed with each batch to the disk threads, which use it to serialize this group's fsyncs.
     private readonly Lock _flushLock = new();
+    private Action<DiskJob>? _onJobCompleted;
     private TimeSpan? _shutdownWaitStartedAt;
     private int _runningCount;
 
@@ -43,7 +44,7 @@ internal sealed class DiskJobTracker(GroupContext context, DiskWorkers workers, 
     /// <summary>Starts a job that writes a batch, which may share its fsync with other groups.</summary>
     public DiskJob StartBatch(SharedFlusher flusher, GroupId group, JournalWriter writer, JournalJob.Batch batch)
     {
-        var request = new BatchRequest(group, writer, batch, _flushLock, OnJobCompleted);
+        var request = new BatchRequest(group, writer, batch, _flushLock, _onJobCompleted ??= OnJobCompleted);
         _runningCount++;
         flusher.StartBatch(request);
         return request.Job;

@@ -97,12 +97,7 @@ internal sealed class DiskWorkers(TaskScheduler scheduler, Func<Task>? latency)
     {
         if (scheduler != TaskScheduler.Default)
         {
-            scheduler.Post(async () =>
-            {
-                await (latency?.Invoke() ?? Task.CompletedTask).ConfigureAwait(ConfigureAwaitOptions.ContinueOnCapturedContext);
-                job.Run();
-                onCompleted(job);
-            });
+            PostToScheduler(job, onCompleted);
             return;
         }
 
@@ -119,6 +114,14 @@ internal sealed class DiskWorkers(TaskScheduler scheduler, Func<Task>? latency)
         using (CallerContext.Leave())
             _ = Task.Factory.StartNew(RunWorkerLoop, CancellationToken.None, TaskCreationOptions.LongRunning, scheduler); // never fails
     }
+
+    // A separate method, so that Dispatch does not allocate a closure for every job.
+    private void PostToScheduler(DiskJob job, Action<DiskJob> onCompleted) => scheduler.Post(async () =>
+    {
+        await (latency?.Invoke() ?? Task.CompletedTask).ConfigureAwait(ConfigureAwaitOptions.ContinueOnCapturedContext);
+        job.Run();
+        onCompleted(job);
+    });
 
     private void RunWorkerLoop()
     {

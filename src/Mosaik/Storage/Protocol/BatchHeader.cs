@@ -29,6 +29,10 @@ internal readonly record struct BatchHeader(
     private const int TermOffset = 32, VoteOffset = 40, CommitIndexOffset = 88;
     private const int ChecksumOffset = Length - sizeof(ulong);
 
+    // A hasher has more than 500 bytes, which is more than a typical batch.
+    [ThreadStatic]
+    private static XxHash3? ReusedChecksum;
+
     public ulong NextNumber => Number + BatchCount;
 
     private static ReadOnlySpan<byte> Magic => "MOSKBAT1"u8;
@@ -49,6 +53,7 @@ internal readonly record struct BatchHeader(
         BinaryPrimitives.WriteUInt64LittleEndian(headerBytes[ChecksumOffset..], checksum.GetCurrentHashAsUInt64());
 
     /// <summary>Writes all fields but the checksum. Returns the checksum so far, to which the caller appends the body.</summary>
+    /// <remarks>The checksum is valid until this thread reads or writes another header.</remarks>
     public XxHash3 WriteFields(Span<byte> headerBytes)
     {
         headerBytes.Clear();
@@ -103,7 +108,8 @@ internal readonly record struct BatchHeader(
 
     private static XxHash3 StartChecksum(ReadOnlySpan<byte> headerBytes)
     {
-        var checksum = new XxHash3();
+        var checksum = ReusedChecksum ??= new XxHash3();
+        checksum.Reset();
         checksum.Append(headerBytes[..ChecksumOffset]);
         return checksum;
     }

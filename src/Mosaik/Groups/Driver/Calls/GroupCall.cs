@@ -56,7 +56,7 @@ internal class CommandCall(ReadOnlyMemory<byte>[] commands, long bytes, SubmitMo
     /// <summary>The call's span, or null if tracing is off. It is set before the call is queued.</summary>
     public CallTrace? Trace { get; set; }
 
-    public Completion<CommandCompletion> Result { get; } = new(scheduler);
+    public CallResult<CommandCompletion> Result { get; } = new(scheduler);
 
     /// <summary>Whether a retry was refused because the group may have evicted the deduplication id of an earlier attempt.</summary>
     public bool IdMayBeEvicted => Retry is DeduplicatedRetry { IdMayBeEvicted: true };
@@ -125,7 +125,7 @@ internal sealed class StrongQueryCall(ReadOnlyMemory<byte> query, TaskScheduler 
 {
     public ReadOnlyMemory<byte> Query => query;
 
-    public Completion<QueryCompletion> Result { get; } = new(scheduler);
+    public CallResult<QueryCompletion> Result { get; } = new(scheduler);
 
     public void EnableRetries(RetrySettings settings, TimeSpan now, CancellationToken cancellationToken) =>
         Retry = new CancelableRetry(this, [query], now, settings, cancellationToken);
