@@ -90,7 +90,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        script: [simulate, compat, test-scripts, scenarios/install-packages, scenarios/release, platforms/native-aot, docs/site]
+        script: [simulate, counts, compat, test-scripts, scenarios/install-packages, scenarios/release, platforms/native-aot, docs/site]
     steps:
       - uses: actions/checkout@v7
         with:

@@ -7,7 +7,7 @@ internal sealed class VirtualTimeProvider(DateTimeOffset start) : TimeProvider
     private const long FirstTimestamp = TimeSpan.TicksPerSecond;
 
     private readonly Lock _lock = new();
-    private PriorityQueue<TimerQueueEntry, (long Due, long Sequence)> _queue = new();
+    private readonly PriorityQueue<TimerQueueEntry, (long Due, long Sequence)> _queue = new();
     private long _nowTicks;
     private long _sequence;
     private int _stepsAtThisInstant;
@@ -120,7 +120,12 @@ internal sealed class VirtualTimeProvider(DateTimeOffset start) : TimeProvider
         PendingTimerCount--;
     }
 
-    private void RemoveStaleEntries() => _queue = new(_queue.UnorderedItems.Where(static item => item.Element.Sequence == item.Element.Timer.Sequence));
+    private void RemoveStaleEntries()
+    {
+        var pending = _queue.UnorderedItems.Where(static item => item.Element.Sequence == item.Element.Timer.Sequence).ToArray();
+        _queue.Clear(); // keeps the capacity
+        _queue.EnqueueRange(pending);
+    }
 
     private readonly record struct TimerQueueEntry(VirtualTimer Timer, long Sequence);
 

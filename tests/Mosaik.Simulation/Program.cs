@@ -1,5 +1,6 @@
 using System.Globalization;
 using Mosaik.Simulation;
+using Mosaik.Simulation.Costs;
 using Mosaik.Simulation.Mutants;
 using Mosaik.Simulation.Raft;
 
@@ -27,6 +28,8 @@ internal static class Cli
         mutants run <list> <known> [--seeds <n>] [--from <seed>] [--threads <t>] [--worlds <w,w>] [--record]
                                                                 in a planted build: seeds under each bug, until one shows it, first the
                                                                 known one; --record writes down which did
+        counts <file> [--record <reason>]                       compares the work per operation with the recorded counts (eng/counts)
+        soak                                                    checks that memory levels off in a simulated day (eng/soak)
         Exit codes: 0 no violation, 1 violation, 2 nondeterminism, 3 usage. Seeds are decimal or 0x hexadecimal.
         """;
 
@@ -37,6 +40,9 @@ internal static class Cli
             return args switch
             {
                 ["worlds"] => ListWorlds(),
+                ["counts", var file] => OperationCounts.Run(file, reason: null),
+                ["counts", var file, "--record", var reason] when !string.IsNullOrWhiteSpace(reason) => OperationCounts.Run(file, reason.ReplaceLineEndings(" ")),
+                ["soak"] => Soak.Run(),
                 ["run", "all", .. var rest] => RunSeeds(null, rest),
                 ["run", var name, .. var rest] when Worlds.Find(name) is { } world => RunSeeds(world, rest),
                 ["discovery", .. var rest] => RunDiscovery(rest),

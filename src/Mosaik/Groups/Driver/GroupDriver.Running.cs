@@ -18,6 +18,9 @@ internal sealed partial class GroupDriver
 {
     public GroupStatistics Statistics => _context.Statistics;
 
+    /// <summary>The number of loop iterations so far, which the simulation compares with its recorded counts.</summary>
+    public long StepCount { get; private set; }
+
     /// <summary>The size of the log in bytes, or 0 if the log is not in memory.</summary>
     public long LogBytes => (_components.Log as InMemoryLogStore)?.Size ?? 0;
 
@@ -100,6 +103,7 @@ internal sealed partial class GroupDriver
 
             // Effects are the core's output, such as messages to send. They are withheld (null) until the term and vote are on disk.
             var effects = Step();
+            StepCount++;
             var hasWork = effects is null ? _loop.HasItems : FinishStep(effects);
             if (effects is not null && _localMember.MustRestart)
                 return;

@@ -1,0 +1,144 @@
+using System.Net;
+using Microsoft.Extensions.Logging;
+using Mosaik.Quic;
+using Mosaik.Quotas.Driver;
+using Mosaik.Quotas.Protocol;
+using Mosaik.Testing;
+
+namespace Mosaik.Simulation.Costs;
+
+/// <summary>Three replicas with default limits, real QUIC and data directories, in virtual time and without faults. It counts their work.</summary>
+internal sealed class MeteredCluster : ILoggerFactory, ILogger
+{
+    private const int Replicas = 3;
+
+    private static readonly TimeSpan DiskLatency = TimeSpan.FromMilliseconds(1);
+
+    private readonly SimulationRandom _random = new(1);
+    private readonly SimulationScheduler _scheduler = new();
+    private readonly InMemoryDatagramNetwork _network;
+    private readonly CountingDisk _disks;
+    private long _fsyncs, _simulatorBytes;
+    private string? _firstError;
+
+    public MeteredCluster()
+    {
+        _network = new InMemoryDatagramNetwork(_scheduler.TimeProvider, _random.Stream("net"));
+        _disks = new CountingDisk("", () => _fsyncs++);
+
+        // Without jitter, callers fall into lockstep, and an unrelated change could select a rhythm with other batch sizes.
+        _network.Links.Default = new LinkConditions { MinLatency = TimeSpan.FromMicroseconds(200), MaxLatency = TimeSpan.FromMicroseconds(600) };
+    }
+
+    public static IReadOnlyList<string> CounterNames { get; } = ["bytes", "datagrams", "fsyncs", "steps", "tasks"];
+
+    /// <summary>The number of nodes that evaluate the health every few seconds, as hosted nodes do. That is much of an idle node's work.</summary>
+    public int HealthReporters { get; init; } = Replicas;
+
+    public List<Network> Nodes { get; } = [];
+
+    public TimeSpan Now => _scheduler.Now;
+
+    public long DiskBytes => _disks.Bytes;
+
+    /// <summary>Returns the totals of all nodes, in the order of <see cref="CounterNames"/>.</summary>
+    public long[] ReadCounters() =>
+    [
+        GC.GetAllocatedBytesForCurrentThread() - _simulatorBytes, _network.Sent, _fsyncs,
+        Nodes.SelectMany(static node => node.Groups.Drivers).Sum(static driver => driver.StepCount), _scheduler.Steps,
+    ];
+
+    /// <summary>Starts the nodes, runs the scenario and stops the nodes. It throws if a node has logged an error.</summary>
+    public T Run<T>(NetworkOptions options, Func<Task<T>> scenario) => _scheduler.Run(
+        async () =>
+        {
+            while (Nodes.Count < Replicas)
+                Nodes.Add(await StartNodeAsync(options));
+            var result = await scenario();
+            if (_firstError is not null)
+                throw new InvalidOperationException($"A node has logged an error: {_firstError}");
+            await Task.WhenAll(Nodes.Select(static node => node.DisposeAsync().AsTask()));
+            return result;
+        },
+        TimeSpan.FromHours(25), "the scenario");
+
+    public Task DelayAsync(TimeSpan duration)
+    {
+        var before = GC.GetAllocatedBytesForCurrentThread();
+        var delay = Task.Delay(duration, _scheduler.TimeProvider);
+        _simulatorBytes += GC.GetAllocatedBytesForCurrentThread() - before;
+        return delay;
+    }
+
+    public void Dispose() => _network.Dispose();
+
+    ILogger ILoggerFactory.CreateLogger(string categoryName) => this;
+
+    void ILoggerFactory.AddProvider(ILoggerProvider provider) => throw new NotSupportedException();
+
+    IDisposable? ILogger.BeginScope<TState>(TState state) => null;
+
+    bool ILogger.IsEnabled(LogLevel logLevel) => logLevel >= LogLevel.Information;
+
+    void ILogger.Log<TState>(LogLevel logLevel, EventId eventId, TState state, Exception? exception, Func<TState, Exception?, string> formatter)
+    {
+        if (logLevel >= LogLevel.Error)
+            _firstError ??= $"{formatter(state, exception)} {exception}";
+    }
+
+    private ValueTask<Network> StartNodeAsync(NetworkOptions options)
+    {
+        var (host, name) = (_network.AddHost(), $"n{Nodes.Count}");
+        return Network.StartAsync("costs", options with
+        {
+            Replicas = Replicas,
+            DefaultName = name,
+            ReportsHealth = Nodes.Count < HealthReporters,
+            Discovery = new() { BootstrapPeers = [.. Nodes.Select(static node => node.Local.Address)] },
+            BindAddresses = [new IPEndPoint(host.Address, 7400)],
+            SocketFactory = endPoint => new UnmeteredSocket(this, host.OpenSocket(endPoint)),
+            PortProbe = static (_, _) => Task.FromResult(false),
+            Disk = new() { Disk = _disks.OpenDirectory(name), Latency = () => DelayAsync(DiskLatency) },
+            ResourceProbe = new SmallContainer(),
+            TimeProvider = _scheduler.TimeProvider,
+            Scheduler = _scheduler,
+            Random = _random.Stream(name),
+            LoggerFactory = this,
+        });
+    }
+
+    /// <summary>The resources from which a node derives its default quotas and limits. They are the same on every machine.</summary>
+    private sealed class SmallContainer : IResourceProbe
+    {
+        public long HeapLimit => 384 << 20;
+
+        public HeapSample ReadHeap() => new(1, LiveBytes: 32 << 20, AllocatedBytes: 48 << 20);
+
+        public void CollectGarbage()
+        {
+            // The reported heap never changes.
+        }
+
+        public (long Free, long Files) ReadDisk(string directory) => (100L << 30, 0);
+    }
+
+    /// <summary>Excludes the simulated network's copies of datagrams from the allocated bytes, where they would hide a regression.</summary>
+    private sealed class UnmeteredSocket(MeteredCluster cluster, IDatagramSocket inner) : IDatagramSocket
+    {
+        public IPEndPoint LocalEndPoint => inner.LocalEndPoint;
+
+        public int MaxSegments => inner.MaxSegments;
+
+        public void Start(IDatagramReceiver receiver) => inner.Start(receiver);
+
+        public DatagramSendResult Send(in OutgoingDatagrams datagrams)
+        {
+            var before = GC.GetAllocatedBytesForCurrentThread();
+            var result = inner.Send(datagrams);
+            cluster._simulatorBytes += GC.GetAllocatedBytesForCurrentThread() - before;
+            return result;
+        }
+
+        public void Dispose() => inner.Dispose();
+    }
+}
