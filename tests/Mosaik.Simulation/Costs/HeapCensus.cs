@@ -24,7 +24,7 @@ internal sealed class HeapCensus
 
     private void Add(object? value, string owner, bool isInline)
     {
-        if (value is null or MemberInfo or OffHeapStore or CountingDisk)
+        if (value is null or MemberInfo)
             return;
         if (isInline)
             Visit(value, owner);

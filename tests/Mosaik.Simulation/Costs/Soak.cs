@@ -90,6 +90,7 @@ internal sealed class Soak(MeteredCluster cluster)
             await map.RemoveAsync(id);
             await group.ExecuteAsync(id);
             await cache.SetAsync(id, Order.Sample, Lifetime);
+            await cache.RemoveAsync(-id);
         }
 
         async Task RunJobsAsync()
