@@ -1,6 +1,7 @@
 using Mosaik.Collections.Driver;
 using Mosaik.Collections.Driver.Migrating;
 using Mosaik.Collections.Protocol.Migrating;
+using Mosaik.Networking;
 using Mosaik.Primitives;
 using Mosaik.Tables.Driver.Databases;
 using Mosaik.Tables.Protocol;
@@ -44,6 +45,10 @@ public sealed partial class NetworkCollections
         var source = OpenSource(migration, table.StoreId, table.Identity, sourceOptions, plan, isWriter);
         try
         {
+            OptionCheck.Require(
+                database.Options.IgnoreLateWrites || !Array.Exists(schema.Tables, other => other.Identity == source.View.Identity), nameof(TableOptions.Migration),
+                $"must not have a source that the schema declares, because {source.StoreId:N} would stay read-only. Remove that table from the schema, "
+                + "or set the database's IgnoreLateWrites to keep writing both tables");
             var target = new DatabaseMigrationTarget(schema, table, plan, source) { IsWritable = isWriter };
             schema.AddMarks([target.Mark], isMigration: true);
             schema.AddMigrator(new Migrator(target, new MigrationHandles(source, target), migration, _context, _logger));

@@ -21,7 +21,7 @@ internal class CollectionView(CollectionInstance instance, StoreId store)
     public virtual ulong TableId => 0;
 
     /// <summary>Identifies the collection, or the table of a database, in all safety modes.</summary>
-    public UniqueId Identity => (UniqueId)instance.Group.Definition.IdWithoutSafety is var group && TableId == 0 ? group : group.Derive(FormattableString.Invariant($"{TableId:x16}"));
+    public UniqueId Identity => GetIdentity(TableId);
 
     /// <summary>The codec of the values; null for a set.</summary>
     public ValueCodec? Codec { get; init; }
@@ -85,4 +85,8 @@ internal class CollectionView(CollectionInstance instance, StoreId store)
     }
 
     private CollectionState ThrowUnloaded() => throw new CollectionOfflineException<Unit>(StoreId, default, GroupSuspension.Unloaded.Reason);
+
+    /// <summary>Returns the <see cref="Identity"/> of any table in this view's database.</summary>
+    public UniqueId GetIdentity(ulong tableId) =>
+        (UniqueId)instance.Group.Definition.IdWithoutSafety is var group && tableId == 0 ? group : group.Derive(FormattableString.Invariant($"{tableId:x16}"));
 }

@@ -53,7 +53,7 @@ internal sealed class TableMachine(UniqueId signature, TableDriver driver)
 
     public IEmptyStartGuard? EmptyStartGuard { get; init; }
 
-    public long LastImportTime => driver.ReadLocked(static core => core.Catalog).Tables.Max(static table => TableMigrationRecord.Of(table)?.ImportTime) ?? 0;
+    public long LastImportTime => driver.Schemas?.GetLastImportTime(driver.ReadLocked(static core => core.Catalog)) ?? 0;
 
     public TableDriver Driver => driver;
 

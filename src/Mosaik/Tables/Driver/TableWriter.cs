@@ -32,6 +32,7 @@ internal sealed class TableWriter(TableDriver driver, CollectionInstance instanc
 
     private static readonly Proposal NoOp = new([], []);
 
+    private readonly WriteOrder _order = new();
     private CommandNumber _commandNumber;
     private int _batchProposalCount;
     private Term _sentInTerm;
@@ -80,7 +81,8 @@ internal sealed class TableWriter(TableDriver driver, CollectionInstance instanc
         };
         lock (SyncRoot)
         {
-            var isFirstOfLane = Calls.Add(call, driver.IsDatabase ? GetLane(proposal) : 0);
+            call.Place = driver.IsDatabase ? _order.Add(proposal, GetLane(proposal)) : null;
+            var isFirstOfLane = Calls.Add(call, call.Place?.Lane ?? 0);
             if (IsClosed)
                 OnClosed();
             else if (isFirstOfLane && (!IsSending || IsStalled))
@@ -197,6 +199,12 @@ internal sealed class TableWriter(TableDriver driver, CollectionInstance instanc
         long bytes = 0, rows = 0;
         while (Calls.NextRequest is { } call && _batchProposalCount + call.ProposalsToSend.Length <= TableLimits.MaxBatchProposals)
         {
+            if (call.Place?.IsBlocked() == true)
+            {
+                Calls.SkipLane();
+                continue;
+            }
+
             bytes += call.CombinedProposal.CountBytes();
             rows += call.CombinedProposal.CountReadRows() + CountWrittenRows(call.CombinedProposal);
             var isClear = ReferenceEquals(call.CombinedProposal, ClearSentinel);
@@ -207,6 +215,7 @@ internal sealed class TableWriter(TableDriver driver, CollectionInstance instanc
                 return;
 
             clearCall = isClear ? call : null;
+            _order.Remove(call.CombinedProposal, call.Place);
             Calls.MoveNextToBatch();
             if (Calls.BatchCount == previousBatchCount)
                 continue; // the call was canceled, and has failed instead
@@ -250,6 +259,7 @@ internal sealed class TableWriter(TableDriver driver, CollectionInstance instanc
 
     private void Fail(PendingCall call, OfflineOutcome outcome)
     {
+        _order.Remove(call.CombinedProposal, call.Place);
         Exception error;
         if (call.CallerToken.IsCancellationRequested)
             error = new OperationCanceledException(call.CallerToken);
@@ -277,6 +287,8 @@ internal sealed class TableWriter(TableDriver driver, CollectionInstance instanc
         public TransactionChain? Chain { get; } = chain;
 
         public Proposal[] ProposalsToSend { get; } = chain?.CreateProposals() ?? [proposal];
+
+        public WriteOrder.Place? Place { get; set; }
 
         public int FirstProposalIndex { get; set; }
 

@@ -5,6 +5,7 @@ using Mosaik.Collections.Driver;
 using Mosaik.Groups.Driver;
 using Mosaik.Groups.Driver.Calls;
 using Mosaik.Quotas.Driver;
+using Mosaik.Tables.Driver.Databases;
 using Mosaik.Tables.Protocol;
 using Mosaik.Tables.Protocol.Databases;
 using Mosaik.Waiting;
@@ -173,8 +174,10 @@ internal sealed partial class TransactionRunner(
             return gate.RunWhenOpenAsync(default(Groups.Unit), Submit, timeout, cancellationToken);
         return Submit();
 
+        ValueTask<ulong?> Submit() => (view as DatabaseView)?.CheckWrites(proposal) is { } refusal ? ValueTask.FromException<ulong?>(refusal) : Admit();
+
         // Reserves quota, then submits. If the upper bound (bytes) does not fit, getGrowth also takes the existing rows into account.
-        ValueTask<ulong?> Submit() => Instance.Group.Quota.AdmitAsync(
+        ValueTask<ulong?> Admit() => Instance.Group.Quota.AdmitAsync(
             bytes: driver.EstimateGrowth(proposal, isExact: false),
             state: (Driver: driver, proposal, chain, timeout, historyDiscarded, cancellationToken),
             submit: static call =>

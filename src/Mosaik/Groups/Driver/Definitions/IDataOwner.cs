@@ -6,7 +6,7 @@ internal interface IDataOwner
     /// <summary>The check that keeps the group from starting empty, or null if the group needs none.</summary>
     IEmptyStartGuard? EmptyStartGuard { get; }
 
-    /// <summary>When a migration last copied another group's data into a part of this group, in Unix milliseconds, or 0.</summary>
+    /// <summary>When a migration last made a copy into a part of this group that a restore must not undo, in Unix milliseconds, or 0.</summary>
     long LastImportTime { get; }
 }
 

@@ -42,6 +42,9 @@ internal sealed class SessionCore<TRequest>(Action<TRequest, OfflineOutcome> fai
         return lane.Count == 1;
     }
 
+    /// <summary>Passes the turn to the next lane.</summary>
+    public void SkipLane() => _waitingLanes.Enqueue(_waitingLanes.Dequeue());
+
     /// <summary>Extends the deadlines so that no timeout is measured from earlier than <paramref name="start"/>.</summary>
     public void PostponeTimeouts(TimeSpan start) => _timeoutsStartAt = Max(_timeoutsStartAt, start);
 

@@ -18,7 +18,7 @@ internal sealed class DatabaseMigrationTarget(SchemaDriver schema, DatabaseTable
     : MigrationTarget(table, new MigrationGate(table.StoreId, table.Instance.Group.NodeContext), plan), IMigrationProgress
 {
     private readonly DatabaseTableView _table = table;
-    private readonly string _sourceKey = Convert.ToHexStringLower(sourceHandle.View.Identity.ToByteArray(), 0, 8);
+    private readonly string _sourceKey = TableMigrationRecord.GetSource(sourceHandle.View.Identity);
 
     /// <summary>The fact that a node declares this migration.</summary>
     public UniqueId Mark => View.Identity.Derive(sourceHandle.View.Identity);
@@ -94,7 +94,7 @@ internal sealed class DatabaseMigrationTarget(SchemaDriver schema, DatabaseTable
         var isCopy = record.Term != 0;
         if (isCopy ? new Term(record.Term) != term : entry.Access == TableAccess.Filling)
             return false;
-        var isImport = isCopy && sourceHandle.SharedInstance != Instance && Count > 0;
+        var isImport = isCopy && Count > 0;
         entry = entry with
         {
             Access = !isCopy ? entry.Access : record.IsComplete ? TableAccess.Open : TableAccess.Filling,

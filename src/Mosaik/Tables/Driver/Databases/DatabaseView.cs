@@ -1,8 +1,11 @@
+using Mosaik.Collections;
 using Mosaik.Collections.Driver;
 using Mosaik.Collections.Driver.Migrating;
 using Mosaik.Collections.Protocol;
 using Mosaik.Groups;
 using Mosaik.Primitives;
+using Mosaik.Tables.Protocol;
+using Mosaik.Tables.Protocol.Databases;
 
 namespace Mosaik.Tables.Driver.Databases;
 
@@ -10,6 +13,7 @@ namespace Mosaik.Tables.Driver.Databases;
 internal class DatabaseView : CollectionView
 {
     private volatile bool _hasProblems;
+    private volatile SchemaPlan? _plan;
 
     public DatabaseView(CollectionInstance instance, StoreId store)
         : base(instance, store)
@@ -23,7 +27,16 @@ internal class DatabaseView : CollectionView
     /// <summary>Whether a part of the schema is unusable, although the gate admits calls to the other parts.</summary>
     public bool HasProblems { get => _hasProblems; set => _hasProblems = value; }
 
+    public SchemaPlan? Plan { get => _plan; set => _plan = value; }
+
     public sealed override bool IsReady => Gate.IsOpen && !HasProblems;
 
     public override CollectionState PublishedState => Instance.PublishedState;
+
+    /// <summary>Returns why this schema must not commit a transaction, or null. Readiness stops neither a job handler nor a node without a host.</summary>
+    public Exception? CheckWrites(Proposal proposal) => Plan is { } plan && plan.FindUnenforcedIndex(proposal) is { } index
+        ? new CollectionOfflineException<Unit>(
+            StoreId, default, OfflineReason.NotYetOnline,
+            $"this release can only read and remove rows until the unique index {index.Name} is enforced: {plan.Problems[0].Reason}")
+        : null;
 }

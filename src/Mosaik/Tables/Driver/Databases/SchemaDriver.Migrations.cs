@@ -19,7 +19,9 @@ internal sealed partial class SchemaDriver
 
     public NewTableGuard Guard { get; } = new(database.Instance, tables);
 
-    private bool HasSealedTable => Array.Exists(tables, table => DatabaseState.From(Instance.PublishedState).Catalog.FindTable(table.TableId)?.Access == TableAccess.Sealed);
+    public DatabaseTableView? SealedTable => Array.Find(tables, table => DatabaseState.From(Instance.PublishedState).Catalog.FindTable(table.TableId)?.Access == TableAccess.Sealed);
+
+    private bool HasSealedTable => SealedTable is not null;
 
     /// <summary>Publishes facts until the schema is closed.</summary>
     public void AddMarks(UniqueId[] facts, bool isMigration)

@@ -68,6 +68,7 @@ internal sealed partial class SchemaDriver(SchemaRegistry registry, DatabaseView
         database.HasProblems |= !_nextPlan.IsReady;
         foreach (var view in _views)
         {
+            view.Plan = _nextPlan;
             if (_nextPlan.FindBlocker(view.TableId) is not { } problem)
                 continue;
             var kind = problem.Kind == SchemaProblemKind.Filling ? OfflineReason.MigrationPending : OfflineReason.NotYetOnline;

@@ -50,7 +50,9 @@ internal sealed class SchemaReadiness : IReadinessComponent, IDisposable
         if (_schema.Plan.Problems is not [var problem, ..]) // without the keys of rows, because a probe's response may be public
         {
             _wasAwaitingReplicas = false;
-            return ComponentReadiness.Ready;
+            return _schema.SealedTable is { } table // passes the readiness probe, so that a rollback can finish
+                ? new(ComponentState.AwaitingReplicas, $"has the table '{table.Name}', which is sealed until all voters are connected and none declares a migration from it")
+                : ComponentReadiness.Ready;
         }
 
         // A new database has no quorum until the rollout continues, so its undeclared schema must not stop that rollout.
@@ -109,6 +111,14 @@ internal sealed class SchemaReadiness : IReadinessComponent, IDisposable
                 _ => ("schema-pending", FindingLevel.Notice, "is adding tables or indexes"),
             };
             yield return Create(code, level, state, problem.Cause, "The reporting nodes are not ready, so a rollout waits.", problem.Fix ?? "Let the rollout continue");
+        }
+
+        if (_schema.SealedTable is { } table)
+        {
+            yield return Create(
+                "migration-sealed", FindingLevel.Degraded, "has a table that is sealed by a migration", $"a migration from the table '{table.Name}' has made it read-only",
+                "Writes to that table fail on the reporting nodes, and reads miss the writes after the migration.",
+                "Finish the rollout or the rollback on all replicas, and start all voters");
         }
 
         var database = DatabaseState.From(Instance.PublishedState);

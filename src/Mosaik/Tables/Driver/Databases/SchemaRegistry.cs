@@ -44,6 +44,17 @@ internal sealed class SchemaRegistry(CollectionInstance instance, ILogger logger
         return schema;
     }
 
+    /// <summary>
+    /// Returns the time of the last copy that a restore must not undo, or 0. A copy within the database may be undone if this node would repeat
+    /// the copy, or uses only the source. A release that has removed the migration would create the target empty.
+    /// </summary>
+    public long GetLastImportTime(Catalog catalog)
+    {
+        var sources = DeclaredIds.Select(id => TableMigrationRecord.GetSource(instance.View.GetIdentity(id))).ToHashSet(StringComparer.Ordinal);
+        return catalog.Tables.Max(table => TableMigrationRecord.Of(table) is { } record
+            && (!sources.Contains(record.Source) || Tables.Any(view => view.TableId == table.Id && view.Options.Migration is null)) ? record.ImportTime : (long?)null) ?? 0;
+    }
+
     public void SetMigrationSource(ulong tableId, bool isSource) =>
         ImmutableInterlocked.Update(ref _sourceIds, ids => isSource ? ids.Add(tableId) : ids.Remove(tableId));
 

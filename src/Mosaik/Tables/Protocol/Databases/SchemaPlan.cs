@@ -7,6 +7,21 @@ internal sealed record SchemaPlan(TableCommand.Declare? Declaration, SchemaProbl
 {
     public bool IsReady => Problems.Length == 0;
 
+    /// <summary>The unique indexes of the schema that refuse no duplicate yet. The release relies on them, so it must not set rows of their tables.</summary>
+    public IndexDefinition[] UnenforcedIndexes { get; init; } = [];
+
+    /// <summary>Returns the unenforced unique index that a transaction could violate, or null.</summary>
+    public IndexDefinition? FindUnenforcedIndex(Proposal proposal)
+    {
+        foreach (var index in UnenforcedIndexes)
+        {
+            if (Array.Exists(proposal.Writes, write => write.Kind == WriteKind.Set && WireKey.ReadId(write.SortKey) == index.TableId))
+                return index;
+        }
+
+        return null;
+    }
+
     /// <summary>Returns the problem that holds back calls to a table or, for id 0, the database's transactions and snapshots.</summary>
     public SchemaProblem? FindBlocker(ulong tableId) => tableId == 0
         ? Array.Find(Problems, static problem => problem.Kind == SchemaProblemKind.Pending)
@@ -39,7 +54,7 @@ internal enum SchemaProblemKind
     /// <summary>A table or an index is being declared or built. Calls wait.</summary>
     Pending,
 
-    /// <summary>A unique index cannot be enforced. Its table stays usable, so that the rows can be corrected.</summary>
+    /// <summary>A unique index cannot be enforced. The release can still read and remove the rows of its table.</summary>
     Duplicates,
 
     /// <summary>The schema conflicts with the catalog, the rows or the quota.</summary>

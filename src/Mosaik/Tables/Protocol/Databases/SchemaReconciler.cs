@@ -92,14 +92,17 @@ internal sealed class SchemaReconciler(CatalogTable[] tables, IndexDefinition[] 
             conflict = new(SchemaProblemKind.Refused, limit, "'mosaik database show' lists the tables and indexes");
         if ((conflict ?? Refusal) is { } refusal)
         {
-            // Nothing will be declared, so calls must not wait. A table that only lacks an index stays usable, so that rows can be corrected.
+            // Nothing will be declared, so calls must not wait. A table that only lacks an index stays open, so that rows can be removed.
             problems = problems.ConvertAll(problem =>
                 problem.Kind == SchemaProblemKind.Pending ? refusal with { BlockedTable = problem.IndexId == 0 ? problem.BlockedTable : 0 } : problem);
         }
 
         problems.AddRange(indexes.Where(index => state.Catalog.FindTable(index.TableId)?.Access != TableAccess.Filling)
             .Select(index => FindProblem(state.FindIndex(index.Id))).OfType<SchemaProblem>());
-        return new SchemaPlan(conflict is null ? declaration : null, [.. problems.OrderByDescending(static problem => problem.Kind)]);
+        return new SchemaPlan(conflict is null ? declaration : null, [.. problems.OrderByDescending(static problem => problem.Kind)])
+        {
+            UnenforcedIndexes = Array.FindAll(indexes, index => index.IsUnique && state.FindIndex(index.Id) is not { IsEnforced: true }),
+        };
     }
 
     private static int GetProgress(DatabaseState state) => state.Indexes.Sum(static index => (index.IsComplete ? 1 : 0) + (index.IsReady ? 1 : 0));
