@@ -25,4 +25,7 @@ internal static partial class TablesLog
 
     [LoggerMessage(5604, LogLevel.Debug, "Database '{Store:N}': the schema could not be declared, so the node will retry: {Reason}")]
     public static partial void DeclarationInterrupted(ILogger logger, StoreId store, string reason);
+
+    [LoggerMessage(5605, LogLevel.Warning, "Database '{Store:N}': lookups can miss rows, because {Reason}.")]
+    public static partial void IndexMissesRow(ILogger logger, StoreId store, string reason);
 }

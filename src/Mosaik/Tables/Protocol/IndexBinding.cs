@@ -3,6 +3,7 @@ using System.Text.Json;
 using System.Text.Json.Serialization.Metadata;
 using Mosaik.Codecs.Protocol;
 using Mosaik.Postcard;
+using Mosaik.Primitives;
 
 namespace Mosaik.Tables.Protocol;
 
@@ -15,6 +16,9 @@ internal abstract class IndexBinding(ulong tableId, bool isUnique, IndexMemberBi
     public IndexDefinition Definition { get; } = new(tableId, isUnique, Array.ConvertAll(members, static member => member.Member));
 
     public string Name => Definition.Name;
+
+    /// <summary>Whether all members are verbatim (<see cref="VerbatimMembers"/>), so that an explicit key always equals the deserialized members.</summary>
+    public abstract bool IsVerbatim { get; }
 
     /// <summary>Encodes the leading members of a key. Several members are passed as a tuple.</summary>
     /// <param name="key">The member, or the tuple.</param>
@@ -81,11 +85,23 @@ internal abstract class IndexBinding(ulong tableId, bool isUnique, IndexMemberBi
 /// <inheritdoc/>
 internal sealed class IndexBinding<TValue>(ulong tableId, bool isUnique, IndexMemberBinding[] members, ValueCodec<TValue> codec) : IndexBinding(tableId, isUnique, members)
 {
-    public override string? FindMismatch(ReadOnlySpan<byte> json) =>
-        codec.TryDecode(json, out var value) && FindDifferentMember(json, value) is { } member
-            ? $"The stored JSON of {member.Name} differs from the deserialized member, so an index would miss the row. If the row predates the "
-                + "member or its format, write the row again before you add the index. Otherwise, index an auto-property of a built-in type."
-            : null;
+    public override bool IsVerbatim { get; } = Array.TrueForAll(members, static member => member.IsVerbatim)
+        && codec.Format.GetCodec<TValue>() is JsonDatumCodec<TValue> json && VerbatimMembers.HasStandardContracts(json.Options);
+
+    public override string? FindMismatch(ReadOnlySpan<byte> json)
+    {
+        try
+        {
+            return codec.TryDecode(json, out var value) && FindDifferentMember(json, value) is { } member
+                ? $"The stored JSON of {member.Name} differs from the deserialized member, so an index would miss the row. Write the row with the "
+                    + "value that this release reads, or index an auto-property of a built-in type."
+                : null;
+        }
+        catch (Exception error) when (error is not OutOfMemoryException) // the application's getter or converter must not stop the database
+        {
+            return $"Reading {Name} from the deserialized row throws {error.GetType().Name}. Write the row with a valid value.";
+        }
+    }
 }
 
 /// <summary>Connects an <see cref="IndexMember"/> to the application's types. The leaf is the scalar value at the end of the path.</summary>
@@ -96,6 +112,9 @@ internal sealed class IndexBinding<TValue>(ulong tableId, bool isUnique, IndexMe
 /// <param name="Leaf">The contract that serializes the leaf.</param>
 internal sealed record IndexMemberBinding(IndexMember Member, string Name, JsonPropertyInfo[] Path, int KeyDepth, JsonTypeInfo Leaf)
 {
+    /// <summary>Whether the path and the leaf are verbatim (<see cref="VerbatimMembers"/>).</summary>
+    public bool IsVerbatim { get; init; }
+
     public IndexMemberBinding IgnoringCase() => this with { Member = Member with { IgnoresCase = Member.Type is IndexType.String or IndexType.Scalar } };
 
     /// <summary>Follows the path from the object at a depth. Returns null if an object on the path is null.</summary>

@@ -63,8 +63,12 @@ internal sealed class IndexDefinition
     }
 
     /// <summary>Appends the index key of a row's value. The method accepts any bytes, and never throws.</summary>
-    public IndexKeyKind WriteKey(scoped ReadOnlySpan<byte> json, ref PostcardWriter writer)
+    public IndexKeyKind WriteKey(scoped ReadOnlySpan<byte> json, ref PostcardWriter writer) => WriteKey(json, ref writer, out _);
+
+    /// <summary>Appends the index key. The key is <i>explicit</i> if it is valid, and assumes neither a default nor a time zone.</summary>
+    public IndexKeyKind WriteKey(scoped ReadOnlySpan<byte> json, ref PostcardWriter writer, out bool isExplicit)
     {
+        isExplicit = true;
         Span<JsonLocation> locations = stackalloc JsonLocation[MaxMembers];
         JsonPathScanner.Locate(json, Members, locations);
         var kind = IndexKeyKind.Value;
@@ -73,6 +77,8 @@ internal sealed class IndexDefinition
             var (start, length, missingDepth) = locations[i];
             var memberKind = Members[i].WriteKey(missingDepth is { } depth ? Members[i].Path[depth].Default : json.Slice(start, length), ref writer);
             kind = memberKind > kind ? memberKind : kind;
+            isExplicit &= missingDepth is null && memberKind != IndexKeyKind.Invalid && (Members[i].Type != IndexType.Timestamp || memberKind == IndexKeyKind.Null
+                || json.Slice(start, length) is [.., (byte)'Z', _] or [.., (byte)'+' or (byte)'-', _, _, (byte)':', _, _, _]);
         }
 
         return kind;

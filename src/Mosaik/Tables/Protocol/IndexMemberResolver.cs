@@ -42,6 +42,7 @@ internal sealed class IndexMemberResolver(JsonTypeInfo root, LambdaExpression la
         var binding = new IndexMemberBinding(member, string.Join('.', names.Prepend(root.Type.GetDisplayName())), [.. _path], names.Length, leaf);
         return binding with
         {
+            IsVerbatim = VerbatimMembers.IsVerbatim(leaf) && _cases.SelectMany(static cases => cases).All(static step => VerbatimMembers.IsVerbatim(step.Owner, step.Property)),
             Member = member with
             {
                 Path = [.. _cases.Select((cases, depth) => new IndexStep(Encoding.UTF8.GetBytes(cases[0].Property.Name), IndexDefaults.Find(binding, depth, cases)))],

@@ -42,8 +42,8 @@ internal sealed class RowCodec<TKey, TValue>(StoreId store, ValueCodec<TValue> v
                 valueBytes = valueCodec.PreserveUnknownMembers(originalRow.GetPart(ValuePart), valueBytes);
             foreach (var index in Indexes)
             {
-                // The deserialized value decides, because a converter may round. Comparing the caller's value first avoids deserializing.
-                if (index.FindDifferentMember(valueBytes, value) is not null && index.FindMismatch(valueBytes) is { } problem)
+                // The deserialized value decides, because a converter may round. The caller's value suffices for verbatim members.
+                if ((!index.IsVerbatim || index.FindDifferentMember(valueBytes, value) is not null) && index.FindMismatch(valueBytes) is { } problem)
                     throw new InvalidDataException(problem);
             }
         }

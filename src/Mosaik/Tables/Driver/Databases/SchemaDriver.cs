@@ -15,12 +15,12 @@ namespace Mosaik.Tables.Driver.Databases;
 
 /// <summary>
 /// Drives one <see cref="SchemaReconciler"/>. Plans are made and applied to the gates while a state is published. A loop checks and sends the
-/// declarations; it has no timer while the schema is ready.
+/// declarations; it has no timer while the schema is ready, unless an index needs an <see cref="IndexAudit"/>.
 /// </summary>
 [SuppressMessage("Design", "CA1001", Justification = "The CancellationTokenSource has no timer, and may be canceled repeatedly.")]
 internal sealed partial class SchemaDriver(SchemaRegistry registry, DatabaseView database, DatabaseTableView[] tables, IndexBinding[] indexes, ILogger logger)
 {
-    private static readonly TimeSpan RetryDelay = TimeSpan.FromMilliseconds(100), RecheckInterval = TimeSpan.FromSeconds(2);
+    private static readonly TimeSpan RetryDelay = TimeSpan.FromMilliseconds(100), RecheckInterval = TimeSpan.FromSeconds(2), AuditInterval = TimeSpan.FromSeconds(10);
 
     private readonly SchemaReconciler _reconciler = CreateReconciler(tables, indexes);
     private readonly DatabaseView[] _views = [.. tables, database];
@@ -28,6 +28,8 @@ internal sealed partial class SchemaDriver(SchemaRegistry registry, DatabaseView
     private readonly Signal _wake = new(database.Instance.Group.NodeContext.Scheduler, database.Instance.Group.NodeContext.TimeProvider);
     private volatile SchemaPlan _plan = new(null, []);
     private SchemaPlan? _nextPlan; // a plan whose gates have been closed, but not opened yet
+    private IndexAudit _audit = new(indexes);
+    private volatile SchemaProblem? _missedRow;
     private Task _loop = Task.CompletedTask;
 
     public CollectionInstance Instance => database.Instance;
@@ -37,6 +39,9 @@ internal sealed partial class SchemaDriver(SchemaRegistry registry, DatabaseView
     public IndexBinding[] Indexes => indexes;
 
     public SchemaPlan Plan => _plan;
+
+    /// <summary>The last result of the <see cref="IndexAudit"/>. The node stays ready, because one row must not stop a running service.</summary>
+    public SchemaProblem? MissedRow => _missedRow;
 
     private GroupsContext Context => Instance.Group.NodeContext;
 
@@ -56,7 +61,11 @@ internal sealed partial class SchemaDriver(SchemaRegistry registry, DatabaseView
     public void OnPublishing(DatabaseState state, bool isReplacement)
     {
         if (isReplacement)
+        {
             _reconciler.OnStateReplaced();
+            _audit = new(indexes);
+        }
+
         if (isReplacement || !SchemaReconciler.HaveSamePlan(DatabaseState.From(Instance.PublishedState), state, _plan))
             Replan(state);
     }
@@ -124,7 +133,7 @@ internal sealed partial class SchemaDriver(SchemaRegistry registry, DatabaseView
     private async Task<TimeSpan> AdvanceAsync(SchemaReadiness readiness)
     {
         if (_plan is { IsReady: true, Declaration: null } && !HasSealedTable)
-            return Timeout.InfiniteTimeSpan;
+            return _audit.IsNeeded ? AuditIndexes(readiness) : Timeout.InfiniteTimeSpan;
         var driver = TableDriver.Of(Instance);
         try
         {
@@ -156,6 +165,22 @@ internal sealed partial class SchemaDriver(SchemaRegistry registry, DatabaseView
     [MethodImpl(MethodImplOptions.NoInlining)] // the loop must not keep a state alive
     private Catalog GetCatalog() => DatabaseState.From(Instance.State).Catalog;
 
+    [MethodImpl(MethodImplOptions.NoInlining)] // the loop must not keep a state alive
+    private TimeSpan AuditIndexes(SchemaReadiness readiness)
+    {
+        if (!Instance.Group.IsOnline) // the replica may still be replaying its log
+            return AuditInterval;
+        IndexAudit audit;
+        DatabaseState state;
+        lock (registry.SyncRoot)
+            (audit, state) = (_audit, DatabaseState.From(Instance.PublishedState));
+        var (startedAt, previous) = (Context.Now, _missedRow);
+        _missedRow = audit.FindMissedRow(state, _stopSource.Token);
+        if (_missedRow is { } problem && !SchemaProblem.AreAlike(problem, previous))
+            TablesLog.IndexMissesRow(logger, Instance.StoreId, readiness.NameRow(problem).Reason);
+        return AuditInterval + (20 * (Context.Now - startedAt)); // the audit may use 5% of a core
+    }
+
     /// <summary>Returns the planned declaration, unless there is none or it is refused.</summary>
     [MethodImpl(MethodImplOptions.NoInlining)] // the loop must not keep a state alive
     private TableCommand.Declare? CheckDeclaration(Catalog guardedCatalog, SchemaProblem? guardRefusal)
@@ -171,10 +196,10 @@ internal sealed partial class SchemaDriver(SchemaRegistry registry, DatabaseView
         {
             _stopSource.Token.ThrowIfCancellationRequested();
             return bindings[index.Id].FindMismatch(row.GetPart(1));
-        });
+        }, index => bindings[index.Id].IsVerbatim);
         lock (registry.SyncRoot)
         {
-            if (refusal?.Fix != _reconciler.Refusal?.Fix) // the cause has changing numbers, and each new plan wakes the loop
+            if (!SchemaProblem.AreAlike(refusal, _reconciler.Refusal)) // each new plan wakes the loop
             {
                 state = DatabaseState.From(Instance.State);
                 _reconciler.Refusal = refusal;

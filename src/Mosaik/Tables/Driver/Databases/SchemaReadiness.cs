@@ -77,23 +77,24 @@ internal sealed class SchemaReadiness : IReadinessComponent, IDisposable
         if (_schema.Plan.Problems is not [{ Fix: not null } problem, ..])
             return;
         if (DatabaseState.From(Instance.PublishedState).FindIndex(problem.IndexId) is { } index && index.FindDuplicates() is var (first, second))
-        {
-            var renderer = _schema.Tables.First(table => table.TableId == index.Definition.TableId).Renderer.Value;
-            _duplicateRows = new(problem.IndexId, $"{FormatKey(first)} and {FormatKey(second)}");
-
-            string FormatKey(StoredItem row) => renderer.FormatKey(row) is var key && key.Length <= MaxKeyLength ? key : $"{key[..MaxKeyLength]}…";
-        }
-
+            _duplicateRows = new(problem.IndexId, $"{FormatKey(index.Definition.TableId, first)} and {FormatKey(index.Definition.TableId, second)}");
         if (problem != _loggedProblem && GetWorstProblem() is { } described)
             TablesLog.SchemaNotReady(_logger, Instance.StoreId, described.Reason);
         _loggedProblem = problem;
     }
 
+    public SchemaProblem NameRow(SchemaProblem problem) =>
+        problem.Row is var (tableId, row) ? problem with { Cause = $"{problem.Cause} with the key {FormatKey(tableId, row)}" } : problem;
+
+    private string FormatKey(ulong tableId, StoredItem row) =>
+        _schema.Tables.First(table => table.TableId == tableId).Renderer.Value.FormatKey(row) is var key && key.Length <= MaxKeyLength ? key : $"{key[..MaxKeyLength]}…";
+
     private SchemaProblem? GetWorstProblem() => _schema.Plan.Problems.FirstOrDefault() switch
     {
         { Kind: SchemaProblemKind.Duplicates } problem when _duplicateRows is var (index, rows) && index == problem.IndexId =>
             problem with { Cause = $"{problem.Cause}, such as the rows {rows}" },
-        var problem => problem,
+        { } problem => NameRow(problem),
+        null => null,
     };
 
     private IEnumerable<Finding> ReadFindings()
@@ -129,6 +130,12 @@ internal sealed class SchemaReadiness : IReadinessComponent, IDisposable
                 "index-invalid-rows", FindingLevel.Degraded, "has rows that an index cannot read",
                 FormattableString.Invariant($"{invalid.InvalidCount} rows have a value of the wrong type for {index}"),
                 "Lookups in the index miss these rows.", "Correct the rows, or finish the rollout of the release that writes them");
+        }
+        else if (_schema.MissedRow is { Fix: { } rowFix } missed)
+        {
+            yield return Create(
+                "index-invalid-rows", FindingLevel.Degraded, "has rows that an index cannot read", NameRow(missed).Cause,
+                "Lookups in the index miss such rows, and a unique index admits their duplicates.", rowFix);
         }
 
         Finding Create(string code, FindingLevel level, string state, string cause, string impact, string fix) => new(

@@ -62,13 +62,14 @@ internal abstract class IndexEntry(TableItem row) : StoredItem
         return entry;
     }
 
-    /// <summary>Returns the memory that an index of the rows would need. It visits every row.</summary>
-    public static long EstimateHeapBytes(IndexDefinition definition, Tree<StoredItem> rows)
+    /// <summary>Returns the memory that a row's entry would need, and whether its key is explicit, without creating the entry.</summary>
+    public static int Measure(IndexDefinition definition, TableItem row, out bool isExplicit)
     {
-        long bytes = 0;
-        foreach (var item in rows)
-            bytes += Create(definition, (TableItem)item).HeapBytes;
-        return bytes;
+        var writer = new PostcardWriter(stackalloc byte[128]);
+        definition.WriteKey(row.GetPart(1), ref writer, out isExplicit);
+        var length = HeaderBytes + writer.Position + row.KeyBytes.Length;
+        writer.Dispose();
+        return Overhead + length switch { <= 16 => 16, <= 24 => 24, <= 32 => 32, <= 48 => 48, <= MaxInlineBytes => MaxInlineBytes, _ => ArrayOverhead + length };
     }
 
     private sealed class InlineEntry<TBuffer>(TableItem row) : IndexEntry(row)

@@ -39,10 +39,17 @@ internal sealed record SchemaProblem(SchemaProblemKind Kind, string Cause, strin
     /// <summary>The index that has the problem, or 0.</summary>
     public ulong IndexId { get; init; }
 
+    /// <summary>A row that has the problem, or null. The cause omits the row's key, because a probe's response may be public.</summary>
+    public (ulong TableId, TableItem Item)? Row { get; init; }
+
     /// <summary>Whether calls fail immediately instead of waiting.</summary>
     public bool FailsFast { get; init; } = Kind != SchemaProblemKind.Pending;
 
     public string Reason => Fix is null ? Cause : $"{Cause}. {Fix}";
+
+    /// <summary>Whether two problems have the same fix and row key. Their causes may have different numbers.</summary>
+    public static bool AreAlike(SchemaProblem? left, SchemaProblem? right) => left?.Fix == right?.Fix
+        && (left?.Row?.Item is not { } leftRow || right?.Row?.Item is not { } rightRow || leftRow.KeyBytes.SequenceEqual(rightRow.KeyBytes));
 }
 
 /// <summary>The kinds of <see cref="SchemaProblem"/>, in order of severity.</summary>

@@ -29,8 +29,10 @@ internal sealed class SchemaReconciler(CatalogTable[] tables, IndexDefinition[] 
     /// <param name="state">The state for which it was planned.</param>
     /// <param name="freeBytes">The free capacity of the tightest quota among the voters.</param>
     /// <param name="findMismatch">Returns why a row's index key differs from its deserialized members, or null.</param>
+    /// <param name="isVerbatim">Whether the explicit keys of an index need no comparison. Null compares all rows.</param>
     public static SchemaProblem? Check(
-        TableCommand.Declare declaration, DatabaseState state, long freeBytes, Func<IndexDefinition, TableItem, string?> findMismatch)
+        TableCommand.Declare declaration, DatabaseState state, long freeBytes, Func<IndexDefinition, TableItem, string?> findMismatch,
+        Func<IndexDefinition, bool>? isVerbatim = null)
     {
         long bytes = 0;
         foreach (var index in declaration.Indexes.Select(static encoded => IndexDefinition.Decode(encoded)).OfType<IndexDefinition>())
@@ -38,18 +40,20 @@ internal sealed class SchemaReconciler(CatalogTable[] tables, IndexDefinition[] 
             if (state.FindTable(index.TableId) is not { Items: { Count: > 0 } rows })
                 continue;
             var name = Describe(index, state.Catalog.FindTable(index.TableId));
-            bytes += IndexEntry.EstimateHeapBytes(index, rows);
+            var skipsExplicitKeys = isVerbatim?.Invoke(index) == true;
+            foreach (var item in rows)
+            {
+                var row = (TableItem)item;
+                bytes += IndexEntry.Measure(index, row, out var isExplicit);
+                if (bytes <= freeBytes && !(isExplicit && skipsExplicitKeys) && findMismatch(index, row) is { } mismatch)
+                    return new(SchemaProblemKind.Refused, $"{name} would be wrong for an existing row", mismatch.TrimEnd('.')) { Row = (index.TableId, row) };
+            }
+
             if (bytes > freeBytes)
             {
                 return new(
                     SchemaProblemKind.Refused, $"{name} does not fit the quota: the new indexes need at least {Usage.FormatBytes(bytes)}",
                     "Raise the memory or disk quota of all replicas, remove rows, or roll back");
-            }
-
-            foreach (var row in rows)
-            {
-                if (findMismatch(index, (TableItem)row) is { } mismatch)
-                    return new(SchemaProblemKind.Refused, $"{name} would be wrong for an existing row", mismatch.TrimEnd('.'));
             }
         }
 
