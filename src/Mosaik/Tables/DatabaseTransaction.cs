@@ -81,8 +81,7 @@ public sealed class DatabaseTransaction : IDatabaseReader
         where TKey : notnull
     {
         In(table).Set(key, value, lifetime);
-        if (UnsavedChanges.IsTracked<TValue>())
-            _changes?.OnSaved(value);
+        GetChanges<TValue>()?.OnSaved(_attempt.LastWrite, value, table.Codec.ValueCodec);
     }
 
     /// <summary>Removes a row if it exists.</summary>

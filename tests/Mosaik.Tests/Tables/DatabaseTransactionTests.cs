@@ -141,6 +141,30 @@ public sealed class DatabaseTransactionTests : IDisposable
     });
 
     [Fact]
+    public void A_change_after_the_last_write_of_an_object_fails_the_transaction() => _world.Run(async () =>
+    {
+        var club = (await StartAsync()).Collections.Database("club", static schema => new OldClub(schema));
+        Assert.Contains("after t.Set", (await Assert.ThrowsAsync<InvalidOperationException>(() => club.TransactAsync(t => AddThenChange(t)).AsTask())).Message);
+        Assert.Empty(club.Players);
+        await club.TransactAsync(t => t.Set(club.Players, 1, AddThenChange(t)));
+        await club.TransactAsync(t => t.Set(club.Players, 1, AddThenChange(t) with { Name = "bob" }));
+        Assert.Equal(7, club.Players.Single().Value.Team);
+        await club.TransactAsync(t =>
+        {
+            AddThenChange(t);
+            t.Remove(club.Players, 1);
+        });
+
+        OldPlayer AddThenChange(DatabaseTransaction t)
+        {
+            var player = new OldPlayer("ada");
+            t.Set(club.Players, 1, player);
+            player.Team = 7;
+            return player;
+        }
+    });
+
+    [Fact]
     public void A_sequence_never_issues_a_used_key() => _world.Run(async () =>
     {
         const long MaxId = (1L << 53) - 1;

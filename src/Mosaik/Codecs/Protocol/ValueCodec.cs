@@ -64,6 +64,9 @@ internal abstract class ValueCodec<T>(DatumFormat format, StoreId store) : Value
         return Verify(value, Serialize(value));
     }
 
+    /// <summary>Serializes a value only to detect a later modification. The result is not verified, so it must not be stored.</summary>
+    public byte[] Capture(T value) => Serialize(value);
+
     /// <summary>Returns the bytes, or throws if they cannot be decoded to the value.</summary>
     protected byte[] Verify(T value, byte[] bytes)
     {

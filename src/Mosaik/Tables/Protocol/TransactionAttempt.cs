@@ -29,6 +29,8 @@ internal sealed partial class TransactionAttempt(TableState state, StoreId store
 
     public TableState CommittedState => state;
 
+    public RowWrite LastWrite => _writes[^1];
+
     public static TableItem CreateWrittenRow(byte[] sortKey, byte[] content) =>
         TableItem.Create(new SavedRow(sortKey, content, Revision: 0, ExpiresAt: 0, Owner: 0, TableChangeKind.Set));
 
@@ -76,6 +78,9 @@ internal sealed partial class TransactionAttempt(TableState state, StoreId store
 
     /// <summary>Whether the attempt has set or removed a row after reading this version of the row.</summary>
     public bool HasReplaced(ulong table, TableItem row) => TryGetSeenRow(WireKey.Prefix(table, row.KeyBytes), out var seenRow) && seenRow != row;
+
+    /// <summary>Whether a later write of the attempt has changed or removed the row of a write.</summary>
+    public bool HasReplaced(RowWrite write) => !TryGetSeenRow(write.SortKey, out var row) || row is null || !row.Bytes.SequenceEqual(write.Content);
 
     public void AddWrite(ulong table, RowWrite write) => AddWrite(WireKey.Prefix(table, write));
 

@@ -5,13 +5,13 @@ using Mosaik.Primitives;
 namespace Mosaik.Tables.Protocol;
 
 /// <summary>
-/// Detects that a database transaction has modified a value without writing its row. EF Core saves such a change, so its users would lose the
-/// change without noticing. Values of immutable types are not tracked.
+/// Detects that a database transaction has modified a value without writing its row afterwards. EF Core saves such a change, so its users would
+/// lose the change without noticing. Values of immutable types are not tracked.
 /// </summary>
 internal sealed class UnsavedChanges
 {
     private readonly List<(ulong Table, TableItem Row, Action Check)> _rows = [];
-    private HashSet<object?>? _savedValues;
+    private Dictionary<object, Action<TransactionAttempt>>? _savedValues; // checks the last write of each object, which a loop may reuse
 
     public static bool IsTracked<TValue>() => Mutability<TValue>.IsMutable;
 
@@ -23,7 +23,7 @@ internal sealed class UnsavedChanges
 
         void Check()
         {
-            if (row.DecodedValue is TValue value && _savedValues?.Contains(value) != true && IsModified(value, row.Item.GetPart(1), codec))
+            if (row.DecodedValue is TValue value && _savedValues?.ContainsKey(value) != true && IsModified(value, row.Item.GetPart(1), codec))
             {
                 throw new InvalidOperationException(
                     $"The function of a transaction modified a value of the table {codec.Store:N}, but did not write its row. Nothing was written. "
@@ -33,7 +33,21 @@ internal sealed class UnsavedChanges
     }
 
     /// <summary>Exempts a value that is saved, possibly under another key.</summary>
-    public void OnSaved(object? value) => (_savedValues ??= new(ReferenceEqualityComparer.Instance)).Add(value);
+    public void OnSaved<TValue>(RowWrite write, TValue value, ValueCodec<TValue> codec)
+    {
+        if (value is null)
+            return;
+        var saved = codec.Capture(value); // the write may also have the members of another release
+        (_savedValues ??= new(ReferenceEqualityComparer.Instance))[value] = attempt =>
+        {
+            if (!saved.AsSpan().SequenceEqual(codec.Capture(value)) && !attempt.HasReplaced(write) && IsModified(value, saved, codec))
+            {
+                throw new InvalidOperationException(
+                    $"The function of a transaction modified a value of the table {codec.Store:N} after t.Set had serialized it. Nothing was written. "
+                    + "Call t.Set after the last change. To discard a change, modify a copy.");
+            }
+        };
+    }
 
     public void ThrowIfAny(TransactionAttempt attempt)
     {
@@ -42,6 +56,11 @@ internal sealed class UnsavedChanges
             if (!attempt.HasReplaced(table, row))
                 check();
         }
+
+        if (_savedValues is null)
+            return;
+        foreach (var check in _savedValues.Values)
+            check(attempt);
     }
 
     // Another release may have stored other members, so a fresh copy is the reference. Two fresh copies differ if a member depends on the
