@@ -14,6 +14,7 @@ internal static class RegressionSeeds
         ("disks/voters", [0x3e, 0x1c7]),
         ("deployments/disasters", [0x2b2, 0x30a, 0x3fb, 0x61b, 0x736]),
         ("application", [0x29, 0xec, 0x69e]),
+        ("application/database", [0xb]),
         ("collections", [0x85a9330]),
         ("collections/disks", [0xe]),
         ("collections/splits", [0x4aa21, 0x2dc7e64, 0x7a636, 0x7b47f]),

@@ -6,6 +6,7 @@ using Mosaik.Simulation.Clocks;
 using Mosaik.Simulation.Collections;
 using Mosaik.Simulation.Collections.Releases;
 using Mosaik.Simulation.Collections.Splits;
+using Mosaik.Simulation.Databases;
 using Mosaik.Simulation.Deployments;
 using Mosaik.Simulation.Deployments.Disasters;
 using Mosaik.Simulation.Deployments.Scenarios;
@@ -39,6 +40,7 @@ internal static class Worlds
         new OutboxWorldKind(hasNodes: false), new OutboxWorldKind(hasNodes: true), new BacklogWorld.Kind(), new CancellationWorld.Kind(),
         new DisastersWorldKind(), new DeploymentsWorldKind(stopsOnlyHolder: true), new HealthWorldKind(),
         BarrierScenarios.World, RestorePlanScenarios.World, RestoreCrossingScenarios.World,
+        new DatabaseWorld.Kind(), new DatabaseNodesWorld.Kind(), new ApplicationWorldKind(hasDatabase: true),
         new ApplicationWorldKind(), new FunctionsWorld.Kind(),
         FaultyStoreScenario.World, RestoreScenarios.World, RollbackScenarios.World, BackupIncidentScenarios.World,
         LevelScenarios.World, HistoryScenarios.World, ClusterIdScenarios.World, EvidenceScenarios.World, StartOrderScenarios.World,

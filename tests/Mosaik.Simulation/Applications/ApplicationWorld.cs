@@ -24,7 +24,7 @@ internal sealed partial class ApplicationWorld : NodeWorld
     private readonly SimulatedStore _store;
     private readonly BackupLimits _limits;
     private readonly int _replicas;
-    private readonly bool _hasVolumes;
+    private readonly bool _hasVolumes, _hasDatabase;
     private readonly List<ShopPod> _pods = [];
 
     // The numbers that the application may have, and those that it must have, with the time of their acknowledgement.
@@ -35,9 +35,10 @@ internal sealed partial class ApplicationWorld : NodeWorld
     private int _starts, _nextNumber;
     private bool _isMigrated, _hasLoad, _hasSlowHandlers;
 
-    public ApplicationWorld(ulong seed, RunOptions options)
+    public ApplicationWorld(ulong seed, RunOptions options, bool hasDatabase)
         : base(seed, options)
     {
+        _hasDatabase = hasDatabase;
         _random = RandomOf("script");
         _store = new(Time, RandomOf("store")) { MaxLatencyMs = _random.Pick(5, 40, 200) };
         _limits = _random.OneIn(2) ? new() { SnapshotThresholdBytes = _random.Pick(1, 2) * LogChain.RequestCostBytes, TargetChunkBytes = 4096 } : new();
@@ -90,7 +91,7 @@ internal sealed partial class ApplicationWorld : NodeWorld
                 Disk = disk?.Mount(isEmpty: false, Time) ?? new DiskOverrides(),
                 AdjustBackup = settings => settings with { Limits = _limits, StoreFactory = _ => _store },
             }, []);
-            var pod = new ShopPod(node, address, clock, _isMigrated) { Disk = disk };
+            var pod = new ShopPod(node, address, clock, _isMigrated, _hasDatabase) { Disk = disk };
             _pods.Add(pod);
             _ = Spawn("a worker", async () =>
             {
@@ -149,7 +150,14 @@ internal sealed partial class ApplicationWorld : NodeWorld
         await pod.WriteAsync(number, TimeSpan.FromSeconds(delaySeconds));
         _acknowledged[number] = Now;
         Record(0, "has written", number);
+        CheckDatabase(pod);
     });
+
+    private void CheckDatabase(ShopPod pod)
+    {
+        if (pod.Database?.FindInconsistency() is { } inconsistency)
+            Fail("transactions are atomic", $"{pod.Address} has {inconsistency}. {Describe()}");
+    }
 
     /// <summary>Runs an action while each pod has a client.</summary>
     private async Task UnderLoadAsync(Func<Task> action)
@@ -187,6 +195,7 @@ internal sealed partial class ApplicationWorld : NodeWorld
         }
 
         await PassAsync(0.1);
+        _pods.ForEach(CheckDatabase);
         foreach (var numbers in _pods.Select(static pod => pod.ReadNumbers()))
         {
             RequireNone(_acknowledged.Keys.Except(numbers), Exact, "missing writes");

@@ -21,14 +21,17 @@ internal sealed class ShopPod
 
     private readonly NumberList _numbers = new(hasSnapshots: true);
 
-    public ShopPod(Network node, IPAddress address, ShiftedClock clock, bool isMigrated)
+    public ShopPod(Network node, IPAddress address, ShiftedClock clock, bool isMigrated, bool hasDatabase)
     {
         (Node, Address, Clock) = (node, address, clock);
         var migration = TableMigration.From<int, string, KeyValuePair<int, string>>("gifts", static row => [new(row.Key, row.Value)]);
+        Database = hasDatabase ? node.Collections.Database("main", schema => new ShopDatabase(schema, isMigrated ? migration : null)) : null;
         Tables =
         [
-            node.Collections.Table<int, string>("orders"),
-            isMigrated ? node.Collections.Table<int, string>("gifts-2", new() { Migration = migration }) : node.Collections.Table<int, string>("gifts"),
+            Database?.Orders ?? node.Collections.Table<int, string>("orders"),
+            isMigrated
+                ? Database?.Gifts ?? node.Collections.Table<int, string>("gifts-2", new() { Migration = migration })
+                : node.Collections.Table<int, string>("gifts"),
         ];
         Queue = node.Jobs.WorkQueue<int>("shipping");
         Machine = node.Groups.Join(MachineKey, _numbers);
@@ -43,6 +46,8 @@ internal sealed class ShopPod
     public ShiftedClock Clock { get; }
 
     public NodeDisk? Disk { get; init; }
+
+    public ShopDatabase? Database { get; }
 
     public Table<int, string>[] Tables { get; }
 
@@ -69,6 +74,16 @@ internal sealed class ShopPod
         if (number % Targets == Tables.Length)
         {
             await Machine.ExecuteAsync((uint)number, new CallOptions());
+            return;
+        }
+
+        if (number % Targets == 0 && Database is { } database)
+        {
+            await database.TransactAsync(t =>
+            {
+                database.AddOrder(t, number);
+                t.Enqueue(Queue, number, new() { Delay = delay });
+            });
             return;
         }
 
