@@ -41,7 +41,11 @@ internal sealed class DatabaseMigrationTarget(SchemaDriver schema, DatabaseTable
             return null;
         if (sourceHandle.StoreId.Name is { } name && name != _table.Name && State.Catalog.FindTable(name) is not null)
             return $"its source '{name}' is a table of the database, but is declared as a standalone table; use TableMigration.FromDatabase";
-        return Count == 0 && !IsRestored
+
+        // A standalone source that was restored too is not missing. It had no rows at the restored time.
+        var isSourceRestored = sourceHandle.View is not DatabaseSourceView
+            && sourceHandle.SharedInstance.Group.When.Status.Current is { IsOnline: true, Core.History.RecoveryTerm.IsZero: false };
+        return Count == 0 && (!IsRestored || isSourceRestored)
             ? null
             : $"the database has no complete copy, and its source {sourceHandle.StoreId:N} has no data; restore the source too, or set TableOptions.AllowEmptyStart";
     }
