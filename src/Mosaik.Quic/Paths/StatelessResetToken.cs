@@ -18,13 +18,13 @@ internal readonly record struct StatelessResetToken
     /// <summary>The minimum size of a stateless reset: five bytes followed by the token.</summary>
     public const int MinDatagramLength = 5 + Length;
 
-    private readonly UInt128 _value;
+    private readonly Guid _value; // any 16 bytes; a UInt128 would prevent ReadyToRun code for the methods that pass a token
 
     public StatelessResetToken(ReadOnlySpan<byte> bytes)
     {
         if (bytes.Length != Length)
             throw new ArgumentException("A stateless reset token must be 16 bytes long.", nameof(bytes));
-        _value = MemoryMarshal.Read<UInt128>(bytes);
+        _value = MemoryMarshal.Read<Guid>(bytes);
     }
 
     /// <summary>Computes the token for a local connection id, without allocating.</summary>
@@ -37,7 +37,7 @@ internal readonly record struct StatelessResetToken
     }
 
     [UnscopedRef]
-    public ReadOnlySpan<byte> Bytes => MemoryMarshal.AsBytes(new ReadOnlySpan<UInt128>(in _value));
+    public ReadOnlySpan<byte> Bytes => MemoryMarshal.AsBytes(new ReadOnlySpan<Guid>(in _value));
 
     public void CopyTo(Span<byte> destination) => Bytes.CopyTo(destination);
 
@@ -46,7 +46,7 @@ internal readonly record struct StatelessResetToken
 
     public bool Equals(StatelessResetToken other) => FixedTimeEquals(other.Bytes);
 
-    public override int GetHashCode() => _value.GetHashCode();
+    public override int GetHashCode() => MemoryMarshal.Read<UInt128>(Bytes).GetHashCode(); // unlike that of a Guid, this hash is seeded
 
     /// <summary>Returns a placeholder, because a token must stay secret until it is used.</summary>
     public override string ToString() => "stateless reset token";
