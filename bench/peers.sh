@@ -7,6 +7,7 @@
 # etcd is a cluster of three: etcd1, etcd2 and etcd3 name one member. A member that was killed starts again with its data.
 # etcd-disk is another one, etcd4 to etcd6, with its data on the disk of MOSAIK_BENCH_DISK (/var/tmp); it is started only by its name.
 # etcd-defaults is a third, etcd7 to etcd9, with the default timeouts of etcd. It too is started only by its name.
+# redis-replicated is a primary with two replicas, redis1 to redis3. It is started only by its name.
 # postgres is a primary with two standbys on that disk, one of which must confirm each commit. It is started only by its name, and must be installed.
 set -euo pipefail
 cd "$(dirname "$0")/.."
@@ -21,8 +22,8 @@ data_of() { if [ "$1" -le 3 ] || [ "$1" -ge 7 ]; then echo "/dev/shm/mosaik-benc
 say() { echo "peers: $*" >&2; }
 
 # packages_of PEER, program_of PEER
-packages_of() { case $1 in nats) echo "$nats_packages" ;; redis) echo "$redis_packages" ;; etcd?) echo "$etcd_packages" ;; *) say "unknown peer $1"; return 1 ;; esac; }
-program_of() { case $1 in nats) echo "$dir/usr/sbin/nats-server" ;; redis) echo "$dir/usr/bin/redis-server" ;; etcd?) echo "$dir/usr/bin/etcd" ;; esac; }
+packages_of() { case $1 in nats) echo "$nats_packages" ;; redis*) echo "$redis_packages" ;; etcd?) echo "$etcd_packages" ;; *) say "unknown peer $1"; return 1 ;; esac; }
+program_of() { case $1 in nats) echo "$dir/usr/sbin/nats-server" ;; redis*) echo "$dir/usr/bin/redis-server" ;; etcd?) echo "$dir/usr/bin/etcd" ;; esac; }
 
 fetch() {
     local peer=$1 program packages
@@ -95,6 +96,8 @@ start() {
     case $peer in
         nats) setsid "$(program_of nats)" -a 127.0.0.1 -p $nats_port >"$dir/nats.log" 2>&1 </dev/null & ;;
         redis) setsid "$(program_of redis)" --bind 127.0.0.1 --port $redis_port --save "" --appendonly no >"$dir/redis.log" 2>&1 </dev/null & ;;
+        redis?) setsid "$(program_of redis)" --bind 127.0.0.1 --port "701${peer#redis}" --save "" --appendonly no --dir "$dir" --dbfilename "$peer.rdb" \
+            --repl-diskless-sync-delay 0 $([ "$peer" = redis1 ] || echo --replicaof 127.0.0.1 7011) >"$dir/$peer.log" 2>&1 </dev/null & ;;
         etcd?) setsid "$(program_of "$peer")" $(etcd_options "${peer#etcd}") >"$dir/$peer.log" 2>&1 </dev/null & ;;
     esac
     echo $! >"$dir/$peer.pid"
@@ -123,10 +126,16 @@ shift || true
 [ $# -gt 0 ] || set -- nats redis etcd
 names=()
 for peer in "$@"; do
-    case $peer in etcd) names+=(etcd1 etcd2 etcd3) ;; etcd-disk) names+=(etcd4 etcd5 etcd6) ;; etcd-defaults) names+=(etcd7 etcd8 etcd9) ;; *) names+=("$peer") ;; esac
+    case $peer in
+        redis-replicated) names+=(redis1 redis2 redis3) ;;
+        etcd) names+=(etcd1 etcd2 etcd3) ;;
+        etcd-disk) names+=(etcd4 etcd5 etcd6) ;;
+        etcd-defaults) names+=(etcd7 etcd8 etcd9) ;;
+        *) names+=("$peer") ;;
+    esac
 done
 set -- "${names[@]}"
 case $command in
     fetch | start | stop | status) for peer in "$@"; do "$command" "$peer" || true; done ;;
-    *) sed -n '2,10p' "$0"; exit 64 ;;
+    *) sed -n '2,11p' "$0"; exit 64 ;;
 esac

@@ -1,4 +1,5 @@
 using System.Text.Json;
+using System.Text.Json.Serialization;
 
 namespace Mosaik.Bench.Contracts;
 
@@ -9,12 +10,12 @@ public sealed class NodeChannel(TextReader input, TextWriter output)
     {
         var line = await input.ReadLineAsync(cancellationToken)
             ?? throw new EndOfStreamException("The other process exited.");
-        return JsonSerializer.Deserialize<T>(line) ?? throw new InvalidDataException($"Not a {typeof(T).Name}: {line}");
+        return (T?)JsonSerializer.Deserialize(line, typeof(T), NodeJson.Default) ?? throw new InvalidDataException($"Not a {typeof(T).Name}: {line}");
     }
 
     public async Task SendAsync<T>(T message)
     {
-        await output.WriteLineAsync(JsonSerializer.Serialize(message));
+        await output.WriteLineAsync(JsonSerializer.Serialize(message, typeof(T), NodeJson.Default));
         await output.FlushAsync();
     }
 }
@@ -65,3 +66,10 @@ public interface INodeRole : IAsyncDisposable
 
     Task<MeasureResult> MeasureAsync(MeasureRequest measure);
 }
+
+/// <summary>The messages of a <see cref="NodeChannel"/>. A Native AOT process needs the generated serializers.</summary>
+[JsonSerializable(typeof(NodeStart))]
+[JsonSerializable(typeof(NodeReady))]
+[JsonSerializable(typeof(MeasureRequest))]
+[JsonSerializable(typeof(MeasureResult))]
+internal sealed partial class NodeJson : JsonSerializerContext;

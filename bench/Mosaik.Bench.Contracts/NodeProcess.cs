@@ -39,11 +39,19 @@ public sealed partial class NodeProcess : INode
             Process.Start(info) ?? throw new InvalidOperationException($"Cannot start {info.FileName}."), core);
     }
 
-    /// <summary>Starts a role that is implemented in another assembly.</summary>
-    public static NodeProcess LaunchAssembly(string assembly, string role) => new(
-        Process.Start(new ProcessStartInfo("dotnet", [assembly, "node", role]) { RedirectStandardInput = true, RedirectStandardOutput = true })
-            ?? throw new InvalidOperationException($"Cannot start {assembly}."),
-        core: null);
+    /// <summary>Starts a role that another project in <c>bench</c> implements.</summary>
+    public static NodeProcess LaunchProject(string project, string role, params ReadOnlySpan<(string Name, string Value)> environment)
+    {
+        var directory = new DirectoryInfo(AppContext.BaseDirectory);
+        var program = Path.Combine(directory.FullName, "..", "..", project, directory.Name, project);
+        var info = File.Exists(program + ".dll") ? new ProcessStartInfo("dotnet", [program + ".dll", "node", role])
+            : File.Exists(program) ? new ProcessStartInfo(program, ["node", role])
+            : throw new FileNotFoundException($"Build bench/{project} in the same configuration first.", program);
+        info.RedirectStandardInput = info.RedirectStandardOutput = true;
+        foreach (var (name, value) in environment)
+            info.Environment[name] = value;
+        return new NodeProcess(Process.Start(info) ?? throw new InvalidOperationException($"Cannot start {program}."), core: null);
+    }
 
     public async Task<NodeReady> StartAsync(NodeStart start)
     {

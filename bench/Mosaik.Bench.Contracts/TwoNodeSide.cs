@@ -19,9 +19,6 @@ public sealed class TwoNodeSide(
     /// <summary>Whether the median latency is measured, and not the rate.</summary>
     public bool MeasuresLatency { get; init; }
 
-    /// <summary>Whether each node's CPU time is also reported, which shows whether all cores are busy.</summary>
-    public bool ReportsCpuTime { get; init; }
-
     public async ValueTask StartAsync(RunPlan plan)
     {
         ArgumentNullException.ThrowIfNull(plan);
@@ -47,7 +44,6 @@ public sealed class TwoNodeSide(
             // Nodes that share a process each report the whole process's usage.
             Resources = plan.Processes == 1 ? measured.Resources : server.Resources.Plus(load.Resources),
             Latency = measured.Latency,
-            Details = ReportsCpuTime ? CpuTimes(plan, server, load) : null,
         };
     }
 
@@ -58,18 +54,6 @@ public sealed class TwoNodeSide(
         if (_server is not null)
             await _server.DisposeAsync();
         (_load, _server) = (null, null);
-    }
-
-    private static Dictionary<string, double> CpuTimes(RunPlan plan, MeasureResult server, MeasureResult load)
-    {
-        var details = new Dictionary<string, double>(StringComparer.Ordinal) { ["seconds"] = server.Seconds };
-        if (plan.Processes > 1)
-        {
-            details["processor seconds of the receiver"] = server.Resources.CpuSeconds;
-            details["of the sender"] = load.Resources.CpuSeconds;
-        }
-
-        return details;
     }
 
     private INode Node(RunPlan plan, string role, int core) => plan.Processes == 1

@@ -1,5 +1,6 @@
 using Mosaik.Bench.Contracts;
 using Mosaik.Bench.Web;
+using Mosaik.Bench.Web.Blogs;
 
 INodeRole? role = args switch
 {
@@ -8,11 +9,13 @@ INodeRole? role = args switch
     ["node", "limit-server"] => new RateLimitServer(),
     ["node", "mosaik-echo"] => new FunctionEcho(),
     ["node", "grpc-echo"] => new GrpcEcho(),
+    ["node", "mosaik-blog"] => new BlogReplica(usesPostgres: false),
+    ["node", "postgres-blog"] => new BlogReplica(usesPostgres: true),
     _ => null,
 };
 if (role is null)
 {
-    Console.Error.WriteLine("This program is started by mosaik-bench run W1 W2 U1.");
+    Console.Error.WriteLine("This program is started by mosaik-bench run P2 P3 W1 W2 U1.");
     return 64;
 }
 

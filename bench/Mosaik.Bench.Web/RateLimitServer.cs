@@ -1,7 +1,5 @@
 using System.Threading.RateLimiting;
-using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Diagnostics.HealthChecks;
-using Microsoft.Extensions.Logging;
 using Mosaik.AspNetCore;
 using Mosaik.Bench.Contracts;
 using Mosaik.Groups;

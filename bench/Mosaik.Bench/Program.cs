@@ -13,10 +13,6 @@ return args switch
     ["list"] => List(),
     ["floors", .. var rest] => await RunAsync([], rest),
     ["run", .. var rest] => await RunAsync([.. rest.TakeWhile(static a => !a.StartsWith('-'))], [.. rest.SkipWhile(static a => !a.StartsWith('-'))]),
-    ["micro", .. var rest] => await MicroAsync([.. rest.TakeWhile(static a => !a.StartsWith('-'))], [.. rest.SkipWhile(static a => !a.StartsWith('-'))]),
-    ["compare", "--baseline", var baseline, .. var rest] => Comparison.Compare(
-        baseline, [.. rest.TakeWhile(static a => !a.StartsWith('-'))], rest is [.., "--require", "must"], Console.Out),
-    ["table", .. var paths] when paths.Length > 0 => Table(paths),
     ["lines", .. var rest] when LossyLinkBench.Parse(rest) is { } lines => await lines.RunAsync(),
     ["soak", var time] when int.TryParse(time, CultureInfo.InvariantCulture, out var seconds) && seconds > 0 => await ThrottledSoak.RunAsync(seconds),
     ["capacity", .. var rest] when CapacityBench.Parse(rest) is { } capacity => await capacity.RunAsync(),
@@ -35,14 +31,11 @@ static int Usage()
         mosaik-bench floors [--quick] [--out file]
         mosaik-bench run <ID…|all> [--quick|--full] [--rounds n] [--placement free|pinned|both] [--processes 1|2] [--variant v]… [--peer p]…
             [--seconds s] [--no-floors] [--no-repeats] [--keep-processes] [--out file]
-        mosaik-bench micro [catalog|codec]… [--quick|--full] [--rounds n] [--out file]
         unshare --net mosaik-bench lines [--megabits n] [--seconds n] [--round-trip ms] [--seed n]
         mosaik-bench soak <seconds>
         mosaik-bench capacity <heap MiB> <payload MiB> <value bytes>
         mosaik-bench ranges
         mosaik-bench hashing map|table|queue
-        mosaik-bench compare --baseline file new1 [new2] [--require must]
-        mosaik-bench table file…
 
         Lines of JSON go to standard output and are appended to the file, a summary goes to standard error.
         run exits with 0 if every target was met, 2 if one was missed or not measured, 3 if a system failed.
@@ -64,12 +57,6 @@ static int List()
     return 0;
 }
 
-static int Table(string[] paths)
-{
-    MarkdownTable.Write(paths, Console.Out);
-    return 0;
-}
-
 static async Task<int> RunAsync(string[] ids, string[] arguments)
 {
     if (Parse(arguments) is not { } options)
@@ -85,18 +72,6 @@ static async Task<int> RunAsync(string[] ids, string[] arguments)
         await runner.MeasureFloorsAsync();
     foreach (var workload in workloads)
         await runner.RunAsync(workload);
-    return summary.Finish();
-}
-
-static async Task<int> MicroAsync(string[] names, string[] arguments)
-{
-    if (Parse(arguments) is not { } options || !names.All(Catalog.Micro.ContainsKey))
-        return Usage();
-    var summary = new Summary(Console.Error);
-    var runner = new Runner(new ResultWriter(options.Output), summary, options);
-    runner.WriteEnvironment();
-    foreach (var workload in Catalog.Micro.Where(m => names.Length == 0 || names.Contains(m.Key, StringComparer.OrdinalIgnoreCase)))
-        await runner.RunAsync(workload.Value);
     return summary.Finish();
 }
 

@@ -14,18 +14,19 @@ internal sealed class PostgresReplica : ApplicationReplica
     private readonly NpgsqlDataSource _database = NpgsqlDataSource.Create(
         $"Host=127.0.0.1;Port={Brokers.PostgresPort};Username=postgres;Max Auto Prepare=40;No Reset On Close=true;GSS Encryption Mode=Disable");
 
-    private bool _isFirst;
-
-    protected override bool IsLeader => _isFirst;
-
     public override async Task<NodeReady> StartAsync(NodeStart start)
     {
-        _isFirst = start.Key.Split(' ')[0] == start.Address;
         if (await ExecuteAsync("select count(*) from pg_stat_replication where sync_state = 'quorum'") is not 2L)
             throw new InvalidOperationException("PostgreSQL does not have two synchronous standbys.");
-        if (_isFirst)
+        if (start.Key.Split(' ')[0] == start.Address)
         {
             await ExecuteAsync("create table if not exists counters (k int primary key, v bigint)");
+            await ExecuteAsync("""
+                create table if not exists customers (k int primary key, v bigint);
+                create table if not exists stock (k int primary key, v bigint);
+                create table if not exists orders (id uuid primary key, reference uuid unique, customer int, item int, placed_at timestamptz);
+                create index if not exists orders_by_customer on orders (customer, placed_at)
+                """);
             for (var i = 0; i < TableCount; i++)
                 await ExecuteAsync($"create table if not exists t{i} (k int primary key, v text)");
         }
@@ -41,6 +42,15 @@ internal sealed class PostgresReplica : ApplicationReplica
         await ExecuteAsync("select v from t0 where k = $1", key) is string json ? JsonSerializer.Deserialize<Row>(json) : null;
 
     protected override Task IncrementAsync() => ExecuteAsync("insert into counters values (0, 1) on conflict (k) do update set v = counters.v + 1");
+
+    // One statement needs one round trip, and is the fastest form of this transaction.
+    protected override Task PlaceAsync(Guid id, Order order) => ExecuteAsync(
+        """
+        with c as (insert into customers values ($3, 1) on conflict (k) do update set v = customers.v + 1),
+             s as (insert into stock values ($4, -1) on conflict (k) do update set v = stock.v - 1)
+        insert into orders values ($1, $2, $3, $4, $5)
+        """,
+        id, order.Reference, order.Customer, order.Item, order.PlacedAt);
 
     private async Task<object?> ExecuteAsync(string sql, params object[] values)
     {

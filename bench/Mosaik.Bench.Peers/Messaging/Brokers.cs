@@ -9,6 +9,7 @@ namespace Mosaik.Bench.Peers.Messaging;
 public static class Brokers
 {
     public const int RedisPort = 7001;
+    public const int ReplicatedRedisPort = 7011;
     public const int NatsPort = 7002;
     public const int PostgresPort = 7401;
 
@@ -42,17 +43,12 @@ public static class Brokers
         "hangfire" => Postgres is not null ? null : "PostgreSQL is not running (eng/lib/with-postgres)",
         "postgres" => IsOpen(PostgresPort) ? null : "PostgreSQL is not running (bench/peers.sh start postgres)",
         "redis" => IsOpen(RedisPort) ? null : "redis-server is not running (bench/peers.sh start redis)",
+        "redis-replicated" => IsOpen(ReplicatedRedisPort) ? null : "Redis is not running with replicas (bench/peers.sh start redis-replicated)",
         "etcd" => EtcdPorts.All(IsOpen) ? null : "etcd is not running (bench/peers.sh start etcd)",
         "etcd-disk" => EtcdDiskPorts.All(IsOpen) ? null : "etcd is not running on the disk (bench/peers.sh start etcd-disk)",
         "etcd-defaults" => EtcdDefaultsPorts.All(IsOpen) ? null : "etcd is not running with its defaults (bench/peers.sh start etcd-defaults)",
         _ => null,
     };
-
-    /// <summary>The library directory of the Debian packages that <c>bench/peers.sh</c> unpacks.</summary>
-    internal static string LibraryPath => Directory.EnumerateDirectories(Path.Combine(Root(), "artifacts", "peers", "usr", "lib"), "*-linux-gnu").First();
-
-    /// <summary>Returns the path of an executable from those packages.</summary>
-    internal static string ProgramOf(string name) => Path.Combine(Root(), "artifacts", "peers", "usr", "bin", name);
 
     /// <summary>The process id of a server.</summary>
     public static async Task<int> ProcessOfAsync(string peer) => int.Parse(

@@ -15,12 +15,6 @@ internal static class Lines
         DefaultIgnoreCondition = JsonIgnoreCondition.WhenWritingNull,
         NumberHandling = JsonNumberHandling.AllowNamedFloatingPointLiterals,
     };
-
-    public static IEnumerable<JsonElement> Read(string path)
-    {
-        foreach (var line in File.ReadLines(path).Where(static l => l.Length > 0))
-            yield return JsonSerializer.Deserialize<JsonElement>(line);
-    }
 }
 
 internal sealed record EnvLine(

@@ -7,7 +7,7 @@ namespace Mosaik.Bench.Running;
 
 /// <summary>
 /// Runs benchmarks in a way that tolerates a shared machine. The baseline measurements (floors) run first. Each round then runs Mosaik and
-/// the compared systems (peers) in turn and yields a ratio, where larger is better. The result is the median ratio. A noisy round is
+/// the compared systems (peers) in turn and yields a ratio, where larger is better. The result compares the medians. A noisy round is
 /// repeated. If it stays noisy, the last attempt is kept and marked, because noise affects ratios less than absolute rates. A round that
 /// lost application data is discarded.
 /// </summary>
@@ -189,7 +189,8 @@ internal sealed class Runner(ResultWriter writer, Summary summary, RunOptions op
         var ours = rounds.ConvertAll(static r => r.Ours);
         var theirs = rounds.ConvertAll(r => r.Peers[index]);
         var ratios = ours.Zip(theirs, (o, t) => o.IsHigherBetter ? valueOf(o) / valueOf(t) : valueOf(t) / valueOf(o)).ToList();
-        var median = Median(ratios);
+        var (ourMedian, theirMedian) = (Median(ours.ConvertAll(s => valueOf(s))), Median(theirs.ConvertAll(s => valueOf(s))));
+        var median = ours[0].IsHigherBetter ? ourMedian / theirMedian : theirMedian / ourMedian;
         var checkedRatio = workload.ChecksWorstRound ? ratios.Min() : median;
         var floor = workload.Floor is { } name
             && (_floors.TryGetValue($"{name}/{plan.Placement}", out var value) || _floors.TryGetValue($"{name}/{Placement.Free}", out value))
@@ -197,8 +198,7 @@ internal sealed class Runner(ResultWriter writer, Summary summary, RunOptions op
             : null;
         var line = new RatioLine(
             _runId, workload.Id, plan.Variant, peer, Name(plan.Placement), plan.Processes, metric, median, ratios.Min(),
-            ratios.Max(), rounds.Count, rounds.Count(static r => r.IsNoisy), Median(ours.ConvertAll(s => valueOf(s))),
-            Median(theirs.ConvertAll(s => valueOf(s))), ours[0].Unit, floor, target?.Must, target?.Stretch,
+            ratios.Max(), rounds.Count, rounds.Count(static r => r.IsNoisy), ourMedian, theirMedian, ours[0].Unit, floor, target?.Must, target?.Stretch,
             target is null ? null : checkedRatio >= target.Must, target?.Stretch is { } stretch ? checkedRatio >= stretch : null)
         {
             StealPct = rounds.Average(static r => r.StealPercent),

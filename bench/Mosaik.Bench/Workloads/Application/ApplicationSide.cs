@@ -5,34 +5,37 @@ using Mosaik.Bench.Peers.Messaging;
 namespace Mosaik.Bench.Workloads.Application;
 
 /// <summary>Measures three application processes that all make calls. The latency is that of the process with the highest p99.</summary>
-/// <remarks>The warm-up takes much longer than a round, so the processes serve all rounds and variants, and are idle in between.</remarks>
+/// <remarks>
+/// The warm-up takes much longer than a round, so the processes serve all rounds and variants, and are idle in between. A side without
+/// warm-up variants measures the first seconds of new processes instead.
+/// </remarks>
 internal sealed class ApplicationSide(string name, IReadOnlyList<string> warmUpVariants) : IWorkloadSide
 {
-    private const double ColdStartSeconds = 5;
+    private const double ColdStartSeconds = 10;
 
     private readonly List<NodeProcess> _nodes = [];
     private bool _isWarm;
 
     public string Name => name;
 
-    public bool IsEncrypted => name == "mosaik";
+    public bool IsEncrypted => name != "postgres";
+
+    public Func<NodeProcess> Launch { get; init; } = () => NodeProcess.Launch(name == "postgres" ? "postgres-replica" : "mosaik-replica", core: null);
 
     public string? UnavailableReason => Brokers.GetUnavailableReason(name);
 
     public async ValueTask StartAsync(RunPlan plan)
     {
-        if (plan.IsColdStart)
-            await CloseAsync();
         if (_nodes.Count > 0)
             return;
         var addresses = ClusterSide.FreeAddresses(3);
-        _nodes.AddRange(addresses.Select(_ => NodeProcess.Launch($"{name}-replica", core: null)));
+        _nodes.AddRange(addresses.Select(_ => Launch()));
         await Task.WhenAll(_nodes.Select((node, i) => node.StartAsync(new NodeStart(addresses[i], string.Join(' ', addresses), 0, 0))));
     }
 
     public async ValueTask<Sample> RunAsync(RunPlan plan)
     {
-        if (plan.IsColdStart)
+        if (warmUpVariants.Count == 0)
             return await MeasureAsync(plan.Variant, ColdStartSeconds);
         if (!_isWarm)
             await JitWarmUp.RepeatUntilIdleAsync(RunAllVariantsAsync);

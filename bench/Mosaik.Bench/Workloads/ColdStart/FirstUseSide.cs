@@ -19,7 +19,7 @@ internal sealed class FirstUseSide(string operation, int count) : IWorkloadSide
         var start = Stopwatch.GetTimestamp();
         for (var i = 0; i < count; i++)
             _nodes.Add(NodeProcess.Launch("fresh-node", core: null));
-        await ColdStartNode.StartAllAsync(_nodes, operation, maps: operation == "stored" ? 1000 : 1);
+        await ColdStartNode.StartAllAsync(_nodes, operation);
         var seconds = Stopwatch.GetElapsedTime(start).TotalSeconds;
         return new Sample(seconds, "s", IsHigherBetter: false, 1, seconds);
     }

@@ -2,11 +2,8 @@ using Mosaik.Bench.Contracts;
 
 namespace Mosaik.Bench.Workloads.ColdStart;
 
-/// <summary>Benchmark F2: measures the mean CPU usage of idle nodes that have each written once to every shared map.</summary>
-/// <param name="count">The number of nodes.</param>
-/// <param name="operation">The first operation of each <see cref="ColdStartNode"/>.</param>
-/// <param name="maps">The number of maps, or of tables and of queues.</param>
-internal sealed class IdleSide(int count, string operation, int maps) : IWorkloadSide
+/// <summary>Benchmark F2: measures the mean CPU usage of three idle nodes that have each used a database and three queues.</summary>
+internal sealed class IdleSide : IWorkloadSide
 {
     public const string Unit = "% of a core";
 
@@ -17,21 +14,24 @@ internal sealed class IdleSide(int count, string operation, int maps) : IWorkloa
 
     public string Name => "mosaik";
 
+    public bool IsReusable => true;
+
     public bool IsEncrypted => true;
 
     public async ValueTask StartAsync(RunPlan plan)
     {
-        for (var i = 0; i < count; i++)
+        for (var i = 0; i < 3; i++)
             _nodes.Add(NodeProcess.Launch("fresh-node", core: null));
-        await ColdStartNode.StartAllAsync(_nodes, operation, maps);
+        await ColdStartNode.StartAllAsync(_nodes, "services");
+
+        // Tiered compilation recompiles a method after 30 and after 60 calls. Heartbeat code needs half a minute to get there.
+        await MeasureAsync(JitWarmUp.RepeatTimeout.TotalSeconds);
     }
 
     public async ValueTask<Sample> RunAsync(RunPlan plan)
     {
-        // Tiered compilation recompiles a method after 30 and after 60 calls. Heartbeat code needs half a minute to get there.
-        await MeasureAsync(JitWarmUp.RepeatTimeout.TotalSeconds);
         var measured = await MeasureAsync(WindowSeconds);
-        return new Sample(measured.Average(static m => 100 * m.Resources.CpuSeconds / m.Seconds), Unit, IsHigherBetter: false, count, WindowSeconds)
+        return new Sample(measured.Average(static m => 100 * m.Resources.CpuSeconds / m.Seconds), Unit, IsHigherBetter: false, _nodes.Count, WindowSeconds)
         {
             Resources = measured.Aggregate(new Resources(), static (sum, m) => sum.Plus(m.Resources)),
             Details = new Dictionary<string, double>(StringComparer.Ordinal)

@@ -11,6 +11,7 @@ namespace Mosaik.Bench.Workloads.Collections;
 internal sealed class CacheSide(string name, string role, int processes) : IWorkloadSide
 {
     private readonly List<NodeProcess> _nodes = [];
+    private MeasureRequest? _measure;
 
     public string Name => name;
 
@@ -32,7 +33,7 @@ internal sealed class CacheSide(string name, string role, int processes) : IWork
 
     public async ValueTask<Sample> RunAsync(RunPlan plan)
     {
-        var measure = await plan.PrepareAsync(async work => (await _nodes[^1].MeasureAsync(work)).Resources);
+        var measure = _measure ??= await plan.PrepareAsync(async work => (await _nodes[^1].MeasureAsync(work)).Resources);
         var before = ExternalCpuSeconds();
         var measured = await _nodes[^1].MeasureAsync(measure);
         var resources = measured.Resources.Plus(new Resources(CpuSeconds: ExternalCpuSeconds() - before));
@@ -43,6 +44,7 @@ internal sealed class CacheSide(string name, string role, int processes) : IWork
     {
         await Task.WhenAll(_nodes.Select(static node => node.DisposeAsync().AsTask()));
         _nodes.Clear();
+        _measure = null;
     }
 
     private double ExternalCpuSeconds() => Brokers.CpuSeconds("redis-server") + _nodes[..^1].Sum(static node => node.Process.TotalProcessorTime.TotalSeconds);

@@ -14,8 +14,11 @@ internal sealed class CatchUpSide(string name, int entries, int sources, bool ha
 
     private const double MegaByte = 1e6;
     private CollectionNodes? _nodes;
+    private int _warmUpLoads;
 
     public string Name => name;
+
+    public bool IsReusable => IsWarm;
 
     public bool IsEncrypted => true;
 
@@ -27,10 +30,10 @@ internal sealed class CatchUpSide(string name, int entries, int sources, bool ha
     public async ValueTask<Sample> RunAsync(RunPlan plan)
     {
         var (leader, lateJoiner) = (_nodes!.Leader, _nodes.Last); // set by StartAsync
-        for (var i = 0; IsWarm && i < 2; i++)
-            await lateJoiner.MeasureAsync(CollectionMember.Extend(1));
+        for (; IsWarm && _warmUpLoads < 2; _warmUpLoads++)
+            await lateJoiner.MeasureAsync(CollectionMember.Load);
         var before = hasWrites ? await leader.MeasureAsync(CollectionMember.Write(2, WritesPerSecond)) : MeasureResult.Empty;
-        var catchUp = lateJoiner.MeasureAsync(CollectionMember.Extend(1));
+        var catchUp = lateJoiner.MeasureAsync(CollectionMember.Load);
         var duringCatchUp = new List<MeasureResult>();
         while (hasWrites && !catchUp.IsCompleted)
             duringCatchUp.Add(await leader.MeasureAsync(CollectionMember.Write(0.25, WritesPerSecond)));

@@ -26,8 +26,8 @@ internal sealed class CollectionMember(bool joinsLate) : INodeRole
     private MapReader<ulong, byte[]>? _map;
     private ulong _next;
 
-    /// <summary>Requests writes of 1,000 entries each, as fast as possible.</summary>
-    public static MeasureRequest Extend(double seconds) => new(0, seconds, 0);
+    /// <summary>Requests that a late joiner loads the map.</summary>
+    public static MeasureRequest Load { get; } = new(0, 1, 0);
 
     /// <summary>Requests single-entry writes at a fixed rate (open loop).</summary>
     public static MeasureRequest Write(double seconds, long perSecond) => new(0, seconds, perSecond);
@@ -84,7 +84,7 @@ internal sealed class CollectionMember(bool joinsLate) : INodeRole
         }
 
         var window = TimeSpan.FromSeconds(measure.WindowSeconds);
-        return measure.MaxBytes == 0 ? Measured(await ExtendAsync(start, window)) : await WritePacedAsync(start, window, measure.MaxBytes);
+        return await WritePacedAsync(start, window, measure.MaxBytes);
 
         MeasureResult Measured(long operations) =>
             new(operations, Stopwatch.GetElapsedTime(start).TotalSeconds, meter.Stop(), null);
@@ -131,21 +131,6 @@ internal sealed class CollectionMember(bool joinsLate) : INodeRole
     }
 
     private static SecretKey KeyOf(IPEndPoint address) => SecretKey.FromText($"bench {address}");
-
-    private async Task<long> ExtendAsync(long start, TimeSpan duration)
-    {
-        const int InFlight = 4;
-        var entries = 0L;
-        await Task.WhenAll(Enumerable.Range(0, InFlight).Select(async _ =>
-        {
-            while (Stopwatch.GetElapsedTime(start) < duration)
-            {
-                await WriteAsync(Keys.BatchSize);
-                entries += Keys.BatchSize;
-            }
-        }));
-        return entries;
-    }
 
     private async Task TimeSingleWriteAsync(Latencies latencies)
     {

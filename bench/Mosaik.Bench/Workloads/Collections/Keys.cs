@@ -9,13 +9,4 @@ internal static class Keys
     public const int BatchSize = 1000;
 
     public static ulong At(ulong index) => index * OddMultiplier;
-
-    /// <summary>Returns the entries for the next batch write.</summary>
-    public static KeyValuePair<ulong, ulong>[] Next(ref ulong index)
-    {
-        var entries = new KeyValuePair<ulong, ulong>[BatchSize];
-        foreach (ref var entry in entries.AsSpan())
-            entry = KeyValuePair.Create(At(index), index++);
-        return entries;
-    }
 }

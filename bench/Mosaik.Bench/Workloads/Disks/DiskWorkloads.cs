@@ -6,12 +6,12 @@ using Mosaik.Bench.Workloads.Groups;
 
 namespace Mosaik.Bench.Workloads.Disks;
 
-/// <summary>Defines benchmarks D1 to D5: groups and collections with a data directory on a real disk.</summary>
+/// <summary>Defines benchmarks D1 and D3 to D5: groups and collections with a data directory on a real disk.</summary>
 internal static class DiskWorkloads
 {
     private const string Etcd = "etcd-disk";
 
-    public static IReadOnlyList<Workload> All { get; } = [D1(), D2(), D3(), D4(), D5()];
+    public static IReadOnlyList<Workload> All { get; } = [D1(), D3(), D4(), D5()];
 
     public static INodeRole? CreateRole(string name) => name switch
     {
@@ -32,13 +32,6 @@ internal static class DiskWorkloads
             () => new ClusterSide("dotnext-disk", "dotnext-member", variant + ",log,disk", 3, "1/s", Catalog.CreateRole) { HasLongWarmUp = true },
         ],
         Targets = static (variant, peer) => (variant, peer) is ("n=3,inflight=128", Etcd) ? new Target(3, null) : null,
-    };
-
-    private static Workload D2() => new("D2", "the time of one flush of a group", "mean", ["size=64"], 1, [Placement.Free])
-    {
-        Ours = static _ => new GroupFlushSide(),
-        Peers = static _ => [static () => new BareFlushSide()],
-        Targets = static (_, _) => null,
     };
 
     private static Workload D3() => new(

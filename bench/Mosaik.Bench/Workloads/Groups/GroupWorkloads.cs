@@ -6,7 +6,7 @@ using Mosaik.Bench.Peers.Messaging;
 namespace Mosaik.Bench.Workloads.Groups;
 
 /// <summary>
-/// Defines benchmarks R1 to R7: commands, elections, restarts and memory of a Raft group. Mosaik uses <c>Safety.Majority(n)</c> unless the
+/// Defines benchmarks R1 to R5 and R7: commands, elections and restarts of a Raft group. Mosaik uses <c>Safety.Majority(n)</c> unless the
 /// variant contains <c>available</c>.
 /// </summary>
 internal static class GroupWorkloads
@@ -17,7 +17,7 @@ internal static class GroupWorkloads
     // The in-flight limit is high enough that the pipelining client never waits.
     private const string FeedVariant = ",inflight=4096,feed";
 
-    public static IReadOnlyList<Workload> All { get; } = [R1(), R2(), R3(), R4(), R5(), R6(), R7()];
+    public static IReadOnlyList<Workload> All { get; } = [R1(), R2(), R3(), R4(), R5(), R7()];
 
     public static INodeRole? CreateRole(string name) => name switch
     {
@@ -25,8 +25,6 @@ internal static class GroupWorkloads
         "group-failover" => new GroupFailoverMember(),
         "group-rolling" => new RollingMember(isClient: false),
         "group-rolling-client" => new RollingMember(isClient: true),
-        "group-state" => new StateMember(joinsLate: false),
-        "group-state-late" => new StateMember(joinsLate: true),
         _ => null,
     };
 
@@ -57,7 +55,7 @@ internal static class GroupWorkloads
         Targets = static (variant, peer) => (variant, peer) switch
         {
             ("n=3,inflight=128", "etcd") => new Target(12, null),
-            ("n=3,inflight=128", "dotnext-log") => new Target(1, null),
+            ("n=3,inflight=128", "dotnext-log") => new Target(1.5, 3),
             ("n=3,inflight=128", "dotnext") => new Target(0, 0.5),
             _ => null,
         },
@@ -99,17 +97,6 @@ internal static class GroupWorkloads
         Targets = static (_, _) => new Target(1, null),
     };
 
-    private static Workload R6() => new(
-        "R6", "groups, peak memory of the processes that send and receive a large state", "memory",
-        ["state=1024,commands=10000000", "state=64,commands=1000000"], 2, [Placement.Free])
-    {
-        QuickVariants = ["state=64,commands=1000000"],
-        Ours = static variant => new GroupMemorySide(variant),
-        Peers = static variant => [() => new FixedLimit("memory-limit", GroupMemorySide.LimitOf(variant), "MB")],
-        ChecksWorstRound = true,
-        Targets = static (_, _) => new Target(1, null),
-    };
-
     private static Workload R7() => new(
         "R7", "groups with default timeouts, the leader is killed or frozen: time to the next commit", "p50", ["killed", "silent"], 2, [Placement.Free])
     {
@@ -131,6 +118,7 @@ internal static class GroupWorkloads
         new("mosaik", "group-member", variant, ConsensusPlan.Parse(variant).Members, metric, Catalog.CreateRole)
         {
             IsEncrypted = true,
+            HasLongWarmUp = true,
         };
 
     private static List<Func<IWorkloadSide>> Peers(string variant, string metric, params IEnumerable<string> dotNext)
@@ -151,7 +139,10 @@ internal static class GroupWorkloads
 
     private static Func<IWorkloadSide> DotNext(string name, string variant, string metric) => () => new ClusterSide(
         name, "dotnext-member", name == "dotnext-log" ? variant + ",log" : variant, ConsensusPlan.Parse(variant).Members, metric,
-        Catalog.CreateRole);
+        Catalog.CreateRole)
+    {
+        HasLongWarmUp = true,
+    };
 
     private static string WithoutSafetyMode(string variant) => variant.Replace(",available", "", StringComparison.Ordinal);
 }

@@ -30,7 +30,7 @@ internal static class StreamWorkloads
             : [Peer("nats", variant)],
         Targets = static (variant, peer) => (variant, peer) switch
         {
-            ("size=64", "nats") => new Target(2.5, 3),
+            ("size=64", "nats") => new Target(3.5, 5),
             ("size=64", "redis") => new Target(1.5, null),
             _ => null,
         },

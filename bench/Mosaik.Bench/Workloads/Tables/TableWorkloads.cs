@@ -6,7 +6,7 @@ using Mosaik.Bench.Workloads.Groups;
 
 namespace Mosaik.Bench.Workloads.Tables;
 
-/// <summary>Defines benchmarks T1 to T4: a table with three members on a real disk.</summary>
+/// <summary>Defines benchmarks T1 to T4, a table with three members on a real disk, and T5 for index builds.</summary>
 internal static class TableWorkloads
 {
     private const string Etcd = "etcd-disk";
@@ -26,6 +26,12 @@ internal static class TableWorkloads
             Ours = static variant => CreateCluster("mosaik", "table-member-backup", variant),
             Peers = static variant => [() => CreateCluster("without-backup", "table-member", variant)],
             Targets = static (_, _) => new Target(0.9, null),
+        },
+        new("T5", "one node indexes a million rows beside a writer", "time", ["rows=1000000"], 1, [Placement.Free])
+        {
+            Ours = static _ => new IndexBuildSide(),
+            Peers = static _ => [static () => new FixedLimit("limit", 10, "s")],
+            Targets = static (_, _) => new Target(1, null),
         },
     ];
 

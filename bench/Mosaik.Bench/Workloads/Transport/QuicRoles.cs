@@ -72,7 +72,7 @@ internal abstract class QuicRole : INodeRole
 }
 
 /// <summary>Counts the bytes received on one stream of the first connection (benchmark Q1).</summary>
-internal class QuicSink : QuicRole
+internal sealed class QuicSink : QuicRole
 {
     protected override Task StartLoopsAsync(NodeStart start)
     {
@@ -80,7 +80,7 @@ internal class QuicSink : QuicRole
         return Task.CompletedTask;
     }
 
-    protected async Task ReadAsync()
+    private async Task ReadAsync()
     {
         await using var connection = await Endpoint!.AcceptAsync(Stopping);
         var stream = await connection.AcceptStreamAsync(QuicStreamDirection.Unidirectional, Stopping);
@@ -90,29 +90,18 @@ internal class QuicSink : QuicRole
     }
 }
 
-/// <summary>Counts the bytes received on many connections (Q5).</summary>
-internal sealed class QuicSinks : QuicSink
-{
-    protected override Task StartLoopsAsync(NodeStart start)
-    {
-        for (var i = 0; i < start.Concurrency; i++)
-            Loops.Add(ReadAsync());
-        return Task.CompletedTask;
-    }
-}
-
 /// <summary>Sends continuously on one stream (Q1).</summary>
-internal class QuicSource : QuicRole
+internal sealed class QuicSource : QuicRole
 {
     protected override async Task StartLoopsAsync(NodeStart start) => Loops.Add(WriteAsync(await OpenAsync(start), start.WriteSize));
 
-    protected async Task<QuicStream> OpenAsync(NodeStart start)
+    private async Task<QuicStream> OpenAsync(NodeStart start)
     {
         var connection = await ConnectAsync(start);
         return await connection.OpenStreamAsync(QuicStreamDirection.Unidirectional, Stopping);
     }
 
-    protected async Task WriteAsync(QuicStream stream, int size)
+    private async Task WriteAsync(QuicStream stream, int size)
     {
         var buffer = new byte[size];
         while (!Stopping.IsCancellationRequested)
@@ -120,19 +109,6 @@ internal class QuicSource : QuicRole
             await stream.WriteAsync(buffer, Stopping);
             Window.Add(size);
         }
-    }
-}
-
-/// <summary>Sends continuously on many connections (Q5).</summary>
-internal sealed class QuicSources : QuicSource
-{
-    protected override async Task StartLoopsAsync(NodeStart start)
-    {
-        // Open all connections before writing, so that no handshake competes with bulk data.
-        var streams = new List<QuicStream>();
-        while (streams.Count < start.Concurrency)
-            streams.Add(await OpenAsync(start));
-        Loops.AddRange(streams.Select(stream => WriteAsync(stream, start.WriteSize)));
     }
 }
 

@@ -7,6 +7,7 @@ namespace Mosaik.Bench.Workloads.Web;
 internal sealed class EchoSide(string name, int callers) : IWorkloadSide
 {
     private readonly List<NodeProcess> _nodes = [];
+    private MeasureRequest? _measure;
 
     public string Name => name;
 
@@ -22,12 +23,14 @@ internal sealed class EchoSide(string name, int callers) : IWorkloadSide
         await _nodes[1].StartAsync(new NodeStart(server.Address, server.Key, callers, 0));
     }
 
-    public async ValueTask<Sample> RunAsync(RunPlan plan) => await MeasureAsync(await plan.PrepareAsync(async work => (await MeasureAsync(work)).Resources));
+    public async ValueTask<Sample> RunAsync(RunPlan plan) =>
+        await MeasureAsync(_measure ??= await plan.PrepareAsync(async work => (await MeasureAsync(work)).Resources));
 
     public async ValueTask StopAsync()
     {
         await Task.WhenAll(_nodes.Select(static node => node.DisposeAsync().AsTask()));
         _nodes.Clear();
+        _measure = null;
     }
 
     private async Task<Sample> MeasureAsync(MeasureRequest measure)

@@ -51,14 +51,7 @@ internal sealed class WebSide(string server, string? load, int count, bool usesR
         _nodes.Clear();
     }
 
-    public static NodeProcess LaunchProcess(string role)
-    {
-        var baseDirectory = new DirectoryInfo(AppContext.BaseDirectory);
-        var program = Path.Combine(baseDirectory.FullName, "..", "..", Program, baseDirectory.Name, Program + ".dll");
-        return File.Exists(program)
-            ? NodeProcess.LaunchAssembly(program, role)
-            : throw new FileNotFoundException($"build bench/{Program} in the same configuration first", program);
-    }
+    public static NodeProcess LaunchProcess(string role) => NodeProcess.LaunchProject(Program, role);
 
     private NodeProcess Launch(string role)
     {

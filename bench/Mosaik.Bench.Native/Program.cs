@@ -1,0 +1,4 @@
+using Mosaik.Bench.Contracts;
+using Mosaik.Bench.Workloads.Application;
+
+await LocalNode.ServeAsync(new DatabaseReplica());
