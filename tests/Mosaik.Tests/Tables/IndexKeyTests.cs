@@ -1,5 +1,6 @@
 using System.Text;
 using System.Text.Json;
+using Mosaik.Collections;
 using Mosaik.Tables.Protocol;
 
 namespace Mosaik.Tests.Tables;

@@ -2,6 +2,7 @@ using System.Runtime.CompilerServices;
 using System.Text.Json;
 using System.Text.Json.Serialization.Metadata;
 using Mosaik.Codecs.Protocol;
+using Mosaik.Collections;
 using Mosaik.Postcard;
 using Mosaik.Primitives;
 
@@ -128,5 +129,5 @@ internal sealed record IndexMemberBinding(IndexMember Member, string Name, JsonP
     public byte[] Serialize(object? leaf) => leaf is null ? [.. "null"u8] : JsonSerializer.SerializeToUtf8Bytes(leaf, Leaf);
 
     public IndexKeyKind WriteKey(object? leaf, ref PostcardWriter writer) =>
-        leaf is not null && IndexKeyWriter.TryWrite(ref writer, leaf, Member.IgnoresCase) ? IndexKeyKind.Value : Member.WriteKey(Serialize(leaf), ref writer);
+        leaf is not null && IndexTypes.TryWrite(ref writer, leaf, Member.IgnoresCase) ? IndexKeyKind.Value : Member.WriteKey(Serialize(leaf), ref writer);
 }

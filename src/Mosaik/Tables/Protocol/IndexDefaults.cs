@@ -3,6 +3,7 @@ using System.Text;
 using System.Text.Json;
 using System.Text.Json.Serialization;
 using System.Text.Json.Serialization.Metadata;
+using Mosaik.Collections;
 using Mosaik.Primitives;
 
 namespace Mosaik.Tables.Protocol;

@@ -17,26 +17,6 @@ internal static class IndexKeyWriter
     private const byte False = 1, True = 2, BytesTag = 3;
     private const byte Terminator = 0, Escape = 1, HashMarker = 2;
 
-    /// <summary>Writes a value of a built-in type or an enum. Returns false for any other value.</summary>
-    public static bool TryWrite(ref PostcardWriter writer, object value, bool ignoresCase) => value switch
-    {
-        string text => WriteString(ref writer, text, ignoresCase),
-        Guid id => WriteGuid(ref writer, id),
-        long or int or short or sbyte or ulong or uint or ushort or byte or Enum => TableKeyEncoder.WriteNumber(ref writer, ToInteger((IConvertible)value)),
-        DateTimeOffset time => TableKeyEncoder.WriteNumber(ref writer, time.UtcTicks),
-        DateTime time => TableKeyEncoder.WriteNumber(ref writer, (time.Kind == DateTimeKind.Local ? time.ToUniversalTime() : time).Ticks),
-        DateOnly date => TableKeyEncoder.WriteNumber(ref writer, date.DayNumber * TimeSpan.TicksPerDay),
-        TimeOnly time => TableKeyEncoder.WriteNumber(ref writer, time.Ticks),
-        TimeSpan span => TableKeyEncoder.WriteNumber(ref writer, span.Ticks),
-        bool flag => WriteBoolean(ref writer, flag),
-        decimal number => WriteDecimal(ref writer, number),
-        char character => WriteString(ref writer, [character], ignoresCase),
-        byte[] bytes => WriteString(ref writer, bytes, ignoresCase: false),
-        Int128 number => TableKeyEncoder.WriteNumber(ref writer, number),
-        UInt128 number => TableKeyEncoder.WriteNumber(ref writer, number, isNegative: false),
-        _ => false,
-    };
-
     public static Int128 ToInteger(IConvertible value) =>
         value.GetTypeCode() == TypeCode.UInt64 ? (Int128)value.ToUInt64(provider: null) : (Int128)value.ToInt64(provider: null);
 
@@ -92,7 +72,7 @@ internal static class IndexKeyWriter
         return key[position] == HashMarker;
     }
 
-    private static bool WriteString(ref PostcardWriter writer, scoped ReadOnlySpan<char> text, bool ignoresCase)
+    public static bool WriteString(ref PostcardWriter writer, scoped ReadOnlySpan<char> text, bool ignoresCase)
     {
         var length = Encoding.UTF8.GetByteCount(text);
         var bytes = length <= MaxOrderedBytes ? stackalloc byte[length] : new byte[length];

@@ -3,6 +3,7 @@ using System.Reflection;
 using System.Text;
 using System.Text.Json.Serialization;
 using System.Text.Json.Serialization.Metadata;
+using Mosaik.Collections;
 using Mosaik.Networking;
 using Mosaik.Postcard;
 using Mosaik.Primitives;

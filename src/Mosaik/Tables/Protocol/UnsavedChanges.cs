@@ -1,3 +1,4 @@
+using System.Collections.Concurrent;
 using Mosaik.Codecs.Protocol;
 using Mosaik.Collections;
 using Mosaik.Primitives;
@@ -10,7 +11,7 @@ namespace Mosaik.Tables.Protocol;
 /// </summary>
 internal sealed class UnsavedChanges
 {
-    private readonly List<(ulong Table, TableItem Row, Action Check)> _rows = [];
+    private readonly ConcurrentQueue<(ulong Table, TableItem Row, Action Check)> _rows = new(); // a range is thread-safe
     private Dictionary<object, Action<TransactionAttempt>>? _savedValues; // checks the last write of each object, which a loop may reuse
 
     public static bool IsTracked<TValue>() => Mutability<TValue>.IsMutable;
@@ -18,8 +19,7 @@ internal sealed class UnsavedChanges
     public void OnRead<TKey, TValue>(ulong table, TableRow<TKey, TValue> row, ValueCodec<TValue> codec)
         where TKey : notnull
     {
-        lock (_rows) // a range is thread-safe
-            _rows.Add((table, row.Item, Check));
+        _rows.Enqueue((table, row.Item, Check));
 
         void Check()
         {

@@ -33,7 +33,7 @@ internal sealed class DatabaseTableView(CollectionInstance instance, CatalogTabl
 
     public override CollectionState State => GetState(DatabaseState.From(Instance.State));
 
-    public static StoreId GetStoreId(CollectionInstance database, string table) => $"{database.StoreId.Name ?? database.StoreId.ToString("S")}/{table}";
+    public static StoreId GetStoreId(CollectionInstance database, string table) => $"{database.StoreId.Name ?? database.StoreId.ToString("S", null)}/{table}";
 
     public override ValueTask<Layout?> GetPeerLayoutAsync() => new(Layout.Decode(table.Layout));
 

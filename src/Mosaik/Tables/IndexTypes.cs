@@ -6,10 +6,12 @@ using System.Text.Json;
 using System.Text.Json.Serialization;
 using System.Text.Json.Serialization.Metadata;
 using Mosaik.Postcard;
+using Mosaik.Tables.Protocol;
 
-namespace Mosaik.Tables.Protocol;
+namespace Mosaik.Collections;
 
 /// <summary>Maps .NET types to an <see cref="IndexType"/>. An application's JSON converter is examined by running it on sample values.</summary>
+/// <remarks>The key of a local <see cref="DateTime"/> depends on the time zone, so the state machine must not use this class.</remarks>
 internal static class IndexTypes
 {
     private static readonly Dictionary<Type, (IndexType Type, object Sample, string Json, string OtherJson)> BuiltInTypes = new (IndexType, object[], string, string)[]
@@ -32,6 +34,27 @@ internal static class IndexTypes
         (IndexType.Timestamp, DateTime.UnixEpoch.AddYears(54), "2024-01-01T00:00Z", "2024-13-13T00:00Z"),
         (IndexType.Duration, new TimeSpan(13, 2, 0), "13:02", "13:62"),
     ];
+
+    /// <summary>Writes a value of a built-in type or an enum. Returns false for any other value.</summary>
+    public static bool TryWrite(ref PostcardWriter writer, object value, bool ignoresCase) => value switch
+    {
+        string text => IndexKeyWriter.WriteString(ref writer, text, ignoresCase),
+        Guid id => IndexKeyWriter.WriteGuid(ref writer, id),
+        long or int or short or sbyte or ulong or uint or ushort or byte or Enum =>
+            TableKeyEncoder.WriteNumber(ref writer, IndexKeyWriter.ToInteger((IConvertible)value)),
+        DateTimeOffset time => TableKeyEncoder.WriteNumber(ref writer, time.UtcTicks),
+        DateTime time => TableKeyEncoder.WriteNumber(ref writer, (time.Kind == DateTimeKind.Local ? time.ToUniversalTime() : time).Ticks),
+        DateOnly date => TableKeyEncoder.WriteNumber(ref writer, date.DayNumber * TimeSpan.TicksPerDay),
+        TimeOnly time => TableKeyEncoder.WriteNumber(ref writer, time.Ticks),
+        TimeSpan span => TableKeyEncoder.WriteNumber(ref writer, span.Ticks),
+        bool flag => IndexKeyWriter.WriteBoolean(ref writer, flag),
+        decimal number => IndexKeyWriter.WriteDecimal(ref writer, number),
+        char character => IndexKeyWriter.WriteString(ref writer, [character], ignoresCase),
+        byte[] bytes => IndexKeyWriter.WriteString(ref writer, bytes, ignoresCase: false),
+        Int128 number => TableKeyEncoder.WriteNumber(ref writer, number),
+        UInt128 number => TableKeyEncoder.WriteNumber(ref writer, number, isNegative: false),
+        _ => false,
+    };
 
     /// <summary>Returns a member without a path, or throws the exception that <paramref name="refuse"/> creates from a reason and a fix.</summary>
     public static IndexMember Describe(JsonTypeInfo contract, bool hasConverter, Func<string, string, Exception> refuse)
@@ -83,7 +106,7 @@ internal static class IndexTypes
         var writer = new PostcardWriter(stackalloc byte[128]);
         member.WriteKey(json, ref writer);
         var length = writer.Position;
-        var isSame = value is not null && IndexKeyWriter.TryWrite(ref writer, value, ignoresCase: false) && writer.Written[..length].SequenceEqual(writer.Written[length..]);
+        var isSame = value is not null && TryWrite(ref writer, value, ignoresCase: false) && writer.Written[..length].SequenceEqual(writer.Written[length..]);
         writer.Dispose();
         return isSame;
     }
