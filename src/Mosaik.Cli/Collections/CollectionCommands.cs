@@ -358,6 +358,7 @@ internal static class CollectionCommands
                     + "Collections with tickets, custom Sync options or a priority comparer are not supported"
                 : $"no member of the {title} was found within {DurationText.Format(maxWait)}; check --peer, "
                     + "and that the types and options (--key, --value, --safety, …) match those of the members. "
+                    + (search.AssumedShape.Kind is TableKind ? "Name a table of a database as DATABASE/TABLE. " : "")
                     + "To create the collection, run 'watch --member'");
         }
     }
