@@ -39,6 +39,8 @@ public sealed class SimulatedWorld : IDisposable
     /// <summary>Controls latency, loss and partitions between hosts.</summary>
     public SimulatedLinks Links => _transportNetwork.Links;
 
+    internal long Steps => _scheduler.Steps;
+
     /// <summary>Runs a test in the simulation until the test completes.</summary>
     /// <param name="test">The test.</param>
     /// <param name="limit">The maximum virtual time that the test may take. Null means one hour.</param>

@@ -207,13 +207,13 @@ public sealed class DatabaseSchemaTests : IDisposable
             await OpenTable<int, int>(0, $"t{i}").SetAsync(1, 1);
         Assert.InRange(await MeasureAsync(), 1, before * 11 / 10);
 
-        // The whole node runs on this thread, so allocations are a measure of its work that does not depend on the machine.
+        // Allocations would depend on the pools that parallel tests share, so eng/counts checks those in a separate process.
         async Task<long> MeasureAsync()
         {
             await _world.DelayAsync(TimeSpan.FromMinutes(2));
-            var start = GC.GetAllocatedBytesForCurrentThread();
+            var start = _world.Steps;
             await _world.DelayAsync(TimeSpan.FromMinutes(2));
-            return GC.GetAllocatedBytesForCurrentThread() - start;
+            return _world.Steps - start;
         }
     });
 
