@@ -60,7 +60,7 @@ public sealed partial class DatabaseSchema
         _tables.Add(view);
         var handle = CreateTable<TKey, TValue>(view);
         if (options?.Migration is { } migration)
-            _migrations.Add(driver => _context.Collections.StartMigration(_context, driver, view, handle.Codec, migration));
+            _migrations.Add(driver => _context.Collections.StartMigration(_context, driver, view, handle.Codec, migration, _sequenceCounters));
         return handle;
     }
 

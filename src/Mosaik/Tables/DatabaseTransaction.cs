@@ -36,7 +36,11 @@ public sealed class DatabaseTransaction : IDatabaseReader
         where TKey : notnull
     {
         var state = _database.GetIndexState(index, _state);
-        return index.EncodeUniqueKey(key) is { } encodedKey ? CreateRow(index.Table, _attempt.FindUnique(state, encodedKey)) : null;
+        if (index.EncodeUniqueKey(key) is not { } encodedKey)
+            return null;
+        if (!state.IsEnforced)
+            index.RequireUnique(Of(index).WithPrefix(encodedKey).Rows);
+        return CreateRow(index.Table, _attempt.FindUnique(state, encodedKey));
     }
 
     /// <inheritdoc/>

@@ -35,7 +35,8 @@ public sealed partial class NetworkCollections
     }
 
     internal void StartMigration<TKey, TValue>(
-        CollectionHandleContext database, SchemaDriver schema, DatabaseTableView table, RowCodec<TKey, TValue> codec, CollectionMigration migration)
+        CollectionHandleContext database, SchemaDriver schema, DatabaseTableView table, RowCodec<TKey, TValue> codec, CollectionMigration migration,
+        Table<string, long>? sequenceCounters)
     {
         var plan = CreateMigrationPlan(codec, table.TableId);
         var sourceOptions = migration.Source == database.Instance.StoreId
@@ -49,9 +50,9 @@ public sealed partial class NetworkCollections
                 database.Options.IgnoreLateWrites || !Array.Exists(schema.Tables, other => other.Identity == source.View.Identity), nameof(TableOptions.Migration),
                 $"must not have a source that the schema declares, because {source.StoreId:N} would stay read-only. Remove that table from the schema, "
                 + "or set the database's IgnoreLateWrites to keep writing both tables");
-            var target = new DatabaseMigrationTarget(schema, table, plan, source) { IsWritable = isWriter };
+            var target = new DatabaseMigrationTarget(schema, table, plan, source) { IsWritable = isWriter, SequenceCounters = sequenceCounters };
             schema.AddMarks([target.Mark], isMigration: true);
-            schema.AddMigrator(new Migrator(target, new MigrationHandles(source, target), migration, _context, _logger));
+            schema.AddMigrator(new Migrator(target, new MigrationHandles(source, target), migration, _context, _logger), source.View);
         }
         catch
         {

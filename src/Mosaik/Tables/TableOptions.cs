@@ -14,6 +14,9 @@ public sealed record TableOptions
     /// <summary>A migration that fills the table, once per cluster, from an earlier table or collection. The default is null.</summary>
     public CollectionMigration? Migration { get; init; }
 
-    /// <summary>Whether the table may start empty although a standalone table has the same name. The default is false.</summary>
+    /// <summary>
+    /// Whether the table may start empty although a standalone table has the same name, or an undeclared table has rows of the same types.
+    /// The default is false.
+    /// </summary>
     public bool AllowEmptyStart { get; init; }
 }

@@ -1,3 +1,4 @@
+using Mosaik.Groups;
 using Mosaik.Tables.Protocol;
 
 namespace Mosaik.Collections;
@@ -20,6 +21,7 @@ public sealed class UniqueIndex<TIndexKey, TKey, TValue> : TableIndex<TIndexKey,
     /// <summary>Finds the row with an index key in this node's replica, which may be stale.</summary>
     /// <param name="key">The index key. A key with a null member identifies no row; use <c>Matching</c> to list such rows.</param>
     /// <returns>The row, or null if there is none.</returns>
+    /// <exception cref="CollectionOfflineException">The index is not available, or is not enforced yet and several rows have the key.</exception>
     public TableRow<TKey, TValue>? Find(TIndexKey key) => Find(Snapshot(), key);
 
     /// <summary>Reads a row linearizably: the result reflects every write that was acknowledged before the call, on any node.</summary>
@@ -38,7 +40,14 @@ public sealed class UniqueIndex<TIndexKey, TKey, TValue> : TableIndex<TIndexKey,
     }
 
     internal TableRow<TKey, TValue>? Find(IndexSnapshot<TIndexKey, TKey, TValue> rows, TIndexKey key) =>
-        EncodeUniqueKey(key) is { } encodedKey ? rows.WithPrefix(encodedKey).Rows.FirstOrDefault() : null;
+        EncodeUniqueKey(key) is { } encodedKey ? RequireUnique(rows.WithPrefix(encodedKey).Rows).FirstOrDefault() : null;
+
+    /// <summary>Refuses to choose among duplicates, which could sign a user in to another user's account.</summary>
+    internal TableSnapshot<TKey, TValue> RequireUnique(TableSnapshot<TKey, TValue> matches) => matches.Count <= 1
+        ? matches
+        : throw new CollectionOfflineException<Unit>(
+            Table.StoreId, default, OfflineReason.NotYetOnline,
+            $"the unique index {Definition.Name} is not enforced, and several rows have this key. List the rows with Matching, and remove all but one");
 
     /// <summary>Returns null if a member is null. Such a key must not find an arbitrary row, such as any user who has no reset token.</summary>
     internal byte[]? EncodeUniqueKey(TIndexKey key) =>

@@ -89,7 +89,8 @@ public sealed partial class MigrationTests
         await OpenAccounts(hosts[0], "old", Alone).SetAsync(1, new("a"));
         await RestartAsync(hosts);
         var (moved, unrelated) = (hosts[0].Node.Collections.Table<int, Account>("old", Alone), hosts[0].Node.Collections.Table<int, Account>("unrelated", Alone));
-        await HasRowsAsync(0, OpenAccounts(hosts[0], "other", Alone), unrelated);
+        var other = hosts[0].Node.Collections.Database("main", static schema => new Accounts(schema, "other", migration: null, allowsEmptyStart: true), Alone);
+        await HasRowsAsync(0, other.Table, unrelated);
         await RefusedAsync(hosts[0], moved, "TableMigration.FromDatabase");
         await RefusedAsync(hosts[0], OpenAccounts(hosts[0], "new", Alone, FromDatabase("olf", Alone)), "the database has the table 'old'");
         var mistyped = TableMigration.FromDatabase<long, Account, KeyValuePair<int, Account>>("main", "old", static _ => []);
@@ -207,8 +208,9 @@ public sealed partial class MigrationTests
 
     internal sealed class Accounts : Database
     {
-        public Accounts(DatabaseSchema schema, string name, CollectionMigration? migration)
-            : base(schema) => schema.UniqueIndex(Table = schema.Table<int, Account>(name, new() { Migration = migration }), account => account.Email);
+        public Accounts(DatabaseSchema schema, string name, CollectionMigration? migration, bool allowsEmptyStart = false)
+            : base(schema) => schema.UniqueIndex(
+                Table = schema.Table<int, Account>(name, new() { Migration = migration, AllowEmptyStart = allowsEmptyStart }), account => account.Email);
 
         public Table<int, Account> Table { get; }
     }

@@ -25,6 +25,9 @@ internal sealed class DatabaseMigrationTarget(SchemaDriver schema, DatabaseTable
 
     public required bool IsWritable { get; init; }
 
+    /// <summary>The last id of each table's sequence, or null if the schema has no sequence.</summary>
+    public required Table<string, long>? SequenceCounters { get; init; }
+
     public bool IsOnline => Instance.Group.IsOnline && State.FindTable(View.TableId) is not null;
 
     public override int Count => State.FindTable(View.TableId)?.Items.Count ?? 0;
@@ -98,6 +101,8 @@ internal sealed class DatabaseMigrationTarget(SchemaDriver schema, DatabaseTable
         var isCopy = record.Term != 0;
         if (isCopy ? new Term(record.Term) != term : entry.Access == TableAccess.Filling)
             return false;
+        if (record.IsComplete)
+            await CarrySequenceAsync(catalog, cancellationToken).ConfigureAwait(false);
         var isImport = isCopy && Count > 0;
         entry = entry with
         {
@@ -111,6 +116,18 @@ internal sealed class DatabaseMigrationTarget(SchemaDriver schema, DatabaseTable
     public IEnumerable<PeerId?> FindPeersWithMigration() => schema.Marks.FindPeers(Mark);
 
     public ValueTask DisposeAsync() => default; // the schema owns the database's handle and the mark
+
+    // The copied rows do not show the ids of removed rows. The counter is raised before the table opens, and raising it twice is harmless.
+    private async Task CarrySequenceAsync(Catalog catalog, CancellationToken cancellationToken)
+    {
+        if (SequenceCounters is null || sourceHandle.SharedInstance != Instance || catalog.FindTable(sourceHandle.View.TableId) is not { } source)
+            return;
+        await SequenceCounters.TransactAsync(transaction =>
+        {
+            if (transaction.TryGetValue(source.Name, out var last) && last > (transaction.Find(_table.Name)?.Value ?? 0))
+                transaction.Set(_table.Name, last);
+        }, cancellationToken).ConfigureAwait(false);
+    }
 
     private string? Read(Catalog catalog) =>
         TableMigrationRecord.Of(catalog.FindTable(View.TableId)) is { } record && record.Source == _sourceKey ? record.Progress : null;

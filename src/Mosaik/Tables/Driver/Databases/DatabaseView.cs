@@ -33,7 +33,7 @@ internal class DatabaseView : CollectionView
 
     public override CollectionState PublishedState => Instance.PublishedState;
 
-    /// <summary>Returns why this schema must not commit a transaction, or null. Readiness stops neither a job handler nor a node without a host.</summary>
+    /// <summary>Returns why this schema must not commit a transaction, or null. Readiness does not stop the application's own calls.</summary>
     public Exception? CheckWrites(Proposal proposal) => Plan is { } plan && plan.FindUnenforcedIndex(proposal) is { } index
         ? new CollectionOfflineException<Unit>(
             StoreId, default, OfflineReason.NotYetOnline,

@@ -1,3 +1,4 @@
+using Mosaik.Collections.Driver;
 using Mosaik.Collections.Driver.Migrating;
 using Mosaik.Primitives;
 using Mosaik.Tables.Protocol;
@@ -12,6 +13,7 @@ internal sealed partial class SchemaDriver
     private static readonly TimeSpan UnsealDelay = TimeSpan.FromSeconds(3), UnsealPollInterval = TimeSpan.FromMilliseconds(500);
 
     private readonly List<Migrator> _migrators = [];
+    private readonly List<ulong> _sourceIds = []; // for each started migration; 0 if its source is outside the database
     private readonly List<UniqueId> _publishedMarks = [];
     private Dictionary<ulong, TimeSpan> _unneededSeals = []; // by table id, since when no member has needed the seal
 
@@ -31,10 +33,15 @@ internal sealed partial class SchemaDriver
             _publishedMarks.AddRange(facts);
     }
 
-    public void AddMigrator(Migrator migrator)
+    public void AddMigrator(Migrator migrator, CollectionView source)
     {
         lock (registry.SyncRoot)
+        {
             _migrators.Add(migrator);
+            _sourceIds.Add(source.Instance == Instance ? source.TableId : 0);
+        }
+
+        _wake.Set();
     }
 
     /// <summary>Records why a table's migration holds back calls. Null admits them.</summary>

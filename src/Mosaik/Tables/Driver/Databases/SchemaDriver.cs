@@ -187,10 +187,15 @@ internal sealed partial class SchemaDriver(SchemaRegistry registry, DatabaseView
     {
         TableCommand.Declare? declaration;
         DatabaseState state;
+        ulong[] sourceIds;
         lock (registry.SyncRoot)
-            (declaration, state) = (_plan.Declaration, DatabaseState.From(Instance.State));
+            (declaration, state, sourceIds) = (_plan.Declaration, DatabaseState.From(Instance.State), _sourceIds.ToArray());
         if (declaration is null || state.Catalog != guardedCatalog) // a new catalog wakes the loop
             return null;
+        if (sourceIds.Length < tables.Count(static table => table.Options.Migration is not null))
+            return null; // an unknown source would look abandoned; a starting migration wakes the loop
+        var guardedTables = tables.Where(static table => table.Options is { Migration: null, AllowEmptyStart: false }).Select(static table => table.Declaration);
+        guardRefusal ??= RenameDetector.Check(guardedTables, [.. registry.DeclaredIds, .. sourceIds], state);
         var bindings = indexes.ToDictionary(static index => index.Definition.Id);
         var refusal = guardRefusal ?? SchemaReconciler.Check(declaration, state, Instance.Group.Quota.GetFreeBytes(QuotaReserve.None), (index, row) =>
         {

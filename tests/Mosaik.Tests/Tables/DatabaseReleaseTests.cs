@@ -1,0 +1,162 @@
+using Mosaik.Collections;
+using Mosaik.Primitives;
+using Mosaik.Testing;
+
+namespace Mosaik.Tests.Tables;
+
+/// <summary>Releases that rename a table, or add a unique index to a table that has duplicates.</summary>
+public sealed class DatabaseReleaseTests : IDisposable
+{
+    private readonly DirectoryInfo _store = Directory.CreateTempSubdirectory();
+    private readonly SimulatedWorld _world = new();
+    private Database? _release;
+
+    public void Dispose()
+    {
+        _world.Dispose();
+        _store.Delete(recursive: true);
+    }
+
+    [Theory, InlineData(false), InlineData(true)]
+    public void A_sequence_repeats_no_id_after_two_renames(bool keepsRow) => _world.Run(async () =>
+    {
+        var node = await StartAsync();
+        var shop = await DeployAsync<User>(node, "a");
+        for (var i = 0; i < 3; i++)
+            await shop.TransactAsync(t => t.Set(shop.Rows, t.Next(shop.Ids), new("a")));
+        await shop.TransactAsync(t => t.RemoveRange(shop.Rows, keepsRow ? 2L : 1L, 4L));
+        await DeployAsync<User>(node, "b", From("a"));
+        await DeployAsync<User>(node, "c", From("b"));
+        shop = await DeployAsync<User>(node, "c");
+        Assert.Equal(4, await shop.TransactAsync(t => t.Next(shop.Ids)));
+    });
+
+    [Theory, InlineData(false), InlineData(true)]
+    public void A_rename_without_a_migration_is_refused(bool isPostcard) => _world.Run(async () =>
+    {
+        var (node, options) = (await StartAsync(), new TableOptions { Format = isPostcard ? DatumFormat.Postcard : null });
+        await DeployAsync<User>(node, "empty", options);
+        await WriteAsync("users", new User("a"));
+        await AssertRefusedAsync(node, await DeployAsync<User>(node, "people", options));
+        Assert.Empty((await DeployAsync<User>(node, "people", options with { AllowEmptyStart = true })).Rows);
+        await WriteAsync("guests", new Guest("a"));
+        await WriteAsync("teams", new List<User>());
+        foreach (var name in (string[])["a", "b"])
+        {
+            await WriteAsync($"numbers-{name}", 1);
+            await WriteAsync($"pairs-{name}", (1, 2));
+            await WriteAsync($"times-{name}", DateTimeOffset.UnixEpoch);
+        }
+
+        async Task WriteAsync<T>(string table, T value) => await (await DeployAsync<T>(node, table, options)).Rows.SetAsync(1, value);
+    });
+
+    [Theory, InlineData(false), InlineData(true)]
+    public void The_source_of_a_migration_does_not_block_another_new_table(bool ignoresLateWrites) => _world.Run(async () =>
+    {
+        var (node, options) = (await StartAsync(), new CollectionOptions { IgnoreLateWrites = ignoresLateWrites });
+        var old = node.Collections.Database("main", static schema => new Shop<User>(schema, "users", options: null), options);
+        await old.Rows.SetAsync(1, new("a"));
+        var shop = node.Collections.Database("main", static schema =>
+        {
+            schema.Table<long, User>("admins");
+            return new Shop<User>(schema, "people", From("users"));
+        }, options);
+        await old.DisposeAsync();
+        await SettleAsync();
+        Assert.Single(shop.Rows);
+    });
+
+    [Fact]
+    public void A_backup_from_before_a_rename_needs_the_migration() => _world.Run(async () =>
+    {
+        var options = new NetworkOptions { Replicas = 1, Backup = new Uri(_store.FullName).AbsoluteUri };
+        var node = await _world.StartAsync("databases", options);
+        await (await DeployAsync<User>(node, "users")).Rows.SetAsync(1, new("a"));
+        await SettleAsync();
+        await node.DisposeAsync();
+        node = await _world.StartAsync("databases", options with { RestoreFrom = options.Backup });
+        await AssertRefusedAsync(node, await DeployAsync<User>(node, "people"));
+        Assert.Single((await DeployAsync<User>(node, "people", From("users"))).Rows);
+    });
+
+    [Fact]
+    public void A_release_with_an_unenforced_index_finds_no_duplicate_and_takes_no_job() => _world.Run(async () =>
+    {
+        var node = await StartAsync();
+        var old = await DeployAsync<User>(node, "users");
+        await old.Rows.SetAsync(1, new("a"));
+        await old.Rows.SetAsync(2, new("a"));
+        var queue = node.Jobs.WorkQueue<long>("signups");
+        await queue.EnqueueAsync(3);
+        var shop = node.Collections.Database("main", static schema => new IndexedShop(schema));
+        List<int> attempts = [];
+        _ = queue.ProcessAsync(async (job, cancellationToken) =>
+        {
+            attempts.Add(job.Attempt);
+            await shop.Users.SetAsync(job.Value, new("b"), cancellationToken: cancellationToken);
+        });
+        await SettleAsync();
+
+        Assert.Empty(attempts);
+        Assert.Contains("several rows", Assert.ThrowsAny<CollectionOfflineException>(() => shop.ByEmail.Find("a")).Message, StringComparison.Ordinal);
+        Assert.ThrowsAny<CollectionOfflineException>(() => shop.Snapshot().Find(shop.ByEmail, "a"));
+        await Assert.ThrowsAnyAsync<CollectionOfflineException>(async () => await shop.ByEmail.GetAsync("a"));
+        await Assert.ThrowsAnyAsync<CollectionOfflineException>(async () => await shop.TransactAsync(t => t.Find(shop.ByEmail, "a")));
+        await shop.Users.RemoveAsync(shop.ByEmail.Matching("a").First().Key);
+        await SettleAsync();
+        Assert.Equal(2, shop.ByEmail.Find("a")?.Key);
+        Assert.Equal(1, Assert.Single(attempts));
+    });
+
+    private static TableOptions From(string table) => new()
+    {
+        Migration = TableMigration.FromDatabase<long, User, KeyValuePair<long, User>>("main", table, static row => [new(row.Key, row.Value)]),
+    };
+
+    private static async Task AssertRefusedAsync(Network node, Shop<User> shop)
+    {
+        var error = await Assert.ThrowsAnyAsync<CollectionOfflineException>(async () => await shop.Rows.GetAsync(1));
+        Assert.Contains("To rename 'users' to 'people'", error.Message, StringComparison.Ordinal);
+        Assert.False(node.CheckReadiness().IsReady);
+    }
+
+    private async Task<Network> StartAsync() => await _world.StartAsync("databases", new NetworkOptions { Replicas = 1 });
+
+    private async Task SettleAsync() => await _world.DelayAsync(TimeSpan.FromSeconds(20));
+
+    private async Task<Shop<T>> DeployAsync<T>(Network node, string table, TableOptions? options = null)
+    {
+        await using var replica = node.Collections.OpenRawDatabase("main", options: null); // keeps the rows in memory between two releases
+        if (_release is not null)
+            await _release.DisposeAsync();
+        var shop = node.Collections.Database("main", schema => new Shop<T>(schema, table, options));
+        _release = shop;
+        await SettleAsync();
+        return shop;
+    }
+
+    public sealed record User(string Email);
+
+    public sealed record Guest(string Email);
+
+    private sealed class Shop<T> : Database
+    {
+        public Shop(DatabaseSchema schema, string table, TableOptions? options)
+            : base(schema) => Ids = schema.Sequence(Rows = schema.Table<long, T>(table, options));
+
+        public Table<long, T> Rows { get; }
+
+        public TableSequence Ids { get; }
+    }
+
+    private sealed class IndexedShop : Database
+    {
+        public IndexedShop(DatabaseSchema schema)
+            : base(schema) => ByEmail = schema.UniqueIndex(Users = schema.Table<long, User>("users"), static user => user.Email);
+
+        public Table<long, User> Users { get; }
+
+        public UniqueIndex<string, long, User> ByEmail { get; }
+    }
+}
