@@ -1,4 +1,7 @@
-namespace Mosaik.Tables.Protocol.Databases;
+using Mosaik.Tables.Protocol;
+using Mosaik.Tables.Protocol.Databases;
+
+namespace Mosaik.Tables.Driver.Databases;
 
 /// <summary>
 /// Finds rows that a declared index misses, because this release changes a member while it deserializes the row, for example in a setter. The
