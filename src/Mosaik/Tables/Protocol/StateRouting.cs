@@ -26,7 +26,14 @@ internal static class StateRouting
     public static TableItem? FindRow(this TableState state, byte[] wireKey) =>
         state.GetTree(state.GetId(wireKey)).Find(wireKey.AsSpan(state is DatabaseState ? WireKey.IdBytes : 0));
 
-    public static bool Satisfies(this TableState state, ReadCondition read) => state.GetTree(state.GetId(read.From)).Satisfies(state.RemovePrefix(read));
+    public static bool Satisfies(this TableState state, ReadCondition read)
+    {
+        // A single key of an index requires that the index is enforced.
+        var id = state.GetId(read.From);
+        return read.To is null && state is DatabaseState database && database.FindTable(id) is null
+            ? database.FindIndex(id) is { IsEnforced: true }
+            : state.GetTree(id).Satisfies(state.RemovePrefix(read));
+    }
 
     /// <summary>Whether a write changes a row that a condition covers, directly or through an index.</summary>
     public static bool Invalidates(this TableState state, RowWrite write, ReadCondition read)

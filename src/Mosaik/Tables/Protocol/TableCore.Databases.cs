@@ -51,7 +51,8 @@ internal sealed partial class TableCore
         for (var reader = new PostcardReader(proposal.Conditions); !reader.IsAtEnd;)
         {
             var condition = new EncodedCondition(ref reader);
-            if (condition.IsPredecessorApplied || (FindTree(condition.Id, out var items) is not null && condition.WithoutId().HoldsIn(items)))
+            var lacksEnforcement = !condition.IsRange && FindIndex(condition.Id) is { IsEnforced: false };
+            if (condition.IsPredecessorApplied || (!lacksEnforcement && FindTree(condition.Id, out var items) is not null && condition.WithoutId().HoldsIn(items)))
                 continue;
             OnRejected?.Invoke(proposal.PriorConflictCount, condition.Decode());
             return null;

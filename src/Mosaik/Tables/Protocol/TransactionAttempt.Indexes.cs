@@ -15,9 +15,11 @@ internal sealed partial class TransactionAttempt
         var (start, count) = entries.LocateRange(range);
         var row = count == 0 ? null : Read(table, entries[start].AsRow().KeyBytes.ToArray());
 
-        // While a stored row is unchanged, no other row can take its key. The row's own condition then suffices, so a hot row keeps its chains.
+        // While a stored row is unchanged and the index is enforced, no other row has its key. Those two conditions let a hot row keep its chains.
         if (!index.IsEnforced || count != 1 || row is { Revision: 0 } and not PendingItem)
             AddCondition(CreateRangeCondition(id, indexKey, [.. indexKey, byte.MaxValue], state.Revision));
+        else
+            Read(id, [byte.MaxValue]); // no entry has this key; the condition fails if the index is dropped or rebuilt before the commit
         return row;
     }
 
