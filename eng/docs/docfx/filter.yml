@@ -2,3 +2,5 @@
 apiRules:
 - exclude:
     uidRegex: ^(PolyType|System\.(Object|ValueType|Enum|Exception))\.
+- exclude:
+    uidRegex: \{Clone\}\$$
