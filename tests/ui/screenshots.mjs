@@ -7,6 +7,7 @@ import { launchBrowser, openPage, startShop } from './support.mjs';
 
 const [tool, program, executablePath, output] = process.argv.slice(2);
 const settings = { Replicas: 3, MemoryQuota: '32MiB', DiskQuota: '512MiB' }, customers = ['ann', 'bob', 'eve', 'kim'];
+let callsFunctions = true;
 
 async function save(element, name) {
   const text = await element.innerText();
@@ -20,7 +21,7 @@ async function generateTraffic(shop) {
     const load = 1 + Math.sin(Date.now() / 5000) / 2, customer = customers[order % customers.length];
     await Promise.all([
       pause(500),
-      shop.post('quotes', {}),
+      callsFunctions && shop.post('quotes', {}),
       shop.post('prices', { count: Math.round(200 * load) }),
       shop.post('orders', { key: `order/${order}` }, { customer }),
       ...Array.from({ length: Math.round(6 * load) }, () => shop.post('mail', {}, { to: `${customer}@example.com`, order, ms: 900 })),
@@ -47,10 +48,12 @@ await terminal.setContent('<pre style="display: inline-block; margin: 0; padding
 await terminal.locator('pre').evaluate((pre, text) => { pre.textContent = text; }, `$ mosaik top --once\n${top.stdout.trimEnd()}`);
 await save(terminal.locator('pre'), 'top.png');
 
+callsFunctions = false; // killing a replica below would interrupt a call
 for (const [index, customer] of customers.entries()) {
   await shop.post('mail', { id: `receipt/${1040 + index}` }, { $type: 'receipt', to: `${customer}@example.invalid` });
   await pause(4000);
 }
+await page.getByText(`${customers.length} of ${customers.length} jobs`).waitFor(); // a later dead letter would survive "Delete all"
 await save(page.locator('body'), 'dashboard-jobs.png');
 
 await page.getByRole('button', { name: 'Delete all' }).click();
