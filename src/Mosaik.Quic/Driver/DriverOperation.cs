@@ -26,7 +26,23 @@ internal abstract class DriverOperation<T>(QuicEndpointDriver driver) : WaitSour
     void IDriverWorkItem.Run()
     {
         IsWaiting = true;
-        CompleteOrWait();
+        Attempt();
+    }
+
+    /// <summary>Completes the waiting operation if possible. An unexpected exception stops the endpoint and fails the operation.</summary>
+    public void Attempt()
+    {
+        try
+        {
+            CompleteOrWait();
+        }
+        catch (Exception e)
+        {
+            // Stopping fails the operation only if it has reached its wait queue.
+            driver.OnTurnFailed(e);
+            if (IsWaiting)
+                SetException(driver.ClosedError!); // set because the endpoint has stopped
+        }
     }
 
     /// <summary>Marks the operation as pending because it could not complete immediately.</summary>

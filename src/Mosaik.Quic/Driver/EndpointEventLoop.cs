@@ -114,19 +114,11 @@ internal sealed class EndpointEventLoop : IChainableContinuation, IDisposable
     {
         if (!TryEnter())
             return false;
-        try
-        {
-            // One RunQueue call runs either the remaining work or the newly posted work, so two calls may be needed.
-            var hasRunWork = _remainingWork is not null && RunQueue(deadline: TimeSpan.MaxValue);
-            hasRunWork |= RunQueue(deadline: TimeSpan.MaxValue);
-            if (hasRunWork)
-                UpdateNow();
-        }
-        catch (Exception e)
-        {
-            _steps.OnTurnFailed(e);
-        }
-
+        // One RunQueue call runs either the remaining work or the newly posted work, so two calls may be needed.
+        var hasRunWork = _remainingWork is not null && RunQueue(deadline: TimeSpan.MaxValue);
+        hasRunWork |= RunQueue(deadline: TimeSpan.MaxValue);
+        if (hasRunWork)
+            UpdateNow();
         return true;
     }
 
@@ -263,6 +255,11 @@ internal sealed class EndpointEventLoop : IChainableContinuation, IDisposable
         {
             _steps.OnTurnFailed(e);
         }
+
+        // This must follow TryClearTurnRequest. A turn that is scheduled earlier can make its request in time to be cleared above, and
+        // nothing else would wake a stopped endpoint for the remaining work.
+        if (_remainingWork is not null)
+            ScheduleTurn();
     }
 
     /// <summary>Loops until no work is left. At the time limit, schedules another turn for the remainder.</summary>
@@ -302,7 +299,15 @@ internal sealed class EndpointEventLoop : IChainableContinuation, IDisposable
             // Unlink the item first, because running it may queue it again.
             var next = work.Next;
             work.Next = null;
-            work.Run();
+            try
+            {
+                work.Run();
+            }
+            catch (Exception e) // the later items must still run, because their callers are waiting
+            {
+                _steps.OnTurnFailed(e);
+            }
+
             work = next;
             if (work is null)
                 break;
@@ -310,7 +315,6 @@ internal sealed class EndpointEventLoop : IChainableContinuation, IDisposable
             if (Now >= deadline)
             {
                 _remainingWork = work;
-                ScheduleTurn();
                 break;
             }
         }

@@ -260,7 +260,8 @@ internal sealed class QuicEndpointDriver : IEventLoopSteps
         return result == BatchSendResult.LimitReached; // true if more batches may be waiting
     }
 
-    void IEventLoopSteps.OnTurnFailed(Exception error)
+    /// <summary>Stops the endpoint after an unexpected exception. Requires the driver lock.</summary>
+    public void OnTurnFailed(Exception error)
     {
         Log.EventLoopFailed(_logger, error);
         AbortWithError(new QuicException(QuicErrorKind.EndpointClosed, "The endpoint failed.", error));
@@ -356,13 +357,21 @@ internal sealed class QuicEndpointDriver : IEventLoopSteps
     private void Stop()
     {
         _isStopped = true;
-        EventLoop.Dispose();
-        _sockets.Close();
+        try
+        {
+            EventLoop.Dispose();
+            _sockets.Close();
+            foreach (var core in _core.Connections.ToArray())
+                core.Abort(Now);
+            _identity.Dispose();
+            _keyLogFile?.Dispose();
+        }
+        catch (Exception e) // a custom socket or a corrupt connection may throw, and Stop does not run a second time
+        {
+            Log.EventLoopFailed(_logger, e);
+        }
+
         Connections.AbortAll(ClosedError!); // set before Stop is called
-        foreach (var core in _core.Connections.ToArray())
-            core.Abort(Now);
-        _identity.Dispose();
-        _keyLogFile?.Dispose();
         while (_pendingEndpointCloses.TryDequeue(out var operation))
             operation.SetResult(true);
     }

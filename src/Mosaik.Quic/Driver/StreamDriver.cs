@@ -200,13 +200,13 @@ internal sealed class StreamDriver
     public void OnReadable()
     {
         if (_readOperation is { IsWaiting: true } operation)
-            operation.Retry();
+            operation.Attempt();
     }
 
     public void OnWritable()
     {
         if (_writeOperation is { IsWaiting: true } operation)
-            operation.Retry();
+            operation.Attempt();
     }
 
     /// <summary>Handles the peer's STOP_SENDING.</summary>
@@ -339,8 +339,6 @@ internal sealed class StreamDriver
             Token = cancellationToken;
         }
 
-        public void Retry() => CompleteOrWait();
-
         protected override void CompleteOrWait()
         {
             if (!stream.TryRead(_destination.Span, out var bytesRead, out var error))
@@ -377,8 +375,6 @@ internal sealed class StreamDriver
             _completeWrites = completeWrites;
             Token = cancellationToken;
         }
-
-        public void Retry() => CompleteOrWait();
 
         protected override void CompleteOrWait()
         {
