@@ -50,7 +50,8 @@ public sealed class SiloTests : IDisposable
 
         // The slowest silo still has a quorum to record its Dead status.
         await Task.WhenAll(silos.Select(Hosts.StopAsync)).WaitAsync(BusyMachine.Timeout);
-        Assert.DoesNotContain(_log.Warnings, static line => line.Contains("updating status", StringComparison.Ordinal));
+        var failures = _log.Warnings.Where(static line => line.Contains("updating status", StringComparison.Ordinal)).ToList();
+        Assert.True(failures is [], $"{string.Join(" | ", failures)}. All warnings, newest first: {string.Join(" | ", _log.Warnings.Reverse())}".ReplaceLineEndings(" "));
     }
 
     [Fact]
@@ -130,9 +131,12 @@ public sealed class SiloTests : IDisposable
         Assert.Fail("The silo has ended.");
     }
 
+    // The host's shutdown timeout limits how long a silo holds the quorum, and Orleans's random backoff after write conflicts can exceed the
+    // default of 30 s. Half of the test's timeout leaves Orleans the two minutes after which it logs a failed status update.
     private IHost Silo(string peer) => Build(
-        services => services.AddOrleans(silo => silo.UseMosaikClustering(static options => options.Timeout = BusyMachine.Timeout)
-            .ConfigureEndpoints(IPAddress.Loopback, ReservePort(), ReservePort())),
+        services => services.Configure<HostOptions>(static options => options.ShutdownTimeout = BusyMachine.Timeout / 2)
+            .AddOrleans(silo => silo.UseMosaikClustering(static options => options.Timeout = BusyMachine.Timeout)
+                .ConfigureEndpoints(IPAddress.Loopback, ReservePort(), ReservePort())),
         peer);
 
     private IHost Build(Action<IServiceCollection> add, string peer) => Hosts.Build(
