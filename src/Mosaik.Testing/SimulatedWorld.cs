@@ -2,6 +2,7 @@ using System.Net;
 using Mosaik.Networking;
 using Mosaik.Networking.Transport;
 using Mosaik.Primitives;
+using Mosaik.Waiting;
 
 namespace Mosaik.Testing;
 
@@ -23,7 +24,7 @@ public sealed class SimulatedWorld : IDisposable
     private readonly List<Network> _nodes = [];
     private readonly HashSet<Network> _crashedNodes = []; // a crashed node does not signal its termination immediately
     private readonly HashSet<Network> _nodesWithCustomClock = [];
-    private Task _lastStart = Task.CompletedTask;
+    private Completion? _lastStart; // not the start's task, because .NET resumes a task's second awaiter on the thread pool
 
     /// <summary>Creates a simulation without nodes.</summary>
     /// <param name="seed">The seed from which all random decisions are derived.</param>
@@ -59,21 +60,32 @@ public sealed class SimulatedWorld : IDisposable
     /// </param>
     /// <param name="cancellationToken">Cancels the start.</param>
     /// <returns>The node.</returns>
-    public Task<Network> StartAsync(
+    public async Task<Network> StartAsync(
         NetworkId network, NetworkOptions? options = null, CancellationToken cancellationToken = default)
     {
-        var start = StartAsync(_lastStart, network, options ?? new NetworkOptions(), cancellationToken);
+        // Nodes start in turn, so that each node gets its own random stream and an existing seed node.
+        var (previousStart, start) = (_lastStart, new Completion(_scheduler));
         _lastStart = start;
-        return start;
+        try
+        {
+            if (previousStart is not null)
+                await previousStart.WaitAsync(CancellationToken.None).ConfigureAwait(true);
+            return await StartNodeAsync(network, options ?? new NetworkOptions(), cancellationToken).ConfigureAwait(true);
+        }
+        finally
+        {
+            start.TrySetResult();
+        }
     }
 
-    /// <summary>
-    /// Starts a node after the previous start completes, so that each node gets its own random stream and an existing seed node.
-    /// </summary>
-    private async Task<Network> StartAsync(
-        Task previousStart, NetworkId network, NetworkOptions options, CancellationToken cancellationToken)
+    private async Task<Network> StartNodeAsync(NetworkId network, NetworkOptions options, CancellationToken cancellationToken)
     {
-        await previousStart.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing | ConfigureAwaitOptions.ContinueOnCapturedContext);
+        if (options.DataDirectory is not null)
+        {
+            foreach (var crashed in _nodes.FindAll(_crashedNodes.Contains))
+                await crashed.DisposeAsync().ConfigureAwait(true); // releases the lock on its directory
+        }
+
         var random = _random.Stream($"node/{_nodes.Count}");
         var clock = SelectClock(options.TimeProvider);
         var seedNode = _nodes
@@ -85,7 +97,7 @@ public sealed class SimulatedWorld : IDisposable
             network,
             options with
             {
-                SecretKey = options.SecretKey ?? SecretKey.Random(random),
+                SecretKey = options.SecretKey ?? (options.DataDirectory is null ? SecretKey.Random(random) : null), // a directory stores the key
                 Discovery = seedNode is null || options.Discovery.BootstrapPeers.Length > 0
                     ? options.Discovery
                     : options.Discovery with { BootstrapPeers = [seedNode.Local.Address] },

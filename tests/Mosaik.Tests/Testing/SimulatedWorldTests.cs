@@ -78,6 +78,44 @@ public sealed class SimulatedWorldTests
     }
 
     [Fact]
+    public void Programs_that_each_await_their_own_start_stay_on_the_simulation_thread()
+    {
+        using var world = new SimulatedWorld();
+        var thread = Environment.CurrentManagedThreadId;
+        world.Run(() => Task.WhenAll(Enumerable.Range(0, 3).Select(async _ =>
+        {
+            var node = await world.StartAsync("bank");
+            Assert.Equal(thread, Environment.CurrentManagedThreadId);
+            await node.Groups.Join(GroupKey.FromSecret("all"), new Counter(), GroupOptions.Replicas(3)).When.Online();
+        })));
+    }
+
+    [Fact]
+    public void A_crashed_node_restarts_with_the_identity_and_data_of_its_directory()
+    {
+        var directory = Directory.CreateTempSubdirectory();
+        try
+        {
+            using var world = new SimulatedWorld();
+            world.Run(async () =>
+            {
+                var options = new NetworkOptions { Replicas = 1, DataDirectory = directory.FullName };
+                var crashed = await world.StartAsync("bank", options);
+                await crashed.Collections.Table<string, int>("balances").SetAsync("ann", 7);
+                world.Crash(crashed);
+
+                var restarted = await world.StartAsync("bank", options);
+                Assert.Equal(crashed.Local.Id, restarted.Local.Id);
+                Assert.Equal(7, (await restarted.Collections.Table<string, int>("balances").GetAsync("ann"))?.Value);
+            });
+        }
+        finally
+        {
+            directory.Delete(recursive: true);
+        }
+    }
+
+    [Fact]
     public void Production_options_open_no_real_sockets()
     {
         var opened = 0;
