@@ -26,7 +26,7 @@ internal static class OfflineMessages
         OfflineReason.TooLarge => "the commands exceed the 64 MiB limit of a message to the leader; submit fewer "
             + "commands per call",
         OfflineReason.UpgradePending => "not all members run a release that can read the command, or its feature level is not active; "
-            + "finish the upgrade first",
+            + "finish any upgrade, and restart or replace any missing voter",
         OfflineReason.MigrationPending => "a migration is filling the group or collection, or has sealed it as its source; finish the deployment or the rollback",
         _ => throw new ArgumentOutOfRangeException(nameof(reason), reason, null),
     };
