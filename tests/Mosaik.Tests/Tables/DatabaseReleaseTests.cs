@@ -1,5 +1,8 @@
 using Mosaik.Collections;
+using Mosaik.Collections.Protocol.Migrating;
 using Mosaik.Primitives;
+using Mosaik.Tables.Protocol;
+using Mosaik.Tables.Protocol.Databases;
 using Mosaik.Testing;
 
 namespace Mosaik.Tests.Tables;
@@ -7,6 +10,12 @@ namespace Mosaik.Tests.Tables;
 /// <summary>Releases that rename a table, or add a unique index to a table that has duplicates.</summary>
 public sealed class DatabaseReleaseTests : IDisposable
 {
+    // A Declare command with the tables $sequences and b, after the rename from a to b. Released databases hold these bytes, so never change them.
+    private const string StoredDeclaration =
+        "0B00020A2473657175656E63657315616C6C6F633A3A737472696E673A3A537472696E6708706F73746361726403693634000000016203693634046A"
+        + "736F6E0C666F726D61743A3A6A736F6E0000015537636632326430346663313064313161203137333536383936323032303020636F6D706C65746520"
+        + "3120346166616337386634346166343564653735636336666461373739623132373320352038207365616C65640000";
+
     private readonly DirectoryInfo _store = Directory.CreateTempSubdirectory();
     private readonly SimulatedWorld _world = new();
     private Database? _release;
@@ -29,6 +38,57 @@ public sealed class DatabaseReleaseTests : IDisposable
         await DeployAsync<User>(node, "c", From("b"));
         shop = await DeployAsync<User>(node, "c");
         Assert.Equal(4, await shop.TransactAsync(t => t.Next(shop.Ids)));
+    });
+
+    [Theory, InlineData(false), InlineData(true)]
+    public void A_sequence_repeats_no_id_after_a_move_to_another_database(bool isRestored) => _world.Run(async () =>
+    {
+        var options = new NetworkOptions { Replicas = 1, Backup = isRestored ? new Uri(_store.FullName).AbsoluteUri : null };
+        var node = await _world.StartAsync("databases", options);
+        var old = await DeployAsync<User>(node, "a");
+        await old.TransactAsync(t => t.Set(old.Rows, t.Next(old.Ids), new("a")));
+        var last = await old.TransactAsync(t => t.Next(old.Ids));
+        if (isRestored)
+        {
+            await SettleAsync();
+            await node.DisposeAsync();
+            node = await _world.StartAsync("databases", options with { RestoreFrom = options.Backup });
+            old = await DeployAsync<User>(node, "a");
+            last = (long)old.ReadState().SkippedTo;
+        }
+
+        var shop = node.Collections.Database("renamed", static schema => new Shop<User>(schema, "a", From("a")));
+        await old.DisposeAsync();
+        await SettleAsync();
+        Assert.Single(shop.Rows);
+        Assert.Equal(last + 1, await shop.TransactAsync(t => t.Next(shop.Ids)));
+    });
+
+    [Fact]
+    public void The_stored_migration_record_and_sequence_counter_keep_their_meaning() => _world.Run(async () =>
+    {
+        var node = await StartAsync();
+        var shop = await DeployAsync<User>(node, "a");
+        await shop.Rows.SetAsync(299, new("a"));
+        await shop.TransactAsync(t => t.Next(shop.Ids));
+        shop = await DeployAsync<User>(node, "b", From("a"));
+        var state = shop.ReadState();
+        var tables = Assert.IsType<TableCommand.Declare>(TableCommand.Decode(Convert.FromHexString(StoredDeclaration), isDatabase: true)).Tables;
+
+        var stored = Assert.IsType<TableMigrationRecord>(TableMigrationRecord.Of(tables[1]));
+        var progress = MigrationRecord.Parse(stored.Progress);
+        Assert.Equal(("7cf22d04fc10d11a", 1_735_689_620_200), (stored.Source, stored.ImportTime));
+        Assert.Equal(new(IsComplete: true, Term: 1, "4afac78f44af45de75cc6fda779b1273", SourceRevision: 5, TargetRevision: 8) { KeepsSourceSealed = true }, progress);
+        Assert.Equal(tables[1].Migration, (stored with { Progress = progress.Encode() }).Encode());
+
+        // Another source would hide the stored record, and another digest would report late writes.
+        var written = Assert.IsType<TableMigrationRecord>(TableMigrationRecord.Of(state.Catalog.FindTable(tables[1].Id)));
+        Assert.Equal((stored.Source, progress.Digest), (written.Source, MigrationRecord.Parse(written.Progress).Digest));
+
+        Assert.Null(SchemaReconciler.FindConflict(Assert.IsType<CatalogTable>(state.Catalog.FindTable(tables[0].Id)), tables[0]));
+        var counter = state.GetTree(tables[0].Id)[1];
+        Assert.Equal(("620000", "02016202D804"), (Convert.ToHexString(counter.KeyBytes), Convert.ToHexString(counter.Bytes)));
+        Assert.Equal(301, await shop.TransactAsync(t => t.Next(shop.Ids)));
     });
 
     [Theory, InlineData(false), InlineData(true)]

@@ -102,7 +102,7 @@ internal sealed class DatabaseMigrationTarget(SchemaDriver schema, DatabaseTable
         if (isCopy ? new Term(record.Term) != term : entry.Access == TableAccess.Filling)
             return false;
         if (record.IsComplete)
-            await CarrySequenceAsync(catalog, cancellationToken).ConfigureAwait(false);
+            await CarrySequenceAsync(cancellationToken).ConfigureAwait(false);
         var isImport = isCopy && Count > 0;
         entry = entry with
         {
@@ -118,13 +118,17 @@ internal sealed class DatabaseMigrationTarget(SchemaDriver schema, DatabaseTable
     public ValueTask DisposeAsync() => default; // the schema owns the database's handle and the mark
 
     // The copied rows do not show the ids of removed rows. The counter is raised before the table opens, and raising it twice is harmless.
-    private async Task CarrySequenceAsync(Catalog catalog, CancellationToken cancellationToken)
+    private async Task CarrySequenceAsync(CancellationToken cancellationToken)
     {
-        if (SequenceCounters is null || sourceHandle.SharedInstance != Instance || catalog.FindTable(sourceHandle.View.TableId) is not { } source)
+        if (SequenceCounters is null || sourceHandle.SharedInstance.State is not DatabaseState state
+            || state.Catalog.FindTable(sourceHandle.View.TableId) is not { } source)
             return;
+
+        // The source may be in another database. The table of counters has the same id in every database.
+        var last = new SequenceCounter(SequenceCounters.View.TableId, SequenceCounters.Codec, source.Id, source.Name, start: 1).GetLastId(state);
         await SequenceCounters.TransactAsync(transaction =>
         {
-            if (transaction.TryGetValue(source.Name, out var last) && last > (transaction.Find(_table.Name)?.Value ?? 0))
+            if (last > (transaction.Find(_table.Name)?.Value ?? 0))
                 transaction.Set(_table.Name, last);
         }, cancellationToken).ConfigureAwait(false);
     }

@@ -19,10 +19,13 @@ internal sealed class SequenceCounter(ulong counterTable, RowCodec<string, long>
 
     private readonly byte[] _counterKey = codec.EncodeSortKey(name);
 
+    /// <summary>Returns the highest id that the sequence may have issued, including the ids that a restore has lost.</summary>
+    public long GetLastId(DatabaseState state) => Math.Max(Decode(state.GetTree(counterTable).Find(_counterKey)), (long)state.SkippedTo);
+
     public long Next(TransactionAttempt attempt)
     {
         var state = (DatabaseState)attempt.CommittedState;
-        var last = attempt.ReadHotRow(counterTable, _counterKey) is { } counter ? codec.ValueCodec.Decode(counter.GetPart(1), name) : 0;
+        var last = Decode(attempt.ReadHotRow(counterTable, _counterKey));
 
         // Clients may still hold the ids that a restore has lost, so the ids skip as the revisions do.
         last = Math.Max(last, Math.Max(start - 1, (long)state.SkippedTo));
@@ -47,4 +50,6 @@ internal sealed class SequenceCounter(ulong counterTable, RowCodec<string, long>
     }
 
     private static byte[] EncodeId(long id) => TableKeyEncoder.Create<long>().EncodeBound(CanonicalCodec<long>.Instance.Converter.Encode(in id)).SortKey;
+
+    private long Decode(TableItem? counter) => counter is null ? 0 : codec.ValueCodec.Decode(counter.GetPart(1), name);
 }
