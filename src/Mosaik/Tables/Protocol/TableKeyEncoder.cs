@@ -44,6 +44,8 @@ internal sealed class TableKeyEncoder
     /// <summary>Whether the key is a single string or byte array. A prefix can then match part of the string instead of whole fields.</summary>
     private bool IsSingleString => _fields is [{ TypeName: "string" or "bytes" }];
 
+    private string FieldTypes => field ??= FormatFieldTypes(_fields);
+
     /// <exception cref="NotSupportedException">The type cannot be ordered.</exception>
     public static TableKeyEncoder Create<T>()
     {
@@ -81,11 +83,11 @@ internal sealed class TableKeyEncoder
         if (prefix is null)
             throw new ArgumentNullException(nameof(prefix));
         var encoder = Create<TPrefix>();
-        if (encoder != this && !FormatFieldTypes(_fields).StartsWith(FormatFieldTypes(encoder._fields), StringComparison.Ordinal))
+        if (encoder != this && !FieldTypes.StartsWith(encoder.FieldTypes, StringComparison.Ordinal))
         {
             throw new ArgumentException(
                 "The prefix must have the types of the key's first members. "
-                + $"The key is {FormatFieldTypes(_fields)}, and the prefix is {FormatFieldTypes(encoder._fields)}.",
+                + $"The key is {FieldTypes}, and the prefix is {encoder.FieldTypes}.",
                 nameof(prefix));
         }
 
