@@ -98,7 +98,9 @@ internal sealed class SharedFrame : IBufferWriter<byte>, ILimitedOutput
     /// <summary>Releases one reference. Returns true if it was the last, in which case the caller must return the frame to its pool.</summary>
     public bool RemoveReference()
     {
-        if (Interlocked.Decrement(ref _referenceCount) != 0)
+        if (Volatile.Read(ref _referenceCount) == 1)
+            _referenceCount = 0; // the only owner needs no atomic operation
+        else if (Interlocked.Decrement(ref _referenceCount) != 0)
             return false;
         if (_buffer != _smallBuffer)
         {

@@ -24,7 +24,7 @@ internal sealed class Backlog
     public const int InlineWritePending = -1;
 
     private const int InitialRingCapacity = 64;
-    private const int MaxBatchFrames = 256;
+    private const int MaxBatchFrames = 512; // half the default buffer, so that senders can fill the other half during a write
 
     /// <summary>The maximum size of an inline write: a few packets.</summary>
     private const int MaxInlineBytes = 4 * 1024;
@@ -121,7 +121,8 @@ internal sealed class Backlog
     {
         if (_waitingCount == _ring.Length)
             Grow();
-        ref var entry = ref _ring[(_head + _waitingCount) % _ring.Length];
+        var tail = _head + _waitingCount;
+        ref var entry = ref _ring[tail < _ring.Length ? tail : tail - _ring.Length];
         entry.Length = frame.Length;
         if (!_smallFrames.TryAdd(frame.Bytes.Span))
         {
