@@ -53,8 +53,8 @@ public sealed class Job<T>
 
     /// <summary>
     /// Gets a fencing token that increases with every delivery of any job in the queue. An external store can reject tokens lower than the
-    /// highest token it has seen. This protects the store from a paused process that resumes after its job was reassigned to another
-    /// worker.
+    /// highest token it has seen for the same job or ordering key. This protects the store from a paused process that resumes after its job
+    /// was reassigned to another worker.
     /// </summary>
     public long FencingToken { get; init; }
 

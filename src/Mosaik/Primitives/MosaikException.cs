@@ -20,8 +20,8 @@ public abstract class MosaikException : Exception
     public virtual bool IsTransient => false;
 
     /// <summary>
-    /// Whether the call can be retried without the risk that it takes effect twice. Use this property in retry
-    /// policies. It is false if the outcome of the call is unknown.
+    /// Whether the call can be retried without the risk that it takes effect twice. A retry policy must check this
+    /// property and <see cref="IsTransient"/>. It is false if the outcome of the call is unknown.
     /// </summary>
     public virtual bool IsSafeToRepeat => IsTransient;
 }
