@@ -8,7 +8,8 @@ public sealed class NodeChannel(TextReader input, TextWriter output)
 {
     public async Task<T> ReceiveAsync<T>(CancellationToken cancellationToken = default)
     {
-        var line = await input.ReadLineAsync(cancellationToken)
+        // The console's ReadLineAsync blocks its thread, which would take one of the pool's few threads from the measured system.
+        var line = await Task.Factory.StartNew(input.ReadLine, cancellationToken, TaskCreationOptions.LongRunning, TaskScheduler.Default)
             ?? throw new EndOfStreamException("The other process exited.");
         return (T?)JsonSerializer.Deserialize(line, typeof(T), NodeJson.Default) ?? throw new InvalidDataException($"Not a {typeof(T).Name}: {line}");
     }

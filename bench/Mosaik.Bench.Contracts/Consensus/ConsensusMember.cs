@@ -17,6 +17,9 @@ public abstract class ConsensusMember : INodeRole
 
     protected ConsensusPlan Plan { get; private set; } = ConsensusPlan.Parse("");
 
+    /// <summary>Whether work remains that would take CPU time from the next system's round.</summary>
+    protected virtual bool HasBacklog => false;
+
     /// <summary>The number of commands completed so far.</summary>
     protected virtual long CompletedCount => Interlocked.Read(ref _completed);
 
@@ -51,7 +54,12 @@ public abstract class ConsensusMember : INodeRole
         var seconds = Stopwatch.GetElapsedTime(start).TotalSeconds;
         var resources = meter.Stop().Plus(new Resources(CpuSeconds: ExternalCpuSeconds() - cpu));
         if (measure.PausesAfterwards)
+        {
             _pause = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
+            while (HasBacklog)
+                await Task.Delay(20);
+        }
+
         return new MeasureResult(done, seconds, resources, Plan.InFlight == 1 ? _latencies.Summary() : null) { Details = Details };
     }
 

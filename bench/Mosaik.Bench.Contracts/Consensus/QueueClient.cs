@@ -15,6 +15,9 @@ public abstract class QueueClient : ConsensusMember
     protected override long CompletedCount => Interlocked.Read(ref _handled);
 
     /// <inheritdoc/>
+    protected override bool HasBacklog => _backlog.Reader.Count > 0;
+
+    /// <inheritdoc/>
     protected override Task WaitForLeadershipAsync(CancellationToken cancellationToken) => Task.CompletedTask;
 
     /// <inheritdoc/>

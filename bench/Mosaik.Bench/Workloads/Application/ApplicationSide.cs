@@ -58,6 +58,9 @@ internal sealed class ApplicationSide(string name, IReadOnlyList<string> warmUpV
         var resources = new Resources();
         foreach (var variant in warmUpVariants)
             resources = resources.Plus((await MeasureAsync(variant, work.WindowSeconds / warmUpVariants.Count)).Resources);
+
+        // Under load, a JIT compiler gets a tenth of the CPU time and needs several minutes. The calls therefore pause until it has caught up.
+        await Task.WhenAll(_nodes.Select(static node => node.MeasureAsync(new MeasureRequest(WarmUpSeconds: 0.1, 0, 0))));
         return resources;
     }
 

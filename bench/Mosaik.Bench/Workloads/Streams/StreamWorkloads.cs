@@ -6,6 +6,8 @@ namespace Mosaik.Bench.Workloads.Streams;
 /// <summary>Defines benchmarks S1 to S7: throughput and latency of streams.</summary>
 internal static class StreamWorkloads
 {
+    private static readonly string[] MaximumRateVariants = ["size=64", "size=32", "size=256", "size=1024"];
+
     private const double MegaByte = 1e6;
     private const string EncryptedDatapath = "datapath-x10";
 
@@ -21,7 +23,7 @@ internal static class StreamWorkloads
     };
 
     private static Workload S1() => new(
-        "S1", "streams 1 to 1, maximum rate", "rate", ["size=64", "size=32", "size=256", "size=1024"], 2, [Placement.Free])
+        "S1", "streams 1 to 1, maximum rate", "rate", MaximumRateVariants, 2, [Placement.Free])
     {
         QuickVariants = ["size=64"],
         Ours = static variant => Ours(variant),
@@ -119,6 +121,7 @@ internal static class StreamWorkloads
     private static TwoNodeSide Ours(string variant, string unit = "1/s", double divisor = 1, bool latency = false, string name = "mosaik") =>
         new(name, "stream-consumers", "stream-producers", measureAtServer: true, unit, divisor, Start(variant), 0, Catalog.CreateRole)
         {
+            IsReusable = MaximumRateVariants.Contains(variant),
             MeasuresLatency = latency,
         };
 
@@ -127,6 +130,7 @@ internal static class StreamWorkloads
             peer, peer + "-consumers", peer + "-producers", measureAtServer: true, unit, divisor, Start(variant), 0, Catalog.CreateRole)
         {
             IsEncrypted = false,
+            IsReusable = MaximumRateVariants.Contains(variant),
             MeasuresLatency = latency,
             UnavailableReason = Brokers.GetUnavailableReason(peer),
         };

@@ -29,16 +29,23 @@ internal sealed class IndexBuildSide : IWorkloadSide
 
         var (meter, latencies, watch) = (new ResourceMeter(), new Latencies(), Stopwatch.StartNew());
         var build = Task.Run(async () => await network.Collections.Database("main", static schema => new Shop(schema, hasIndex: true)).When.Online());
+        var slowestWithoutGc = 0.0;
         while (!build.IsCompleted)
         {
-            var start = Stopwatch.GetTimestamp();
+            var (start, paused) = (Stopwatch.GetTimestamp(), GC.GetTotalPauseDuration());
             await old.Customers.SetAsync(Random.Shared.Next(Rows), CreateCustomer());
             latencies.Record(start);
+            slowestWithoutGc = Math.Max(slowestWithoutGc, (Stopwatch.GetElapsedTime(start) - (GC.GetTotalPauseDuration() - paused)).TotalMilliseconds);
             await Task.Delay(1);
         }
 
         await build;
-        return new Sample(watch.Elapsed.TotalSeconds, "s", IsHigherBetter: false, Rows, watch.Elapsed.TotalSeconds) { Resources = meter.Stop(), Latency = latencies.Summary() };
+        return new Sample(watch.Elapsed.TotalSeconds, "s", IsHigherBetter: false, Rows, watch.Elapsed.TotalSeconds)
+        {
+            Resources = meter.Stop(),
+            Latency = latencies.Summary(),
+            Details = new Dictionary<string, double>(StringComparer.Ordinal) { ["slowestWriteWithoutGcMs"] = slowestWithoutGc },
+        };
     }
 
     public ValueTask StopAsync() => default;
