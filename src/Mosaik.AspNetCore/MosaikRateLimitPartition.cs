@@ -14,7 +14,7 @@ namespace Mosaik.AspNetCore;
 /// builder.Services.AddMosaik("shop").AddRateLimits();
 /// builder.Services.AddRateLimiter(limits => limits.AddPolicy("api", context =>
 ///     MosaikRateLimitPartition.GetFixedWindowLimiter(
-///         context, context.User.Identity?.Name ?? "", _ => new() { PermitLimit = 100, Window = TimeSpan.FromMinutes(1) })));
+///         context, context.User.Identity?.Name ?? "", _ => new() { PermitLimit = 100, Window = TimeSpan.FromMinutes(1) }, name: "api")));
 /// </code>
 /// </example>
 public static class MosaikRateLimitPartition

@@ -209,7 +209,7 @@ internal sealed partial class KeyRepository(IServiceProvider provider, string na
         if (starter.Options?.DataDirectory is null && options.IsStored is true or null && !provider.IsDesignTime)
         {
             throw starter.Section.CreateException("DataDirectory", "is missing. Data Protection keys must be persisted, or a restart of all servers signs out "
-                + $"all users. Set a data directory or, if that is acceptable, set Mosaik:Collections:{name}:Stored to false");
+                + $"all users. Set a data directory or, if that is acceptable, set Mosaik:Collections:{name}:IsStored to false");
         }
 
         if (starter.Options?.Key is null && options is { Secret: null, Tickets.Count: 0 } && ManagementOptions.XmlEncryptor is null)

@@ -17,8 +17,7 @@ internal static class RestoreCommand
     {
         var command = new Command(
             "restore",
-            "Restores a backup into the data directory of one stopped member. Remove the group's existing data from "
-            + "all members first.")
+            "Restores a backup into the data directory of one stopped member. Stop all members first.")
         {
             Source, GroupCommands.DataDirectory,
         };
