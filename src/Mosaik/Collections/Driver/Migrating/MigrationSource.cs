@@ -31,7 +31,8 @@ internal class MigrationSource(CollectionReader source, GroupsContext context)
     }
 
     /// <summary>Whether the source does not exist: no data is being loaded, its log is empty, and no peer reports it as bootstrapped.</summary>
-    public bool IsAbsent => !Instance.Group.Quota.IsLoading && Instance.Group.LogPosition.Index.IsZero && !IsBootstrappedOnAnyPeer;
+    public bool IsAbsent => !Instance.Group.Quota.IsLoading && Instance.Group.Driver.BackupPort is not { IsLoading: true }
+        && Instance.Group.LogPosition.Index.IsZero && !IsBootstrappedOnAnyPeer;
 
     protected CollectionInstance Instance => source.SharedInstance;
 
