@@ -126,6 +126,7 @@ internal sealed class TableDriver
     public void Apply(ReadOnlySpan<ReadOnlyMemory<byte>> commands, in ApplyContext context)
     {
         TableState? state;
+        int rowCount;
         bool writerMayHaveWork;
         lock (_lock)
         {
@@ -146,6 +147,7 @@ internal sealed class TableDriver
 
             _expiration.Ttls.Prune(_core);
             state = _core.Revision != previousRevision ? _core.Freeze() : null;
+            rowCount = _core.Count;
             if (state is not null && !IsDatabase)
                 _instance.View.Publish(state);
             if (_core.ExpiredRowCount != previousExpiredCount)
@@ -157,7 +159,7 @@ internal sealed class TableDriver
         }
 
         if (state is not null)
-            Schemas?.Publish(state, _core.Count, isReplacement: false);
+            Schemas?.Publish(state, rowCount, isReplacement: false);
         if (writerMayHaveWork)
             Writer.Wake();
     }

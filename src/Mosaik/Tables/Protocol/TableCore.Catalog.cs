@@ -1,4 +1,5 @@
 using Mosaik.Tables.Protocol.Databases;
+using Mosaik.Waiting;
 
 namespace Mosaik.Tables.Protocol;
 
@@ -7,6 +8,7 @@ namespace Mosaik.Tables.Protocol;
 internal sealed partial class TableCore
 {
     private SecondaryIndex[] _indexes = []; // in the order of the catalog
+    private (TableState[] Tables, IndexState[] Indexes) _frozen = ([], []); // valid only for the tables that have not changed since the last freeze
     private ulong _skippedTo;
     private long _expiredRowsOfDroppedTables;
 
@@ -14,7 +16,7 @@ internal sealed partial class TableCore
 
     public Catalog Catalog { get; private set; } = Catalog.Empty;
 
-    public bool IsBuildingIndex => Array.Exists(_indexes, static index => index.Cursor is not null);
+    public bool IsBuildingIndex => _tracker.Totals.IncompleteIndexes > 0;
 
     /// <summary>The command that continues to build an index, or null. The smallest table goes first, so that a large table does not delay it.</summary>
     public TableCommand? GetNextBuildCommand()
@@ -25,18 +27,29 @@ internal sealed partial class TableCore
             : null;
     }
 
-    private TableRows? FindTable(ulong id) => Catalog.TryLocateTable(id, out var position) ? _tables[position] : null;
+    private TableRows? FindTable(ulong id) => Catalog.TryLocateTable(id, out var position) ? Tables[position] : null;
 
     public SecondaryIndex? FindIndex(ulong id) => Catalog.TryLocateIndex(id, out var position) ? _indexes[position] : null;
 
     private DatabaseState FreezeDatabase()
     {
-        var tables = new TableState[_tables.Length];
-        for (var i = 0; i < tables.Length; i++)
-            tables[i] = _tables[i].FrozenState ??= Freeze(_tables[i]);
-        return new(Revision, _epochs, Catalog, tables, Array.ConvertAll(_indexes, static index => index.Freeze()))
+        while (_tracker.TryTakeChangedSinceFreeze(out var position))
+        {
+            var table = Tables[position];
+            _frozen.Tables[position] = table.FrozenState ??= Freeze(table);
+            foreach (var index in table.Indexes)
+            {
+                Invariant.Always(Catalog.TryLocateIndex(index.Definition.Id, out var indexPosition), "the catalog has every index of a table");
+                _frozen.Indexes[indexPosition] = index.Freeze();
+            }
+        }
+
+        return new(Revision, _epochs, Catalog, _frozen.Tables.AsSpan().ToArray(), _frozen.Indexes.AsSpan().ToArray())
         { RepairCount = RepairCount, NextExpiry = NextExpiry, SkippedTo = _skippedTo };
     }
+
+    // The caller must also have marked all tables as changed.
+    private void DiscardFrozenStates() => _frozen = (new TableState[Tables.Length], new IndexState[_indexes.Length]);
 
     private void ApplyDatabaseCommand(TableCommand command)
     {
@@ -77,10 +90,11 @@ internal sealed partial class TableCore
         var tables = catalog.Tables.ToDictionary(static table => table.Id, table => FindTable(table.Id) ?? new(limits) { Id = table.Id, Horizon = Revision });
         _indexes = [.. catalog.Indexes.Select(index =>
             FindIndex(index.Id) ?? new(index, tables[index.TableId]) { Cursor = tables[index.TableId].Count == 0 ? null : [] })];
-        _tables = [.. catalog.Tables.Select(table => tables[table.Id])];
+        _tracker = new([.. catalog.Tables.Select(table => tables[table.Id])]);
+        DiscardFrozenStates();
         Catalog = catalog;
         var indexesByTable = _indexes.ToLookup(static index => index.Table);
-        foreach (var (table, entry) in _tables.Zip(catalog.Tables))
+        foreach (var (table, entry) in Tables.Zip(catalog.Tables))
         {
             if (table.Access != entry.Access || !table.Indexes.SequenceEqual(indexesByTable[table]))
                 (table.Access, table.Indexes, table.FrozenState) = (entry.Access, [.. indexesByTable[table]], null);

@@ -6,15 +6,15 @@ namespace Mosaik.Tables.Protocol;
 // Estimates the table's size on the heap, for the memory quota. The estimates are not part of the replicated state.
 internal sealed partial class TableCore
 {
-    public long HeapBytes => Outbox.HeapBytes + Sum(static table => table.HeapBytes + table.IndexHeapBytes);
+    public long HeapBytes => Outbox.HeapBytes + _tracker.Totals.HeapBytes;
 
-    public long TombstoneHeapBytes => Sum(static table => table.TombstoneHeapBytes);
+    public long TombstoneHeapBytes => _tracker.Totals.TombstoneHeapBytes;
 
     /// <summary>Whether removed rows still occupy memory.</summary>
-    public bool IsReclaiming => Array.Exists(_tables, static table => table.IsReclaiming);
+    public bool IsReclaiming => _tracker.Totals.DetachedRows > 0;
 
     /// <inheritdoc cref="TableRows.Reclaim"/>
-    public void Reclaim(int maxRows) => Array.Find(_tables, static table => table.IsReclaiming)?.Reclaim(maxRows);
+    public void Reclaim(int maxRows) => Array.Find(Tables, static table => table.IsReclaiming)?.Reclaim(maxRows);
 
     /// <summary>
     /// Returns how many bytes a transaction would add to the table. If <paramref name="rows"/> is omitted, replaced rows are not
@@ -42,13 +42,5 @@ internal sealed partial class TableCore
         return growth;
 
         long GetBytes(TableItem row) => row.Size + TableRows.RowOverhead + (getIndexBytes?.Invoke(row) ?? 0);
-    }
-
-    private long Sum(Func<TableRows, long> getAmount)
-    {
-        long sum = 0;
-        foreach (var table in _tables)
-            sum += getAmount(table);
-        return sum;
     }
 }

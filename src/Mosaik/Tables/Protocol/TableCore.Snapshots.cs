@@ -24,7 +24,7 @@ internal sealed partial class TableCore
     public IEnumerable<ReadOnlyMemory<byte>> Save()
     {
         var header = new SavedTable(
-            Revision, isDatabase ? 0 : Rows.Horizon, Time, Items: (uint)Sum(CountItems), [.. _epochs],
+            Revision, isDatabase ? 0 : Rows.Horizon, Time, Items: (uint)Tables.Sum(CountItems), [.. _epochs],
             [.. _leases.Select(static lease => (lease.Key, lease.Value))]);
         return Sessions.Save().Append(PostcardSerializer.Default.Encode(header)).Concat(Outbox.Save())
             .Concat(isDatabase ? SaveTables() : SaveRows(Rows));
@@ -53,7 +53,7 @@ internal sealed partial class TableCore
                 LoadRows(Rows, header.Horizon, header.Items, chunks);
             foreach (var (owner, renewal) in header.Leases)
                 _leases[owner] = renewal;
-            Require(_epochs.Length > 0 && chunks.Count == 0 && header.Items == Sum(CountItems));
+            Require(_epochs.Length > 0 && chunks.Count == 0 && header.Items == Tables.Sum(CountItems));
 
             // Every session with a lease must own a row.
             Require(_leases.Keys.All(OwnsRows));
@@ -70,7 +70,8 @@ internal sealed partial class TableCore
     /// </summary>
     public void Unload()
     {
-        Array.ForEach(_tables, static table => table.Unload());
+        Array.ForEach(Tables, static table => table.Unload());
+        DiscardFrozenStates();
         Outbox = new TableOutbox();
     }
 
@@ -87,12 +88,12 @@ internal sealed partial class TableCore
     // Each table's definition is a chunk of its own, because all layouts together could exceed the size limit of a chunk.
     private IEnumerable<ReadOnlyMemory<byte>> SaveTables()
     {
-        var definitions = _tables.Zip(Catalog.Tables, static (table, entry) => new SavedDefinition(
+        var definitions = Tables.Zip(Catalog.Tables, static (table, entry) => new SavedDefinition(
             entry, table.Horizon, (uint)CountItems(table),
             Array.ConvertAll(table.Indexes, static index => new SavedIndex(index.Definition.Encoded, index.Cursor, index.IsEnforced)))).ToList();
         return definitions.Select(static definition => (ReadOnlyMemory<byte>)PostcardSerializer.Default.Encode(definition))
-            .Prepend(PostcardSerializer.Default.Encode(new SavedCatalog(SavedCatalog.ChunkMarker, Catalog.Version, _skippedTo, (uint)_tables.Length)))
-            .Concat(Array.ConvertAll(_tables, SaveRows).SelectMany(static chunks => chunks));
+            .Prepend(PostcardSerializer.Default.Encode(new SavedCatalog(SavedCatalog.ChunkMarker, Catalog.Version, _skippedTo, (uint)Tables.Length)))
+            .Concat(Array.ConvertAll(Tables, SaveRows).SelectMany(static chunks => chunks));
     }
 
     private void LoadTables(Queue<ReadOnlyMemory<byte>> chunks)
@@ -106,13 +107,14 @@ internal sealed partial class TableCore
         Require(catalog.FindProblem() is null && catalog.Tables.SequenceEqual(tables));
         SetCatalog(catalog);
         _skippedTo = header.SkippedTo;
-        foreach (var (table, definition) in _tables.Zip(definitions))
+        foreach (var (table, definition) in Tables.Zip(definitions))
         {
             Require(table.Indexes.Length == definition.Indexes.Length);
             foreach (var (index, saved) in table.Indexes.Zip(definition.Indexes))
             {
                 Require(saved.Definition.AsSpan().SequenceEqual(index.Definition.Encoded));
                 (index.Cursor, index.IsEnforced) = (saved.Cursor, saved.IsEnforced);
+                table.OnChanged?.Invoke();
             }
 
             LoadRows(table, definition.Horizon, definition.Items, chunks); // also creates the index entries

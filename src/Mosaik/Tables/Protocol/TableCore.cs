@@ -35,12 +35,13 @@ internal sealed partial class TableCore(TableLimits limits, bool isDatabase = fa
     // which were later lost, for example in a restore from a backup.
     private ImmutableArray<Epoch> _epochs = [Epoch.First];
     private ulong _term;
-    private TableRows[] _tables = isDatabase ? [] : [new(limits)]; // in the order of the catalog
+    private TableChangeTracker _tracker = new(isDatabase ? [] : [new(limits)]);
 
-    public IReadOnlyList<TableRows> Tables => _tables;
+    /// <summary>The tables, in the order of the catalog.</summary>
+    public TableRows[] Tables => _tracker.Tables;
 
     /// <summary>The rows of a standalone table.</summary>
-    public TableRows Rows => isDatabase ? throw new InvalidOperationException("A database has several tables.") : _tables[0];
+    public TableRows Rows => isDatabase ? throw new InvalidOperationException("A database has several tables.") : Tables[0];
 
     public SessionTable Sessions { get; } = new();
 
@@ -57,25 +58,16 @@ internal sealed partial class TableCore(TableLimits limits, bool isDatabase = fa
 
     public ulong Revision { get; private set; }
 
-    public int Count => (int)Sum(static table => table.Count);
+    public int Count => _tracker.Totals.Rows;
 
     /// <summary>The timestamp of the last command, in Unix milliseconds. It comes from the log, so it is the same on all members.</summary>
     public long Time { get; private set; }
 
     /// <summary>How many rows this instance has expired. It is not part of the replicated state.</summary>
-    public long ExpiredRowCount => _expiredRowsOfDroppedTables + Sum(static table => table.ExpiredRowCount);
+    public long ExpiredRowCount => _expiredRowsOfDroppedTables + _tracker.Totals.ExpiredRows;
 
     /// <inheritdoc cref="TableRows.NextExpiry"/>
-    public long NextExpiry
-    {
-        get
-        {
-            var time = long.MaxValue;
-            foreach (var table in _tables)
-                time = Math.Min(time, table.NextExpiry);
-            return time;
-        }
-    }
+    public long NextExpiry => _tracker.NextExpiry;
 
     /// <summary>Maps each session that owns ephemeral rows to the sequence number of its last batch.</summary>
     public IReadOnlyDictionary<ulong, ulong> Leases => _leases;
@@ -98,7 +90,7 @@ internal sealed partial class TableCore(TableLimits limits, bool isDatabase = fa
 
     public bool HasSuspendedRows(ulong session)
     {
-        foreach (var table in _tables)
+        foreach (var table in _tracker.Totals.SuspendedRows > 0 ? Tables : [])
         {
             if (table.HasSuspendedRows && table.FindSuspendedRow(session) is not null)
                 return true;
@@ -121,11 +113,14 @@ internal sealed partial class TableCore(TableLimits limits, bool isDatabase = fa
             ApplyBatch(command);
         else
             ApplyNonBatch(TableCommand.Decode(command, isDatabase));
-        foreach (var table in _tables)
-            table.TrimTombstones();
-        foreach (var index in _indexes)
-            index.UpdateEnforcement();
-        Invariant.Holds(_leases.Count <= Sum(static table => table.OwnedCount));
+        while (_tracker.TryTakeChangedInCommand(out var position))
+        {
+            Tables[position].TrimTombstones();
+            foreach (var index in Tables[position].Indexes)
+                index.UpdateEnforcement();
+        }
+
+        Invariant.Holds(_leases.Count <= _tracker.Totals.OwnedRows);
     }
 
     /// <summary>
@@ -180,7 +175,7 @@ internal sealed partial class TableCore(TableLimits limits, bool isDatabase = fa
                 WriteMigratedRow(expiringCopy.Write);
                 break;
             case TableCommand.Clear:
-                while (Count > 0)
+                while (Rows.Count > 0)
                 {
                     Store(Rows, ((TableItem)Rows.Current[0]).ToTombstone(TableChangeKind.Removed, AllocateRevision()));
                     Rows.TrimTombstones(); // a tombstone for every row might not fit in memory
@@ -221,7 +216,7 @@ internal sealed partial class TableCore(TableLimits limits, bool isDatabase = fa
     /// <summary>Applies a transaction. Returns its revision, 0 if it changed no row, or null if a condition failed.</summary>
     private ulong? ApplyTransaction(EncodedProposal proposal, ulong session)
     {
-        if (NextExpiry <= Time)
+        if (Rows.NextExpiry <= Time)
             ExpireAccessedRows(proposal);
         for (var reader = new PostcardReader(proposal.Conditions); !reader.IsAtEnd;)
         {
@@ -277,7 +272,7 @@ internal sealed partial class TableCore(TableLimits limits, bool isDatabase = fa
             return;
         }
 
-        if (NextExpiry <= Time)
+        if (Rows.NextExpiry <= Time)
             ExpireOverdueRows(ReadCondition.FromKey(write.SortKey, revision: 0));
         WriteRow(Rows, new EncodedWrite(write), session: 0, revision: null);
     }
@@ -349,7 +344,7 @@ internal sealed partial class TableCore(TableLimits limits, bool isDatabase = fa
     // The tables that have such rows share the limit equally, so that a mass expiration in one table does not delay the other tables.
     private void UpdateRowsUpToLimit(Func<TableRows, TableItem?> getNextRow, Action<TableRows, TableItem> updateRow)
     {
-        var tables = Array.FindAll(_tables, table => getNextRow(table) is not null);
+        var tables = Array.FindAll(Tables, table => getNextRow(table) is not null);
         foreach (var table in tables)
         {
             for (var i = Math.Max(1, limits.MaxSweepRows / tables.Length); i > 0 && getNextRow(table) is { } row; i--)
@@ -386,7 +381,7 @@ internal sealed partial class TableCore(TableLimits limits, bool isDatabase = fa
 
     private bool OwnsRows(ulong session)
     {
-        foreach (var table in _tables)
+        foreach (var table in _tracker.Totals.OwnedRows > 0 ? Tables : [])
         {
             if (table.OwnedCount > 0 && table.FindOwnedRow(session) is not null)
                 return true;

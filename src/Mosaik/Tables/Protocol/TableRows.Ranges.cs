@@ -36,6 +36,7 @@ internal sealed partial class TableRows
         {
             Horizon = revision;
             FrozenState = null;
+            OnChanged?.Invoke();
             rows.ForEach(RemoveTombstone);
             Detach(start, count);
             foreach (var (owner, _) in _byOwner.DetachInEachRank(range))
@@ -68,6 +69,7 @@ internal sealed partial class TableRows
             }
 
             FrozenState = null; // its size is out of date
+            OnChanged?.Invoke();
             maxRows -= rows.Count;
             _detachedCount -= rows.Count;
             if (range.Count == 0)

@@ -36,6 +36,9 @@ internal sealed partial class TableRows(TableLimits limits)
     /// <summary>The state that a database last published for this table. Every change resets it to null.</summary>
     public TableState? FrozenState { get; set; }
 
+    /// <summary>Must be called for every change of the rows, the tombstones or the indexes. The <see cref="TableChangeTracker"/> sets it.</summary>
+    public Action? OnChanged { get; set; }
+
     public int Count => _rows.Count;
 
     public int OwnedCount => _byOwner.Count;
@@ -59,12 +62,21 @@ internal sealed partial class TableRows(TableLimits limits)
     // The tree's Weight is the total size of the rows' data, including that of detached rows.
     public long HeapBytes => _rows.Tree.Weight + ((Count + _detachedCount) * RowOverhead) + ((long)(_byExpiry.Count + _byOwner.Count) * IndexOverhead);
 
-    public long IndexHeapBytes => Indexes.Length == 0 ? 0 : Indexes.Sum(static index => index.HeapBytes);
-
-    public long TombstoneHeapBytes => _tombstoneBytes + ((long)_tombstonesByAge.Count * (RowOverhead + LookupOverhead));
-
     private Dictionary<byte[], TableItem>.AlternateLookup<ReadOnlySpan<byte>> TombstonesBySpan =>
         _tombstones.GetAlternateLookup<ReadOnlySpan<byte>>();
+
+    public TableTotals GetTotals()
+    {
+        var (heapBytes, incompleteIndexes) = (HeapBytes, 0);
+        foreach (var index in Indexes)
+        {
+            heapBytes += index.HeapBytes;
+            incompleteIndexes += index.Cursor is null ? 0 : 1;
+        }
+
+        var tombstoneHeapBytes = _tombstoneBytes + ((long)_tombstonesByAge.Count * (RowOverhead + LookupOverhead));
+        return new(Count, OwnedCount, _suspendedRows.Count, ExpiredRowCount, _detachedCount, incompleteIndexes, heapBytes, tombstoneHeapBytes);
+    }
 
     public Tree<StoredItem> Freeze() => _rows.Tree.Freeze();
 
@@ -88,6 +100,7 @@ internal sealed partial class TableRows(TableLimits limits)
             if (!IsReclaiming || Find(row.KeyBytes) == row)
                 return row;
             _byExpiry.Remove(row); // the row is detached
+            OnChanged?.Invoke();
         }
 
         return null;
@@ -102,6 +115,7 @@ internal sealed partial class TableRows(TableLimits limits)
         _tombstones.Clear();
         _detachedRanges.Clear();
         _tombstoneBytes = _detachedCount = 0;
+        OnChanged?.Invoke();
     }
 
     /// <summary>Replaces the row or the tombstone of a key in all indexes. Returns the previous row, if the key had one.</summary>
@@ -136,6 +150,7 @@ internal sealed partial class TableRows(TableLimits limits)
             _tombstoneBytes += row.Size;
         }
 
+        OnChanged?.Invoke();
         return oldRow;
     }
 
@@ -158,5 +173,6 @@ internal sealed partial class TableRows(TableLimits limits)
         _tombstonesByAge.Remove(tombstone);
         _suspendedRows.Remove(tombstone);
         _tombstoneBytes -= tombstone.Size;
+        OnChanged?.Invoke();
     }
 }

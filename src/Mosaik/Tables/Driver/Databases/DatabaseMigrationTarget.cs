@@ -70,7 +70,7 @@ internal sealed class DatabaseMigrationTarget(SchemaDriver schema, DatabaseTable
         }
 
         var otherBytes = TableDriver.Of(Instance).ReadLocked(core =>
-            core.HeapBytes - core.Tables.Where(rows => rows.Id == View.TableId).Sum(static rows => rows.HeapBytes + rows.IndexHeapBytes));
+            core.HeapBytes - core.Tables.Where(rows => rows.Id == View.TableId).Sum(static rows => rows.GetTotals().HeapBytes));
         Instance.Group.Quota.ThrowIfStateExceedsQuota(otherBytes + scratch.HeapBytes);
         return commands;
 

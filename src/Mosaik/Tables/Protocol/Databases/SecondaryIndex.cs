@@ -67,14 +67,17 @@ internal sealed class SecondaryIndex(IndexDefinition definition, TableRows table
             Add((TableItem)row);
         Cursor = rows.Count - start > maxRows ? rows[start + maxRows].KeyBytes.ToArray() : null;
         _frozen = null;
+        table.OnChanged?.Invoke();
     }
 
     /// <summary>Starts to refuse duplicates if there are none. A migration's copy is not checked, so its table must be complete.</summary>
     public void UpdateEnforcement()
     {
         var isEnforced = definition.IsUnique && Cursor is null && _duplicateCount == 0 && table.Access != TableAccess.Filling;
-        if (isEnforced != IsEnforced)
-            (IsEnforced, _frozen) = (isEnforced, null);
+        if (isEnforced == IsEnforced)
+            return;
+        (IsEnforced, _frozen) = (isEnforced, null);
+        table.OnChanged?.Invoke();
     }
 
     /// <summary>Removes the entries of consecutive rows that were cut out of the table.</summary>
