@@ -24,6 +24,7 @@ internal sealed record Workload(string Name, int Callers, int Count, Func<Metere
         new("table-write-48", 48, 100, OpenTableWrites),
         new("current-read", 3, 200, OpenCurrentReads),
         new("transaction", 3, 200, OpenDatabase),
+        new("hot-row-48", 48, 100, OpenHotRow),
         new("job", 3, 200, OpenQueue),
         new("cache-write", 3, 200, OpenCache),
         new("cache-write-48", 48, 100, OpenCache),
@@ -68,6 +69,9 @@ internal sealed record Workload(string Name, int Callers, int Count, Func<Metere
 
     private static Caller OpenDatabase(MeteredCluster cluster) =>
         Repeat(cluster, ShopDatabase.Open, static (shop, key) => shop.TransactAsync(transaction => shop.Sell(transaction, key)));
+
+    private static Caller OpenHotRow(MeteredCluster cluster) =>
+        Repeat(cluster, ShopDatabase.Open, static (shop, _) => shop.TransactAsync(transaction => shop.Sell(transaction, 0)));
 
     private static Caller OpenQueue(MeteredCluster cluster)
     {

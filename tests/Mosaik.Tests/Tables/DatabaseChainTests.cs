@@ -1,4 +1,7 @@
 using Mosaik.Collections;
+using Mosaik.Tables.Driver;
+using Mosaik.Tables.Protocol;
+using Mosaik.Tables.Protocol.Databases;
 using Mosaik.Testing;
 
 namespace Mosaik.Tests.Tables;
@@ -118,6 +121,33 @@ public sealed class DatabaseChainTests : IDisposable
         isDone = true;
         await writers;
         Assert.InRange(runs, 2, 10);
+    });
+
+    [Theory, InlineData(1, 7, true), InlineData(2, 7, false), InlineData(1, 8, false)]
+    public void A_pause_ends_early_only_when_the_starving_transaction_has_finished(int retryingNode, int retriedKey, bool endsEarly) => _world.Run(async () =>
+    {
+        var clubs = await OpenAsync();
+        var (club, runs) = (clubs[0], 0);
+        await club.Counters.SetAsync(7, 0);
+        await club.Counters.SetAsync(8, 0);
+
+        // So many conflicts give the longest pause, which is a second.
+        Assert.Null(await SubmitReadAsync(node: 1, key: 7, isStale: true, conflicts: 1000));
+        await club.Counters.CatchUpAsync();
+        var context = club.Instance.Group.NodeContext;
+        var startedAt = context.Now;
+        var paused = club.Counters.TransactAsync(t => t.Set(7, (t.Find(7)?.Value ?? 0) + ++runs)).AsTask();
+        Assert.NotNull(await SubmitReadAsync(retryingNode, retriedKey, isStale: false, conflicts: 1001));
+        await paused;
+        Assert.Equal((2, endsEarly), (runs, context.Now - startedAt < TimeSpan.FromMilliseconds(500)));
+
+        ValueTask<ulong?> SubmitReadAsync(int node, int key, bool isStale, uint conflicts)
+        {
+            var row = club.Counters.State.Items[key - 7].AsRow();
+            var read = ReadCondition.FromKey(WireKey.Prefix(club.Counters.View.TableId, row.KeyBytes), isStale ? 0 : row.Revision);
+            return TableDriver.Of(clubs[node].Instance).Writer.SubmitAsync(
+                new Proposal([read], [], conflicts), chain: null, TimeSpan.FromSeconds(10), CancellationToken.None, CancellationToken.None);
+        }
     });
 
     // Returns the steps that repeat the transaction on a model, and compare what it has read.

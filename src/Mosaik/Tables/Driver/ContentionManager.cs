@@ -1,5 +1,6 @@
 using Mosaik.Collections.Protocol;
 using Mosaik.Groups.Driver;
+using Mosaik.Postcard;
 using Mosaik.Tables.Protocol;
 using Mosaik.Waiting;
 
@@ -16,7 +17,7 @@ namespace Mosaik.Tables.Driver;
 /// commit the transactions behind it in the same round trip. Transactions that commit together in this way are called a chain.</para>
 /// <para>Across nodes, the leader would always win, because it sees each commit first. Every node therefore watches the log for starving
 /// transactions, which were rejected repeatedly. A local transaction with fewer conflicts pauses before it writes a key that a starving
-/// transaction has read.</para>
+/// transaction has read. The pause ends when the starving transaction has finished, or after a time limit.</para>
 /// </remarks>
 internal sealed class ContentionManager(GroupsContext context, bool isDatabase)
 {
@@ -26,7 +27,8 @@ internal sealed class ContentionManager(GroupsContext context, bool isDatabase)
 
     private readonly Lock _lock = new();
     private readonly Dictionary<byte[], LinkedList<Waiter>> _queues = new(EncodedKeyComparer.Instance);
-    private readonly List<(ReadCondition Condition, uint Conflicts, TimeSpan Until)> _starvingTransactions = [];
+    private readonly List<StarvingTransaction> _starvingTransactions = [];
+    private readonly List<StarvingTransaction> _finishedTransactions = []; // used only on the group's event loop
 
     // The inserts of all nodes share a sequence's row, so a database gives followers their turn sooner.
     private int StarvationThreshold => isDatabase ? 2 : 3;
@@ -35,7 +37,7 @@ internal sealed class ContentionManager(GroupsContext context, bool isDatabase)
     private int ExtraRoundTrips => isDatabase ? 1 : 0;
 
     /// <summary>Called when the replica rejects any node's transaction. A starving one gets priority for one round trip per conflict.</summary>
-    public void OnTransactionRejected(uint conflictCount, ReadCondition condition, TimeSpan roundTrip)
+    public void OnTransactionRejected(ulong session, uint conflictCount, ReadCondition condition, TimeSpan roundTrip)
     {
         if (conflictCount < StarvationThreshold)
             return;
@@ -44,15 +46,41 @@ internal sealed class ContentionManager(GroupsContext context, bool isDatabase)
         {
             if (_starvingTransactions.Count == MaxStarvingTransactions)
                 _starvingTransactions.RemoveAt(0);
-            _starvingTransactions.Add((condition, conflictCount, context.Now + new TimeSpan(pause)));
+            _starvingTransactions.Add(new(session, condition, conflictCount, context.Now + new TimeSpan(pause)));
         }
     }
 
+    /// <summary>Called when the replica has applied or refused a retry. Transactions have no ids, so a session and a key identify one.</summary>
+    public void OnRetryFinished(ulong session, EncodedProposal proposal)
+    {
+        lock (_lock)
+        {
+            foreach (var other in _starvingTransactions)
+            {
+                if (other.Session == session && other.Conflicts < proposal.PriorConflictCount && HasRead(proposal, other.Condition))
+                    _finishedTransactions.Add(other);
+            }
+        }
+    }
+
+    /// <summary>Ends the pauses for finished transactions. An attempt that started before their writes were published would conflict.</summary>
+    public void OnStatePublished()
+    {
+        foreach (var transaction in _finishedTransactions)
+        {
+            lock (_lock)
+                _starvingTransactions.Remove(transaction);
+            transaction.Pauses.ForEach(static pause => pause.Set());
+        }
+
+        _finishedTransactions.Clear();
+    }
+
     /// <summary>
-    /// Returns a key on which a transaction should yield to other transactions, and how long to pause. Returns null if the transaction can
+    /// Returns a key on which a transaction should yield to other transactions, and the pause, if any. Returns null if the transaction can
     /// be submitted now. A transaction that has read nothing never yields. <paramref name="isQueued"/> is true after <see cref="JoinQueue"/>.
     /// </summary>
-    public (byte[] Key, TimeSpan Pause)? FindContendedKey(TableState state, Proposal proposal, bool isQueued)
+    public (byte[] Key, Pause? Pause)? FindContendedKey(TableState state, Proposal proposal, bool isQueued)
     {
         lock (_lock)
         {
@@ -63,11 +91,12 @@ internal sealed class ContentionManager(GroupsContext context, bool isDatabase)
             foreach (var write in proposal.Writes)
             {
                 if (!isQueued && _queues.ContainsKey(write.SortKey))
-                    return (write.SortKey, TimeSpan.Zero); // no pause, but do not overtake the key's queue
-                var starvingIndex = _starvingTransactions.FindLastIndex(
-                    other => other.Conflicts > proposal.Conflicts && state.Invalidates(write, other.Condition));
-                if (starvingIndex >= 0)
-                    return (write.SortKey, _starvingTransactions[starvingIndex].Until - now);
+                    return (write.SortKey, null); // no pause, but do not overtake the key's queue
+                if (_starvingTransactions.FindLast(other => other.Conflicts > proposal.Conflicts && state.Invalidates(write, other.Condition)) is not { } starving)
+                    continue;
+                var end = new Signal(context.Scheduler, context.TimeProvider);
+                starving.Pauses.Add(end);
+                return (write.SortKey, new Pause(end, starving.Until - now));
             }
 
             return null;
@@ -122,6 +151,26 @@ internal sealed class ContentionManager(GroupsContext context, bool isDatabase)
             else
                 _queues.Remove(waiter.Key);
         }
+    }
+
+    private static bool HasRead(EncodedProposal proposal, ReadCondition condition)
+    {
+        for (var reader = new PostcardReader(proposal.Conditions); !reader.IsAtEnd;)
+        {
+            if (new EncodedCondition(ref reader).From.SequenceEqual(condition.From))
+                return true;
+        }
+
+        return false;
+    }
+
+    /// <summary>A wait for a starving transaction. The limit applies if that transaction is never retried.</summary>
+    internal readonly record struct Pause(Signal End, TimeSpan Limit);
+
+    private sealed record StarvingTransaction(ulong Session, ReadCondition Condition, uint Conflicts, TimeSpan Until)
+    {
+        /// <summary>The signals of the local transactions that pause for this one.</summary>
+        public List<Signal> Pauses { get; } = [];
     }
 
     /// <summary>A transaction's entry in a key's queue.</summary>

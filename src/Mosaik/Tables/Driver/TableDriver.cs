@@ -160,6 +160,7 @@ internal sealed class TableDriver
 
         if (state is not null)
             Schemas?.Publish(state, rowCount, isReplacement: false);
+        Contention.OnStatePublished();
         if (writerMayHaveWork)
             Writer.Wake();
     }
@@ -318,7 +319,8 @@ internal sealed class TableDriver
     private TableCore CreateCore() => new(Limits, IsDatabase)
     {
         ValuesToShareWithLog = CopiedValues,
-        OnRejected = (conflicts, condition) => Contention.OnTransactionRejected(conflicts, condition, Writer.LastCommitLatency),
+        OnRejected = (session, conflicts, condition) => Contention.OnTransactionRejected(session, conflicts, condition, Writer.LastCommitLatency),
+        OnRetryFinished = Contention.OnRetryFinished,
         OnExpirationScheduled = (revision, isRelative) => _expiration.Ttls.OnExpirationScheduled(revision, isRelative, _core.Time, _context.Now),
     };
 

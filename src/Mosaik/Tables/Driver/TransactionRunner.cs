@@ -91,8 +91,8 @@ internal sealed partial class TransactionRunner(
                 // 3. Wait for this transaction's turn before the next attempt.
                 if (conflictCount > 0 && context.Now >= deadline)
                     throw new TableConflictException(view.StoreId, writeTimeout);
-                if (contention is { Pause.Ticks: > 0 } backoff)
-                    await new Signal(context.Scheduler, context.TimeProvider).WaitAsync(backoff.Pause, cancellationToken).ConfigureAwait(false);
+                if (contention?.Pause is { } pause)
+                    await pause.End.WaitAsync(pause.Limit, cancellationToken).ConfigureAwait(false);
                 if (waiter is null)
                 {
                     // Queue on the contended key, or else on a key whose read is outdated, or else on the first key that was read.
@@ -126,7 +126,7 @@ internal sealed partial class TransactionRunner(
         bool HasStateChanged() => Instance.State.Revision != state?.Revision;
 
         [MethodImpl(MethodImplOptions.NoInlining)]
-        (byte[] Key, TimeSpan Pause)? FindContendedKey(Proposal proposal) =>
+        (byte[] Key, ContentionManager.Pause? Pause)? FindContendedKey(Proposal proposal) =>
             driver.Contention.FindContendedKey(state!, proposal, isQueued: waiter is not null); // an attempt has set the state
 
         [MethodImpl(MethodImplOptions.NoInlining)]

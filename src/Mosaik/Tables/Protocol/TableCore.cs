@@ -47,8 +47,11 @@ internal sealed partial class TableCore(TableLimits limits, bool isDatabase = fa
 
     public TableOutbox Outbox { get; private set; } = new();
 
-    /// <summary>Called for each rejected transaction, with the number of its earlier conflicts and the condition that failed.</summary>
-    public Action<uint, ReadCondition>? OnRejected { get; init; }
+    /// <summary>Called for each rejected transaction, with its session, the number of its earlier conflicts and the condition that failed.</summary>
+    public Action<ulong, uint, ReadCondition>? OnRejected { get; init; }
+
+    /// <summary>Called for each transaction that was applied or refused after earlier conflicts, with its session.</summary>
+    public Action<ulong, EncodedProposal>? OnRetryFinished { get; init; }
 
     /// <summary>
     /// Called for each write that sets an expiration time. The arguments are the row's revision, and whether the lifetime is a duration
@@ -204,6 +207,8 @@ internal sealed partial class TableCore(TableLimits limits, bool isDatabase = fa
         {
             var proposal = new EncodedProposal(ref reader, batch);
             var outcome = isDatabase ? ApplyDatabaseTransaction(proposal, session, isApplied) : ApplyTransaction(proposal, session);
+            if (outcome is not null && proposal.PriorConflictCount > 0)
+                OnRetryFinished?.Invoke(session, proposal);
             isApplied = outcome is not null && Refusal.From(outcome) is null;
             BinaryPrimitives.WriteUInt64LittleEndian(reply.AsSpan(i * sizeof(ulong)), (isApplied ? outcome + 1 : outcome) ?? 0);
         }
@@ -223,7 +228,7 @@ internal sealed partial class TableCore(TableLimits limits, bool isDatabase = fa
             var condition = new EncodedCondition(ref reader);
             if (condition.HoldsIn(Rows.Current))
                 continue;
-            OnRejected?.Invoke(proposal.PriorConflictCount, condition.Decode());
+            OnRejected?.Invoke(session, proposal.PriorConflictCount, condition.Decode());
             return null;
         }
 
