@@ -8,7 +8,6 @@ using Mosaik.Quotas.Driver;
 using Mosaik.Tables.Driver.Databases;
 using Mosaik.Tables.Protocol;
 using Mosaik.Tables.Protocol.Databases;
-using Mosaik.Waiting;
 
 namespace Mosaik.Tables.Driver;
 

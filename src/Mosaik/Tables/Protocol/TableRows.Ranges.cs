@@ -36,10 +36,11 @@ internal sealed partial class TableRows
         {
             Horizon = revision;
             FrozenState = null;
-            OnChanged?.Invoke();
             rows.ForEach(RemoveTombstone);
             Detach(start, count);
-            foreach (var (owner, _) in _byOwner.DetachInEachRank(range))
+            var ownedRows = _byOwner.DetachInEachRank(range);
+            OnChanged?.Invoke(); // before the callback, which reads the totals
+            foreach (var (owner, _) in ownedRows)
                 onOwnedRowRemoved(owner);
             return true;
         }
