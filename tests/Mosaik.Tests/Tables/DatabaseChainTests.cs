@@ -123,6 +123,23 @@ public sealed class DatabaseChainTests : IDisposable
         Assert.InRange(runs, 2, 10);
     });
 
+    [Fact]
+    public void Writers_yield_on_all_rows_that_a_starving_transaction_reads() => _world.Run(async () =>
+    {
+        var clubs = await OpenAsync();
+        var (leader, follower) = (clubs.First(static club => club.Instance.Group.IsLeader), clubs.First(static club => !club.Instance.Group.IsLeader));
+        var (keys, runs, isDone) = (Enumerable.Range(0, 8).ToList(), 0, false);
+        var writers = Task.WhenAll(keys.Select(async key =>
+        {
+            while (!isDone)
+                await leader.Counters.TransactAsync(t => t.Set(key, (t.Find(key)?.Value ?? 0) + 1));
+        }));
+        await follower.Counters.TransactAsync(t => t.Set(keys.Count + runs++, keys.Sum(key => t.Find(key)?.Value ?? 0)));
+        isDone = true;
+        await writers;
+        Assert.InRange(runs, 2, 10);
+    });
+
     [Theory, InlineData(1, 7, true), InlineData(2, 7, false), InlineData(1, 8, false)]
     public void A_pause_ends_early_only_when_the_starving_transaction_has_finished(int retryingNode, int retriedKey, bool endsEarly) => _world.Run(async () =>
     {

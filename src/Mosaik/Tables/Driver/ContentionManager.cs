@@ -21,7 +21,7 @@ namespace Mosaik.Tables.Driver;
 /// </remarks>
 internal sealed class ContentionManager(GroupsContext context, bool isDatabase)
 {
-    private const int MaxStarvingTransactions = 16;
+    private const int MaxStarvingTransactions = 16, MaxProtectedReads = 16;
 
     private static readonly TimeSpan MinPause = TimeSpan.FromMilliseconds(1), MaxPause = TimeSpan.FromSeconds(1);
 
@@ -37,16 +37,27 @@ internal sealed class ContentionManager(GroupsContext context, bool isDatabase)
     private int ExtraRoundTrips => isDatabase ? 1 : 0;
 
     /// <summary>Called when the replica rejects any node's transaction. A starving one gets priority for one round trip per conflict.</summary>
-    public void OnTransactionRejected(ulong session, uint conflictCount, ReadCondition condition, TimeSpan roundTrip)
+    public void OnTransactionRejected(ulong session, EncodedProposal proposal, EncodedCondition failedRead, TimeSpan roundTrip)
     {
+        var conflictCount = proposal.PriorConflictCount;
         if (conflictCount < StarvationThreshold)
             return;
+
+        // If only the failed read were protected, a transaction that reads several hot rows would lose a different one in each attempt.
+        List<ReadCondition> reads = [failedRead.Decode()];
+        for (var reader = new PostcardReader(proposal.Conditions); !reader.IsAtEnd && reads.Count < MaxProtectedReads;)
+        {
+            var read = new EncodedCondition(ref reader);
+            if (!read.From.SequenceEqual(failedRead.From))
+                reads.Add(read.Decode());
+        }
+
         var pause = Math.Min(Math.Clamp(roundTrip.Ticks, MinPause.Ticks, MaxPause.Ticks) * (conflictCount + ExtraRoundTrips), MaxPause.Ticks);
         lock (_lock)
         {
             if (_starvingTransactions.Count == MaxStarvingTransactions)
                 _starvingTransactions.RemoveAt(0);
-            _starvingTransactions.Add(new(session, condition, conflictCount, context.Now + new TimeSpan(pause)));
+            _starvingTransactions.Add(new(session, reads, conflictCount, context.Now + new TimeSpan(pause)));
         }
     }
 
@@ -57,7 +68,7 @@ internal sealed class ContentionManager(GroupsContext context, bool isDatabase)
         {
             foreach (var other in _starvingTransactions)
             {
-                if (other.Session == session && other.Conflicts < proposal.PriorConflictCount && HasRead(proposal, other.Condition))
+                if (other.Session == session && other.Conflicts < proposal.PriorConflictCount && HasRead(proposal, other.FailedRead))
                     _finishedTransactions.Add(other);
             }
         }
@@ -92,7 +103,9 @@ internal sealed class ContentionManager(GroupsContext context, bool isDatabase)
             {
                 if (!isQueued && _queues.ContainsKey(write.SortKey))
                     return (write.SortKey, null); // no pause, but do not overtake the key's queue
-                if (_starvingTransactions.FindLast(other => other.Conflicts > proposal.Conflicts && state.Invalidates(write, other.Condition)) is not { } starving)
+                var starving = _starvingTransactions.FindLast(
+                    other => other.Conflicts > proposal.Conflicts && other.Reads.Exists(read => state.Invalidates(write, read)));
+                if (starving is null)
                     continue;
                 var end = new Signal(context.Scheduler, context.TimeProvider);
                 starving.Pauses.Add(end);
@@ -167,8 +180,10 @@ internal sealed class ContentionManager(GroupsContext context, bool isDatabase)
     /// <summary>A wait for a starving transaction. The limit applies if that transaction is never retried.</summary>
     internal readonly record struct Pause(Signal End, TimeSpan Limit);
 
-    private sealed record StarvingTransaction(ulong Session, ReadCondition Condition, uint Conflicts, TimeSpan Until)
+    private sealed record StarvingTransaction(ulong Session, List<ReadCondition> Reads, uint Conflicts, TimeSpan Until)
     {
+        public ReadCondition FailedRead => Reads[0];
+
         /// <summary>The signals of the local transactions that pause for this one.</summary>
         public List<Signal> Pauses { get; } = [];
     }

@@ -68,7 +68,7 @@ internal sealed class TableDriver
 
     public TableWriter Writer { get; }
 
-    /// <summary>Orders the retries of conflicting transactions, so that none starves.</summary>
+    /// <summary>Orders the retries of conflicting transactions, to reduce starvation.</summary>
     public ContentionManager Contention { get; }
 
     public TableOutboxStore Outbox { get; }
@@ -319,7 +319,7 @@ internal sealed class TableDriver
     private TableCore CreateCore() => new(Limits, IsDatabase)
     {
         ValuesToShareWithLog = CopiedValues,
-        OnRejected = (session, conflicts, condition) => Contention.OnTransactionRejected(session, conflicts, condition, Writer.LastCommitLatency),
+        OnRejected = (session, proposal, condition) => Contention.OnTransactionRejected(session, proposal, condition, Writer.LastCommitLatency),
         OnRetryFinished = Contention.OnRetryFinished,
         OnExpirationScheduled = (revision, isRelative) => _expiration.Ttls.OnExpirationScheduled(revision, isRelative, _core.Time, _context.Now),
     };

@@ -47,8 +47,8 @@ internal sealed partial class TableCore(TableLimits limits, bool isDatabase = fa
 
     public TableOutbox Outbox { get; private set; } = new();
 
-    /// <summary>Called for each rejected transaction, with its session, the number of its earlier conflicts and the condition that failed.</summary>
-    public Action<ulong, uint, ReadCondition>? OnRejected { get; init; }
+    /// <summary>Called for each rejected transaction, with its session and the condition that failed.</summary>
+    public Action<ulong, EncodedProposal, EncodedCondition>? OnRejected { get; init; }
 
     /// <summary>Called for each transaction that was applied or refused after earlier conflicts, with its session.</summary>
     public Action<ulong, EncodedProposal>? OnRetryFinished { get; init; }
@@ -228,7 +228,7 @@ internal sealed partial class TableCore(TableLimits limits, bool isDatabase = fa
             var condition = new EncodedCondition(ref reader);
             if (condition.HoldsIn(Rows.Current))
                 continue;
-            OnRejected?.Invoke(session, proposal.PriorConflictCount, condition.Decode());
+            OnRejected?.Invoke(session, proposal, condition);
             return null;
         }
 
