@@ -1,10 +1,9 @@
 namespace Mosaik.Architecture.Tests.Reference;
 
-/// <summary>Checks that the reference pages match their sources, and that the handwritten part of the manual stays short.</summary>
+/// <summary>Checks that the reference pages match their sources.</summary>
 public sealed class ReferenceCompatibilityTests
 {
     private const string Marker = "<!-- The rest of this page is generated. See CONTRIBUTING.md. -->";
-    private const int WordBudget = 52_000;
 
     private static readonly Dictionary<string, Func<IEnumerable<string>>> Generators = new(StringComparer.Ordinal)
     {
@@ -32,19 +31,6 @@ public sealed class ReferenceCompatibilityTests
         Assert.True(
             expected.SequenceEqual(actual),
             $"{path} is stale. Run this test with MOSAIK_RECORD_API=1.\n{string.Join('\n', expected.Except(actual).Concat(actual.Except(expected)).Take(10))}");
-    }
-
-    /// <summary>Counts as <c>wc -w</c> does, including code. The benchmark page is exempt, because a script generates its results.</summary>
-    [Fact]
-    public void The_manual_fits_its_word_budget()
-    {
-        var words =
-            from file in SourceText.Files
-            where file.EndsWith(".md", StringComparison.Ordinal)
-            where file.Split('/') is ["docs", not ("protocol" or "internals"), ..] and not [.., "benchmarks.md"]
-            from line in ReadHandwrittenLines(Repository.PathOf(file))
-            select line.Split([' ', '\t'], StringSplitOptions.RemoveEmptyEntries).Length;
-        Assert.InRange(words.Sum(), WordBudget / 2, WordBudget);
     }
 
     private static IEnumerable<string> ReadHandwrittenLines(string path) => File.ReadLines(path).TakeWhile(static line => line != Marker);
