@@ -167,6 +167,7 @@ internal sealed class NodeStarter(IServiceProvider provider, NodeRegistration re
             OnlineTimeout = TimeSpan.Zero, // startup does not wait for a relay; the health checks report a missing one
             Reach = settings.Reach,
             Allow = settings.Allow,
+            StrictnessLevel = settings.StrictnessLevel,
             Mdns = settings.Mdns,
             DhtNodes = settings.DhtNodes,
             RelayToken = settings.RelayToken,

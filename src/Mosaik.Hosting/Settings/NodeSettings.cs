@@ -17,7 +17,7 @@ internal sealed class NodeSettings(SettingsSection section)
         "Relays", "RelayToken", "RelayOnly", "ClusterId", "MemoryQuota", "DiskQuota",
         "Backup", "RestoreFrom", "BackupRetention", "BackupInterval", "BackupKey", "PreviousBackupKey",
         "PortMapping", "PortGuessing", "Tags", "ShutdownTimeout", "ElectionTimeout", "MaxDatagramSize", "CongestionControl", "DataDirectory", "Name",
-        "Groups", "Collections", "Locks", "Networks", "Allow",
+        "Groups", "Collections", "Locks", "Networks", "Allow", "StrictnessLevel",
     ];
 
     /// <summary>
@@ -27,6 +27,11 @@ internal sealed class NodeSettings(SettingsSection section)
 
     /// <summary>Exceptions to the safe defaults of <c>AddMosaikCluster</c>. See docs/guides/hosting.md#safe-defaults.</summary>
     public Allowances Allow { get; } = section.GetList(nameof(Allow), ReadAllowance).Aggregate(Allowances.None, static (all, next) => all | next);
+
+    /// <summary>
+    /// <c>1</c> makes the node refuse suspected mistakes, about which it otherwise warns. See docs/compatibility.md#strictness-levels. Default: <c>0</c>.
+    /// </summary>
+    public int StrictnessLevel { get; } = section.GetValue(nameof(StrictnessLevel), ReadStrictnessLevel, 0);
 
     /// <summary>The node's display name. Default: the host name.</summary>
     public string? Name { get; } = section.GetValue<string?>(nameof(Name), ReadName, null);
@@ -194,6 +199,11 @@ internal sealed class NodeSettings(SettingsSection section)
 
     private static int? ReadDatagramSize(string text) =>
         int.CreateSaturating(SizeText.Parse(text) ?? throw new FormatException("the value must be a number of bytes, such as 1200"));
+
+    private static int ReadStrictnessLevel(string text) =>
+        int.TryParse(text, NumberStyles.None, CultureInfo.InvariantCulture, out var level) && level <= NetworkOptions.HighestStrictnessLevel
+            ? level
+            : throw new FormatException($"the value must be a number from 0 to {NetworkOptions.HighestStrictnessLevel} in this version of Mosaik");
 
     private static int? ReadReplicas(string text) => int.TryParse(text, NumberStyles.None, CultureInfo.InvariantCulture, out var count) && count > 0
         ? count

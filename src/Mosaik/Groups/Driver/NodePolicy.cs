@@ -12,6 +12,9 @@ internal sealed record NodePolicy
     /// <summary>Whether the node refuses risky configurations that other nodes only warn about. The safe defaults set this property.</summary>
     public bool IsStrict { get; init; }
 
+    /// <summary>The node's <c>StrictnessLevel</c>. A check that only suspects a mistake warns, unless this level includes the check.</summary>
+    public int StrictnessLevel { get; init; }
+
     /// <summary>Whether the node's format is JSON only because that is the default of <c>AddMosaikCluster</c>.</summary>
     public bool IsFormatImplicit { get; init; }
 
