@@ -115,7 +115,7 @@ internal sealed class GroupBackup : IGroupBackup
     public BackupLookupResult? LookUpRestorePoint() => Restore.GetDecision();
 
     public Task<(List<(UniqueId Family, string Label)> Groups, string? Error)> FindGroupsAsync(UniqueId[] families, CancellationToken cancellationToken) =>
-        RestorePlanner.FindGroupsAsync(NodeBackup, families, cancellationToken);
+        BackupNameSearch.FindGroupsAsync(NodeBackup, families, cancellationToken);
 
     public void StartRestore() => Restore.Start();
 
