@@ -68,6 +68,9 @@ internal sealed record NodeComponent(string Kind, string Name, Type Type, Func<I
     /// <summary>Resolves the group's leadership. Null if the component is not a group.</summary>
     public Func<IServiceProvider, GroupLeadership>? ResolveLeadership { get; init; }
 
+    /// <summary>Whether the component is a read-only copy of a collection that other programs write.</summary>
+    public bool IsReader { get; init; }
+
     public override string ToString() => $"{Kind} \"{Name}\"";
 }
 

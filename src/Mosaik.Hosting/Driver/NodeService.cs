@@ -1,4 +1,6 @@
 using Microsoft.Extensions.DependencyInjection;
+using Mosaik.Groups.Protocol.Definitions;
+using Mosaik.Storage.Driver;
 
 namespace Mosaik.Hosting.Driver;
 
@@ -28,6 +30,8 @@ internal sealed class NodeService(IServiceProvider provider, NodeRegistration re
         var network = await Starter.StartAsync().ConfigureAwait(false);
         try
         {
+            if (network.Groups.Context.RegisteredNames is { } names)
+                await names.StoreWhenReadyAsync(() => HasAcceptedRelease(network), network.Completion, stoppingToken).ConfigureAwait(false);
             await network.Completion.WaitAsync(stoppingToken).ConfigureAwait(false);
         }
         catch (OperationCanceledException) when (stoppingToken.IsCancellationRequested)
@@ -43,4 +47,8 @@ internal sealed class NodeService(IServiceProvider provider, NodeRegistration re
             throw;
         }
     }
+
+    // A group that does not affect readiness can still be refused.
+    private static bool HasAcceptedRelease(Network network) =>
+        network.CheckReadiness().IsReady && Array.TrueForAll(network.Groups.Drivers, static group => group.Status.Current.Suspension is not { Kind: SuspensionKind.DefinitionConflict });
 }

@@ -126,7 +126,7 @@ internal sealed class NodeStarter(IServiceProvider provider, NodeRegistration re
 
         // Record whether the serialization format is only the default of AddMosaikCluster, and not the application's choice.
         var usesDefaultFormat = (registration.Format ?? settings.Format) is null && options.Format == baseOptions.Format;
-        var policy = options.Policy with { IsFormatImplicit = registration.IsCluster && usesDefaultFormat };
+        var policy = options.Policy with { IsFormatImplicit = registration.IsCluster && usesDefaultFormat, RegisteredNames = GetStoredNames() };
         Options = ApplyPresets(name, options with { Policy = policy });
         if (AcceptsUnknownPeers(Options) && !Options.Allow.HasFlag(Allowances.OpenNetwork))
             HostingLog.NoNetworkKey(provider.Logger, registration.Section);
@@ -221,6 +221,13 @@ internal sealed class NodeStarter(IServiceProvider provider, NodeRegistration re
         foreach (var (key, problem) in SettingsLinter.Find(configuration))
             HostingLog.LikelyTypo(provider.Logger, key, problem);
     }
+
+    /// <summary>Returns the names of the components that write replicated data.</summary>
+    private HashSet<string> GetStoredNames() =>
+    [
+        .. registration.Components.Where(static component => component is { Kind: not ("producer" or "consumer" or "cache"), IsReader: false })
+            .Select(static component => component.Name),
+    ];
 
     /// <summary>Returns the names of the collections that can be configured in the <c>Collections</c> section.</summary>
     private IEnumerable<string> GetCollectionNames()

@@ -306,7 +306,7 @@ public sealed partial class NetworkGroups
     /// get different groups. The family id omits such settings, so these nodes can see that they meant the same group, and report the conflict.
     /// <paramref name="key"/> is <paramref name="callerKey"/> combined with <c>options.Secret</c>, if there is one.
     /// </summary>
-    private static GroupDefinition CreateDefinition<TCommand, TQuery, TResult>(
+    private GroupDefinition CreateDefinition<TCommand, TQuery, TResult>(
         GroupKey key, GroupKey callerKey, IStateMachine<TCommand, TQuery, TResult> machine,
         StateMachineAdapter<TCommand, TQuery, TResult> adapter, GroupOptions options, IStateSync sync)
     {
@@ -322,7 +322,7 @@ public sealed partial class NetworkGroups
         var isCollectionWithSecret = options is { Collection: not null, Secret: not null };
         return new GroupDefinition(idWithoutSafety, family, options.Safety, GroupDefinition.RemoveCollectionId(GetLabel(adapter, options)))
         {
-            AllowsEmptyStart = options.AllowEmptyStart,
+            Declaration = Context.Declare(options),
             // Detects data that the collection stored before it was given a secret.
             FamilyWithoutSecret = isCollectionWithSecret ? GroupDefinition.GetCollectionFamily(callerKey) : default(UniqueId?),
         };

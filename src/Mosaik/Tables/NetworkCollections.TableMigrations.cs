@@ -75,7 +75,7 @@ public sealed partial class NetworkCollections
 
     // The source of a migration (KeepsSettings) is empty in a new installation, and its migration checks the name.
     private StandaloneTableGuard? CreateGuard(CollectionInstance table) =>
-        table is { Options: { Migration: null, AllowEmptyStart: false, KeepsSettings: false }, StoreId.Name: { } name }
+        table is { Options: { Migration: null, KeepsSettings: false }, StoreId.Name: { } name }
             ? new(table, name, Marks, () => _hasOpenedDatabase ? Services.GetInstances<CollectionInstance>().FindAll(static other => other.Definition.Type is DatabaseKind) : [])
             : null;
 }

@@ -15,8 +15,8 @@ public sealed record TableOptions
     public CollectionMigration? Migration { get; init; }
 
     /// <summary>
-    /// Whether the table may start empty although a standalone table has the same name, or an undeclared table has rows of the same types.
-    /// The default is false.
+    /// Whether the table may start empty although a standalone table has the same name, or an undeclared table may be this table under an
+    /// earlier name. The default is false: the node refuses the first case, and reports the second unless its strictness level refuses it too.
     /// </summary>
     public bool AllowEmptyStart { get; init; }
 }

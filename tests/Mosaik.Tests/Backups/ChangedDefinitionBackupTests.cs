@@ -40,7 +40,7 @@ public sealed class ChangedDefinitionBackupTests : IDisposable
         await WaitAsync();
         await node.DisposeAsync();
 
-        node = await _world.StartAsync("shop", Options with { RestoreFrom = Options.Backup, Policy = new() { IsStrict = name is not null } });
+        node = await _world.StartAsync("shop", Options with { RestoreFrom = Options.Backup, Policy = new() { IsStrict = name is not null }, StrictnessLevel = isHosted ? 0 : 1 });
         var changed = node.Groups.Join(StoredWorld.Key, new Tally(changesSignature ? "v2" : "v1"), options with { RepeatableCalls = !changesSignature });
         await WaitAsync();
         Assert.False(changed.IsOnline);
@@ -85,13 +85,13 @@ public sealed class ChangedDefinitionBackupTests : IDisposable
         await WaitAsync();
 
         var clusterId = hasClusterId ? $"{blue.Groups.Context.Cluster.GetKnownIds()[0]}" : null;
-        var green = await _world.StartAsync("shop", Options with { ClusterId = clusterId });
+        var green = await _world.StartAsync("shop", Options with { ClusterId = clusterId, StrictnessLevel = hasClusterId ? 1 : 0 });
         Open(green, "other", secret: null);
         var orders = Open(green, "orders", "new");
         await WaitAsync();
         Assert.Equal(!hasClusterId, orders.When.Online().IsMet);
         if (hasClusterId)
-            Assert.Matches("another Secret.*AllowEmptyStart.*tenant", orders.MissingVoters);
+            Assert.Matches(before is null ? "exists on .*Secret.*AllowEmptyStart" : "another Secret.*AllowEmptyStart.*tenant", orders.MissingVoters);
 
         // An application with a secret per tenant opens both.
         Open(green, "orders", before);
@@ -128,7 +128,7 @@ public sealed class ChangedDefinitionBackupTests : IDisposable
     {
         var (blue, options) = await StartClusterAsync(Options);
         await WriteAsync(Open(blue, "orders", "a"));
-        var green = await _world.StartAsync("shop", options);
+        var green = await _world.StartAsync("shop", options with { StrictnessLevel = 1 });
         Open(green, "other", secret: null);
         var orders = Open(green, "orders", "b");
         await WaitAsync();
@@ -179,7 +179,7 @@ public sealed class ChangedDefinitionBackupTests : IDisposable
     {
         var node = await _world.StartAsync("shop", Options);
         await OpenTable(!movesIn).SetAsync(1, new("a"));
-        await RestoreAsync();
+        await RestoreAsync(strictnessLevel: movesIn ? 0 : 1); // the tables of a database that is not running are only a suspicion
         var table = OpenTable(movesIn);
         await WaitAsync();
         Assert.False(table.When.Online().IsMet);
@@ -208,12 +208,35 @@ public sealed class ChangedDefinitionBackupTests : IDisposable
             ? node.Collections.Database("main", schema => new Codecs.MigrationTests.Accounts(schema, "old", migration)).Table
             : node.Collections.Table<int, Account>("old", new() { Migration = migration });
 
-        async Task RestoreAsync()
+        async Task RestoreAsync(int strictnessLevel = 0)
         {
             await WaitAsync();
             await node.DisposeAsync();
-            node = await _world.StartAsync("shop", Options with { RestoreFrom = Options.Backup });
+            node = await _world.StartAsync("shop", Options with { RestoreFrom = Options.Backup, StrictnessLevel = strictnessLevel });
         }
+    });
+
+    [Theory, InlineData(true), InlineData(false)]
+    public void A_database_that_is_not_running_is_reported_and_does_not_block_a_new_table(bool isRestored) => _world.Run(async () =>
+    {
+        var options = isRestored ? Options : StoredOptions with { Backup = null };
+        var node = await _world.StartAsync("shop", options);
+        await OpenDatabaseTable().SetAsync(1, new("a"));
+        await WaitAsync();
+        await node.DisposeAsync();
+
+        node = await _world.StartAsync("shop", options with { RestoreFrom = options.Backup });
+        var table = node.Collections.Table<int, Account>("unrelated");
+        await WaitAsync();
+        Assert.True(table.When.Online().IsMet && node.CheckReadiness().IsReady, $"{node.CheckReadiness()}");
+        Assert.Contains("has a database that no running node has opened", Assert.Single(FindUnopenedData()).Cause, StringComparison.Ordinal);
+        OpenDatabaseTable();
+        await WaitAsync();
+        Assert.Empty(FindUnopenedData());
+
+        Table<int, Account> OpenDatabaseTable() => node.Collections.Database("main", static schema => new Codecs.MigrationTests.Accounts(schema, "old", migration: null)).Table;
+
+        IEnumerable<Finding> FindUnopenedData() => node.Local.Findings.GetFindings().Where(static finding => finding.Code == "unopened-data");
     });
 
     [Fact]

@@ -39,107 +39,95 @@ internal sealed class BackupNameSearch(GroupBackup groupBackup)
         }
     }
 
-    private static BackupException CreateMismatchException(string reason) => new(BackupProblem.Mismatch, reason);
-
     /// <summary>
-    /// Throws if the backup has a group with this name but another id. Otherwise a changed type, key, option or secret would silently start
-    /// the group empty.
+    /// Throws if <see cref="NameCore"/> refuses an empty start beside the groups of a backup, and otherwise reports the data that the start
+    /// leaves behind. Without this check, a changed type, key, option or secret would silently start the group empty.
     /// </summary>
     public async Task ThrowIfDefinitionChangedAsync(BackupReader? reader, CancellationToken stopToken)
     {
-        if (reader is null || groupBackup.Context.Options.AllowEmptyStart || groupBackup.IsStateless)
+        var (context, place) = (groupBackup.Context, groupBackup.NodeBackup.Source is null ? DataPlace.Backup : DataPlace.RestoreSource);
+        if (reader is null || groupBackup.IsStateless || context.Definition.Judge(NameRelation.SameName, place) == NameAnswer.New)
+            return;
+        var found = await FindRecordsAsync(reader, place, stopToken).ConfigureAwait(false);
+        if (NameCore.Decide(context.Definition.Declaration, found.Select(static describe => describe())).Obstacle is { } obstacle)
+            throw new BackupException(BackupProblem.Mismatch, obstacle.Reason);
+        if (found.Count == 0)
             return;
 
-        // The data of a group that this process has opened too is not left behind. The names have the form names/FAMILY/GROUP-DIRECTORY.
-        var context = groupBackup.Context;
-        var definitions = context.NodeContext.Definitions;
-        var openedDirectories = definitions.GetOpenedIdsWithoutSafety().Select(BackupNames.GetGroupDirectory).ToHashSet(StringComparer.Ordinal);
-        var comparesNames = ComparesNames();
+        // A database that the application opens later shows whether it really has the table.
         var guard = context.Options.DataOwner?.EmptyStartGuard;
+        context.UnopenedData.Track(place, () => NameCore.Decide(
+            context.Definition.Declaration,
+            found.Select(static describe => describe()).Concat(guard?.FindRecords().Where(static record => record.Relation != NameRelation.Unsearched) ?? [])));
+    }
+
+    // Each function returns a current record, because the application may open the data later.
+    private async Task<List<Func<NameRecord>>> FindRecordsAsync(BackupReader reader, DataPlace place, CancellationToken stopToken)
+    {
+        // A new secret or signature changes the family, so only the name and the label can match. Unnamed groups often share their class.
+        var context = groupBackup.Context;
+        var isCollection = context.Options.Collection is not null;
+        var namesakeRelation = isCollection ? NameRelation.OtherSecret : NameRelation.OtherSignature;
+        var comparesNames = context.Definition.Judge(namesakeRelation, place) != NameAnswer.New
+            && (isCollection ? context.Name is not null : context.Variants is not null && (context.Name is not null || place == DataPlace.RestoreSource));
+        var guard = context.Options.DataOwner?.EmptyStartGuard;
+
+        // The names have the form names/FAMILY/GROUP-DIRECTORY.
+        var opened = GetOpenedDirectories();
         var listedPrefix = comparesNames || guard is not null || context.Variants is not null ? BackupNames.NamesPrefix : groupBackup.NamePrefix;
-        var names = (await reader.Client.ListAsync(listedPrefix, stopToken).ConfigureAwait(false))
+        var unopened = (await reader.Client.ListAsync(listedPrefix, stopToken).ConfigureAwait(false))
             .Select(static name => (Prefix: name[..(name.LastIndexOf('/') + 1)], Directory: name[(name.LastIndexOf('/') + 1)..]))
-            .Where(name => name.Directory != groupBackup.GroupDirectory).ToLookup(name => openedDirectories.Contains(name.Directory));
-        var (opened, unopened) = (names[true], names[false]);
+            .Where(name => name.Directory != groupBackup.GroupDirectory && !opened.Contains(name.Directory)).ToList();
         var prefixes = (context.Variants?.Enumerate() ?? []).Select(static variant => BackupNames.GetNamePrefix(variant.Family))
             .Append(groupBackup.NamePrefix).ToHashSet(StringComparer.Ordinal);
-        foreach (var (_, directory) in unopened.Where(name => prefixes.Contains(name.Prefix)))
+        List<Func<NameRecord>> found = [];
+        foreach (var (prefix, directory) in unopened.Where(name => prefixes.Contains(name.Prefix)))
         {
-            if (await ReadLatestEpochAsync(reader, directory, stopToken).ConfigureAwait(false) is { } other)
-                throw CreateChangedException(other, "other types, another key or other options", hint: "");
+            if (await ReadLatestEpochAsync(reader, directory, stopToken).ConfigureAwait(false) is { } epoch)
+                Add(prefix == groupBackup.NamePrefix ? NameRelation.SameName : NameRelation.OtherOptions, directory, epoch, "other types, another key or other options", hint: "");
         }
 
         foreach (var (prefix, directory) in unopened.Take(MaxComparedGroups))
         {
-            if (BackupNames.ParseNamePrefix(prefix) is { } container && guard?.DescribeUnopened("the backup", container) is { } reason
+            if (guard is not null && BackupNames.ParseNamePrefix(prefix) is { } container && !guard.DescribeContainer(place, container).IsOpen
                 && await ReadLatestEpochAsync(reader, directory, stopToken).ConfigureAwait(false) is { } epoch && guard.IsContainer(epoch.Label))
-                throw CreateMismatchException(reason);
+                found.Add(() => MarkIfOpened(guard.DescribeContainer(place, container), directory));
         }
 
-        if (!comparesNames)
-            return;
-        var compared = unopened.DistinctBy(static name => name.Directory, StringComparer.Ordinal).Take(MaxComparedGroups);
-        if (await FindNamesakeAsync(reader, compared, stopToken).ConfigureAwait(false) is not { } namesake)
-            return;
-        var isCollection = context.Options.Collection is not null;
-        var refusal = isCollection
-            ? CreateChangedException(namesake.Epoch, "another Secret", ConflictText.TenantHint)
-            : CreateChangedException(namesake.Epoch, "another Signature or key", ConflictText.ShardHint);
-        if (context.HostedId is not null)
-            throw refusal; // only the names of hosted groups are unique
-
-        // A peer that has both groups runs them side by side, or reports the earlier one from its own directory.
-        if (BackupNames.ParseNamePrefix(namesake.Prefix) is { } family && definitions.PeerDefinitionCache.HasPeerWithBoth(context.Definition, family))
-            return;
-
-        // The name is shared on purpose if this process has opened it before, or if a collection already has several secrets. A refusal
-        // must not depend on a partial search.
-        var others = opened.Concat(unopened.Where(name => isCollection && name.Directory != namesake.Directory));
-        if (await FindNamesakeAsync(reader, others, stopToken).ConfigureAwait(false) is null)
-            throw refusal;
-    }
-
-    /// <summary>
-    /// Whether a backup with the same name and types blocks an empty start, although a new secret or signature has changed the family.
-    /// </summary>
-    private bool ComparesNames()
-    {
-        var context = groupBackup.Context;
-        var isEnabled = context.Options.Collection is null
-            ? context.Variants is not null && (groupBackup.NodeBackup.Source is not null || (context.NodeContext.Policy.IsStrict && context.Name is not null))
-            : context.Name is not null && (context.NodeContext.Policy.IsStrict || context.NodeContext.ClusterId is not null);
-        if (!isEnabled)
-            return false;
-
-        // An application that opens one name several times uses it for several tenants. If the data directory has the name, its scan decides.
-        return context.HostedId is not null
-            || (!context.HasStoredNamesake && !groupBackup.NodeBackup.GetOpenGroups().Exists(IsAnotherTenant));
-
-        bool IsAnotherTenant(GroupBackup other) =>
-            other != groupBackup && other.Name == groupBackup.Name && other.Context is { Migrator: null, Options.IsMigrationSource: false };
-    }
-
-    /// <summary>Returns the first of the listed backups that has this group's name and label, or null.</summary>
-    private async Task<(string Prefix, string Directory, EpochRecord Epoch)?> FindNamesakeAsync(
-        BackupReader reader, IEnumerable<(string Prefix, string Directory)> names, CancellationToken stopToken)
-    {
-        foreach (var (prefix, directory) in names.Where(name => !_unrelatedDirectories.ContainsKey(name.Directory)))
+        var compared = comparesNames ? unopened.DistinctBy(static name => name.Directory, StringComparer.Ordinal).Take(MaxComparedGroups) : [];
+        foreach (var (prefix, directory) in compared.Where(name => !_unrelatedDirectories.ContainsKey(name.Directory) && !RunsSideBySideOnPeer(name.Prefix)))
         {
             if (await ReadLatestEpochAsync(reader, directory, stopToken).ConfigureAwait(false) is not { } epoch)
                 continue;
-            if (epoch.Name == groupBackup.Name && epoch.Label == groupBackup.Context.Definition.Description)
-                return (prefix, directory, epoch);
+            if (epoch.Name == groupBackup.Name && epoch.Label == context.Definition.Description)
+            {
+                Add(namesakeRelation, directory, epoch, isCollection ? "another Secret" : "another Signature or key", isCollection ? ConflictText.TenantHint : ConflictText.ShardHint);
+                break;
+            }
+
             _unrelatedDirectories[directory] = true;
         }
 
-        return null;
+        return found;
+
+        void Add(NameRelation relation, string directory, EpochRecord epoch, string difference, string hint)
+        {
+            var record = new NameRecord(
+                relation, place, $"the backup contains it as \"{WireNames.FormatForDisplay(epoch.Label)}\", with {difference}",
+                $"use that definition with Mosaik:RestoreFrom, declare a Migration from it, or set AllowEmptyStart to start it empty{hint}");
+            found.Add(() => MarkIfOpened(record, directory));
+        }
+
+        NameRecord MarkIfOpened(NameRecord record, string directory) => record with { IsOpen = record.IsOpen || GetOpenedDirectories().Contains(directory) };
     }
+
+    private HashSet<string> GetOpenedDirectories() => [.. groupBackup.Context.NodeContext.Definitions.GetOpenedIdsWithoutSafety().Select(BackupNames.GetGroupDirectory)];
+
+    // A peer that has both groups runs them side by side, or reports the earlier one from its own directory. A hosted name is unique.
+    private bool RunsSideBySideOnPeer(string prefix) => groupBackup.Context is { HostedId: null } context
+        && BackupNames.ParseNamePrefix(prefix) is { } family && context.NodeContext.Definitions.PeerDefinitionCache.HasPeerWithBoth(context.Definition, family);
 
     // An epoch is a section of a group's backup. The latest epoch has the group's name, and a label with its kind and types.
     private static async Task<EpochRecord?> ReadLatestEpochAsync(BackupReader reader, string directory, CancellationToken stopToken) =>
         await reader.ReadIndexAsync(directory, stopToken).ConfigureAwait(false) is { Snapshots.Count: > 0, Epochs: [.., var epoch] } ? epoch.Record : null;
-
-    private static BackupException CreateChangedException(EpochRecord other, string difference, string hint) => CreateMismatchException(
-        $"the backup contains it as \"{WireNames.FormatForDisplay(other.Label)}\", with {difference}; "
-        + $"use that definition with Mosaik:RestoreFrom, declare a Migration from it, or set AllowEmptyStart to start it empty{hint}");
 }

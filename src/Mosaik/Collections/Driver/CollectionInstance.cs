@@ -58,6 +58,8 @@ internal sealed class CollectionInstance(ServiceDefinition definition, Collectio
 
     public IEmptyStartGuard? EmptyStartGuard => (CustomStateMachine as IDataOwner)?.EmptyStartGuard;
 
+    public bool IsMigrationTarget => Options.Migration is not null;
+
     public long LastImportTime => (CustomStateMachine as IDataOwner)?.LastImportTime ?? 0;
 
     public bool FollowsWriters => Adoption is not null;

@@ -54,11 +54,8 @@ internal sealed partial class GroupContext(GroupsContext node, GroupKey key, Gro
     /// <summary>Recognizes this group's data under other options. Null for a built-in data type and for a group without state.</summary>
     public OptionVariants? Variants { get; init; }
 
-    /// <summary>The stored data that this group may have left behind, or null if there is none. Thread-safe.</summary>
-    public UnopenedData? UnopenedData { get => Volatile.Read(ref field); set => Volatile.Write(ref field, value); }
-
-    /// <summary>The <see cref="DirectoryScan.HasNamesake"/> of this node's data directory. Thread-safe.</summary>
-    public bool HasStoredNamesake { get => Volatile.Read(ref field); set => Volatile.Write(ref field, value); }
+    /// <summary>The data that this group may have left behind. Thread-safe.</summary>
+    public UnopenedData UnopenedData => LazyInitializer.EnsureInitialized(ref field, () => new(this));
 
     /// <summary>The name that the application gave to the collection or group; null if it has none.</summary>
     public string? Name => Options.Collection is { } collection ? collection.Name : Options.Name;

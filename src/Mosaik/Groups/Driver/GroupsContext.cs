@@ -7,6 +7,7 @@ using Mosaik.Groups.Driver.Bonds.Heartbeats;
 using Mosaik.Groups.Driver.Definitions;
 using Mosaik.Groups.Driver.Ports;
 using Mosaik.Groups.Driver.Traces;
+using Mosaik.Groups.Protocol.Definitions;
 using Mosaik.Networking.Driver;
 using Mosaik.Networking.Driver.Sharing;
 using Mosaik.Networking.Protocol;
@@ -87,4 +88,16 @@ internal sealed class GroupsContext(NetworkDiscovery discovery, ILogger logger) 
     /// <summary>Looks up a peer's entry.</summary>
     /// <remarks>Avoids <see cref="NetworkDiscovery.Catalog"/>, because reading it signs this node's entry again if a group was just opened.</remarks>
     public SignedPeerEntry? FindPeerEntry(PeerId peer) => Discovery.Driver.State.GetSigned(peer, Discovery.Driver.WallMs);
+
+    /// <summary>Collects the settings that decide whether a group may start empty.</summary>
+    public NameDeclaration Declare(GroupOptions group) => new()
+    {
+        AllowsEmptyStart = group.AllowEmptyStart,
+        StrictnessLevel = Policy.StrictnessLevel,
+        HasSafeDefaults = Policy.IsStrict,
+        HasClusterId = ClusterId is not null,
+        RequiresQuorum = group.Safety != Safety.Available,
+        IsHosted = group is { IsHosted: true, Name: not null },
+        IsMigrating = group.IsMigrationSource || group.Migration is not null,
+    };
 }

@@ -73,7 +73,6 @@ internal sealed class LocalMemberManager(
         _disk = storage?.CreateMemberStorage(context, isLeaving);
         if (_disk is not null)
             _definitions.Scan ??= await _disk.ScanAsync(registration).ConfigureAwait(false);
-        context.HasStoredNamesake = _definitions.Scan is { HasNamesake: true };
         _definitions.Prepare();
         context.Layouts?.ResetIfGroupChanged();
         var settings = components.Settings with
@@ -202,8 +201,10 @@ internal sealed class LocalMemberManager(
             var relatedGroups = _definitions.Scan?.RelatedGroups.Where(id => id != context.GroupId).ToList();
             if (journal.IsNew && conversionSourceId is null && relatedGroups is [var relatedGroup, ..])
                 disk.LogEmptyStart(relatedGroup);
-            if (_definitions.Scan is { UnopenedGroups: [_, ..] unopenedGroups })
-                context.UnopenedData ??= new UnopenedData(unopenedGroups, registration, HasStartedEmpty: journal.IsNew && conversionSourceId is null);
+            var isEmpty = context.UnopenedData.HasNewDirectory |= journal.IsNew && conversionSourceId is null;
+            var unopened = (_definitions.Scan?.UnopenedGroups ?? []).Where(record => isEmpty || record.Relation != NameRelation.DroppedName);
+            context.UnopenedData.Track(
+                DataPlace.Disk, () => NameCore.Decide(context.Definition.Declaration, unopened.Where(record => record.Group is { } id && !registration.WasOpen(id))));
             return journal;
         }
         catch (StorageException error) when (error.Problem == StorageProblem.Full)

@@ -20,9 +20,6 @@ internal static class DirectoryScanner
     /// <summary>The maximum number of directories that one scan examines for data that nobody opens.</summary>
     private const int MaxUnopenedGroups = 8;
 
-    /// <summary>A collection name that is stored under this many other secrets is assumed to have one secret per tenant.</summary>
-    private const int MinTenantCount = 3;
-
     /// <summary>Scans the data directory, skipping the groups that are currently open on this node. The call blocks.</summary>
     /// <remarks>
     /// Scans share directory listings. <paramref name="earlierListings"/> is the number of listings made before this scan was requested
@@ -32,41 +29,25 @@ internal static class DirectoryScanner
     public static DirectoryScan Run(NodeDataDirectory dataDirectory, GroupContext context, ILocalGroups localGroups, long earlierListings)
     {
         var definition = context.Definition;
-        var metadata = context.Metadata; // the metadata file that the group being opened would write
-        var related = dataDirectory.GroupFiles.Find(
-            file => HasDifferentSecret(context, file) || file.KeyFingerprint == metadata.KeyFingerprint || HasSameName(file, metadata)
-                || MayHaveOtherSignature(context, file, metadata),
-            earlierListings);
-        related.RemoveAll(r => localGroups.IsOpen(r.Id));
-        if (context.Migrator is { } migrator) // the source's own scan handles its directories from other safety modes
-            related.RemoveAll(r => IsSameGroup(migrator.SourceIdWithoutSafety, r.Id, r.File));
-        var mayShareName = context.Options.Collection is not null || context is { Name: not null, HostedId: null, Variants: not null };
-        var namesakes = !mayShareName || context.Options.AllowEmptyStart ? [] : dataDirectory.GroupFiles.Find(
-            file => file.Name == metadata.Name && file.Label == metadata.Label && file.KeyFingerprint != metadata.KeyFingerprint,
-            earlierListings, MinTenantCount);
-        var unopenedIds = FindUnopenedGroups(dataDirectory, context, localGroups, related, namesakes);
-        var relatedIds = related.Where(r => r.Id != definition.Id).Select(static r => r.Id).Union(unopenedIds).ToList();
+        var related = FindRelated(dataDirectory, context, localGroups, earlierListings);
+        var unopened = FindUnopenedGroups(dataDirectory, context, related);
+        var relatedIds = related.Where(r => r.Id != definition.Id && r.Record?.Relation != NameRelation.DroppedName).Select(static r => r.Id).ToList();
         var scan = new DirectoryScan(ConflictingGroups: [], ConversionSourceMembers: [], relatedIds)
         {
-            UnopenedGroups = unopenedIds,
+            UnopenedGroups = unopened,
             Containers = context.Options.DataOwner?.EmptyStartGuard is not { } guard ? [] :
             [
                 .. dataDirectory.GroupFiles.Find(file => guard.IsContainer(file.Label), earlierListings)
                     .Where(r => !localGroups.WasOpen(r.Id) && r.File.History is { AwaitsFirstWrite: false })
                     .Select(static r => r.File.DefinitionFingerprint).OfType<string>().Select(static family => UniqueId.From(family)),
             ],
-            HasNamesake = namesakes.Exists(r => localGroups.WasOpen(r.Id) || HasEntries(dataDirectory, r.Id, r.File)),
         };
-        var variants = relatedIds.Count > 0 ? context.Variants?.Enumerate() : null;
-        var conflicting = related.Select(r => (r.Id, r.File, Flags: Classify(context, r.Id, r.File, variants ?? []))).Where(static r => r.Flags is not null).ToList();
+
+        // The resolver needs all groups of the name, also to adopt a voter count or to convert a group.
+        var conflicting = related.FindAll(r => r.Record is { } record && (record.Relation is NameRelation.Same or NameRelation.SameName || IsConflict(context, record.Relation)));
         if (conflicting.TrueForAll(r => r.Id == definition.Id))
             return scan;
-        var groups = conflicting.ConvertAll(r => Inspect(dataDirectory, r.Id, r.File, r.Flags.GetValueOrDefault()));
-
-        // Peers can lift a conflict with an earlier definition, so each such group must be reported, even beyond MaxUnopenedGroups.
-        var earlierIds = groups.Where(static g => g.IsEarlierDefinition && g.HasFlags(GroupStateFlags.Stored)).Select(static g => g.Id);
-        if (!context.Options.AllowEmptyStart)
-            scan = scan with { UnopenedGroups = [.. earlierIds.Union(unopenedIds)] };
+        var groups = conflicting.ConvertAll(r => Inspect(dataDirectory, r.Id, r.File, r.Record));
 
         // IdWithoutSafety is the group's id in Available mode. That group is the conversion source only if no other mode has stored data.
         var sourceId = definition.IdWithoutSafety;
@@ -81,47 +62,91 @@ internal static class DirectoryScanner
         return scan with { ConflictingGroups = groups, ConversionSourceMembers = restored.HardState.KnownPeers };
     }
 
-    /// <summary>Returns the flags that say how a stored group differs from the group being opened, or null if the two do not compete.</summary>
-    private static GroupStateFlags? Classify(GroupContext context, GroupId id, GroupFile file, List<(UniqueId Family, GroupId IdWithoutSafety)> variants)
+    public static bool HasEntries(NodeDataDirectory dataDirectory, GroupId id, GroupFile file) =>
+        DirectoryProbe.Run(dataDirectory.GroupsDirectory.OpenDirectory($"{id}"), file).HasEntries;
+
+    private static bool IsConflict(GroupContext context, NameRelation relation) => context.Definition.Judge(relation, DataPlace.Disk) == NameAnswer.Conflict;
+
+    /// <summary>Finds the stored groups that are not open and may be related. The record is null for a group that only shares the key, and has no data.</summary>
+    private static List<(GroupId Id, GroupFile File, NameRecord? Record)> FindRelated(
+        NodeDataDirectory dataDirectory, GroupContext context, ILocalGroups localGroups, long earlierListings)
+    {
+        var metadata = context.Metadata; // the metadata file that the group being opened would write
+        var files = dataDirectory.GroupFiles.Find(
+            file => LacksSecret(context, file) || file.KeyFingerprint == metadata.KeyFingerprint || HasSameName(file, metadata)
+                || MayHaveOtherSignature(context, file, metadata),
+            earlierListings);
+
+        // A name can have thousands of secrets, and a few are enough for a report.
+        if (context.Options.Collection is not null && context.Definition.Judge(NameRelation.OtherSecret, DataPlace.Disk) is not NameAnswer.New and var answer)
+            files.AddRange(dataDirectory.GroupFiles.Find(file => HasOtherSecret(file, metadata), earlierListings, answer == NameAnswer.Conflict ? int.MaxValue : MaxUnopenedGroups));
+        files.RemoveAll(r => localGroups.IsOpen(r.Id));
+        if (context.Migrator is { } migrator) // the source's own scan handles its directories from other safety modes
+            files.RemoveAll(r => IsSameGroup(migrator.SourceIdWithoutSafety, r.Id, r.File));
+        var variants = files.Exists(r => r.Id != context.Definition.Id) ? context.Variants?.Enumerate() : null;
+        var related = files.Select(r => (r.Id, r.File, Classify(context, r.Id, r.File, variants ?? []) is { } relation ? new NameRecord(relation, DataPlace.Disk) { Group = r.Id } : null));
+        return [.. related.Concat(FindDroppedNames(dataDirectory, context, earlierListings)).DistinctBy(static r => r.Id)];
+    }
+
+    /// <summary>If this release adds the group's name, finds the written groups whose names it no longer registers.</summary>
+    private static IEnumerable<(GroupId Id, GroupFile File, NameRecord? Record)> FindDroppedNames(NodeDataDirectory dataDirectory, GroupContext context, long earlierListings)
+    {
+        if (context is not { Migrator: null, Options: { Role: not GroupRole.Learner, DataOwner: null or { IsMigrationTarget: false } } } || context.Label == nameof(NoOp)
+            || context.NodeContext.RegisteredNames is not { } names || !names.IsAdded(context.Name))
+            return [];
+        return
+            from r in dataDirectory.GroupFiles.Find(file => names.IsDropped(file.Name), earlierListings)
+            where MayBeWritten(r.File)
+            let cause = $"this release has added its name, and no longer registers \"{r.File.Name}\", which has data in the data directory"
+            select (r.Id, r.File, (NameRecord?)new(NameRelation.DroppedName, DataPlace.Disk, cause, $"restore the earlier name, {ConflictText.MigrateOrStartEmpty}") { Group = r.Id });
+    }
+
+    /// <summary>Returns how a stored group is related to the group being opened, or null if it is unrelated.</summary>
+    private static NameRelation? Classify(GroupContext context, GroupId id, GroupFile file, List<(UniqueId Family, GroupId IdWithoutSafety)> variants)
     {
         var metadata = context.Metadata;
-        if (IsSameGroup(context.Definition.IdWithoutSafety, id, file) || file.DefinitionFingerprint == metadata.DefinitionFingerprint)
-            return GroupStateFlags.None;
+        if (IsSameGroup(context.Definition.IdWithoutSafety, id, file))
+            return NameRelation.Same;
+        if (file.DefinitionFingerprint == metadata.DefinitionFingerprint)
+            return NameRelation.SameName;
         if (context.Variants is { } own && file.KeyFingerprint == metadata.KeyFingerprint)
         {
             var family = file.DefinitionFingerprint is { } text ? UniqueId.From(text) : default;
-            if (file.RegistrationFingerprint == $"{own.Identity}" || own.IsHostedFamily(family)
+            if (file.RegistrationFingerprint == $"{own.Identity}" || family == own.HostedFamily
                 || variants.Exists(variant => variant.Family == family || IsSameGroup(variant.IdWithoutSafety, id, file)))
-                return GroupStateFlags.OtherOptions;
+                return NameRelation.OtherOptions;
         }
 
         // Files from earlier releases have no definition fingerprint and were matched by group key alone. For a collection that proves a
         // conflict, because the key is derived from the name. Other groups can share a key without being related.
-        var hasSameName = file.DefinitionFingerprint is null ? context.Options.Collection is not null : HasSameName(file, metadata);
-        if (hasSameName)
-            return GroupStateFlags.None;
-        if (HasDifferentSecret(context, file))
-            return GroupStateFlags.OtherSecret;
-        return context.NodeContext.Policy.IsStrict && MayHaveOtherSignature(context, file, metadata) ? GroupStateFlags.OtherSignature : null;
+        if (file.DefinitionFingerprint is null ? context.Options.Collection is not null && file.KeyFingerprint == metadata.KeyFingerprint : HasSameName(file, metadata))
+            return NameRelation.SameName;
+        if (LacksSecret(context, file))
+            return NameRelation.WithoutSecret;
+        if (context.Options.Collection is not null && HasOtherSecret(file, metadata))
+            return NameRelation.OtherSecret;
+        if (MayHaveOtherSignature(context, file, metadata))
+            return NameRelation.OtherSignature;
+        return context.Variants is not null && MayBeWritten(file) ? NameRelation.SharedKey : null;
     }
 
-    /// <summary>Finds the stored groups with entries that may be this group under an earlier signature, or this collection under an earlier secret.</summary>
-    private static List<GroupId> FindUnopenedGroups(
-        NodeDataDirectory dataDirectory, GroupContext context, ILocalGroups localGroups, List<(GroupId Id, GroupFile File)> related,
-        List<(GroupId Id, GroupFile File)> namesakes)
+    /// <summary>Returns the written groups that the group being opened may leave behind. Peers can lift a conflict, so each conflict is included.</summary>
+    private static List<NameRecord> FindUnopenedGroups(NodeDataDirectory dataDirectory, GroupContext context, List<(GroupId Id, GroupFile File, NameRecord? Record)> related)
     {
-        if (context.Options.AllowEmptyStart)
-            return [];
-        var candidates = namesakes;
-        if (context.Variants is not null)
-            candidates = related.FindAll(r => r.File is { Label: not nameof(NoOp), History: not { AwaitsFirstWrite: true } } && !IsSameGroup(context.Definition.IdWithoutSafety, r.Id, r.File));
-        else if (namesakes.Count == MinTenantCount || namesakes.Exists(r => localGroups.WasOpen(r.Id)))
-            return [];
-        return [.. candidates.Take(MaxUnopenedGroups).Where(r => HasEntries(dataDirectory, r.Id, r.File)).Select(static r => r.Id)];
+        List<NameRecord> unopened = [];
+        foreach (var (id, file, record) in related)
+        {
+            if (record is null || (record.Relation == NameRelation.SameName && context.Variants is null) || !MayBeWritten(file))
+                continue;
+            var answer = context.Definition.Judge(record.Relation, DataPlace.Disk);
+            if ((answer == NameAnswer.Conflict || (answer == NameAnswer.LeftBehind && unopened.Count < MaxUnopenedGroups)) && HasEntries(dataDirectory, id, file))
+                unopened.Add(record);
+        }
+
+        return unopened;
     }
 
-    public static bool HasEntries(NodeDataDirectory dataDirectory, GroupId id, GroupFile file) =>
-        DirectoryProbe.Run(dataDirectory.GroupsDirectory.OpenDirectory($"{id}"), file).HasEntries;
+    private static bool MayBeWritten(GroupFile file) => file is { Label: not nameof(NoOp), History: not { AwaitsFirstWrite: true } };
 
     /// <summary>
     /// Whether a directory may hold this group under another signature. The signature is not stored, so this compares the name, and then
@@ -141,33 +166,26 @@ internal static class DirectoryScanner
         file.DefinitionFingerprint == metadata.DefinitionFingerprint
         || (metadata.RegistrationFingerprint is not null && file.RegistrationFingerprint == metadata.RegistrationFingerprint);
 
-    /// <summary>Whether a directory may hold this collection under another collection secret, which changes the fingerprints.</summary>
-    private static bool HasDifferentSecret(GroupContext context, GroupFile file)
-    {
-        // FamilyWithoutSecret is the DefinitionFingerprint that this collection would have without its secret.
-        if (context.Definition.FamilyWithoutSecret is { } fingerprintWithoutSecret && file.DefinitionFingerprint == $"{fingerprintWithoutSecret}")
-            return true; // the collection was stored before its secret was added
+    /// <summary>Whether a directory holds this collection from before it had a secret, which changes the fingerprints.</summary>
+    private static bool LacksSecret(GroupContext context, GroupFile file) =>
+        context.Definition.FamilyWithoutSecret is { } family && file.DefinitionFingerprint == $"{family}";
 
-        // Only the strict policy (AddMosaikCluster) detects a changed or removed secret. Other applications may use one secret per tenant.
-        if (!context.NodeContext.Policy.IsStrict || context.Options.Collection is not { } collection)
-            return false;
-        return file.Name == collection.Name && file.Label == context.Label;
-    }
+    private static bool HasOtherSecret(GroupFile file, GroupFile metadata) =>
+        file.Name == metadata.Name && file.Label == metadata.Label && file.KeyFingerprint != metadata.KeyFingerprint;
 
     /// <summary>Whether a directory holds the group with the given id, in any safety mode.</summary>
     private static bool IsSameGroup(GroupId idWithoutSafety, GroupId storedId, GroupFile file) =>
         Safety.TryParse(file.Safety) is { } safety && GroupIdentity.WithSafety(idWithoutSafety, safety) == storedId;
 
-    private static DiscoveredGroup Inspect(NodeDataDirectory dataDirectory, GroupId id, GroupFile file, GroupStateFlags flags)
+    private static DiscoveredGroup Inspect(NodeDataDirectory dataDirectory, GroupId id, GroupFile file, NameRecord? record)
     {
         var probe = DirectoryProbe.Run(dataDirectory.GroupsDirectory.OpenDirectory($"{id}"), file);
         var safety = Safety.TryParse(file.Safety);
-        if (probe.HasEntries)
-            flags |= GroupStateFlags.Bootstrapped | GroupStateFlags.Stored;
+        var flags = probe.HasEntries ? GroupStateFlags.Bootstrapped | GroupStateFlags.Stored : GroupStateFlags.None;
         if (probe.HasTerm && safety == Safety.Available) // in this mode, a stored Raft term suffices even if the log is empty
             flags |= GroupStateFlags.Bootstrapped;
         if (file.ConvertedFrom is not null)
             flags |= GroupStateFlags.Converted;
-        return new DiscoveredGroup(id, safety, flags) { Description = GroupDefinition.RemoveCollectionId(file.Label) };
+        return new DiscoveredGroup(id, safety, flags) { Description = GroupDefinition.RemoveCollectionId(file.Label), Record = record };
     }
 }

@@ -10,6 +10,8 @@ internal sealed class NodeStorage(GroupsContext context, NodeDataDirectory dataD
 
     public NodeDataDirectory DataDirectory => dataDirectory;
 
+    public RegisteredNames? RegisteredNames { get; } = context.Policy.RegisteredNames is { } names ? new(context, dataDirectory, names) : null;
+
     public IClusterIdStore ClusterIds { get; } = new ClusterFile(context, dataDirectory);
 
     public bool TryAnnounceStoredGroups() => _announcer.TryAnnounceStoredGroups();

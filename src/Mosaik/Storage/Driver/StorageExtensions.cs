@@ -10,6 +10,9 @@ internal static class StorageExtensions
     {
         /// <summary>The data directory, or null if groups are kept only in memory.</summary>
         public NodeDataDirectory? DataDirectory => ((NodeStorage?)node.Storage)?.DataDirectory;
+
+        /// <summary>The names that the .NET host registers, or null without a host or a data directory.</summary>
+        public RegisteredNames? RegisteredNames => ((NodeStorage?)node.Storage)?.RegisteredNames;
     }
 
     extension(GroupContext group)

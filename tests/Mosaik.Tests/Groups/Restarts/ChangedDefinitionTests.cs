@@ -9,9 +9,11 @@ using TallyGroup = Mosaik.Groups.Group<long, Mosaik.Groups.Unit, long>;
 namespace Mosaik.Tests.Groups.Restarts;
 
 /// <summary>No change of a stored group's definition starts it empty silently, and groups that share a key on purpose still run.</summary>
+/// <remarks>The nodes have the strictness level 1, unless a test lowers it. <see cref="NewNameTests"/> compares the levels.</remarks>
 public sealed class ChangedDefinitionTests : IDisposable
 {
     private readonly StoredWorld _stored = new();
+    private int _strictnessLevel = 1;
 
     private GroupWorld World => _stored.World;
 
@@ -64,12 +66,18 @@ public sealed class ChangedDefinitionTests : IDisposable
     });
 
     [Fact]
-    public void A_new_signature_starts_empty_and_is_not_ready_until_the_earlier_group_is_opened() => _stored.Run(async () =>
+    public void A_new_signature_starts_empty_with_a_finding_until_the_earlier_group_is_opened() => _stored.Run(async () =>
     {
+        _strictnessLevel = 0;
         var hosts = await _stored.StartAsync(1);
         await AddAsync((await DeployAsync(hosts, "base"))[0], 10);
         await AssertSumAsync(0, await DeployAsync(hosts, "v2"));
         Assert.Equal(FindingLevel.Degraded, GetFindingLevel(hosts[0]));
+        await World.UntilAsync(() => hosts[0].Node.CheckReadiness().IsReady, 60, "the node is ready");
+
+        // The level 1 does not suspend a group that exists, but it does not accept one that is still empty.
+        _strictnessLevel = 1;
+        await AssertSumAsync(0, await DeployAsync(hosts, "v2"));
         Assert.Matches("has started empty.*Migration.*AllowEmptyStart", Assert.Single(hosts[0].Node.CheckReadiness().Reasons));
         Assert.False(hosts[0].Node.CheckReadiness().IsReady);
 
@@ -167,6 +175,7 @@ public sealed class ChangedDefinitionTests : IDisposable
     [InlineData("new"), InlineData(null)]
     public void Another_secret_starts_empty_with_a_finding_until_the_earlier_collection_is_opened(string? secret) => _stored.Run(async () =>
     {
+        _strictnessLevel = 0;
         var hosts = await _stored.StartAsync(1);
         await RestartAsync(hosts, replicas: 1);
         await Open("old").SetAsync("apples", 12);
@@ -220,7 +229,7 @@ public sealed class ChangedDefinitionTests : IDisposable
         await StopAsync(hosts);
         foreach (var host in hosts)
         {
-            host.Replicas = replicas;
+            (host.Replicas, host.StrictnessLevel) = (replicas, _strictnessLevel);
             await _stored.StartAsync(host);
         }
     }

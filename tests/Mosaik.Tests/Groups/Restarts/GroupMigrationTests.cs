@@ -184,11 +184,15 @@ public sealed class GroupMigrationTests : IDisposable
     {
         var hosts = await _stored.StartAsync(1);
         await Join(hosts[0], "base", source: null).ExecuteAsync(10, new CallOptions());
-        for (var start = 0; start < 2; start++)
+        foreach (var level in (int[])[0, 0, 1, 1])
         {
+            hosts[0].StrictnessLevel = level;
             await RestartAsync(hosts, isStrict: false, replicas: null);
             var group = Join(hosts[0], "v2", source: null);
-            await AssertUnreadyAsync("has started empty", hosts);
+            if (level == 0)
+                await World.UntilAsync(() => group.IsOnline && hosts[0].Node.CheckReadiness().IsReady, 60, "the node is ready");
+            else
+                await AssertUnreadyAsync("has started empty", hosts);
             Assert.Equal(FindingLevel.Degraded, GroupFindings.Diagnose(group.Driver)?.Level);
         }
     });
@@ -219,9 +223,14 @@ public sealed class GroupMigrationTests : IDisposable
     {
         var hosts = await StartAsync("base");
         await DeployAsync(hosts, "typed v2");
+        await AssertSumAsync(0, hosts);
+        Assert.All(_groups.Values, static group => Assert.Equal("unopened-data", GroupFindings.Diagnose(group.Driver)?.Code));
+        Array.ForEach(hosts, static host => host.StrictnessLevel = 1);
+        await DeployAsync(hosts, "typed v2");
         await AssertUnreadyAsync("GroupOptions.Migration", hosts);
         await DeployAsync(hosts, "typed v2"); // a restart is the first reaction to a node that is not ready
         await AssertUnreadyAsync("GroupOptions.Migration", hosts);
+        Array.ForEach(hosts, static host => host.StrictnessLevel = 0);
         await DeployAsync(hosts, "typed v2", source: "base");
         await AssertUnreadyAsync("another Signature", hosts);
         await DeployAsync(hosts, "typed v3", source: "base");

@@ -13,27 +13,27 @@ public sealed class NewNameTests
     [Theory]
     [InlineData("disk", "group", "group", "Exists Exists Exists")]
     [InlineData("disk", "group", "group json", "Conflict Conflict Conflict")]
-    [InlineData("disk", "group", "group repeatable", "Conflict Conflict Conflict")]
-    [InlineData("disk", "group", "group v2", "Unready Conflict Unready")]
-    [InlineData("disk", "group", "group v2 typed", "Unready Unready Unready")]
+    [InlineData("disk", "group", "group repeatable", "LeftBehind LeftBehind Conflict")]
+    [InlineData("disk", "group", "group v2", "LeftBehind LeftBehind Conflict")]
+    [InlineData("disk", "group", "group v2 typed", "LeftBehind LeftBehind Conflict")]
     [InlineData("disk", "group", "group v2 empty", "New New New")]
     [InlineData("disk", "group", "group rekeyed", "New New New")]
-    [InlineData("disk", "group hosted", "group hosted v2", "Unready Conflict Unready")]
+    [InlineData("disk", "group hosted", "group hosted v2", "Conflict Conflict Conflict")]
     [InlineData("disk", "group hosted", "group hosted rekeyed", "Conflict Conflict Conflict")]
     [InlineData("disk", "map", "map json", "Conflict Conflict Conflict")]
     [InlineData("disk", "map", "map secret", "Conflict Conflict Conflict")]
-    [InlineData("disk", "map secret", "map rekeyed", "LeftBehind Conflict LeftBehind")]
+    [InlineData("disk", "map secret", "map rekeyed", "LeftBehind Conflict Conflict")]
     [InlineData("peer", "group", "group json", "Conflict Conflict Conflict")]
-    [InlineData("peer", "group", "group repeatable", "Conflict Conflict Conflict")]
+    [InlineData("peer", "group", "group repeatable", "LeftBehind LeftBehind Conflict")]
     [InlineData("peer", "group", "group v2", "New New New")]
-    [InlineData("peer", "group hosted", "group json", "New New New")]
-    [InlineData("peer", "group hosted", "group json available", "New New New")]
-    [InlineData("peer", "map", "map secret", "New Conflict New")]
-    [InlineData("backup", "map secret", "map rekeyed", "New Conflict New")]
-    [InlineData("backup", "group hosted", "group hosted v2", "New Conflict New")]
+    [InlineData("peer", "group hosted", "group json", "LeftBehind LeftBehind Conflict")]
+    [InlineData("peer", "group hosted", "group json available", "Conflict Conflict Conflict")]
+    [InlineData("peer", "map", "map secret", "New Conflict Conflict")]
+    [InlineData("backup", "map secret", "map rekeyed", "New LeftBehind Conflict")]
+    [InlineData("backup", "group hosted", "group hosted v2", "New LeftBehind Conflict")]
     [InlineData("restore", "group", "group", "Exists Exists Exists")]
-    [InlineData("restore", "group", "group repeatable", "Conflict Conflict Conflict")]
-    [InlineData("restore", "group", "group v2", "Conflict Conflict Conflict")]
+    [InlineData("restore", "group", "group repeatable", "LeftBehind LeftBehind Conflict")]
+    [InlineData("restore", "group", "group v2", "LeftBehind LeftBehind Conflict")]
     [InlineData("restore", "group hosted", "group hosted v2", "Conflict Conflict Conflict")]
     [InlineData("restore", "map", "map json", "Conflict Conflict Conflict")]
     [InlineData("restore", "map", "map json empty", "New New New")]
@@ -41,6 +41,32 @@ public sealed class NewNameTests
     {
         NetworkOptions[] nodes = [new(), new() { Policy = new() { IsStrict = true } }, new() { StrictnessLevel = 1 }];
         Assert.Equal(answers, string.Join(' ', nodes.Select(node => Observe(place, before, after, node))));
+    }
+
+    [Theory]
+    [InlineData("group hosted json", "group", 1, 1), InlineData("group hosted json", "group", 1, 2), InlineData("group hosted json", "group hosted", 1, 1)]
+    [InlineData("map json", "map", 1, 1), InlineData("map json", "map", 2, 3)]
+    public void Console_nodes_stop_when_they_meet_a_service_that_has_their_group(string service, string console, int replicaCount, int consoleCount)
+    {
+        using var world = new SimulatedWorld();
+        world.Run(async () =>
+        {
+            List<Network> replicas = [], consoles = [];
+            for (var i = 0; i < replicaCount + consoleCount; i++)
+                (i < replicaCount ? replicas : consoles).Add(await world.StartAsync("shop", new NetworkOptions { Replicas = i < replicaCount ? replicaCount : null }));
+            world.Isolate(consoles);
+            var (served, forked) = (replicas.ConvertAll(node => Open(node, service)), consoles.ConvertAll(node => Open(node, console)));
+            await world.DelayAsync(TimeSpan.FromSeconds(90));
+            await served[0].Write();
+            await forked[0].Write();
+
+            world.Heal();
+            await world.DelayAsync(TimeSpan.FromSeconds(180));
+            Assert.All(consoles, static node => Assert.Contains("set Format to DatumFormat.Json()", $"{node.CheckReadiness()}", StringComparison.Ordinal));
+            Assert.DoesNotContain(forked, static group => group.IsOnline());
+            Assert.All(replicas, static node => Assert.True(node.CheckReadiness().IsReady));
+            await served[0].Write();
+        });
     }
 
     private static string Observe(string place, string before, string after, NetworkOptions options)

@@ -420,11 +420,11 @@ public sealed class StoredGroupTests : IDisposable
     });
 
     [Fact]
-    public void A_changed_state_machine_that_may_start_empty_logs_where_the_old_data_is() => _stored.Run(async () =>
+    public void A_changed_state_machine_starts_empty_and_logs_where_the_old_data_is() => _stored.Run(async () =>
     {
         var (hosts, groups) = await ClusterAsync(new GroupOptions(), count: 1);
         await _stored.StopAsync(hosts[0]);
-        await _stored.UntilCompleteAsync(await RestartAsync(hosts, new GroupOptions { AllowEmptyStart = true }, usesSnapshots: true));
+        await _stored.UntilCompleteAsync(await RestartAsync(hosts, new GroupOptions(), usesSnapshots: true));
         Assert.Contains(groups[0].Id.ToString(), hosts[0].Log.Lines.Single(static line => line.Id == 4104).Text, StringComparison.Ordinal);
     });
 

@@ -73,6 +73,7 @@ internal sealed class StoredWorld : IDisposable
                 Replicas = host.Replicas,
                 Peers = host.Peers,
                 LoggerFactory = host.Log,
+                StrictnessLevel = host.StrictnessLevel,
                 Policy = o.Policy with { IsStrict = host.IsStrict },
             });
         await DiscoverAllAsync();
@@ -186,6 +187,9 @@ internal sealed class StoredWorld : IDisposable
 
         /// <summary>Whether the node has the policy of <c>AddMosaikCluster</c>.</summary>
         public bool IsStrict { get; set; }
+
+        /// <inheritdoc cref="NetworkOptions.StrictnessLevel"/>
+        public int StrictnessLevel { get; set; }
 
         public ListLogger Log { get; } = new();
 

@@ -123,8 +123,14 @@ internal sealed class BootstrapDriver(GroupContext context, DefinitionDriver def
     {
         if (context.Options.DataOwner?.EmptyStartGuard is not { } guard)
             return null;
-        var stored = (definitions.Scan?.Containers ?? []).Select(family => guard.DescribeUnopened("the data directory", family)).OfType<string>();
-        return (guard.FindObstacle() ?? stored.FirstOrDefault()) is { } reason ? new(ShouldRestore: false, reason) : null;
+        var containers = definitions.Scan?.Containers ?? [];
+        if (Decide().Obstacle is { } obstacle)
+            return new(ShouldRestore: false, obstacle.Reason);
+        context.UnopenedData.Track(DataPlace.Database, Decide);
+        return null;
+
+        NameVerdict Decide() => NameCore.Decide(
+            context.Definition.Declaration, guard.FindRecords().Concat(containers.Select(family => guard.DescribeContainer(DataPlace.Disk, family))));
     }
 
     // Version.Update is the time of the last update of the peer entry, in Unix milliseconds.

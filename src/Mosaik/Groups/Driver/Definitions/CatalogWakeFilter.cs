@@ -47,7 +47,8 @@ internal sealed class CatalogWakeFilter(GroupsContext context)
             var validatesCredentials = group.Options.Tickets.Count > 0; // the group's validators may inspect any part of an entry
             if (reachesNewPeer || validatesCredentials)
                 return true;
-            return changedIds.Contains(group.GroupId) || changedFamilies.Contains(DefinitionCodec.GetFamilyKey(group.Context.Definition.Family));
+            return changedIds.Contains(group.GroupId) || changedFamilies.Contains(DefinitionCodec.GetFamilyKey(group.Context.Definition.Family))
+                || (group.Context.Variants is { } variants && changedFamilies.Contains(DefinitionCodec.GetFamilyKey(variants.HostedFamily)));
         });
     }
 

@@ -1,5 +1,6 @@
 using Mosaik.Groups.Protocol.Definitions;
 using Mosaik.Groups.Protocol.Raft;
+using Mosaik.Primitives;
 
 namespace Mosaik.Groups.Driver.Definitions;
 
@@ -24,7 +25,7 @@ internal sealed class DefinitionDriver(GroupContext context, OpenGroupRegistrati
     private GroupSuspension? _clusterMismatch;
     private List<DiscoveredGroup> _suspendedPeers = []; // already reported
     private bool _hasFollowedWriters;
-    private List<GroupDefinition>? _otherOptions; // the definition with each family of OptionVariants, while the member is empty
+    private List<UniqueId>? _otherOptions; // the other families of OptionVariants, while the member is empty
 
     /// <summary>The groups with the same name in the data directory, or null until the directory has been scanned.</summary>
     public DirectoryScan? Scan { get; set; }
@@ -163,16 +164,37 @@ internal sealed class DefinitionDriver(GroupContext context, OpenGroupRegistrati
         && PeerGroups.Exists(group => group is { Peer: { } peer } && group.HasFlags(GroupStateFlags.Bootstrapped)
             && registration.Definition.MatchesIgnoringSafety(group) && context.NodeContext.Definitions.PeerDefinitionCache.IsMember(peer, stored.Id));
 
-    /// <summary>Returns the peers' groups that have this group's key and signature, but other options. A host's family already includes them.</summary>
-    private List<DiscoveredGroup> FindOtherOptionsOnPeers()
+    /// <summary>Returns the peers' groups that have this group's key and signature, but another family. A host's family already includes them.</summary>
+    private List<DiscoveredGroup> FindOtherFamiliesOnPeers(bool isNew)
     {
-        if (context is not { Variants: { } variants, Options: { IsHosted: false, AllowEmptyStart: false } })
+        if (context is not { Variants: { } variants, Options.IsHosted: false })
             return [];
         var (definition, peers) = (registration.Definition, context.NodeContext.Definitions.PeerDefinitionCache);
-        _otherOptions ??= [.. variants.Enumerate().Select(static variant => variant.Family).Distinct()
-            .Where(family => family != definition.Family).Select(family => definition with { Family = family })];
-        return [.. _otherOptions.SelectMany(other => peers.Find(other, includeInferred: false))
-            .Select(static group => group with { Flags = group.Flags | GroupStateFlags.OtherOptions })];
+
+        // Other options only keep a new group from starting empty. Groups that both exist may share their key on purpose.
+        _otherOptions = !isNew ? null : _otherOptions ?? [.. variants.Enumerate().Select(static variant => variant.Family).Distinct().Where(family => family != definition.Family)];
+        var hosted = peers.Find(variants.HostedFamily).Where(group => group.Id != context.GroupId && group.Safety != Safety.Available);
+        return
+        [
+            .. hosted.Select(group => Describe(group, NameRelation.HostedGroup)),
+            .. (_otherOptions ?? []).SelectMany(peers.Find).Select(group => Describe(group, NameRelation.OtherOptions)),
+        ];
+
+        DiscoveredGroup Describe(DiscoveredGroup group, NameRelation relation) => group with
+        {
+            Record = new(
+                relation, DataPlace.Peer, $"{group.Peer:N} has a group with the same key and Signature, but with other options or another format",
+                "use the options and the format of that peer, or set AllowEmptyStart if the groups are separate"),
+        };
+    }
+
+    /// <summary>Reports a peer's group that does not prevent this group from running.</summary>
+    private void TrackUnopenedOnPeers(List<DiscoveredGroup> related)
+    {
+        var unopened = related.FindAll(group => group.HasFlags(GroupStateFlags.Bootstrapped)
+            && !PeerGroups.Exists(own => own.Peer == group.Peer && own.Id == context.GroupId));
+        context.UnopenedData.Track(DataPlace.Peer, () => NameCore.Decide(
+            registration.Definition.Declaration, unopened.Where(group => !registration.WasOpen(group.Id)).Select(static group => group.Record).OfType<NameRecord>()));
     }
 
     // Until the member is started, the progress does not reflect its directory.
@@ -195,8 +217,8 @@ internal sealed class DefinitionDriver(GroupContext context, OpenGroupRegistrati
                 PeerGroups = _storedGroups.MergeRememberedGroups(PeerGroups); // adds the groups on the disks of stopped peers
 
             // Siblings are found by their shared Family id. Giving a collection a secret changes that id, but other replicas may still store
-            // the data without the secret. A node that refuses risky configurations (IsStrict) treats those groups as siblings too.
-            if (context.NodeContext.Policy.IsStrict && registration.Definition.FamilyWithoutSecret is { } family)
+            // the data without the secret.
+            if (registration.Definition.FamilyWithoutSecret is { } family && IsConflict(NameRelation.WithoutSecret))
                 PeerGroups = [.. PeerGroups, .. peers.Find(registration.Definition with { Family = family }, includeInferred: false)];
         }
 
@@ -204,15 +226,15 @@ internal sealed class DefinitionDriver(GroupContext context, OpenGroupRegistrati
         if (_hasFollowedWriters)
             return; // this group is closing
 
-        // Other options on peers only keep a new group from starting empty. Groups that both exist may share their key on purpose.
         var isNew = isStarted && progress == LocalProgress.None
             && !PeerGroups.Exists(group => group.Id == context.GroupId && group.HasFlags(GroupStateFlags.Bootstrapped));
-        if (!isNew)
-            _otherOptions = null;
-        var peerGroups = isNew ? [.. PeerGroups, .. FindOtherOptionsOnPeers()] : PeerGroups;
+        var related = FindOtherFamiliesOnPeers(isNew);
+        var peerGroups = related.Count == 0 ? PeerGroups : [.. PeerGroups, .. related.Where(group => group.Record is { } record && IsConflict(record.Relation))];
 
         var previous = Resolution;
         var current = _resolver.Resolve([.. (Scan?.ConflictingGroups ?? []).Where(stored => !RunsSideBySideOnPeer(stored))], peerGroups, progress);
+        if (current.Conflict is null && isStarted && related.Count > 0)
+            TrackUnopenedOnPeers(related);
         if (current.Conflict is null && progress != LocalProgress.None)
             ReportSuspendedPeers();
         if (current.Conflict == previous.Conflict)
@@ -222,5 +244,7 @@ internal sealed class DefinitionDriver(GroupContext context, OpenGroupRegistrati
         Conflict = current.Conflict is { } sibling
             ? ConflictText.CreateSuspension(registration.Definition, sibling, context.Options.ConflictFix)
             : null;
+
+        bool IsConflict(NameRelation relation) => registration.Definition.Judge(relation, DataPlace.Peer) == NameAnswer.Conflict;
     }
 }

@@ -3,7 +3,7 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Groups.Driver.Definitions;
 
-/// <summary>Log messages about finding a group by its name, and about rejoining it; event ids 4200 to 4229 and 4350 to 4369.</summary>
+/// <summary>Log messages about finding a group by its name, and about rejoining it; event ids 4200 to 4229 and 4350 to 4389.</summary>
 internal static partial class DefinitionsLog
 {
     [LoggerMessage(4200, LogLevel.Information,
@@ -40,6 +40,13 @@ internal static partial class DefinitionsLog
     [LoggerMessage(4207, LogLevel.Warning,
         "The groups in '{Folder}' cannot be listed, so other nodes do not learn which closed groups this node stores. Check the disk and its permissions.")]
     public static partial void DirectoryNotListed(ILogger logger, Exception error, string folder);
+
+    [LoggerMessage(4380, LogLevel.Warning, "Group {Group:N} may start without its earlier data, because {Cause}. {Fix}.")]
+    public static partial void DataLeftBehind(ILogger logger, GroupId group, string cause, string fix);
+
+    [LoggerMessage(4381, LogLevel.Warning,
+        "The registered names cannot be stored in '{Folder}', so this node may miss a rename in the next release. Check the disk and its permissions.")]
+    public static partial void NamesNotStored(ILogger logger, Exception error, string folder);
 
     [LoggerMessage(4350, LogLevel.Information,
         "The cluster id is {ClusterId}. In production, set Mosaik:ClusterId to it, so that replicas that cannot reach the cluster never start empty.")]

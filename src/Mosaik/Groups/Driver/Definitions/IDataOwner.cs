@@ -1,3 +1,5 @@
+using Mosaik.Groups.Protocol.Definitions;
+
 namespace Mosaik.Groups.Driver.Definitions;
 
 /// <summary>The service that owns a group, if its data can move between groups of different names. A table can move out of a database, for example.</summary>
@@ -5,6 +7,9 @@ internal interface IDataOwner
 {
     /// <summary>The check that keeps the group from starting empty, or null if the group needs none.</summary>
     IEmptyStartGuard? EmptyStartGuard { get; }
+
+    /// <summary>Whether a migration fills the group, so that it does not start empty.</summary>
+    bool IsMigrationTarget => false;
 
     /// <summary>When a migration last made a copy into a part of this group that a restore must not undo, in Unix milliseconds, or 0.</summary>
     long LastImportTime { get; }
@@ -15,9 +20,9 @@ internal interface IEmptyStartGuard
 {
     bool IsContainer(string label);
 
-    /// <summary>Returns "cause; fix" for a container that this process has not opened, or null if a peer reports what the container holds.</summary>
-    string? DescribeUnopened(string place, Primitives.UniqueId family);
+    /// <summary>Describes a stored container. It counts as open if this node or a peer can report what it holds.</summary>
+    NameRecord DescribeContainer(DataPlace place, Primitives.UniqueId family);
 
-    /// <summary>Returns why the group must not start empty, judging by the containers that this node and its peers have open, or null.</summary>
-    string? FindObstacle();
+    /// <summary>Returns what the containers that this node and its peers have open hold under the group's name.</summary>
+    IEnumerable<NameRecord> FindRecords();
 }

@@ -17,6 +17,9 @@ internal sealed class OptionVariants(GroupKey key, UniqueId signature, IStateSyn
     /// <summary>A fingerprint of only the key and the signature.</summary>
     public UniqueId Identity => key.Secret.Hashed().Derive("identity").Derive(signature);
 
+    /// <summary>The family that the group has when it is registered with the .NET host.</summary>
+    public UniqueId HostedFamily { get; } = GroupDefinition.GetHostedFamily(key, signature);
+
     /// <summary>
     /// Lists the group's family and its id without safety for each combination of <c>RepeatableCalls</c>, <c>AgreesOnTime</c> and the
     /// catch-up method, with the current and with the default heartbeat options and ticket validators.
@@ -40,9 +43,6 @@ internal sealed class OptionVariants(GroupKey key, UniqueId signature, IStateSyn
                select (GroupDefinition.GetGroupFamily(familyBaseId), id),
         ];
     }
-
-    /// <summary>Whether a stored family is the one that the group has when it is registered with the .NET host.</summary>
-    public bool IsHostedFamily(UniqueId family) => family == GroupDefinition.GetHostedFamily(key, signature);
 
     private UniqueId[] GetSyncSignatures(string machineName)
     {

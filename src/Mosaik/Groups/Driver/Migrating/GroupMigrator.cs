@@ -87,7 +87,7 @@ internal sealed partial class GroupMigrator(IMigrationSource source, GroupContex
         _isNeeded = true;
 
         // A mistyped Signature would create an empty source, and a stale declaration would skip the group that has the latest state.
-        _unopenedData = context.UnopenedData is { Remaining: [var stored, ..] }
+        _unopenedData = context.UnopenedData.DecideForDisk().UnopenedData?.Group is { } stored
             ? $"its migration has stopped, because the data directory also has the group {stored:S} with the same key or name, which is not its source; "
                 + "correct the source, or set AllowEmptyStart if that group is obsolete or unrelated"
             : null;

@@ -1,4 +1,5 @@
 using Mosaik.Diagnostics;
+using Mosaik.Groups.Protocol.Definitions;
 using Mosaik.Groups.Protocol.Raft;
 using Mosaik.Primitives;
 
@@ -107,20 +108,32 @@ internal static class GroupFindings
         { Group = group.GroupId };
     }
 
-    // After a restart, a written group has its own data, and the application may simply open the other group later. That is only a notice.
     private static Finding? DiagnoseUnopenedData(GroupDriver group)
     {
-        if (group.Context.UnopenedData is not { Remaining: [var storedGroup, ..] } data)
+        // A node that joins a group that was written earlier has not renamed it.
+        var (context, status) = (group.Context, group.Status.Current.Core);
+        var isOld = status.History?.FirstWriteAt < (long)context.Discovery.Driver.Local.ProcessStartMs;
+        if (context.UnopenedData.Find().FirstOrDefault(found => !isOld || found is not { Relation: NameRelation.DroppedName, Place: DataPlace.Disk }) is not { } record)
             return null;
         var (name, setting) = (group.Statistics.SharedName, group.Options.Collection is null ? "Signature or options" : "Secret");
-        var isEmpty = data.HasStartedEmpty || (group.Context.Variants is not null && group.Status.Current.Core.IsUnwritten);
+        var (cause, fix) = record switch // every node can read a finding, so it must not name a collection that may have a secret
+        {
+            { Relation: NameRelation.DroppedName, Group: { } stored } =>
+                ($"This release has added the name, and no longer registers the stored group {stored:S} (event 4380).", $"{record.Advice}."),
+            { Group: { } stored } => (
+                $"The data directory also has the group {stored:S} with the same key or name, which nothing has opened. A release has probably changed its {setting}.",
+                "If the application opens that group later, for example for another tenant or shard, set AllowEmptyStart and delete nothing. "
+                + $"Otherwise restore the earlier {setting}, or declare a Migration. Only if the data is obsolete, stop the node and delete that group's directory."),
+            _ when group.Options.Secret is not null => ("Related data exists, whose details are private.", "Follow event 4380 in the log of the reporting nodes."),
+            _ => ($"'{name}': {record.Cause}.", $"{record.Advice}."),
+        };
+
+        // After a restart, a written group has its own data, and the application may simply open the other group later. That is only a notice.
+        var isEmpty = record.Group is null ? !isOld || record.Place == DataPlace.Database
+            : context.UnopenedData.HasNewDirectory || (context.Variants is not null && status.IsUnwritten);
         return new Finding(
             "unopened-data", isEmpty ? FindingLevel.Degraded : FindingLevel.Notice, $"'{name}' may have left its earlier data behind.",
-            $"The data directory also has the group {storedGroup:S} with the same key or name, which nothing has opened. "
-            + $"A release has probably changed its {setting}.",
-            $"'{name}' does not contain that data.",
-            "If the application opens that group later, for example for another tenant or shard, set AllowEmptyStart and delete nothing. "
-            + $"Otherwise restore the earlier {setting}, or declare a Migration. Only if the data is obsolete, stop the node and delete that group's directory.")
+            cause, $"'{name}' does not contain that data.", fix)
         { Group = group.GroupId };
     }
 }

@@ -105,16 +105,18 @@ internal sealed class GroupReadiness(GroupsContext context, GroupInstance group)
         + "has not been used yet. If that group is obsolete or belongs to another shard or tenant, set AllowEmptyStart";
 
     /// <summary>
-    /// Returns the stored group that an application's new group may have replaced, or null. A group that was written before this process
-    /// started is not new: this node has only returned with an old volume.
+    /// Returns the stored group that would have suspended an application's new group, if peers had not bootstrapped that group already.
+    /// A group that was written before this process started is not new: this node has only returned with an old volume.
     /// </summary>
     private GroupId? FindAbandonedData(in RaftStatus status)
     {
-        if (group.Driver.Context is not { Variants: not null, Options.IsMigrationSource: false, UnopenedData: { Remaining: [var storedGroup, ..] } data })
+        if (group.Driver.Context is not { Variants: not null, Options.IsMigrationSource: false, UnopenedData: var data })
             return null;
-        if (!data.HasStartedEmpty && !status.IsUnwritten) // a restart alone must not make the empty group ready
+        if (data.DecideForDisk().Obstacle is not { Relation: not (NameRelation.SameName or NameRelation.DroppedName) } stored)
             return null;
-        return status.History?.FirstWriteAt < (long)context.Discovery.Driver.Local.ProcessStartMs ? default(GroupId?) : storedGroup;
+        if (!data.HasNewDirectory && !status.IsUnwritten) // a restart alone must not make the empty group ready
+            return null;
+        return status.History?.FirstWriteAt < (long)context.Discovery.Driver.Local.ProcessStartMs ? null : stored.Group;
     }
 
     private GroupReadinessInputs CollectInputs()

@@ -14,8 +14,9 @@ internal static class ConflictText
     /// <summary>Follows the advice to set <c>AllowEmptyStart</c> where a new shard looks like a changed signature.</summary>
     public const string ShardHint = " (set it if each tenant or shard has its own group)";
 
+    public const string MigrateOrStartEmpty = "declare a Migration to keep the data, or set AllowEmptyStart to start it empty";
+
     private const string ReplicasSetting = "Mosaik:Replicas (NetworkOptions.Replicas)";
-    private const string MigrateOrStartEmpty = "declare a Migration to keep the data, or set AllowEmptyStart to start it empty";
 
     /// <summary>
     /// Creates the status that explains why this node keeps the group suspended instead of joining it. If <paramref name="fix"/> is set,
@@ -23,6 +24,8 @@ internal static class ConflictText
     /// </summary>
     public static GroupSuspension CreateSuspension(GroupDefinition local, DiscoveredGroup existing, string? fix = null)
     {
+        if (existing.Record is { Relation: NameRelation.DroppedName } dropped)
+            return new(SuspensionKind.DefinitionConflict, $"it would start empty, although {dropped.Cause}", dropped.Fix);
         var location = existing.Peer is { } peer ? $"on {peer:N}" : "in the data directory";
         if (local.MatchesIgnoringSafety(existing) && local.Safety.VoterCount == 0) // only Available has no voters
         {
@@ -39,14 +42,14 @@ internal static class ConflictText
                 $"remove {ReplicasSetting}, or stop all replicas and then start all of them with that setting and their data directories");
         }
 
-        if (existing.HasFlags(GroupStateFlags.OtherOptions))
+        if (existing.Record?.Relation == NameRelation.OtherOptions)
         {
             return CreateConflict(
                 "with other options that are part of its id (RepeatableCalls, AgreesOnTime, StateSync, tickets, heartbeats)",
                 fix ?? $"restore the earlier options, {MigrateOrStartEmpty}");
         }
 
-        if (existing.HasFlags(GroupStateFlags.OtherSignature))
+        if (existing.Record?.Relation is NameRelation.OtherSignature or NameRelation.SharedKey)
         {
             return CreateConflict(
                 "with another Signature, or other options that are part of its id", fix ?? $"restore the earlier definition, {MigrateOrStartEmpty}{ShardHint}");
@@ -57,7 +60,7 @@ internal static class ConflictText
             hint = " (if the data was written with the default format of AddMosaik, set Mosaik:Format to Postcard)";
         else if (HasOtherTypes(local, existing) && UsesJson(existing.Description) && !UsesJson(local.Description))
             hint = " (if the data was written with the default format of AddMosaikCluster, set Format to DatumFormat.Json())";
-        var tenantHint = existing.HasFlags(GroupStateFlags.OtherSecret) ? TenantHint : "";
+        var tenantHint = existing.Record?.Relation is NameRelation.OtherSecret or NameRelation.WithoutSecret ? TenantHint : "";
         fix ??= $"restore the earlier definition{hint}, use another name, {MigrateOrStartEmpty}{tenantHint}";
         return CreateConflict(DescribeDifference(local, existing), fix);
 

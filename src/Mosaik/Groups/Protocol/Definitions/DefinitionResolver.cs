@@ -6,7 +6,7 @@ namespace Mosaik.Groups.Protocol.Definitions;
 /// Decides which Raft group a node joins (docs/protocol/definitions.md#resolution). A group's id is derived from its definition (its name
 /// and settings), so a changed setting would silently start a new, empty group. This class therefore looks for groups of the same name on
 /// disk and on peers. The node joins one that differs only in its voter count. Any other difference is a conflict, which keeps the group
-/// offline unless the application has opted out (<c>AllowsEmptyStart</c>).
+/// offline unless <see cref="NameCore"/> permits an empty start.
 /// </summary>
 /// <remarks>
 /// <para>A group runs in one of two safety modes: Majority needs a quorum, and Available (voter count 0) does not. <c>IdWithoutSafety</c> is
@@ -44,7 +44,7 @@ internal sealed class DefinitionResolver(GroupDefinition definition, ILocalGroup
         if (safety != Safety.Available
             && peerGroups.Any(group => group.Id == id && group.HasFlags(GroupStateFlags.Bootstrapped) && !group.HasFlags(GroupStateFlags.Inferred)))
             storedGroups.RemoveAll(static group => group.IsEarlierDefinition);
-        var conflict = definition.AllowsEmptyStart
+        var conflict = definition.Judge(NameRelation.SameName, DataPlace.Disk) == NameAnswer.New
             ? null
             : FindConflictOnDisk(id, storedGroups, conversionSource, existsLocally)
                 ?? FindConflictOnPeers(id, safety, peerGroups, existsLocally, hasConversionSource: conversionSource is not null);
@@ -117,17 +117,22 @@ internal sealed class DefinitionResolver(GroupDefinition definition, ILocalGroup
     }
 
     /// <summary>
-    /// Whether the local group must stop because a rival also exists. Only the group with fewer members stops, and only if a single node
-    /// can bootstrap it, because such a group was probably created by accident.
+    /// Whether the local group must stop because a rival also exists. A group stops only if a single node can bootstrap it, because such a
+    /// group was probably created by accident. The side with fewer members stops, unless the other side cannot.
     /// </summary>
     private bool ShouldYield(Rival rival, Safety safety, int memberCount)
     {
         // The conflict is uncertain if the rival was started on purpose (AllowsEmptyStart), or its peer announces no settings (Inferred).
         if (safety.VoterCount > 1 || rival.Group.HasFlags(GroupStateFlags.AllowsEmptyStart) || rival.Group.HasFlags(GroupStateFlags.Inferred))
             return false;
+        var facesRunningQuorum = safety == Safety.Available && rival.Group.IsRunning && rival.Group.Safety != Safety.Available;
+
+        // A rival with several voters never stops, and a host does not see the groups of other families.
+        if (facesRunningQuorum && (rival.Group.Safety?.VoterCount > 1 || rival.Group.Record?.Relation == NameRelation.HostedGroup))
+            return true;
         if (rival.MemberCount != memberCount)
             return rival.MemberCount > memberCount;
-        return safety.VoterCount == 0 && definition.MatchesIgnoringSafety(rival.Group); // in a tie, only an Available group stops
+        return facesRunningQuorum || (safety.VoterCount == 0 && definition.MatchesIgnoringSafety(rival.Group)); // in a tie, only an Available group stops
     }
 
     private static bool PeerHasBoth(IReadOnlyList<DiscoveredGroup> peerGroups, DiscoveredGroup group, GroupId other) =>

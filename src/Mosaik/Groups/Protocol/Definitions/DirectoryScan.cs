@@ -10,11 +10,8 @@ internal sealed record DirectoryScan(
     IReadOnlyList<DiscoveredGroup> ConflictingGroups, IReadOnlyList<PeerId> ConversionSourceMembers, IReadOnlyList<GroupId> RelatedGroups)
 {
     /// <summary>The related groups that have entries, and that this group may have replaced by a change of its definition.</summary>
-    public IReadOnlyList<GroupId> UnopenedGroups { get; init; } = [];
+    public IReadOnlyList<NameRecord> UnopenedGroups { get; init; } = [];
 
     /// <summary>The families of the stored groups that have other names but may contain this group's data, as a database may contain a table.</summary>
     public IReadOnlyList<UniqueId> Containers { get; init; } = [];
-
-    /// <summary>Whether a group with the same name and label, but another key, has entries or was opened by this process.</summary>
-    public bool HasNamesake { get; init; }
 }

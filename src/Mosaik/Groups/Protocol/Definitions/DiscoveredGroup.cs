@@ -21,8 +21,12 @@ internal sealed record DiscoveredGroup(GroupId Id, Safety? Safety, GroupStateFla
     /// </remarks>
     public LogCursor? ConversionSourceEnd { get; init; }
 
-    /// <summary>Whether this is local data of another family, which the group being opened may have had under other options or another signature.</summary>
-    public bool IsEarlierDefinition => HasFlags(GroupStateFlags.OtherOptions) || HasFlags(GroupStateFlags.OtherSignature);
+    /// <summary>Why the group competes with the local definition, if that is not its name; otherwise null. It is not announced.</summary>
+    public NameRecord? Record { get; init; }
+
+    /// <summary>Whether this is data of another family, which the group being opened may have had under other options, another signature or another name.</summary>
+    public bool IsEarlierDefinition =>
+        Record?.Relation is NameRelation.OtherOptions or NameRelation.OtherSignature or NameRelation.SharedKey or NameRelation.DroppedName;
 
     /// <summary>Whether the group has had a leader, and the holder takes part in it.</summary>
     public bool IsRunning => HasFlags(GroupStateFlags.Bootstrapped) && !HasFlags(GroupStateFlags.Suspended);
@@ -78,13 +82,4 @@ internal enum GroupStateFlags
 
     /// <summary>The local data was copied from the log that the group had before it was configured to require a quorum.</summary>
     Converted = 1024,
-
-    /// <summary>The group belongs to another family, but has the key and the signature of the group being opened.</summary>
-    OtherOptions = 2048,
-
-    /// <summary>The local data belongs to another family, and probably to the group being opened under an earlier signature.</summary>
-    OtherSignature = 4096,
-
-    /// <summary>The local data belongs to a collection with the name of the collection being opened, but with another secret.</summary>
-    OtherSecret = 8192,
 }

@@ -17,8 +17,8 @@ internal sealed record GroupDefinition(GroupId IdWithoutSafety, UniqueId Family,
     /// <summary>The id that the group gets if this node bootstraps it.</summary>
     public GroupId Id { get; } = GroupIdentity.WithSafety(IdWithoutSafety, Safety);
 
-    /// <summary>Whether the group may start empty even if a group with the same name but different settings exists.</summary>
-    public bool AllowsEmptyStart { get; init; }
+    /// <summary>The settings that decide whether the group may start empty beside related data.</summary>
+    public NameDeclaration Declaration { get; init; }
 
     /// <summary>For a collection with a secret, the family that the collection had before the secret was added; otherwise null.</summary>
     public UniqueId? FamilyWithoutSecret { get; init; }
@@ -33,6 +33,9 @@ internal sealed record GroupDefinition(GroupId IdWithoutSafety, UniqueId Family,
 
     /// <summary>Computes the <see cref="Family"/> of any other group from its id without the safety mode and the state machine's name.</summary>
     public static UniqueId GetGroupFamily(GroupId familyBaseId) => familyBaseId.Derive("group");
+
+    /// <inheritdoc cref="NameCore.Judge"/>
+    public NameAnswer Judge(NameRelation relation, DataPlace place) => NameCore.Judge(Declaration, relation, place);
 
     /// <summary>Whether another group matches this definition in everything except, possibly, its safety mode.</summary>
     public bool MatchesIgnoringSafety(DiscoveredGroup other) => other.FindSafety(IdWithoutSafety) is not null;

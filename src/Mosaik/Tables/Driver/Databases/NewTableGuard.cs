@@ -9,24 +9,41 @@ using Mosaik.Tables.Protocol.Databases;
 namespace Mosaik.Tables.Driver.Databases;
 
 /// <summary>
-/// Keeps a database from creating an empty table while a standalone table or map of that name exists on the disk, on a peer or in the backup
-/// (docs/protocol/databases.md#protection-against-an-empty-table). Thread-safe.
+/// Asks <see cref="NameCore"/> whether a database may create an empty table. It reports the standalone tables and maps of that name on the disk,
+/// on peers and in the backup, and the undeclared tables of the database (docs/protocol/databases.md#protection-against-an-empty-table). Thread-safe.
 /// </summary>
-internal sealed class NewTableGuard(CollectionInstance database, DatabaseTableView[] tables)
+internal sealed class NewTableGuard
 {
-    private readonly (string Name, UniqueId Family)[] _names =
-    [
-        .. from table in tables
-           where table.Options is { Migration: null, AllowEmptyStart: false }
-           from secret in new[] { database.Options.Secret, default(UniqueId?) }.Distinct()
-           select (table.Name, PeerMarks.GetFamily(table.Name, secret)),
-    ];
+    private readonly CollectionInstance _database;
+    private readonly CatalogTable[] _tables;
+    private readonly (string Name, UniqueId Family)[] _names;
 
     // Where each family was seen. A sighting outlasts its peer, because a rolling update stops every replica of the old release.
-    private readonly ConcurrentDictionary<(string Name, UniqueId Family), string> _sightings = [];
+    private readonly ConcurrentDictionary<(string Name, UniqueId Family), NameRecord> _sightings = [];
     private volatile bool _hasScannedDisk;
 
-    private GroupsContext Context => database.Group.NodeContext;
+    public NewTableGuard(CollectionInstance database, DatabaseTableView[] tables)
+    {
+        _database = database;
+        _tables = [.. tables.Where(IsGuarded).Select(static table => table.Declaration)];
+        _names =
+        [
+            .. from table in _tables
+               from secret in new[] { database.Options.Secret, default(UniqueId?) }.Distinct()
+               select (table.Name, PeerMarks.GetFamily(table.Name, secret)),
+        ];
+        Context.RegisteredNames?.AddTables(DatabaseName, tables.Select(static table => table.Name).Where(static name => !name.StartsWith('$')));
+
+        bool IsGuarded(DatabaseTableView table) => table.Options.Migration is null
+            && NameCore.Judge(Declaration with { AllowsEmptyStart = table.Options.AllowEmptyStart }, NameRelation.SameName, DataPlace.Disk) != NameAnswer.New;
+    }
+
+    private GroupsContext Context => _database.Group.NodeContext;
+
+    private string DatabaseName => _database.StoreId.Name ?? "";
+
+    // Each table has its own option, and the database's option does not apply to it.
+    private NameDeclaration Declaration => _database.Group.Driver.Context.Definition.Declaration with { AllowsEmptyStart = false };
 
     public async Task ScanDiskAsync()
     {
@@ -34,13 +51,12 @@ internal sealed class NewTableGuard(CollectionInstance database, DatabaseTableVi
         {
             await data.Workers.RunAsync(() =>
             {
+                Context.RegisteredNames?.Load();
                 foreach (var (id, file) in data.GroupFiles.Find(file => IsKeyed(file.Label) && Array.Exists(_names, table => table.Name == file.Name)))
                 {
-                    // As for other collections, only the strict policy assumes that a name with another secret is not another tenant's.
-                    var key = (file.Name ?? "", file.DefinitionFingerprint is { } family ? UniqueId.From(family) : PeerMarks.GetFamily(file.Name ?? "", database.Options.Secret));
-                    if ((Context.Policy.IsStrict || _names.Contains(key)) && !Context.Definitions.IsOpen(key.Item2)
-                        && file.History is not { AwaitsFirstWrite: true } && DirectoryScanner.HasEntries(data, id, file))
-                        _sightings[key] = "the data directory";
+                    var key = (file.Name ?? "", file.DefinitionFingerprint is { } family ? UniqueId.From(family) : PeerMarks.GetFamily(file.Name ?? "", _database.Options.Secret));
+                    if (!Context.Definitions.IsOpen(key.Item2) && file.History is not { AwaitsFirstWrite: true } && DirectoryScanner.HasEntries(data, id, file))
+                        AddSighting(key, DataPlace.Disk, "the data directory");
                 }
             }).ConfigureAwait(false);
         }
@@ -52,14 +68,14 @@ internal sealed class NewTableGuard(CollectionInstance database, DatabaseTableVi
     public async Task<SchemaProblem?> CheckAsync(Catalog catalog, CancellationToken cancellationToken)
     {
         var missing = Array.FindAll(_names, table => catalog.FindTable(table.Name) is null);
-        if (missing.Length == 0 || Check(catalog) is not null || database.Group.Driver.BackupPort is not { } backup)
+        if (missing.Length == 0 || Check(catalog) is not null || _database.Group.Driver.BackupPort is not { } backup)
             return Check(catalog);
         var (groups, error) = await backup.FindGroupsAsync([.. missing.Select(static table => table.Family)], cancellationToken).ConfigureAwait(false);
         foreach (var table in missing.Where(table => groups.Exists(group => group.Family == table.Family && IsKeyed(group.Label))))
-            _sightings[table] = "the backup";
-        return Check(catalog) ?? (error is null ? null : new(
-            SchemaProblemKind.Refused, $"the backup could not be searched for an earlier table '{missing[0].Name}': {error}",
-            "Restore access to the backup, or set TableOptions.AllowEmptyStart"));
+            AddSighting(table, DataPlace.Backup, "the backup");
+        return Check(catalog) ?? (error is null ? null : Refuse([new(
+            NameRelation.Unsearched, DataPlace.Backup, $"the backup could not be searched for an earlier table '{missing[0].Name}': {error}",
+            "restore access to the backup, or set TableOptions.AllowEmptyStart")]));
     }
 
     /// <summary>Returns why the tables that the catalog lacks must not be created, or null.</summary>
@@ -70,18 +86,53 @@ internal sealed class NewTableGuard(CollectionInstance database, DatabaseTableVi
             // A collection with a secret announces no description.
             var groups = Context.Definitions.PeerDefinitionCache.Find(table.Family);
             if (groups.Find(static group => group.HasFlags(GroupStateFlags.Bootstrapped) && (group.Description.Length == 0 || IsKeyed(group.Description))) is { } found)
-                _sightings.TryAdd(table, $"{found.Peer:N}");
+                AddSighting(table, DataPlace.Peer, $"{found.Peer:N}");
         }
 
-        // A process that opens both uses the name twice on purpose.
-        var (key, place) = _sightings.Where(entry => catalog.FindTable(entry.Key.Name) is null && !Context.Definitions.IsOpen(entry.Key.Family))
-            .OrderBy(static entry => entry.Key.Family).FirstOrDefault();
-        if (place is null)
-            return _hasScannedDisk ? null : new(SchemaProblemKind.Pending, "this node is searching its data directory for standalone tables");
-        return new(
-            SchemaProblemKind.Refused, $"the table '{key.Name}' would start empty, although {place} has a standalone collection of that name",
-            $"Set TableOptions.Migration to TableMigration.From(\"{key.Name}\", ...) to copy the rows, or set TableOptions.AllowEmptyStart");
+        NameRecord[] search = _hasScannedDisk ? [] : [new(NameRelation.Unsearched, DataPlace.Disk, "this node is searching its data directory for standalone tables")];
+        return Refuse(FindSightings(catalog).Concat(search));
+    }
+
+    /// <summary>Returns why a new table must not replace an undeclared table, or null. In that case, it reports the data that new tables leave behind.</summary>
+    /// <param name="state">The state to which the new tables are about to be added.</param>
+    /// <param name="getDeclaredIds">Returns the tables that the node uses, also as the source of a migration.</param>
+    public SchemaProblem? CheckRenames(DatabaseState state, Func<HashSet<ulong>> getDeclaredIds)
+    {
+        var (catalog, names) = (state.Catalog, Context.RegisteredNames);
+        var abandoned = RenameDetector.FindAbandoned(state, getDeclaredIds());
+        var suspects = (
+            from table in _tables.Where(table => catalog.FindTable(table.Name) is null)
+            from old in abandoned
+            let record = RenameDetector.Compare(table, old, names is not null && names.IsTableAdded(DatabaseName, table.Name) && names.IsTableDropped(DatabaseName, old.Name))
+            where record is not null
+            select (old.Id, Record: record)).ToList();
+        if (Refuse(suspects.Select(static suspect => suspect.Record)) is { } refusal)
+            return refusal;
+        _database.Group.Driver.Context.UnopenedData.Track(DataPlace.Database, () =>
+        {
+            var remaining = RenameDetector.FindAbandoned(DatabaseState.From(_database.PublishedState), getDeclaredIds());
+            var renames = suspects.Where(suspect => remaining.Exists(old => old.Id == suspect.Id)).Select(static suspect => suspect.Record);
+            return NameCore.Decide(Declaration, renames.Concat(FindSightings(catalog)));
+        });
+        return null;
     }
 
     private static bool IsKeyed(string label) => label.Split(' ', 2)[0] is "table" or "map";
+
+    private void AddSighting((string Name, UniqueId Family) table, DataPlace place, string holder) => _sightings.TryAdd(table, new(
+        _names.Contains(table) ? NameRelation.SameName : NameRelation.OtherSecret, place,
+        $"the table '{table.Name}' would start empty, although {holder} has a standalone collection of that name",
+        $"set TableOptions.Migration to TableMigration.From(\"{table.Name}\", ...) to copy the rows, or set TableOptions.AllowEmptyStart"));
+
+    // A process that opens both uses the name twice on purpose.
+    private IEnumerable<NameRecord> FindSightings(Catalog catalog) =>
+        _sightings.Where(entry => catalog.FindTable(entry.Key.Name) is null).OrderBy(static entry => entry.Key.Family)
+            .Select(entry => entry.Value with { IsOpen = Context.Definitions.IsOpen(entry.Key.Family) });
+
+    private SchemaProblem? Refuse(IEnumerable<NameRecord> records) => NameCore.Decide(Declaration, records).Obstacle switch
+    {
+        null => null,
+        { Fix: "" } search => new(SchemaProblemKind.Pending, search.Cause),
+        var obstacle => new(SchemaProblemKind.Refused, obstacle.Cause, obstacle.Advice),
+    };
 }

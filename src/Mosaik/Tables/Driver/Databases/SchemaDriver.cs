@@ -194,8 +194,7 @@ internal sealed partial class SchemaDriver(SchemaRegistry registry, DatabaseView
             return null;
         if (sourceIds.Length < tables.Count(static table => table.Options.Migration is not null))
             return null; // an unknown source would look abandoned; a starting migration wakes the loop
-        var guardedTables = tables.Where(static table => table.Options is { Migration: null, AllowEmptyStart: false }).Select(static table => table.Declaration);
-        guardRefusal ??= RenameDetector.Check(guardedTables, [.. registry.DeclaredIds, .. sourceIds], state);
+        guardRefusal ??= Guard.CheckRenames(state, () => [.. registry.DeclaredIds, .. sourceIds]);
         var bindings = indexes.ToDictionary(static index => index.Definition.Id);
         var refusal = guardRefusal ?? SchemaReconciler.Check(declaration, state, Instance.Group.Quota.GetFreeBytes(QuotaReserve.None), (index, row) =>
         {

@@ -20,32 +20,38 @@ internal sealed class StandaloneTableGuard(CollectionInstance table, string name
 
     public bool IsContainer(string label) => label.Split(' ', 2)[0] == DatabaseKind.Instance.Name;
 
-    public string? DescribeUnopened(string place, UniqueId family)
+    public NameRecord DescribeContainer(DataPlace place, UniqueId family)
     {
         var definitions = table.Services.Groups.Context.Definitions;
         var groups = definitions.PeerDefinitionCache.Find(family);
-        return definitions.IsOpen(family) || groups.Exists(static group => group.IsRunning && group.HasFlags(GroupStateFlags.Voter))
-            ? null
-            : $"{place} has a database that no running node has opened, and that may have a table of this name; open that database first, {Fix}";
+        var cause = $"{(place == DataPlace.Disk ? "the data directory" : "the backup")} has a database that no running node has opened, and that may have a table of this name";
+        return new(NameRelation.ClosedContainer, place, cause, $"open that database first, {Fix}")
+        {
+            IsOpen = definitions.IsOpen(family) || groups.Exists(static group => group.IsRunning && group.HasFlags(GroupStateFlags.Voter)),
+        };
     }
 
-    public string? FindObstacle()
+    public IEnumerable<NameRecord> FindRecords()
     {
         if (marks.Contains(_family))
-            return null; // a process that opens both uses the name twice on purpose
-        foreach (var database in getDatabases().Where(database => database.Options.Secret == table.Options.Secret || database.Group.NodeContext.Policy.IsStrict))
+            yield break; // a process that opens both uses the name twice on purpose
+        foreach (var database in getDatabases())
         {
             var (group, state) = (database.Group, DatabaseState.From(database.PublishedState));
+            var relation = database.Options.Secret == table.Options.Secret ? NameRelation.SameName : NameRelation.OtherSecret;
             if (state.Catalog.FindTable(name) is { Access: not TableAccess.Filling } entry && state.FindTable(entry.Id)?.Items.Count > 0
                 && !TableDriver.Of(database).Schemas!.DeclaredIds.Contains(entry.Id)) // a database always has a registry
-                return $"a database of this node has a table of this name; {Fix}";
+                yield return new(relation, DataPlace.Database, "a database of this node has a table of this name", Fix);
 
-            // A database that does not exist yet may need the rollout to continue, so the table must not wait for it.
-            if (!group.HasBeenOnline && (group.Quota.IsLoading || !group.LogPosition.Index.IsZero || group.When.Status.Current.Core.AwaitsBackup))
-                return "this node is checking whether one of its databases has a table of this name";
+            // The table waits only for a database that could refuse it. A database that does not exist yet may need the rollout to continue.
+            if (!group.HasBeenOnline && group.Driver.Context.Definition.Declaration with { AllowsEmptyStart = false } is var declaration
+                && NameCore.Judge(declaration, relation, DataPlace.Database) == NameAnswer.Conflict
+                && (group.Quota.IsLoading || !group.LogPosition.Index.IsZero || group.When.Status.Current.Core.AwaitsBackup))
+                yield return new(NameRelation.Unsearched, DataPlace.Database, "this node is checking whether one of its databases has a table of this name");
         }
 
         _peer ??= marks.FindPeers(_family).FirstOrDefault()?.ToString("N", null);
-        return _peer is { } peer ? $"{peer} has a table of this name in a database; {Fix}" : null;
+        if (_peer is { } peer)
+            yield return new(NameRelation.SameName, DataPlace.Peer, $"{peer} has a table of this name in a database", Fix);
     }
 }

@@ -1,3 +1,4 @@
+using Mosaik.Groups.Protocol.Definitions;
 using Mosaik.Postcard.Layouts;
 using Mosaik.Primitives;
 
@@ -8,27 +9,23 @@ internal static class RenameDetector
 {
     private const int MaxDepth = 3;
 
-    /// <summary>Returns why a new table must not be declared, or null.</summary>
-    /// <param name="tables">The schema's tables that have no migration and do not allow an empty start.</param>
-    /// <param name="declaredIds">The tables that the node uses, also as the source of a migration.</param>
-    /// <param name="state">The database's current state.</param>
-    public static SchemaProblem? Check(IEnumerable<CatalogTable> tables, HashSet<ulong> declaredIds, DatabaseState state)
-    {
-        var abandoned = state.Catalog.Tables
-            .Where(table => table.Access == TableAccess.Open && !declaredIds.Contains(table.Id) && state.FindTable(table.Id)?.Items.Count > 0)
-            .ToLookup(static table => (table.KeyType, GetApplicationType(table)));
-        foreach (var table in tables.Where(table => state.Catalog.FindTable(table.Name) is null))
-        {
-            if (GetApplicationType(table) is { } type && abandoned[(table.KeyType, type)].FirstOrDefault() is { } old)
-            {
-                return new(
-                    SchemaProblemKind.Refused, $"the table '{table.Name}' would start empty, although the undeclared table '{old.Name}' has rows of the same types",
-                    $"To rename '{old.Name}' to '{table.Name}', set TableOptions.Migration to TableMigration.FromDatabase(...). Otherwise set "
-                    + $"TableOptions.AllowEmptyStart, or remove '{old.Name}' with 'mosaik database drop'");
-            }
-        }
+    /// <summary>Returns the tables that have rows, and that the node does not use, also not as the source of a migration.</summary>
+    public static List<CatalogTable> FindAbandoned(DatabaseState state, HashSet<ulong> declaredIds) =>
+        [.. state.Catalog.Tables.Where(table => table.Access == TableAccess.Open && !declaredIds.Contains(table.Id) && state.FindTable(table.Id)?.Items.Count > 0)];
 
-        return null;
+    /// <summary>Returns why a new table may be an abandoned table under another name, or null.</summary>
+    /// <param name="table">The new table.</param>
+    /// <param name="old">The abandoned table.</param>
+    /// <param name="isReplaced">Whether this release of a host has added the new table and dropped the abandoned table.</param>
+    public static NameRecord? Compare(CatalogTable table, CatalogTable old, bool isReplaced)
+    {
+        if (!isReplaced && (table.KeyType != old.KeyType || GetApplicationType(table) is not { } type || type != GetApplicationType(old)))
+            return null;
+        var evidence = isReplaced ? $"this release no longer declares the table '{old.Name}', which has rows" : $"the undeclared table '{old.Name}' has rows of the same types";
+        return new(
+            isReplaced ? NameRelation.DroppedName : NameRelation.SameTypes, DataPlace.Database, $"the table '{table.Name}' is new, and {evidence}",
+            $"to rename '{old.Name}' to '{table.Name}', set TableOptions.Migration to TableMigration.FromDatabase(...). Otherwise set "
+            + $"TableOptions.AllowEmptyStart, or remove '{old.Name}' with 'mosaik database drop'");
     }
 
     // The catalog's ValueType is the same for all JSON tables, so only the layout names the type.

@@ -1,0 +1,74 @@
+using System.Collections.Concurrent;
+using Mosaik.Groups.Driver;
+using Mosaik.Groups.Driver.Definitions;
+using Mosaik.Storage.Protocol;
+using Mosaik.Waiting;
+
+namespace Mosaik.Storage.Driver;
+
+/// <summary>
+/// Compares the names that a .NET host registers with those of the last release that became ready on this data directory
+/// (docs/protocol/definitions.md#registered-names). Thread-safe. The first comparison blocks, unless <see cref="Load"/> has run.
+/// </summary>
+internal sealed class RegisteredNames(GroupsContext context, NodeDataDirectory dataDirectory, IReadOnlySet<string> names)
+{
+    public const string FileName = "names";
+
+    private static readonly TimeSpan PollInterval = TimeSpan.FromMilliseconds(100);
+
+    private readonly Lazy<HashSet<string>> _previousLines = new(
+        () => [.. (TextFile.ReadText(dataDirectory.Root, FileName) ?? "").Split('\n', StringSplitOptions.RemoveEmptyEntries)], LazyThreadSafetyMode.PublicationOnly);
+
+    private readonly ConcurrentDictionary<string, bool> _tableLines = new(StringComparer.Ordinal);
+
+    public void Load() => _ = _previousLines.Value;
+
+    public bool IsAdded(string? name) => name is not null && names.Contains(name) && !_previousLines.Value.Contains(FormatName(name));
+
+    public bool IsDropped(string? name) => name is not null && !names.Contains(name) && _previousLines.Value.Contains(FormatName(name));
+
+    public bool IsTableAdded(string database, string table) => FormatTable(database, table) is var line && _tableLines.ContainsKey(line) && !_previousLines.Value.Contains(line);
+
+    public bool IsTableDropped(string database, string table) => FormatTable(database, table) is var line && !_tableLines.ContainsKey(line) && _previousLines.Value.Contains(line);
+
+    /// <summary>Adds the tables of a database, if the host registers that database.</summary>
+    public void AddTables(string database, IEnumerable<string> tables)
+    {
+        foreach (var table in names.Contains(database) ? tables : [])
+            _tableLines[FormatTable(database, table)] = true;
+    }
+
+    /// <summary>Stores the names once the node is ready. A release that is refused therefore does not replace the names of its predecessor.</summary>
+    public async Task StoreWhenReadyAsync(Func<bool> isReady, Task nodeCompletion, CancellationToken stopToken)
+    {
+        var timer = new Signal(context.Scheduler, context.TimeProvider);
+        do
+        {
+            await timer.WaitAsync(PollInterval, stopToken).ConfigureAwait(false);
+            if (nodeCompletion.IsCompleted)
+                return;
+        }
+        while (!isReady());
+
+        try
+        {
+            await dataDirectory.Workers.RunAsync(Store).AsTask().WaitAsync(stopToken).ConfigureAwait(false);
+        }
+        catch (Exception error) when (error is IOException or UnauthorizedAccessException)
+        {
+            DefinitionsLog.NamesNotStored(context.Logger, error, dataDirectory.Root.Path);
+        }
+
+        void Store()
+        {
+            string[] lines = [.. names.Select(FormatName).Concat(_tableLines.Keys).Order(StringComparer.Ordinal)];
+            if (!_previousLines.Value.SetEquals(lines))
+                TextFile.WriteText(dataDirectory.Root, FileName, string.Concat(lines.Select(static line => line + "\n")));
+        }
+    }
+
+    // The escaping keeps spaces and line breaks out of a name.
+    private static string FormatName(string name) => $"name {Uri.EscapeDataString(name)}";
+
+    private static string FormatTable(string database, string table) => $"table {Uri.EscapeDataString(database)} {Uri.EscapeDataString(table)}";
+}
