@@ -40,6 +40,47 @@ public static class MosaikOutboxExtensions
     }
 
     /// <summary>
+    /// Runs a function in a transaction, saves its changes and jobs, and commits. Each attempt has a new context, so a retry neither loses nor
+    /// repeats a job. The function runs again after a concurrency conflict (up to 32 attempts), and after a transient failure if the context
+    /// has a retrying execution strategy. A failed commit is not retried, because that commit may have succeeded.
+    /// </summary>
+    /// <typeparam name="TContext">The type of the context.</typeparam>
+    /// <param name="contexts">The factory that <c>AddDbContextFactory</c> registers.</param>
+    /// <param name="transaction">
+    /// Loads, creates and changes entities with the given context, and calls <see cref="Enqueue"/>. To use a generated key in a job, the
+    /// function calls <c>SaveChangesAsync</c> first.
+    /// </param>
+    /// <param name="cancellationToken">Cancels the call. The transaction may still commit.</param>
+    /// <returns>A task that completes when the transaction has committed.</returns>
+    /// <exception cref="DbUpdateConcurrencyException">Every attempt had a concurrency conflict.</exception>
+    public static Task TransactAsync<TContext>(
+        this IDbContextFactory<TContext> contexts, Func<TContext, Task> transaction, CancellationToken cancellationToken = default)
+        where TContext : DbContext
+    {
+        ArgumentNullException.ThrowIfNull(transaction);
+        return contexts.TransactAsync(RunAsync, cancellationToken);
+
+        async Task<bool> RunAsync(TContext db)
+        {
+            await transaction(db).ConfigureAwait(false);
+            return true;
+        }
+    }
+
+    /// <inheritdoc cref="TransactAsync{TContext}" path="/summary|/param|/exception"/>
+    /// <typeparam name="TContext">The type of the context.</typeparam>
+    /// <typeparam name="TResult">The type of the function's result.</typeparam>
+    /// <returns>The result of the attempt that has committed.</returns>
+    public static Task<TResult> TransactAsync<TContext, TResult>(
+        this IDbContextFactory<TContext> contexts, Func<TContext, Task<TResult>> transaction, CancellationToken cancellationToken = default)
+        where TContext : DbContext
+    {
+        ArgumentNullException.ThrowIfNull(contexts);
+        ArgumentNullException.ThrowIfNull(transaction);
+        return OutboxTransaction.RunAsync(contexts, transaction, cancellationToken);
+    }
+
+    /// <summary>
     /// Adds a job that the next <c>SaveChanges</c> call saves, or else the commit of the context's current transaction. The job is enqueued
     /// exactly once if its transaction commits, and never otherwise. While the queue is unavailable or full, the database keeps the job.
     /// </summary>
@@ -47,11 +88,12 @@ public static class MosaikOutboxExtensions
     /// <param name="context">The context.</param>
     /// <param name="queue">The work queue.</param>
     /// <param name="value">
-    /// The payload, which is serialized immediately. To include a generated key, begin a transaction and call <c>SaveChanges</c> first.
+    /// The payload, which is serialized immediately. To include a generated key, call <c>SaveChanges</c> first, in the same transaction.
     /// </param>
     /// <param name="options">The options of the job, or null for none. A delay starts at this call.</param>
     /// <exception cref="InvalidOperationException">
-    /// The queue's node does not forward the jobs of this context's database, or the payload refers to an unsaved entity by the key 0.
+    /// The queue's node does not forward the jobs of this context's database. At strictness level 1, the call also throws while the context
+    /// has a new entity whose key the database has yet to generate.
     /// </exception>
     public static void Enqueue<T>(this DbContext context, WorkQueue<T> queue, T value, JobOptions? options = null) =>
         GetWriter(context, queue).Add(context, queue.Driver, value, options, queue.EncodeOutboxJob(value, options));

@@ -7,7 +7,10 @@ using Microsoft.EntityFrameworkCore.Update;
 
 namespace Mosaik.EntityFrameworkCore.Driver;
 
-/// <summary>The only class that uses the internal API of EF Core. Its properties remain readable while the context is being disposed.</summary>
+/// <summary>
+/// Uses the internal API of EF Core, for which the package limits the version of that dependency. The properties remain readable
+/// while the context is being disposed.
+/// </summary>
 internal sealed class ContextInternals(DbContext db)
 {
     private readonly IStateManager _tracker = db.GetService<IStateManager>();

@@ -15,6 +15,7 @@ namespace Mosaik.EntityFrameworkCore.Driver;
 internal sealed class ContextOutbox
 {
     private readonly DbContext _db;
+    private readonly ContextInternals _internals;
     private readonly SqlOutboxStore _store;
     private readonly OutboxForwarder _forwarder;
     private readonly ContextEvents? _events;
@@ -25,8 +26,9 @@ internal sealed class ContextOutbox
     public ContextOutbox(DbContext db, SqlOutboxStore store, OutboxForwarder forwarder, ILogger logger, Action onReleased)
     {
         (_db, _store, _forwarder, _events) = (db, store, forwarder, db.GetInfrastructure().GetService<ContextEvents>());
-        Internals = new(db);
-        Jobs = new(db, Internals, logger);
+        _internals = new(db);
+        Jobs = new(db, _internals, logger, store.RefusesSuspicions);
+        TemporaryKeys = new(db, _internals);
 
         // Unlike an interceptor, these events report concurrency conflicts, and run after all of the application's interceptors.
         db.SaveChangesFailed += OnSaveFailed;
@@ -41,12 +43,12 @@ internal sealed class ContextOutbox
         };
     }
 
-    public ContextInternals Internals { get; }
+    public TemporaryKeys TemporaryKeys { get; }
 
     public PendingJobs Jobs { get; }
 
     /// <summary>Whether EF Core, and not the application, causes the current commit or savepoint.</summary>
-    public bool IsWriting => _isInserting || Internals.IsWriting;
+    public bool IsWriting => _isInserting || _internals.IsWriting;
 
     public void Insert(List<JobAttempt> attempts)
     {
@@ -55,7 +57,7 @@ internal sealed class ContextOutbox
         _isInserting = true;
         try
         {
-            Internals.Insert(rows);
+            _internals.Insert(rows);
         }
         finally
         {
@@ -73,7 +75,7 @@ internal sealed class ContextOutbox
         _isInserting = true;
         try
         {
-            await Internals.InsertAsync(rows, cancellationToken).ConfigureAwait(false);
+            await _internals.InsertAsync(rows, cancellationToken).ConfigureAwait(false);
         }
         finally
         {
@@ -108,7 +110,7 @@ internal sealed class ContextOutbox
 
     private static List<EntityEntry> GetEntries(List<JobAttempt> attempts) => [.. attempts.SelectMany(static attempt => attempt.Jobs).Select(static job => job.Entry)];
 
-    private void OnSaveFailed(object? sender, SaveChangesFailedEventArgs failure) => Jobs.OnSaveFailed(failure.Exception is DbUpdateConcurrencyException);
+    private void OnSaveFailed(object? sender, SaveChangesFailedEventArgs failure) => Jobs.OnSaveFailed();
 
     private void OnSaved(object? sender, SavedChangesEventArgs save)
     {

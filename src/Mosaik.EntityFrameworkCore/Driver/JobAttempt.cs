@@ -13,23 +13,22 @@ internal sealed class TrackedJob(EntityEntry entry, object queue, object? value,
 
     public (object Queue, Type? Type) Kind { get; } = (queue, value?.GetType());
 
-    /// <summary>Whether the job has replaced an equal job of a failed attempt.</summary>
-    public bool IsRepeat { get; set; }
-
     // The bytes of equal values may differ in their due time and trace context.
     public bool HasSamePayload(TrackedJob other) => Kind == other.Kind && (_content.Equals(other._content) || _bytes.AsSpan().SequenceEqual(other._bytes));
 }
 
+/// <summary>What a save does with a job that a failed save or a rollback has left in the change tracker.</summary>
 internal enum RetryDecision
 {
     Save,
 
-    /// <summary>Saves the jobs, but commits only if the retry enqueues equal jobs later.</summary>
-    SaveUnconfirmed,
+    /// <summary>Only the application knows whether the job should run. The save includes the job and warns, or throws at strictness level 1.</summary>
+    Unknown,
 
+    /// <summary>An execution strategy repeats the code that has enqueued the job.</summary>
     Supersede,
+
     Discard,
-    Refuse,
 }
 
 /// <summary>The jobs that were enqueued since the previous save or transaction boundary, and the rules for what becomes of them.</summary>
@@ -46,8 +45,11 @@ internal sealed class JobAttempt
     /// <summary>How many jobs of each kind the attempt's transaction has enqueued, including saved jobs.</summary>
     public required IReadOnlyDictionary<(object Queue, Type? Type), int> TransactionJobCounts { get; init; }
 
-    /// <summary>The application's changes that were to be saved with the jobs.</summary>
-    public required ChangeSet Changes { get; set; }
+    /// <summary>The execution strategy in which the last save of the jobs has failed, or null.</summary>
+    public object? FailedStrategy { get; set; }
+
+    /// <summary>Whether the jobs belong only to their transaction: they followed no tracked change, and no save has included them.</summary>
+    public bool EndsWithTransaction { get; set; }
 
     /// <summary>Whether a transaction had no unsaved changes at the first job. The jobs then describe what the transaction has already written.</summary>
     public bool IsStandalone { get; init; }
@@ -56,8 +58,6 @@ internal sealed class JobAttempt
     public bool IsWritten { get; set; }
 
     public bool HasFailed { get; set; }
-
-    public bool HasConflict { get; set; }
 
     public bool IsRolledBack { get; set; }
 
@@ -70,29 +70,22 @@ internal sealed class JobAttempt
     /// <summary>Whether a job in the given transaction may repeat this attempt. The retry of a transaction does not repeat the code before it.</summary>
     public bool MayBeRepeatedIn(object? transaction) => Transaction is not null || transaction is null;
 
-    /// <summary>Decides what a save does with the left-over jobs of one kind.</summary>
-    /// <param name="current">The changes that are about to be saved.</param>
-    /// <param name="hasNewJobs">Whether later jobs of that kind have other payloads. A retry may have recomputed a payload.</param>
-    /// <param name="strategy">The execution strategy that runs the current transaction, or null.</param>
-    /// <param name="hasCaughtUp">Whether the current transaction has as many jobs of that kind as this attempt's transaction had.</param>
-    public RetryDecision Decide(ChangeSet current, bool hasNewJobs, object? strategy, bool hasCaughtUp)
-    {
-        var isRetried = IsRolledBack && Strategy is not null && Strategy == strategy;
-        if (isRetried && (IsStandalone || hasCaughtUp))
-            return RetryDecision.Supersede;
-        return (IsRolledBack && Changes.Count == 0 ? ChangeOutcome.Abandoned : Changes.CompareWith(current)) switch
-        {
-            // The jobs may describe either the writes that were rolled back or the changes that followed them.
-            ChangeOutcome.Repeated or ChangeOutcome.Upserted when IsRolledBack && IsStandalone => RetryDecision.Refuse,
-            ChangeOutcome.Repeated or ChangeOutcome.Upserted when !hasNewJobs => RetryDecision.Save,
-            ChangeOutcome.Repeated when isRetried => RetryDecision.SaveUnconfirmed,
+    /// <summary>Whether the given execution strategy has run this attempt, and therefore runs its <c>Enqueue</c> calls again.</summary>
+    public bool IsRepeatedBy(object? strategy) => Strategy is not null && Strategy == strategy;
 
-            // The application has continued with its next item, and this save includes both items.
-            ChangeOutcome.Repeated when !IsRolledBack && !HasConflict && (Changes.Count == 0 || current.Count > Changes.Count) => RetryDecision.Save,
-            ChangeOutcome.Repeated or ChangeOutcome.PartlyAbandoned => RetryDecision.Refuse,
-            _ when IsRequired => RetryDecision.Refuse,
-            ChangeOutcome.Replaced when !hasNewJobs => RetryDecision.Refuse,
-            _ => RetryDecision.Discard,
-        };
+    /// <summary>Decides what a save does with the left-over jobs of one kind.</summary>
+    /// <param name="strategy">The execution strategy that runs the save, or null.</param>
+    /// <param name="transaction">The transaction of the save, or null.</param>
+    /// <param name="hasCaughtUp">Whether that transaction has as many jobs of the kind as this attempt's transaction had.</param>
+    public RetryDecision Decide(object? strategy, object? transaction, bool hasCaughtUp)
+    {
+        var isInNewTransaction = IsRolledBack && transaction is not null && transaction != Transaction;
+        if (isInNewTransaction && IsRepeatedBy(strategy) && (IsStandalone || hasCaughtUp))
+            return RetryDecision.Supersede;
+        if (IsRolledBack && EndsWithTransaction)
+            return RetryDecision.Discard;
+
+        // The jobs are older than the strategy's delegate, which only saves them again.
+        return strategy is not null && strategy == FailedStrategy && strategy != Strategy ? RetryDecision.Save : RetryDecision.Unknown;
     }
 }

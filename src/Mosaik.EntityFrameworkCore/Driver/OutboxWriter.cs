@@ -1,3 +1,4 @@
+using System.Collections.Concurrent;
 using System.Data.Common;
 using System.Runtime.CompilerServices;
 using Microsoft.EntityFrameworkCore;
@@ -15,7 +16,7 @@ namespace Mosaik.EntityFrameworkCore.Driver;
 internal sealed class OutboxWriter(Lazy<(SqlOutboxStore Store, OutboxForwarder Forwarder, ILogger Logger)> outbox) : ISaveChangesInterceptor, IDbTransactionInterceptor
 {
     private readonly ConditionalWeakTable<DbContext, ContextOutbox> _contexts = [];
-    private readonly GeneratedKeyCheck _keyCheck = new();
+    private readonly ConcurrentDictionary<(string Queue, Type Type), bool> _reportedPayloads = [];
 
     // A committed transaction is still the current transaction while the application's interceptors run.
     private readonly ConditionalWeakTable<IDbContextTransaction, object?> _committed = [];
@@ -35,8 +36,19 @@ internal sealed class OutboxWriter(Lazy<(SqlOutboxStore Store, OutboxForwarder F
 
         if (!_contexts.TryGetValue(db, out var context))
             _contexts.Add(db, context = new(db, store, forwarder, logger, onReleased: () => _contexts.Remove(db)));
-        _keyCheck.Check(context.Internals, queue.Name, value, logger);
-        _keyCheck.Check(context.Internals, queue.Name, options?.Id, logger); // equal ids would make all later jobs duplicates
+        if (value is not null && context.TemporaryKeys.FindEntityType() is { } entity)
+        {
+            if (store.RefusesSuspicions)
+            {
+                throw new InvalidOperationException(
+                    $"The job cannot contain the key of the new {entity}, because the database has not yet generated that key. Call SaveChanges "
+                    + "before Enqueue, and run both in TransactAsync.");
+            }
+
+            if (_reportedPayloads.TryAdd((queue.Name, value.GetType()), value: true))
+                OutboxLog.KeyNotGenerated(logger, queue.Name, entity);
+        }
+
         var entry = GetRows(db).Add(new(StringComparer.Ordinal)
         {
             [Id] = ToGuid(OutboxForwarder.CreateRandomId(store.GroupsContext)),
@@ -65,11 +77,11 @@ internal sealed class OutboxWriter(Lazy<(SqlOutboxStore Store, OutboxForwarder F
     public ValueTask<int> SavedChangesAsync(SaveChangesCompletedEventData eventData, int result, CancellationToken cancellationToken = default) =>
         new(SavedChanges(eventData, result));
 
-    public void SaveChangesCanceled(DbContextEventData eventData) => Find(eventData)?.Jobs.OnSaveFailed(isConflict: false);
+    public void SaveChangesCanceled(DbContextEventData eventData) => Find(eventData)?.Jobs.OnSaveFailed();
 
     public Task SaveChangesCanceledAsync(DbContextEventData eventData, CancellationToken cancellationToken = default)
     {
-        Find(eventData)?.Jobs.OnSaveFailed(isConflict: false);
+        Find(eventData)?.Jobs.OnSaveFailed();
         return Task.CompletedTask;
     }
 

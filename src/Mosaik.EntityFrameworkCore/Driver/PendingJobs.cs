@@ -2,25 +2,36 @@ using System.Transactions;
 using Microsoft.EntityFrameworkCore;
 using Microsoft.EntityFrameworkCore.ChangeTracking;
 using Microsoft.EntityFrameworkCore.Storage;
+using Microsoft.EntityFrameworkCore.Update;
 using Microsoft.Extensions.Logging;
 
 namespace Mosaik.EntityFrameworkCore.Driver;
 
 /// <summary>
 /// Relates the unsaved jobs of one context to its transactions. A job is an added entity, so <c>HasChanges</c>, <c>SaveChanges</c> and
-/// detaching treat it like the application's own entities. This class covers the cases in which that would lose or repeat a job. It does no
-/// I/O, but returns the rows that <see cref="ContextOutbox"/> must insert.
+/// detaching treat it like the application's own entities. This class departs from that rule only where a transaction or an equal job shows
+/// what a job belongs to, and otherwise warns or throws. It does no I/O, but returns the rows that <see cref="ContextOutbox"/> must insert.
 /// </summary>
-internal sealed class PendingJobs(DbContext db, ContextInternals internals, ILogger logger)
+internal sealed class PendingJobs(DbContext db, ContextInternals internals, ILogger logger, bool refusesSuspicions)
 {
     // Change detection scans all entities, so detecting for each job of a large batch would take quadratic time.
     private const int MaxChangeDetections = 16;
 
-    private const string AmbiguousRetry =
-        "An earlier attempt has failed with outbox jobs, and this attempt has other changes or jobs, so it is unknown whether the earlier jobs should run. "
-        + "After a failed SaveChanges or a rollback, call ChangeTracker.Clear(), and repeat the changes and their Enqueue calls.";
+    private const string LeftOverJobs =
+        "A failed SaveChanges or a rollback has left outbox jobs in the context, and it is unknown whether they should still run. Use TransactAsync, "
+        + "or call ChangeTracker.Clear() after the failure, and repeat the changes and their Enqueue calls.";
+
+    private const string UnsavedJobs =
+        "The transaction has unsaved outbox jobs, and it is unknown whether they belong to its commit: the context has unsaved changes, or has "
+        + "failed to save or discarded changes after Enqueue. Call Enqueue after the changes that the job describes, and then call SaveChanges.";
+
+    private const string UnsavedJobsInScope = "The TransactionScope has unsaved outbox jobs, which its commit cannot include. Call SaveChanges after Enqueue.";
+
+    private const string SaveOutcome = "The jobs are saved, unless Enqueue has replaced them with equal jobs.";
+    private const string CommitOutcome = "The transaction commits without the jobs.";
 
     private readonly List<JobAttempt> _attempts = [];
+    private readonly HashSet<string> _reportedProblems = new(StringComparer.Ordinal);
     private TransactionState _state = new(null);
     private JobAttempt? _openAttempt;
     private ScopeGuard? _scope;
@@ -36,14 +47,14 @@ internal sealed class PendingJobs(DbContext db, ContextInternals internals, ILog
             || (attempt is { IsStandalone: true, Jobs.Count: < MaxChangeDetections } && HasUnsavedChanges()))
         {
             Refresh();
-            var changes = transaction is null ? ChangeSet.Empty : DetectChanges();
+            var hasChanges = transaction is not null && db.ChangeTracker.HasChanges() && internals.Changes.Any();
             _attempts.Add(_openAttempt = attempt = new()
             {
                 Transaction = transaction,
                 Strategy = ExecutionStrategy.Current,
                 TransactionJobCounts = _state.JobCounts,
-                Changes = changes,
-                IsStandalone = transaction is not null && changes.IsSubsetOf(_state.UnacceptedChanges),
+                EndsWithTransaction = !hasChanges,
+                IsStandalone = transaction is not null && (!hasChanges || _state.UnacceptedChanges.IsSupersetOf(internals.Changes)),
             });
         }
 
@@ -55,38 +66,31 @@ internal sealed class PendingJobs(DbContext db, ContextInternals internals, ILog
             return;
         }
 
-        if (_state.RetriedJobs.Count > 0)
-            _state.UnmatchedKinds.Add(job.Kind);
-        job.IsRepeat = RemoveEarlierCopy(job, transaction);
+        RemoveEarlierCopy(job, transaction);
         attempt.Jobs.Add(job);
         if (_isRetrying) // an interceptor enqueues after this save was checked
             OnSaving();
     }
 
-    /// <summary>Removes the left-over jobs that must not be saved, or throws if that is unknown.</summary>
+    /// <summary>Removes the left-over jobs that must not be saved.</summary>
     public void OnSaving()
     {
         Refresh();
         (_openAttempt, _isRetrying) = (null, false);
         if (!_attempts.Exists(static attempt => attempt.IsLeftOver))
             return;
-        var (changes, transaction) = (DetectChanges(), GetTransaction());
+        var (strategy, transaction) = (ExecutionStrategy.Current, GetTransaction());
         var decisions = (
             from attempt in _attempts
             where attempt.IsLeftOver
             from jobs in attempt.Jobs.Where(IsAdded).GroupBy(static job => job.Kind)
-            let hasNewJobs = _attempts.Where(later => !later.IsLeftOver && !later.IsWritten && attempt.MayBeRepeatedIn(later.Transaction))
-                .Any(later => later.Jobs.Exists(job => job.Kind == jobs.Key && !job.IsRepeat))
-            let strategy = transaction is null || transaction == attempt.Transaction ? null : ExecutionStrategy.Current
             let hasCaughtUp = _state.JobCounts.GetValueOrDefault(jobs.Key) >= attempt.TransactionJobCounts.GetValueOrDefault(jobs.Key)
-            select (Jobs: jobs, Decision: attempt.Decide(changes, hasNewJobs, strategy, hasCaughtUp))).ToList();
-        if (decisions.Exists(static item => item.Decision == RetryDecision.Refuse))
-            throw new InvalidOperationException(AmbiguousRetry);
+            select (Jobs: jobs, Decision: attempt.Decide(strategy, transaction, hasCaughtUp))).ToList();
+        if (decisions.Exists(static item => item.Decision == RetryDecision.Unknown))
+            Suspect(LeftOverJobs, SaveOutcome);
         foreach (var (jobs, decision) in decisions)
         {
-            if (decision == RetryDecision.SaveUnconfirmed)
-                _state.UnmatchedKinds.Add(jobs.Key);
-            if (decision is RetryDecision.Save or RetryDecision.SaveUnconfirmed)
+            if (decision is RetryDecision.Save or RetryDecision.Unknown)
                 _isRetrying = true;
             else
                 Detach(jobs);
@@ -95,12 +99,11 @@ internal sealed class PendingJobs(DbContext db, ContextInternals internals, ILog
         }
     }
 
-    public void OnSaveFailed(bool isConflict)
+    public void OnSaveFailed()
     {
         (_openAttempt, _isRetrying) = (null, false);
-        var changes = new ChangeSet(internals.Changes);
-        foreach (var attempt in _attempts.Where(static attempt => !attempt.IsWritten && !attempt.HasFailed))
-            (attempt.HasFailed, attempt.HasConflict, attempt.Changes) = (true, isConflict, changes);
+        foreach (var attempt in _attempts.Where(static attempt => !attempt.IsWritten))
+            (attempt.HasFailed, attempt.FailedStrategy, attempt.EndsWithTransaction) = (true, ExecutionStrategy.Current, false);
 
         // The tracker keeps a rolled-back position in its index until it detects changes, and SQLite gives that position to the next row.
         foreach (var job in _attempts.SelectMany(static attempt => attempt.Jobs).Where(IsAdded))
@@ -112,7 +115,7 @@ internal sealed class PendingJobs(DbContext db, ContextInternals internals, ILog
     {
         (_openAttempt, _isRetrying) = (null, false);
         var transaction = GetTransaction();
-        _state.UnacceptedChanges = new(internals.Changes);
+        _state.UnacceptedChanges = [.. internals.Changes];
         List<EntityEntry> rows = [];
         foreach (var attempt in _attempts)
         {
@@ -124,7 +127,7 @@ internal sealed class PendingJobs(DbContext db, ContextInternals internals, ILog
             // Jobs stay added if the changes were not accepted, and a rollback then makes them left-over jobs.
             if (attempt.Transaction is not null)
                 attempt.Transaction = transaction;
-            (attempt.IsWritten, attempt.HasFailed, attempt.IsRolledBack, attempt.Changes) = (true, false, false, _state.UnacceptedChanges);
+            (attempt.IsWritten, attempt.HasFailed, attempt.IsRolledBack, attempt.EndsWithTransaction) = (true, false, false, false);
         }
 
         Refresh();
@@ -134,20 +137,14 @@ internal sealed class PendingJobs(DbContext db, ContextInternals internals, ILog
     /// <summary>Returns the jobs that interceptors have enqueued after the save has written, unless those jobs come with new changes.</summary>
     public List<JobAttempt> OnSaved() => _openAttempt is { } attempt && attempt.Jobs.TrueForAll(IsAdded) && !HasUnsavedChanges() ? [attempt] : [];
 
-    /// <summary>Returns the jobs to insert before the commit, or throws if it is unknown whether a job belongs to the committed data.</summary>
+    /// <summary>Returns the jobs to insert before the commit. Other jobs stay tracked, so that a later save includes them.</summary>
     public List<JobAttempt> OnCommitting()
     {
         var required = FindRequired(GetTransaction());
-        if (_state.MayHaveDuplicates)
-            throw new InvalidOperationException(AmbiguousRetry);
-        if (_state.ClearedJobs.Count > 0 || _state.IsInDoubt || !CanInsert(required))
-        {
-            throw new InvalidOperationException(
-                "The transaction was not committed, because it is unknown whether its unsaved outbox jobs should run: the context has unsaved changes, "
-                + "or has failed to save or discarded changes after Enqueue. Call Enqueue after the changes that the job describes, and then call SaveChanges.");
-        }
-
-        return required;
+        var canInsert = CanInsert(required);
+        if (_state.ClearedJobs.Count > 0 || _state.IsInDoubt || !canInsert)
+            Suspect(UnsavedJobs, CommitOutcome);
+        return canInsert ? required : [];
     }
 
     public void OnCommitted()
@@ -164,6 +161,7 @@ internal sealed class PendingJobs(DbContext db, ContextInternals internals, ILog
         var required = FindRequired(GetTransaction());
         if (CanInsert(required))
             return required;
+        required.ForEach(static attempt => attempt.EndsWithTransaction = false); // a rollback to this savepoint does not undo them
         _state.HasJobsBeforeSavepoint |= required.Exists(static attempt => attempt.IsStandalone);
         return [];
     }
@@ -203,12 +201,18 @@ internal sealed class PendingJobs(DbContext db, ContextInternals internals, ILog
 
     private bool IsAdded(TrackedJob job) => internals.GetState(job.Entry) == EntityState.Added;
 
-    private bool HasUnsavedChanges() => !DetectChanges().IsSubsetOf(_state.UnacceptedChanges);
+    private bool HasUnsavedChanges() => db.ChangeTracker.HasChanges() && !_state.UnacceptedChanges.IsSupersetOf(internals.Changes);
 
     private bool CanInsert(List<JobAttempt> attempts) =>
         attempts is [] || (attempts.TrueForAll(static attempt => attempt is { IsStandalone: true, HasFailed: false }) && !HasUnsavedChanges());
 
-    private ChangeSet DetectChanges() => db.ChangeTracker.HasChanges() ? new(internals.Changes) : ChangeSet.Empty;
+    private void Suspect(string problem, string outcome)
+    {
+        if (refusesSuspicions)
+            throw new InvalidOperationException(problem);
+        if (_reportedProblems.Add(problem))
+            OutboxLog.JobsInDoubt(logger, db.GetType().Name, problem, outcome);
+    }
 
     private List<JobAttempt> FindRequired(object? transaction)
     {
@@ -219,23 +223,32 @@ internal sealed class PendingJobs(DbContext db, ContextInternals internals, ILog
 
     private string? FindProblem(ScopeGuard scope)
     {
-        if (FindRequired(scope).Count > 0 || (_state.Transaction == scope && _state.ClearedJobs.Count > 0))
-            return "The TransactionScope was rolled back, because it has unsaved outbox jobs. Call SaveChanges after Enqueue.";
-        return _state.Transaction == scope && _state.MayHaveDuplicates ? AmbiguousRetry : null;
+        if (FindRequired(scope).Count == 0 && (_state.Transaction != scope || _state.ClearedJobs.Count == 0))
+            return null;
+        if (refusesSuspicions)
+            return UnsavedJobsInScope;
+        Suspect(UnsavedJobsInScope, CommitOutcome);
+        return null;
     }
 
-    private bool RemoveEarlierCopy(TrackedJob job, object? transaction)
+    // Outside an execution strategy, the application's own retry cannot be told from a second, equal job.
+    private void RemoveEarlierCopy(TrackedJob job, object? transaction)
     {
         foreach (var attempt in _attempts.Where(attempt => attempt.IsLeftOver && attempt.MayBeRepeatedIn(transaction)))
         {
-            if (attempt.Jobs.Find(job.HasSamePayload) is { } copy)
+            var isCertain = attempt.IsRepeatedBy(ExecutionStrategy.Current) || attempt is { IsRolledBack: true, EndsWithTransaction: true };
+            if ((isCertain || !refusesSuspicions) && attempt.Jobs.Find(job.HasSamePayload) is { } copy) // otherwise the save throws
             {
+                if (!isCertain)
+                    Suspect(LeftOverJobs, SaveOutcome);
                 copy.Entry.State = EntityState.Detached;
-                return attempt.Jobs.Remove(copy);
+                attempt.Jobs.Remove(copy);
+                return;
             }
         }
 
-        return _state.ClearedJobs.Find(job.HasSamePayload) is { } cleared && _state.ClearedJobs.Remove(cleared);
+        if (_state.ClearedJobs.Find(job.HasSamePayload) is { } cleared)
+            _state.ClearedJobs.Remove(cleared);
     }
 
     /// <summary>Returns the current EF Core transaction or <see cref="ScopeGuard"/>, or null, and makes <see cref="_state"/> refer to it.</summary>
@@ -286,7 +299,7 @@ internal sealed class PendingJobs(DbContext db, ContextInternals internals, ILog
         public object? Transaction => transaction;
 
         /// <summary>The changes that were saved, but look unsaved because they were not accepted.</summary>
-        public ChangeSet UnacceptedChanges { get; set; } = ChangeSet.Empty;
+        public HashSet<IUpdateEntry> UnacceptedChanges { get; set; } = [];
 
         /// <summary>The standalone jobs that were detached before they were saved.</summary>
         public List<TrackedJob> ClearedJobs { get; } = [];
@@ -295,11 +308,6 @@ internal sealed class PendingJobs(DbContext db, ContextInternals internals, ILog
         public List<TrackedJob> RetriedJobs { get; } = [];
 
         public Dictionary<(object Queue, Type? Type), int> JobCounts { get; } = [];
-
-        public HashSet<(object Queue, Type? Type)> UnmatchedKinds { get; } = [];
-
-        /// <summary>Whether a later job may be one of the <see cref="RetriedJobs"/> with a recomputed payload.</summary>
-        public bool MayHaveDuplicates => RetriedJobs.Exists(job => UnmatchedKinds.Contains(job.Kind));
 
         /// <summary>Whether unsaved changes have prevented the insertion of standalone jobs before a savepoint.</summary>
         public bool HasJobsBeforeSavepoint { get; set; }

@@ -1,5 +1,6 @@
 using System.Data.Common;
 using Microsoft.EntityFrameworkCore;
+using Microsoft.EntityFrameworkCore.ChangeTracking;
 using Microsoft.Extensions.DependencyInjection;
 using Mosaik.Groups.Driver;
 using Mosaik.Jobs.Driver;
@@ -78,6 +79,9 @@ internal sealed partial class SqlOutboxStore(IServiceProvider provider, Type con
         using var scope = provider.CreateScope();
         return location == Inspect(ResolveContext(scope)); // the cached location may be missing or outdated
     }
+
+    /// <summary>Whether a suspected mistake throws. The level is that of the queue's node, so a context without jobs needs no node.</summary>
+    public bool RefusesSuspicions => groupsContext.Policy.StrictnessLevel >= 1;
 
     /// <summary>Throws if the context cannot be resolved, or if its model has no outbox.</summary>
     public async Task ValidateAsync() => await RunInScopeAsync(db => Task.FromResult(Inspect(db))).ConfigureAwait(false);
@@ -210,20 +214,27 @@ internal sealed partial class SqlOutboxStore(IServiceProvider provider, Type con
     private async Task<OutboxCursor> AddCursorAsync(DbContext db, string address, CancellationToken cancellationToken)
     {
         var cursor = new OutboxCursor(OutboxForwarder.CreateRandomId(groupsContext), 0);
-        var row = GetCursors(db).Add(new(StringComparer.Ordinal) { [Queue] = address, [Source] = ToGuid(cursor.OutboxId), [Token] = 0L });
         try
         {
+            var row = AddRow();
             await db.Database.CreateExecutionStrategy()
                 .ExecuteAsync(token => new ContextInternals(db).InsertAsync([row], token), cancellationToken).ConfigureAwait(false);
-            return cursor;
         }
         catch (DbUpdateException)
         {
             // Another forwarder may have added the cursor first.
             if (await FindCursorAsync(db, address, cancellationToken).ConfigureAwait(false) is { } existingCursor)
                 return existingCursor;
-            throw;
+
+            // A column that the application has added may accept only a value from the application's SaveChanges override.
+            db.ChangeTracker.Clear();
+            AddRow();
+            await db.SaveChangesAsync(cancellationToken).ConfigureAwait(false);
         }
+
+        return cursor;
+
+        EntityEntry AddRow() => GetCursors(db).Add(new(StringComparer.Ordinal) { [Queue] = address, [Source] = ToGuid(cursor.OutboxId), [Token] = 0L });
     }
 
     private DbContext ResolveContext(IServiceScope scope) => (DbContext)scope.ServiceProvider.GetRequiredService(contextType);

@@ -6,7 +6,7 @@ namespace Mosaik.Integrations.Tests.Outbox;
 
 /// <summary>
 /// Runs random sequences of EF Core calls in which each job describes one row. The database is the model: a job must run once if its row
-/// was committed, and never otherwise.
+/// was committed, and never otherwise. If the calls leave the intention unclear, strictness level 1 may refuse a call, and level 0 may warn.
 /// </summary>
 public sealed class OutboxModelTests
 {
@@ -34,30 +34,31 @@ public sealed class OutboxModelTests
         DisposeTransaction,
     }
 
-    [Fact, Slow]
-    public async Task Exactly_the_jobs_of_committed_rows_run()
+    [Theory, Slow]
+    [InlineData(0), InlineData(1)]
+    public async Task Exactly_the_jobs_of_committed_rows_run(int level)
     {
-        await using var shop = await OutboxShop.StartAsync(isPooled: true);
+        await using var shop = await OutboxShop.StartAsync(isPooled: true, strictnessLevel: level);
         List<Sequence> sequences = [];
         for (var seed = 0; seed < Seeds; seed++)
         {
             using var scope = shop.CreateScope();
-            sequences.Add(new(shop, scope.ServiceProvider.GetRequiredService<StoreContext>(), seed));
+            sequences.Add(new(shop, scope.ServiceProvider.GetRequiredService<StoreContext>(), seed, isStrict: level == 1));
             await sequences[seed].RunAsync();
         }
 
         var jobs = GroupBySeed(await shop.DrainAsync());
         var rows = GroupBySeed(await shop.Open().Purchases.Select(static purchase => purchase.Status).ToArrayAsync());
-        Assert.All(sequences, sequence => Assert.Equal(rows[sequence.Name], jobs[sequence.Name]));
+        Assert.All(sequences.Where(static sequence => !sequence.MayDiffer), sequence => Assert.Equal(rows[sequence.Name], jobs[sequence.Name]));
         Assert.InRange(jobs.Count, Seeds / 2, Seeds);
-        Assert.InRange(sequences.Count(static sequence => sequence.WasRefused), 1, Seeds / 2);
+        Assert.InRange(sequences.Count(sequence => level == 1 ? sequence.WasRefused : sequence.MayDiffer), 1, Seeds / 2);
 
         static ILookup<string, string> GroupBySeed(string[] names) =>
             names.Order(StringComparer.Ordinal).ToLookup(static name => name.Split('/')[0], StringComparer.Ordinal);
     }
 
     /// <summary>The calls on one context. A refused call ends the sequence, as it ends a request.</summary>
-    private sealed class Sequence(OutboxShop shop, StoreContext db, int seed)
+    private sealed class Sequence(OutboxShop shop, StoreContext db, int seed, bool isStrict)
     {
         private static readonly Call[] Mix =
             [.. Enum.GetValues<Call>(), Call.AddAndEnqueue, Call.SaveAndEnqueue, Call.Begin, Call.Begin, Call.Savepoint, Call.RollbackToSavepoint, Call.Commit];
@@ -71,10 +72,14 @@ public sealed class OutboxModelTests
 
         public bool WasRefused { get; private set; }
 
+        /// <summary>Whether the outbox has warned about calls whose intention is unclear.</summary>
+        public bool MayDiffer { get; private set; }
+
         public override string ToString() => $"{Name} ({string.Join(", ", _calls)})";
 
         public async Task RunAsync()
         {
+            shop.Log.Warnings.Clear();
             try
             {
                 for (var i = 0; i < StepsPerSeed; i++)
@@ -84,10 +89,11 @@ public sealed class OutboxModelTests
             }
             catch (Exception error) when (error is InvalidOperationException or DbUpdateException)
             {
-                Assert.True(_mayRefuse && error.Message.Contains("outbox jobs", StringComparison.Ordinal), $"{this} threw {error}");
+                Assert.True(isStrict && _mayRefuse && error.Message.Contains("outbox jobs", StringComparison.Ordinal), $"{this} threw {error}");
                 WasRefused = true;
             }
 
+            MayDiffer = _mayRefuse && shop.DoubtCount > 0;
             db.FailsNextSave = db.FailsNextCommit = false;
         }
 
@@ -187,10 +193,7 @@ public sealed class OutboxModelTests
             await SaveAsync();
             await UpdateAsync(purchase, "canceled");
             if (_random.Next(4) == 0)
-            {
                 await CallAsync(Call.AddAndEnqueue);
-                _mayRefuse |= call == Call.StoreWins;
-            }
 
             Enqueue(purchase.Status = name);
             await FailAsync<DbUpdateConcurrencyException>();
@@ -202,6 +205,12 @@ public sealed class OutboxModelTests
                 purchase.Status = name;
             if (call != Call.StoreWins && _random.Next(2) == 0)
                 Enqueue(name);
+            if (isStrict)
+                await FailAsync<InvalidOperationException>();
+
+            // Only the application knows that it has abandoned the change.
+            if (isStrict || call == Call.StoreWins)
+                db.ChangeTracker.Clear();
             await SaveAsync();
         }
 
@@ -210,6 +219,7 @@ public sealed class OutboxModelTests
             var (purchase, name) = (Add("new"), CreateName());
             await SaveAsync();
             var (attempts, failsAtCommit, variant) = (0, _random.Next(2) == 0, _random.Next(4));
+            _mayRefuse |= isStrict && variant is (0 or 2); // the retry saves before it has replaced the job
             var earlierCall = _random.Next(2) == 0 ? Call.SaveAndEnqueue : Call.EnqueueAddAndSave;
             await new RetryStrategy(db).ExecuteAsync(async () =>
             {

@@ -26,18 +26,27 @@ internal sealed class OutboxShop : IAsyncDisposable
 
     public Network Network => _host.Services.GetRequiredService<Network>();
 
+    public IDbContextFactory<StoreContext> Contexts => _host.Services.GetRequiredService<IDbContextFactory<StoreContext>>();
+
+    /// <summary>The number of warnings about jobs that may not match the data.</summary>
+    public int DoubtCount => Log.Warnings.Count(static line => line.Contains("do not match its data", StringComparison.Ordinal));
+
     public WorkQueue<string> Mails { get; private set; } = null!; // set by StartAsync
 
-    public static async Task<OutboxShop> StartAsync(Action<DbContextOptionsBuilder>? configure = null, bool isPooled = false, bool retries = false)
+    public static async Task<OutboxShop> StartAsync(
+        Action<DbContextOptionsBuilder>? configure = null, bool isPooled = false, bool retries = false, int strictnessLevel = 0, bool hasFactory = false)
     {
         var shop = new OutboxShop();
         var postgres = Environment.GetEnvironmentVariable("MOSAIK_POSTGRES");
         shop._host = Hosts.Build(services =>
         {
             // The application's interceptors run after the outbox's own.
-            services.AddMosaik("shop", static options => Hosts.FastShutdown(options) with { Replicas = 1 }).AddOutbox<StoreContext>();
+            services.AddMosaik("shop", options => Hosts.FastShutdown(options) with { Replicas = 1, StrictnessLevel = strictnessLevel }).AddOutbox<StoreContext>();
             services.AddLogging(logging => logging.AddProvider(shop.Log));
-            _ = isPooled ? services.AddDbContextPool<StoreContext>(Configure) : services.AddDbContext<StoreContext>(Configure);
+            if (hasFactory)
+                _ = isPooled ? services.AddPooledDbContextFactory<StoreContext>(Configure) : services.AddDbContextFactory<StoreContext>(Configure);
+            else
+                _ = isPooled ? services.AddDbContextPool<StoreContext>(Configure) : services.AddDbContext<StoreContext>(Configure);
         });
         await shop.Open().Database.EnsureCreatedAsync();
         await shop._host.StartAsync();

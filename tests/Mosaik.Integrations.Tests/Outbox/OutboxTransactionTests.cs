@@ -1,7 +1,6 @@
 using System.Transactions;
 using Microsoft.Data.Sqlite;
 using Microsoft.EntityFrameworkCore;
-using Microsoft.EntityFrameworkCore.ChangeTracking;
 using Microsoft.EntityFrameworkCore.Diagnostics;
 using Microsoft.EntityFrameworkCore.Infrastructure;
 using Microsoft.EntityFrameworkCore.Metadata;
@@ -31,12 +30,13 @@ public sealed class OutboxTransactionTests
         Assert.Equal([$"{purchase.Id} is new", $"{purchase.Id} is paid"], await shop.DrainAsync());
     }
 
-    [Fact]
-    public async Task An_execution_strategy_enqueues_once_wherever_the_job_is_added()
+    [Theory]
+    [InlineData(0), InlineData(1)]
+    public async Task An_execution_strategy_enqueues_once_wherever_the_job_is_added(int level)
     {
-        await using var shop = await OutboxShop.StartAsync(retries: true);
+        await using var shop = await OutboxShop.StartAsync(retries: true, strictnessLevel: level);
         var db = shop.Open();
-        db.Add(new Purchase());
+        db.Add(new Purchase { Id = 1 });
         db.Enqueue(shop.Mails, "save");
         db.FailsNextSave = db.FailsNextCommit = true;
         Assert.Equal(2, await db.SaveChangesAsync());
@@ -45,7 +45,7 @@ public sealed class OutboxTransactionTests
         db.FailsNextSave = true;
         Assert.Equal(1, await db.SaveChangesAsync());
 
-        db.Add(new Purchase());
+        db.Add(new Purchase { Id = 2 });
         db.Enqueue(shop.Mails, "before");
         db.FailsNextSave = db.FailsNextCommit = true;
         await db.Database.CreateExecutionStrategy().ExecuteInTransactionAsync(
@@ -59,6 +59,7 @@ public sealed class OutboxTransactionTests
         await db.SaveChangesAsync();
 
         Assert.Equal(["save", "alone", "before", "inside"], await shop.DrainAsync());
+        Assert.Equal(0, shop.DoubtCount);
         Assert.Equal(2, await db.Purchases.CountAsync());
     }
 
@@ -75,46 +76,38 @@ public sealed class OutboxTransactionTests
         Assert.Equal(["42", "42"], await shop.DrainAsync());
     }
 
-    [Fact]
-    public async Task A_job_survives_a_concurrency_conflict_only_with_its_changes()
+    [Theory]
+    [InlineData(0, "client wins"), InlineData(0, "database wins"), InlineData(0, "repeat"), InlineData(0, "clear")]
+    [InlineData(1, "client wins"), InlineData(1, "database wins"), InlineData(1, "repeat"), InlineData(1, "clear")]
+    public async Task A_job_that_is_tracked_after_a_conflict_is_saved_with_a_warning_or_refused(int level, string resolution)
     {
-        await using var shop = await OutboxShop.StartAsync();
+        await using var shop = await OutboxShop.StartAsync(strictnessLevel: level);
         var (db, purchase) = (shop.Open(), new Purchase());
         db.Add(purchase);
         await db.SaveChangesAsync();
+        await db.Purchases.ExecuteUpdateAsync(static set => set.SetProperty(static row => row.Status, "canceled"));
+        db.Enqueue(shop.Mails, purchase.Status = "paid");
+        var entry = (await Assert.ThrowsAsync<DbUpdateConcurrencyException>(() => db.SaveChangesAsync())).Entries.Single();
+        if (resolution == "client wins")
+            entry.OriginalValues.SetValues((await entry.GetDatabaseValuesAsync())!); // the row exists
+        else
+            await entry.ReloadAsync();
+        if (resolution == "clear")
+            db.ChangeTracker.Clear();
+        if (resolution is "repeat" or "clear")
+            db.Enqueue(shop.Mails, purchase.Status = "paid");
 
-        var entry = await ConflictAsync("paid");
-        entry.OriginalValues.SetValues((await entry.GetDatabaseValuesAsync())!); // the row exists
-        await db.SaveChangesAsync();
-
-        await (await ConflictAsync("shipped")).ReloadAsync();
-        await db.SaveChangesAsync();
-        Assert.Single(shop.Log.Warnings, static line => line.Contains("has discarded 1 jobs", StringComparison.Ordinal));
-
-        purchase.Status = "new";
-        await db.SaveChangesAsync();
-        db.Add(new Purchase());
-        await (await ConflictAsync("half abandoned")).ReloadAsync();
-        await AssertRefusedAsync(() => db.SaveChangesAsync(), "ChangeTracker.Clear()");
-        db.ChangeTracker.Clear();
-        db.Enqueue(shop.Mails, "refunded");
-        await db.SaveChangesAsync();
-        Assert.Equal(["paid", "refunded"], await shop.DrainAsync());
-
-        async Task<EntityEntry> ConflictAsync(string status)
-        {
-            await db.Purchases.ExecuteUpdateAsync(static set => set.SetProperty(static row => row.Status, "canceled"));
-            purchase.Status = status;
-            db.Enqueue(shop.Mails, status);
-            return (await Assert.ThrowsAsync<DbUpdateConcurrencyException>(() => db.SaveChangesAsync())).Entries.Single();
-        }
+        var isRefused = level == 1 && resolution != "clear";
+        await (isRefused ? AssertRefusedAsync(() => db.SaveChangesAsync(), "ChangeTracker.Clear()") : db.SaveChangesAsync());
+        Assert.Equal(isRefused ? [] : ["paid"], await shop.DrainAsync());
+        Assert.Equal(level == 0 && resolution != "clear" ? 1 : 0, shop.DoubtCount);
     }
 
     [Theory]
-    [InlineData(false), InlineData(true)]
-    public async Task A_job_is_not_saved_with_the_opposite_of_its_change(bool isRolledBack)
+    [InlineData(0, false), InlineData(0, true), InlineData(1, false), InlineData(1, true)]
+    public async Task A_job_is_not_silently_saved_with_the_opposite_of_its_change(int level, bool isRolledBack)
     {
-        await using var shop = await OutboxShop.StartAsync();
+        await using var shop = await OutboxShop.StartAsync(strictnessLevel: level);
         var (db, purchase) = (shop.Open(), new Purchase());
         db.Add(purchase);
         await db.SaveChangesAsync();
@@ -127,51 +120,67 @@ public sealed class OutboxTransactionTests
         }
 
         purchase.Status = "failed";
-        await AssertRefusedAsync(() => db.SaveChangesAsync(), "ChangeTracker.Clear()");
-        Assert.Empty(await shop.DrainAsync());
-    }
-
-    [Fact]
-    public async Task Changes_and_their_jobs_are_not_committed_separately()
-    {
-        await using var shop = await OutboxShop.StartAsync();
-        var db = shop.Open();
-        await using (var transaction = await db.Database.BeginTransactionAsync())
-        {
-            db.Add(new Purchase());
-            db.Enqueue(shop.Mails, "new");
-            await AssertRefusedAsync(() => transaction.CommitAsync(), "then call SaveChanges");
-            db.FailsNextSave = true;
-            await Assert.ThrowsAsync<DbUpdateException>(() => db.SaveChangesAsync());
-        }
-
-        Assert.Empty(await shop.DrainAsync());
-        await db.SaveChangesAsync();
-        Assert.Equal(["new"], await shop.DrainAsync());
-        Assert.Single(db.Purchases);
+        await (level == 1 ? AssertRefusedAsync(() => db.SaveChangesAsync(), "ChangeTracker.Clear()") : db.SaveChangesAsync());
+        Assert.Equal(level == 1 ? [] : ["paid"], await shop.DrainAsync());
+        Assert.Equal(1 - level, shop.DoubtCount);
     }
 
     [Theory]
-    [InlineData(false), InlineData(true)]
-    public async Task A_batch_skips_the_jobs_of_its_failed_items(bool hasTransaction)
+    [InlineData(0), InlineData(1)]
+    public async Task A_rollback_discards_the_job_that_its_commit_would_have_saved(int level)
     {
-        await using var shop = await OutboxShop.StartAsync();
+        await using var shop = await OutboxShop.StartAsync(strictnessLevel: level);
+        var db = shop.Open();
+        await using (await db.Database.BeginTransactionAsync())
+        {
+            db.Add(new Purchase());
+            await db.SaveChangesAsync();
+            db.Enqueue(shop.Mails, "new");
+        }
+
+        await db.SaveChangesAsync();
+        Assert.Empty(await shop.DrainAsync());
+        Assert.Single(shop.Log.Warnings, static line => line.Contains("has discarded 1 jobs", StringComparison.Ordinal));
+    }
+
+    [Theory]
+    [InlineData(0), InlineData(1)]
+    public async Task Changes_and_their_jobs_are_not_committed_separately(int level)
+    {
+        await using var shop = await OutboxShop.StartAsync(strictnessLevel: level);
+        var db = shop.Open();
+        await using (var transaction = await db.Database.BeginTransactionAsync())
+        {
+            db.Add(new Purchase { Id = 1 });
+            db.Enqueue(shop.Mails, "new");
+            await (level == 1 ? AssertRefusedAsync(() => transaction.CommitAsync(), "then call SaveChanges") : transaction.CommitAsync());
+        }
+
+        Assert.Empty(await shop.DrainAsync());
+        await (level == 1 ? AssertRefusedAsync(() => db.SaveChangesAsync(), "ChangeTracker.Clear()") : db.SaveChangesAsync());
+        Assert.Equal(level == 1 ? [] : ["new"], await shop.DrainAsync());
+        Assert.Equal((1 - level, 1 - level), (await db.Purchases.CountAsync(), shop.DoubtCount));
+    }
+
+    [Theory]
+    [InlineData(0, false), InlineData(0, true), InlineData(1, false), InlineData(1, true)]
+    public async Task A_batch_skips_the_jobs_of_its_failed_items_by_clearing_the_context(int level, bool hasTransaction)
+    {
+        await using var shop = await OutboxShop.StartAsync(strictnessLevel: level);
         var db = shop.Open();
         await using var transaction = hasTransaction ? await db.Database.BeginTransactionAsync() : null;
         for (var item = 1; item <= 6; item++)
         {
-            var entry = db.Add(new Purchase());
+            db.Add(new Purchase { Id = item });
             db.Enqueue(shop.Mails, $"{item}");
             db.FailsNextSave = item % 2 == 0;
             Assert.Equal(item % 2 == 0, await Record.ExceptionAsync(() => db.SaveChangesAsync()) is DbUpdateException);
-            if (item == 2)
-                db.ChangeTracker.Clear();
-            else
-                entry.State = EntityState.Detached;
+            db.ChangeTracker.Clear();
         }
 
         await (transaction?.CommitAsync() ?? Task.CompletedTask);
         Assert.Equal(["1", "3", "5"], await shop.DrainAsync());
+        Assert.Equal(0, shop.DoubtCount);
     }
 
     [Fact]
@@ -194,9 +203,10 @@ public sealed class OutboxTransactionTests
     [Fact]
     public async Task A_job_that_names_an_entity_without_a_key_is_refused()
     {
-        await using var shop = await OutboxShop.StartAsync();
+        await using var shop = await OutboxShop.StartAsync(strictnessLevel: 1);
         await using var receipts = shop.Network.Jobs.WorkQueue<Receipt>("receipts");
         var (db, purchase) = (shop.Open(), new Purchase());
+        db.Enqueue(shop.Mails, "before the entity");
         db.Add(purchase);
         Action[] mistakes =
         [
@@ -206,9 +216,10 @@ public sealed class OutboxTransactionTests
         ];
 
         // On PostgreSQL, the model uses HiLo, which generates the key in Add.
-        var expected = db.Database.IsNpgsql() ? null : "The job refers to Purchase 0";
+        var expected = db.Database.IsNpgsql() ? null : "The job cannot contain the key of the new Purchase";
         Assert.All(mistakes, mistake => Assert.Equal(expected, Record.Exception(mistake)?.Message.Split(',')[0]));
-        Assert.Null(Record.Exception(() => db.Enqueue(receipts, new Receipt(7, "I want to purchase 0 pears"))));
+        await db.SaveChangesAsync();
+        Assert.All(mistakes, static corrected => Assert.Null(Record.Exception(corrected)));
     }
 
     [Fact]
@@ -318,10 +329,26 @@ public sealed class OutboxTransactionTests
         Assert.Empty(db.Set<Dictionary<string, object>>("MosaikOutboxCursors"));
     }
 
+    [Fact]
+    public async Task A_transaction_scope_with_unsaved_jobs_commits_with_a_warning_by_default()
+    {
+        await using var shop = await OutboxShop.StartAsync();
+        var db = shop.Open();
+        using (var scope = new TransactionScope(TransactionScopeAsyncFlowOption.Enabled))
+        {
+            db.Enqueue(shop.Mails, "later");
+            scope.Complete();
+        }
+
+        await db.SaveChangesAsync();
+        Assert.Equal(["later"], await shop.DrainAsync());
+        Assert.Equal(1, shop.DoubtCount);
+    }
+
     [Fact(Explicit = true)]
     public async Task A_transaction_scope_commits_its_jobs_or_is_aborted()
     {
-        await using var shop = await OutboxShop.StartAsync();
+        await using var shop = await OutboxShop.StartAsync(strictnessLevel: 1);
         await RunAsync("committed", completes: true, isSaved: true);
         await RunAsync("rolled back", completes: false, isSaved: true);
         var error = await Assert.ThrowsAsync<TransactionAbortedException>(() => RunAsync("unsaved", completes: true, isSaved: false));
