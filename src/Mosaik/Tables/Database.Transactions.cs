@@ -42,7 +42,7 @@ public abstract partial class Database
             {
                 var context = new DatabaseTransaction(this, attempt);
                 transaction(context);
-                context.OnReturned<object?>(result: null, transaction);
+                context.OnReturned<object?>(result: null);
             }, cancellationToken);
 
     /// <typeparam name="TResult">The type of the function's result, which must not be a task.</typeparam>
@@ -56,7 +56,7 @@ public abstract partial class Database
         await Runner.RunAsync(attempt =>
         {
             var context = new DatabaseTransaction(this, attempt);
-            context.OnReturned(result = transaction(context), transaction);
+            context.OnReturned(result = transaction(context));
         }, cancellationToken).ConfigureAwait(false);
         return result!; // the last attempt has set it
     }

@@ -135,10 +135,10 @@ public sealed class DatabaseTransaction : IDatabaseReader
         _attempt.AddWrite(_database.Driver.Outbox.CreateCancellation(queue, id));
     }
 
-    internal void OnReturned<TResult>(TResult result, Delegate function)
+    internal void OnReturned<TResult>(TResult result)
     {
         _changes?.ThrowIfAny(_attempt);
-        _attempt.OnReturned(result, function);
+        _attempt.OnReturned(result);
     }
 
     // Throws unless the table belongs to this database, and is readable in the attempt's state.

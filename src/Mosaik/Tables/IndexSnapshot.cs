@@ -58,8 +58,6 @@ public sealed class IndexSnapshot<TIndexKey, TKey, TValue> : IReadOnlyCollection
 
     void ILazyRange.MarkAsRead() => ((ILazyRange)Rows).MarkAsRead();
 
-    void ILazyRange.MarkAsRetained(List<RangeRead> reads) => ((ILazyRange)Rows).MarkAsRetained(reads);
-
     internal IndexSnapshot<TIndexKey, TKey, TValue> Limit(int? limit, bool fromEnd) => limit is null && !fromEnd ? this : _index.Wrap(Rows.Limit(limit, fromEnd));
 
     internal IndexSnapshot<TIndexKey, TKey, TValue> WithLeadingMembers(object? prefix, int count) => WithPrefix(_index.Binding.EncodeKey(prefix, count, isBound: false, out _));

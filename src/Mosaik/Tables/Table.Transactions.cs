@@ -24,11 +24,7 @@ public sealed partial class Table<TKey, TValue>
     public ValueTask<Revision> TransactAsync(Action<TableTransaction<TKey, TValue>> transaction, CancellationToken cancellationToken = default) =>
         transaction is null
             ? ValueTask.FromException<Revision>(new ArgumentNullException(nameof(transaction)))
-            : _runner.RunAsync(attempt =>
-            {
-                transaction(CreateTransaction(attempt));
-                attempt.OnReturned<object?>(result: null, transaction);
-            }, cancellationToken);
+            : _runner.RunAsync(attempt => transaction(CreateTransaction(attempt)), cancellationToken);
 
     /// <typeparam name="TResult">The type of the function's result, which must not be a task.</typeparam>
     /// <returns>The result of the attempt that was committed.</returns>
@@ -39,8 +35,7 @@ public sealed partial class Table<TKey, TValue>
         ArgumentNullException.ThrowIfNull(transaction);
         TransactionRunner.ThrowIfAsynchronous<TResult>(nameof(transaction));
         var result = default(TResult);
-        await _runner.RunAsync(attempt => attempt.OnReturned(result = transaction(CreateTransaction(attempt)), transaction), cancellationToken)
-            .ConfigureAwait(false);
+        await _runner.RunAsync(attempt => attempt.OnReturned(result = transaction(CreateTransaction(attempt))), cancellationToken).ConfigureAwait(false);
         return result!; // the last attempt has set it
     }
 

@@ -112,8 +112,6 @@ public class TableSnapshot<TKey, TValue> : IReadOnlyCollection<TableRow<TKey, TV
 
     void ILazyRange.MarkAsRead() => Record(_span);
 
-    void ILazyRange.MarkAsRetained(List<RangeRead> reads) => reads.Find(read => read == _read)?.OnRetained(_span);
-
     internal static TableSnapshot<TKey, TValue> Create(
         Tree<StoredItem> rows, RowSpan span, RowCodec<TKey, TValue> codec, TableCheckpoint checkpoint, RangeRead? read = null, bool isDescending = false) =>
         read is null ? new RowList(rows, span, codec, checkpoint, isDescending) : new TableSnapshot<TKey, TValue>(rows, span, codec, checkpoint, read, isDescending);
@@ -127,7 +125,10 @@ public class TableSnapshot<TKey, TValue> : IReadOnlyCollection<TableRow<TKey, TV
         ArgumentOutOfRangeException.ThrowIfNegative(limit ?? 0, nameof(limit));
         if (fromEnd && limit is null)
             throw new ArgumentException("The argument fromEnd must be used with a limit. For descending order, call Reverse on the result.", nameof(fromEnd));
-        return limit is { } count ? Split(count, takesFirst: true, fromEnd) : this;
+        if (limit is not { } count)
+            return this;
+        _read?.IsOpenEnded = true; // the caller has just opened the range, and keeps only the page
+        return Split(count, takesFirst: true, fromEnd);
     }
 
     /// <summary>Returns the index entries from one encoded key, inclusive, to another, exclusive.</summary>

@@ -42,11 +42,11 @@ public sealed class TableTransaction<TKey, TValue>
         return item is not null;
     }
 
-    /// <summary>Reads a range of keys. The transaction runs again if the part of the range that it has read changes before it commits.</summary>
+    /// <summary>Reads a range of keys. The transaction runs again if the range changes before the transaction commits.</summary>
     /// <inheritdoc cref="TableSnapshot{TKey, TValue}.Range"/>
     public TableSnapshot<TKey, TValue> Range(TKey from, TKey to) => Read((_codec.EncodeBound(from), _codec.EncodeBound(to)));
 
-    /// <summary>Reads the keys with a prefix. The transaction runs again if the part that it has read changes before it commits.</summary>
+    /// <summary>Reads the keys with a prefix. The transaction runs again if such a row changes before the transaction commits.</summary>
     /// <inheritdoc cref="TableSnapshot{TKey, TValue}.StartingWith"/>
     public TableSnapshot<TKey, TValue> StartingWith<TPrefix>(TPrefix prefix) => Read(_codec.KeyEncoder.GetPrefixRange(prefix));
 
@@ -109,6 +109,9 @@ public sealed class TableTransaction<TKey, TValue>
         ArgumentNullException.ThrowIfNull(queue);
         _attempt.AddWrite(_outbox.CreateCancellation(queue, id));
     }
+
+    /// <inheritdoc cref="TransactionAttempt.ValidatesEntireRanges"/>
+    internal void ValidateOnlyReadRows() => _attempt.ValidatesEntireRanges = false;
 
     private TableSnapshot<TKey, TValue> Read((KeyBound From, KeyBound To) range)
     {

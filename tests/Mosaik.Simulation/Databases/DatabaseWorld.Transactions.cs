@@ -147,7 +147,7 @@ internal sealed partial class DatabaseWorld
 
     private Call Attempt(Writer writer, List<Operation> operations, RowOverlay? pending = null)
     {
-        var attempt = new TransactionAttempt(_state, Schemas.Store, MaxCommandBytes, pending);
+        var attempt = new TransactionAttempt(_state, Schemas.Store, MaxCommandBytes, pending) { ValidatesEntireRanges = false }; // as for large ranges
         var result = string.Concat(operations.Select(operation => Run(operation, writer, attempt)));
         var proposal = attempt.Close(conflictCount: 0, hasFailed: false);
         foreach (var (operation, write) in operations.Where(static operation => operation.Verb == Verb.Set).Zip(proposal.Writes.Where(static write => write.Kind == WriteKind.Set)))

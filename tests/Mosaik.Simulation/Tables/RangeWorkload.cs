@@ -53,6 +53,7 @@ internal sealed class RangeWorkload(RandomSource random, TimeProvider clock, Act
         where TKey : notnull
     {
         call.Result = "";
+        transaction.ValidateOnlyReadRows(); // as for ranges that exceed the limits
         foreach (var step in call.Steps)
         {
             switch (step.Verb)

@@ -26,12 +26,37 @@ public sealed class PartlyReadRangeTests : IDisposable
         await write;
     });
 
-    [Fact]
-    public void A_returned_page_does_not_depend_on_the_rest_of_its_range() => _world.Run(async () =>
+    [Theory]
+    [InlineData(16, false), InlineData(17, false), InlineData(300, false), InlineData(17, true), InlineData(300, true)]
+    public void Any_number_of_returned_ranges_has_the_rows_of_the_commit(int count, bool isDatabase) => _world.Run(async () =>
     {
-        var table = await OpenAsync();
-        var (runs, write) = (0, table.SetAsync(999, -1).AsTask());
-        var page = await table.TransactAsync(t => new { Run = ++runs, Rows = ReadFirst(t).Take(5) });
+        var store = isDatabase ? await OpenDatabaseAsync() : null;
+        var table = store?.Rows ?? await OpenAsync();
+        var write = table.SetAsync((3 * count) - 1, -1).AsTask(); // a row that the function does not read
+        var ranges = store is null
+            ? await table.TransactAsync(t => ReadFirstRows(t.Range, sum => t.Set(-1, sum)))
+            : await store.TransactAsync(t => ReadFirstRows((from, to) => t.Range(table, from, to), sum => t.Set(table, -1, sum)));
+        Assert.Equal([.. Enumerable.Range(0, (3 * count) - 1), -1], ranges.SelectMany(static range => range).Select(static row => row.Value));
+        await write;
+
+        List<TableSnapshot<int, int>> ReadFirstRows(Func<int, int, TableSnapshot<int, int>> open, Action<int> setSum)
+        {
+            var opened = Enumerable.Range(0, count).Select(i => open(3 * i, (3 * i) + 3)).ToList();
+            setSum(opened.Sum(static range => range.First().Value));
+            return opened;
+        }
+    });
+
+    [Theory, InlineData(false), InlineData(true)]
+    public void A_returned_page_does_not_depend_on_the_rest_of_its_range(bool hasLimit) => _world.Run(async () =>
+    {
+        var store = await OpenDatabaseAsync();
+        var (runs, write) = (0, store.Rows.SetAsync(999, -1).AsTask());
+        var page = await store.TransactAsync(t =>
+        {
+            t.Set(store.Rows, -1, ++runs);
+            return new { Run = runs, Rows = hasLimit ? t.Range(store.Rows, 0, 1000, limit: 5) : t.Of(store.Rows).After(-1).Take(5) };
+        });
         Assert.Equal((1, 4), (page.Run, page.Rows.Last().Value));
         await write;
     });
@@ -75,5 +100,17 @@ public sealed class PartlyReadRangeTests : IDisposable
         foreach (var chunk in Enumerable.Range(0, 1000).Chunk(100))
             await table.TransactAsync(t => Array.ForEach(chunk, i => t.Set(i, i)));
         return table;
+    }
+
+    private async Task<Store> OpenDatabaseAsync()
+    {
+        var store = (await _world.StartAsync("tables", new NetworkOptions { Replicas = 1 })).Collections.Database("d", static schema => new Store(schema));
+        await store.TransactAsync(t => Enumerable.Range(0, 1000).ToList().ForEach(i => t.Set(store.Rows, i, i)));
+        return store;
+    }
+
+    private sealed class Store(DatabaseSchema schema) : Database(schema)
+    {
+        public Table<int, int> Rows { get; } = schema.Table<int, int>("rows");
     }
 }

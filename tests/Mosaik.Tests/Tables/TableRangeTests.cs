@@ -70,6 +70,7 @@ public sealed class TableRangeTests : IDisposable
         {
             var (random, attempt) = (new Random(seed), new TransactionAttempt(TableState.FromPublishedState(table.State), table.StoreId, int.MaxValue));
             var t = new TableTransaction<(int, Sign), int>(attempt, table.Codec, null!); // it enqueues no job
+            attempt.ValidatesEntireRanges = seed % 2 == 0;
             if (seed % 3 > 0)
                 Assert.Equal(Rows, t.Range(Key(100), Key(int.MaxValue)).Count); // all counts of this transaction are then validated by number
             if (random.Next(4) == 0)
@@ -123,8 +124,15 @@ public sealed class TableRangeTests : IDisposable
         Assert.Equal(90, (await table.TransactAsync(static t => ReadFirst(t).Select(static row => row.Value))).Last());
         await write;
         Assert.Equal(10, (await table.TransactAsync(static t => (Range: ReadFirst(t), 0))).Range.Count);
-        var slots = new TableSnapshot<int, int>[1000]; // too many for the search for retained ranges
+        var slots = new TableSnapshot<int, int>[1000];
         await table.TransactAsync(t => { slots[^1] = ReadFirst(t); });
+        Assert.Equal(10, slots[^1].ToList().Count);
+
+        await table.TransactAsync(t =>
+        {
+            for (var i = 0; i <= slots.Length; i++) // together, the ranges exceed the limit on rows read
+                slots[^1] = ReadFirst(t);
+        });
         var hidden = slots[^1];
         Assert.Equal(0, hidden.First().Value);
         Assert.Contains("ToList", Assert.Throws<InvalidOperationException>(() => hidden.Count).Message, StringComparison.Ordinal);

@@ -26,6 +26,9 @@ internal sealed class RangeRead(Tree<StoredItem> rows, KeyBound from, KeyBound t
 
     public bool IsUnusedWhole => siblings is not null && !IsUsed;
 
+    /// <summary>Whether the read covers more than the function has asked for: a whole table or index, or a range of which it gets one page.</summary>
+    public bool IsOpenEnded { get; set; } = siblings is not null;
+
     public bool IsNarrowed { get; private set; }
 
     /// <summary>All rows of the table or entries of the index, with the transaction's earlier writes.</summary>
@@ -41,11 +44,6 @@ internal sealed class RangeRead(Tree<StoredItem> rows, KeyBound from, KeyBound t
 
     /// <summary>Whether the function has read or counted any part of the range.</summary>
     public bool IsUsed { get; private set; }
-
-    /// <summary>Whether the caller keeps a part of the range that the function has neither read nor counted.</summary>
-    public bool IsRetained { get; private set; }
-
-    public bool IsPartlyUsed => IsUsed ? !WasUsed(Span) : IsUnusedWhole && !IsNarrowed;
 
     /// <summary>The spans of which only the number of rows is known.</summary>
     public IEnumerable<RowSpan> CountedSpans => _countedSpans.Where(span => !WasRead(span)).OrderBy(static span => (span.From, span.To));
@@ -72,8 +70,6 @@ internal sealed class RangeRead(Tree<StoredItem> rows, KeyBound from, KeyBound t
         if (IsNew(span))
             Add(_readSpans, span);
     }
-
-    public void OnRetained(RowSpan span) => IsRetained |= !WasUsed(span);
 
     public void OnCounted(RowSpan span)
     {
@@ -107,8 +103,9 @@ internal sealed class RangeRead(Tree<StoredItem> rows, KeyBound from, KeyBound t
         return spans;
     }
 
-    /// <summary>Returns the number of rows that were counted, but not read.</summary>
-    public long CountUnreadRows() => GetSpans(includeCounted: true).Sum(static span => span.Count) - _readSpans.Sum(static span => span.Count);
+    /// <summary>Returns how many rows of the validated spans the function has not read. An unused range can only be meant for the caller.</summary>
+    public long CountUnreadRows(List<RowSpan> validatedSpans) =>
+        IsUsed ? validatedSpans.Sum(static span => span.Count) - _readSpans.Sum(static span => span.Count) : 0;
 
     /// <summary>Returns the sort keys of a span. Negative enums are stored last, so one span can have several ranges.</summary>
     public (byte[] From, byte[] To)[] GetStoredRanges(RowSpan span) => SignedEnumOrder.GetStoredRanges(GetBound(span.From), GetBound(span.To));
@@ -139,8 +136,6 @@ internal sealed class RangeRead(Tree<StoredItem> rows, KeyBound from, KeyBound t
 
     private bool WasRead(RowSpan span) => FindFirstReaching(_readSpans, span.To) is var index && index < _readSpans.Count && _readSpans[index].Contains(span);
 
-    private bool WasUsed(RowSpan span) => span.IsEmpty || WasRead(span) || _countedSpans.Contains(span);
-
     private bool IsNew(RowSpan span)
     {
         IsUsed = true;
@@ -169,7 +164,4 @@ internal sealed class RangeRead(Tree<StoredItem> rows, KeyBound from, KeyBound t
 internal interface ILazyRange
 {
     void MarkAsRead();
-
-    /// <summary>Records that the caller may read the range after the commit, unless the range belongs to another attempt.</summary>
-    void MarkAsRetained(List<RangeRead> reads);
 }

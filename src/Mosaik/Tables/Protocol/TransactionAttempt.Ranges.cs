@@ -18,7 +18,10 @@ internal sealed partial class TransactionAttempt
     private RowOverlay? _view; // the state with the attempt's writes applied
     private Dictionary<ulong, int>? _writesAppliedToView; // by table
     private int _openedRangeCount;
-    private bool _hasLazyResult;
+    private bool _hasLazyResult, _resultMayHoldRange;
+
+    /// <summary>Whether ranges are validated entirely if they fit the limits. Without it, a simulation reaches the other plans with few rows.</summary>
+    public bool ValidatesEntireRanges { get; set; } = true;
 
     private int RemovalCount => _removals?.Count ?? 0;
 
@@ -51,15 +54,12 @@ internal sealed partial class TransactionAttempt
     }
 
     /// <summary>Looks for ranges and queries in the function's result, because the caller reads those only after the commit.</summary>
-    public void OnReturned<T>(T result, Delegate function)
+    public void OnReturned<T>(T result)
     {
         if (_ranges is null)
             return;
+        _resultMayHoldRange = RuntimeHelpers.IsReferenceOrContainsReferences<T>() && result is not (null or string);
         MarkResultAsRead(result);
-        if (_writes.Count == 0 || !_ranges.Exists(static range => range.IsPartlyUsed))
-            return;
-        RetainedRanges.Mark(result, _ranges);
-        RetainedRanges.Mark(function.Target, _ranges);
     }
 
     private Tree<StoredItem> GetTreeWithOwnWrites(ulong id, ulong table)
@@ -96,15 +96,16 @@ internal sealed partial class TransactionAttempt
 
     private static long GetCost(IEnumerable<ReadCondition> conditions) => conditions.Sum(static read => ReadCondition.GetCost(read.Count, read.IsCountOnly));
 
-    // Chooses the first of four plans that fits the limits. Only the last plan is necessary for serializability:
-    // 1. Like plan 2, but a range that the caller is likely to read after the commit is validated entirely.
-    // 2. Counted rows are validated like read rows, which needs no feature level.
-    // 3. Each range is one condition, which has fewer bytes than the conditions of many scattered reads.
-    // 4. Counted rows are validated only by their number.
+    // Chooses the first of five plans that fits the limits. Only the last plan is necessary for serializability:
+    // 1. Each range that is not open-ended is validated entirely, because the caller may read any of them after the commit.
+    // 2. Like plan 3, but the unused ranges, or all ranges if the result is a query, are validated entirely.
+    // 3. Counted rows are validated like read rows, which needs no feature level.
+    // 4. Each range is one condition, which has fewer bytes than the conditions of many scattered reads.
+    // 5. Counted rows are validated only by their number.
     private void CloseRanges(List<RangeRead> ranges, bool isReadOnly)
     {
-        // Opening a whole table must not make a transaction conflict with every write.
-        bool IsIgnored(RangeRead range) => range.IsUnusedWhole && !range.IsRetained && (range.IsNarrowed || !_hasLazyResult);
+        // Opening a whole table must not make a transaction conflict with every write, unless the unused table may be meant for the caller.
+        bool IsIgnored(RangeRead range) => range.IsUnusedWhole && (range.IsNarrowed || !_resultMayHoldRange || range.Span.Count > MaxRows);
         foreach (var range in ranges)
         {
             if (IsIgnored(range))
@@ -112,7 +113,8 @@ internal sealed partial class TransactionAttempt
         }
 
         ranges.RemoveAll(IsIgnored);
-        var isPlanned = TryPlan(range => _hasLazyResult || range.IsRetained || !range.IsUsed ? [range.Span] : range.GetSpans(includeCounted: true))
+        var isPlanned = (ValidatesEntireRanges && TryPlan(range => range.IsOpenEnded ? GetSpansForResult(range) : [range.Span]))
+            || TryPlan(GetSpansForResult)
             || TryPlan(static range => range.GetSpans(includeCounted: true))
             || TryPlan(static range => [range.Span]);
         if (isPlanned)
@@ -126,6 +128,8 @@ internal sealed partial class TransactionAttempt
             CloseRange(range, spans);
         }
 
+        List<RowSpan> GetSpansForResult(RangeRead range) => _hasLazyResult || !range.IsUsed ? [range.Span] : range.GetSpans(includeCounted: true);
+
         bool TryPlan(Func<RangeRead, List<RowSpan>> getSpans)
         {
             var plan = ranges.ConvertAll(range => (Range: range, Spans: getSpans(range)));
@@ -135,8 +139,8 @@ internal sealed partial class TransactionAttempt
                 return false;
             conditions.ForEach(AddCondition);
 
-            // A range that is read after the commit stops working at the limit, so only counted rows are exempt from the warning.
-            _optionalRowCount = _hasLazyResult ? 0 : Math.Min(cost, ranges.Sum(static range => range.CountUnreadRows()));
+            // A range that is read after the commit stops working at the limit, so unused ranges and queries are not exempt from the warning.
+            _optionalRowCount = _hasLazyResult ? 0 : Math.Min(cost, plan.Sum(static part => part.Range.CountUnreadRows(part.Spans)));
             plan.ForEach(part => CloseRange(part.Range, part.Spans));
             return true;
         }
