@@ -119,7 +119,7 @@ public sealed class WorkQueueBuilder<T>
     /// <param name="createValue">Creates the payload from the scheduled time. Several replicas may call it for the same occurrence.</param>
     /// <param name="timeZone">The time zone of the expression, or null for UTC.</param>
     /// <returns>This builder.</returns>
-    /// <exception cref="ArgumentException">The expression is invalid, is ambiguous or never occurs, or the name is already used.</exception>
+    /// <exception cref="ArgumentException">The expression is invalid or never occurs, or the name is already used.</exception>
     public WorkQueueBuilder<T> AddRecurringJob(string name, string cron, Func<DateTimeOffset, T> createValue, TimeZoneInfo? timeZone = null) =>
         AddRecurringJob(name, cron, createValue, timeZone, new ScheduleOptions());
 
@@ -133,7 +133,7 @@ public sealed class WorkQueueBuilder<T>
     /// <param name="timeZone">The time zone of the expression, or null for UTC.</param>
     /// <param name="options">The policies and headers.</param>
     /// <returns>This builder.</returns>
-    /// <exception cref="ArgumentException">The expression is invalid, is ambiguous or never occurs, or the name is already used.</exception>
+    /// <exception cref="ArgumentException">The expression is invalid or never occurs, or the name is already used.</exception>
     public WorkQueueBuilder<T> AddRecurringJob(string name, string cron, Func<DateTimeOffset, T> createValue, TimeZoneInfo? timeZone, ScheduleOptions options)
     {
         ArgumentNullException.ThrowIfNull(createValue);

@@ -24,6 +24,8 @@ internal sealed class WorkQueueService<T>(IServiceProvider provider, NodeRegistr
     {
         if (provider.IsDesignTime) // a build tool runs the host
             return;
+        foreach (var (schedule, _) in registration.Schedules) // the strictness level is unknown while the host is being built
+            ((WorkQueue<T>)component.Open(provider)).Driver.Schedules.CheckDialect(schedule.Cron);
         var groups = registration.Handlers.Select(static handler => handler.ConsumerGroup).Distinct(StringComparer.Ordinal).ToList();
         if (groups.Count > 0 && registration.WorkerConfigurations.Find(item => !groups.Contains(item.Group)).Group is { } unknownGroup)
             throw new InvalidOperationException($"ConfigureWorker names the consumer group \"{unknownGroup}\", which has no handler in the "

@@ -1,12 +1,18 @@
 using System.Globalization;
 using Mosaik.Jobs;
 using Mosaik.Jobs.Protocol.Schedules;
+using Mosaik.Testing;
+using Mosaik.Tests.Networking;
 
 namespace Mosaik.Tests.Jobs;
 
-public sealed class CronScheduleTests
+public sealed class CronScheduleTests : IDisposable
 {
     private static readonly long NewYear = new DateTimeOffset(2027, 1, 1, 0, 0, 0, TimeSpan.Zero).ToUnixTimeMilliseconds(); // a Friday
+
+    private readonly SimulatedWorld _world = new();
+
+    public void Dispose() => _world.Dispose();
 
     [Theory]
     [InlineData("0 0 6 ? * MON", "Mon 01-04 06:00")]
@@ -40,8 +46,28 @@ public sealed class CronScheduleTests
     [InlineData("0 18 ? * MON-FRI *", "EventBridge")]
     [InlineData("CRON_TZ=Europe/Berlin 0 6 * * *", "separate argument")]
     [InlineData("0 0 31 2 *", "@manual")]
-    public void An_expression_of_another_dialect_is_rejected_with_the_fix(string cron, string fix) =>
-        Assert.Contains(fix, Assert.Throws<ArgumentException>(() => CronSchedule.Parse(cron, TimeZoneInfo.Utc)).Message, StringComparison.Ordinal);
+    public void An_expression_of_another_dialect_is_rejected_with_the_fix(string cron, string fix) => _world.Run(async () =>
+    {
+        var queue = (await _world.StartAsync("cron", new NetworkOptions { Replicas = 1, StrictnessLevel = 1 })).Jobs.WorkQueue<int>("jobs");
+        var error = await Assert.ThrowsAsync<ArgumentException>(async () => await queue.SetScheduleAsync("report", cron, 0));
+        Assert.Contains(fix, error.Message, StringComparison.Ordinal);
+    });
+
+    [Theory]
+    [InlineData("0 0 6 ? * 1-5", "MON-FRI here, and SUN-THU in Quartz")]
+    [InlineData("0 15 10 ? * 6#3", "SAT#3 here, and FRI#3 in Quartz")]
+    [InlineData("0 0 6 ? * 2,7", "TUE,SUN here, and MON,SAT in Quartz")]
+    [InlineData("0 12 * * ? *", "EventBridge")]
+    public void A_valid_expression_of_another_dialect_runs_with_one_warning_by_default(string cron, string warning) => _world.Run(async () =>
+    {
+        var logs = new ListLogger();
+        var queue = (await _world.StartAsync("cron", new NetworkOptions { Replicas = 1, LoggerFactory = logs })).Jobs.WorkQueue<int>("jobs");
+        await queue.SetScheduleAsync("first", cron, 0);
+        await queue.SetScheduleAsync("second", cron, 0);
+        await queue.SetScheduleAsync("named", "0 0 6 ? * MON-FRI", 0);
+        Assert.Equal(3, queue.GetSchedules().Count);
+        Assert.Contains(warning, Assert.Single(logs.Lines, static line => line.Id == 9161).Text, StringComparison.Ordinal);
+    });
 
     // Replicas of different releases must agree on the occurrences of a stored schedule.
     [Theory]
