@@ -95,6 +95,8 @@ public sealed class TestCluster : ITestCluster
             Name = options.Name,
             Zone = options.Zone,
             Format = options.Format,
+            IsFormatChosen = options.IsFormatChosen,
+            StrictnessLevel = options.StrictnessLevel,
             Allow = options.Allow,
             MemoryQuota = options.MemoryQuota,
             DiskQuota = options.DiskQuota,

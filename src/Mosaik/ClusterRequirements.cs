@@ -12,11 +12,11 @@ namespace Mosaik;
 /// </summary>
 /// <remarks>
 /// Each requirement has an allowance: a flag in <see cref="NetworkOptions.Allow"/> that accepts the risk. For a hosted node, the messages
-/// name configuration keys instead of properties.
+/// name the keys of its configuration section instead of properties.
 /// </remarks>
-internal sealed class ClusterRequirements(NetworkOptions options, bool isHosted, bool isDevelopment)
+internal sealed class ClusterRequirements(NetworkOptions options, bool isHosted, bool isDevelopment, string section = "Mosaik")
 {
-    private readonly string _prefix = isHosted ? "Mosaik:" : $"{nameof(NetworkOptions)}.";
+    private readonly string _prefix = isHosted ? $"{section}:" : $"{nameof(NetworkOptions)}.";
     private readonly string? _fileSystem = isDevelopment || options.DataDirectory is null ? null : FindFileSystem(options.DataDirectory);
     private readonly (string Text, bool HasBackup)? _backupRisk = isDevelopment ? null : FindBackupRisk(options);
 
@@ -32,16 +32,16 @@ internal sealed class ClusterRequirements(NetworkOptions options, bool isHosted,
     /// Returns a finding (an item of the node's health report) if the cluster has been bootstrapped (<c>Anchor</c> is set) but its id is not
     /// configured. The setting cannot be required, because the id exists only after the first deployment.
     /// </summary>
-    public static IEnumerable<Finding> FindMissingClusterId(Network node)
+    public static IEnumerable<Finding> FindMissingClusterId(Network node, string section)
     {
         if (node.Groups.Context is not { ClusterId: null, Definitions.Anchor: not null } context)
             yield break;
         yield return new Finding(
-            "cluster-id-missing", FindingLevel.Notice, "Mosaik:ClusterId is not set.", "The cluster has been bootstrapped, but the settings do not say so.",
+            "cluster-id-missing", FindingLevel.Notice, $"{section}:ClusterId is not set.", "The cluster has been bootstrapped, but the settings do not say so.",
             context.Storage is null
                 ? "If new replicas cannot reach the running ones, or all replicas restart at once, the replicas create a new, empty cluster."
                 : "If the volumes of all replicas are missing at a start, the replicas create a new, empty cluster.",
-            "Set Mosaik:ClusterId on all replicas to the cluster id that 'mosaik status' shows.");
+            $"Set {section}:ClusterId on all replicas to the cluster id that 'mosaik status' shows.");
     }
 
     /// <summary>Whether a group is deliberately kept in memory and without a quorum, as the counters of rate limits are.</summary>
@@ -55,7 +55,7 @@ internal sealed class ClusterRequirements(NetworkOptions options, bool isHosted,
         Check(hasDurableGroups);
         return options with
         {
-            ExpectsClusterId = !isDevelopment,
+            ClusterIdSection = isDevelopment ? null : section,
             AdjustBackup = backup => options.AdjustBackup(backup with { RequiresMountProof = !isDevelopment, DataDirectory = options.DataDirectory, DestinationRisk = _backupRisk?.Text }),
             Policy = options.Policy with
             {
@@ -65,6 +65,28 @@ internal sealed class ClusterRequirements(NetworkOptions options, bool isHosted,
                 PrepareGroup = CheckGroup,
             },
         };
+    }
+
+    /// <summary>Reports each unmet requirement once instead of throwing, and returns options that also report those of later groups.</summary>
+    public NetworkOptions Report(bool hasDurableGroups, Action<string> warn)
+    {
+        var reported = (int)options.Allow;
+        ReportNewProblems(hasDurableGroups);
+        return options with { Policy = options.Policy with { PrepareGroup = OnGroup } };
+
+        GroupOptions OnGroup(GroupOptions group, IStateSync? _)
+        {
+            ReportNewProblems(!IsVolatile(group.Name));
+            return group;
+        }
+
+        void ReportNewProblems(bool isDurable)
+        {
+            var problems = FindProblems(isDurable).ToList();
+            var known = (Allowances)Interlocked.Or(ref reported, problems.Aggregate(0, static (all, problem) => all | (int)problem.Allowance));
+            if (problems.FindAll(problem => !known.HasFlag(problem.Allowance)) is [_, ..] added)
+                warn(string.Join(' ', added.Select(problem => $"{_prefix}{problem.Text}. [{problem.Allowance}]")));
+        }
     }
 
     /// <summary>The application can open groups at any time, so each group is checked when the node joins it.</summary>

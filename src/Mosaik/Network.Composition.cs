@@ -223,6 +223,7 @@ public sealed partial class Network
         {
             Options = _options.Streams,
             IsFormatImplicit = _options.Policy.IsFormatImplicit, // the format is AddMosaikCluster's default, not the user's choice
+            IsFormatChosen = _options.IsFormatChosen,
             RejectsUnsafeTicketValidators = _options.Groups.Policy.IsStrict,
             DefaultFormat = _options.Format,
             Metrics = new StreamMetrics(MosaikDiagnostics.GetMeter(_options.MeterFactory), NetworkId),
@@ -311,8 +312,8 @@ public sealed partial class Network
         _monitor = new NetworkMonitor(
             Local, source, settings => new Watcher(Discovery, source, settings, UsesSystemSockets ? ClosedPortProbe.IsClosedAsync : null));
         _ = Local.Findings.Register(() => source.ReadFindings(_options.HungJobThreshold)); // findings are self-diagnosed health problems
-        if (_options.ExpectsClusterId)
-            _ = Local.Findings.Register(() => ClusterRequirements.FindMissingClusterId(this));
+        if (_options.ClusterIdSection is { } section)
+            _ = Local.Findings.Register(() => ClusterRequirements.FindMissingClusterId(this, section));
         var reportsHealth = _options.ReportsHealth || _options.PrometheusEndpoint is not null;
         AddIsolationReporter(reportsHealth);
         if (reportsHealth)

@@ -11,7 +11,7 @@ public sealed partial record NetworkOptions
     /// <see cref="Replicas"/>, a durable <see cref="DataDirectory"/> and a way to find peers. It serializes values as JSON, and logs its
     /// health findings. <see cref="Allow"/> names deliberate exceptions.
     /// </summary>
-    public static NetworkOptions SafeDefaults => new() { HasSafeDefaults = true, Format = DatumFormat.Json(), ReportsHealth = true };
+    public static NetworkOptions SafeDefaults => new() { HasSafeDefaults = true, Format = DatumFormat.Json(), IsFormatChosen = false, ReportsHealth = true };
 
     /// <summary>The risks that the node accepts deliberately. The default is <see cref="Allowances.None"/>.</summary>
     public Allowances Allow { get; init; }
@@ -19,6 +19,6 @@ public sealed partial record NetworkOptions
     /// <summary>Whether the options derive from <see cref="SafeDefaults"/>, so that the node applies <see cref="ClusterRequirements"/>.</summary>
     internal bool HasSafeDefaults { get; init; }
 
-    /// <summary>Whether a missing <see cref="ClusterId"/> is a finding.</summary>
-    internal bool ExpectsClusterId { get; init; }
+    /// <summary>The configuration section in which a missing <see cref="ClusterId"/> is a finding, or null if the id is optional.</summary>
+    internal string? ClusterIdSection { get; init; }
 }

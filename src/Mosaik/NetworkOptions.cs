@@ -87,7 +87,10 @@ public sealed partial record NetworkOptions
     /// own options specify one. The default is <see cref="DatumFormat.Postcard"/>. It must be the same on all nodes,
     /// and it does not affect the internal data of the library and its integration packages.
     /// </summary>
-    public DatumFormat Format { get; init; } = DatumFormat.Postcard;
+    public DatumFormat Format { get; init => (field, IsFormatChosen) = (value, true); } = DatumFormat.Postcard;
+
+    /// <summary>Whether the application has set <see cref="Format"/>. Code that copies or presets the format must set this property afterwards.</summary>
+    internal bool IsFormatChosen { get; init; }
 
     /// <summary>
     /// The directory in which the node persists its identity, groups and collections. It must be on a local file system

@@ -27,6 +27,8 @@ internal sealed class NodeStarter(IServiceProvider provider, NodeRegistration re
     private readonly ConcurrentQueue<string> _migrationSources = [];
     private readonly Lock _lock = new();
     private readonly CancellationTokenSource _startCancellation = new();
+    private readonly Lock _configurationLock = new();
+    private NetworkOptions? _configuredOptions;
     private Task<Network>? _startTask;
 
     public IServiceProvider Services => provider;
@@ -54,6 +56,11 @@ internal sealed class NodeStarter(IServiceProvider provider, NodeRegistration re
 #pragma warning disable VSTHRD002, VSTHRD104 // startup does not use a synchronization context
     public Network Network => StartAsync().GetAwaiter().GetResult();
 #pragma warning restore VSTHRD002, VSTHRD104
+
+    /// <summary>The starter of the host's default node if this node is a keyed node, or else null.</summary>
+    private NodeStarter? DefaultNode => registration.Key is null ? null : provider.GetKeyedService<NodeStarter>(MosaikBuilder.RootSection);
+
+    private bool IsCluster => registration.IsCluster;
 
     /// <summary>Starts the node on the first call. Later calls return the same task.</summary>
     /// <exception cref="MosaikConfigurationException">A setting is invalid. The message names the setting.</exception>
@@ -121,15 +128,7 @@ internal sealed class NodeStarter(IServiceProvider provider, NodeRegistration re
         if (registration.NetworkName is not null && registration.NetworkName != name)
             HostingLog.NetworkNameOverridden(provider.Logger, registration.Section);
 
-        var baseOptions = CreateOptions(settings);
-        var options = registration.Configure(baseOptions);
-
-        // Record whether the serialization format is only the default of AddMosaikCluster, and not the application's choice.
-        var usesDefaultFormat = (registration.Format ?? settings.Format) is null && options.Format == baseOptions.Format;
-        var policy = options.Policy with { IsFormatImplicit = registration.IsCluster && usesDefaultFormat, RegisteredNames = GetStoredNames() };
-        Options = ApplyPresets(name, options with { Policy = policy });
-        if (AcceptsUnknownPeers(Options) && !Options.Allow.HasFlag(Allowances.OpenNetwork))
-            HostingLog.NoNetworkKey(provider.Logger, registration.Section);
+        Options = ApplyPresets(name, GetConfiguredOptions());
         try
         {
             return await Network.StartAsync(name, Options, _startCancellation.Token).ConfigureAwait(false);
@@ -137,6 +136,23 @@ internal sealed class NodeStarter(IServiceProvider provider, NodeRegistration re
         catch (MosaikConfigurationException error) when (error.LockedDirectory is { } directory)
         {
             throw SecondInstance.Refuse($"{registration.Section}:{nameof(settings.DataDirectory)}", directory);
+        }
+    }
+
+    /// <summary>Runs the application's callbacks only once, although keyed nodes also read the default node's options.</summary>
+    private NetworkOptions GetConfiguredOptions()
+    {
+        lock (_configurationLock)
+        {
+            if (_configuredOptions is not null)
+                return _configuredOptions;
+            var baseOptions = CreateOptions(Settings);
+            var options = registration.Configure(baseOptions);
+
+            // Record whether the serialization format is only the default of AddMosaikCluster, and not the application's choice.
+            var usesDefaultFormat = !baseOptions.IsFormatChosen && options.Format == baseOptions.Format;
+            var policy = options.Policy with { IsFormatImplicit = registration.IsCluster && usesDefaultFormat, RegisteredNames = GetStoredNames() };
+            return _configuredOptions = options with { Policy = policy };
         }
     }
 
@@ -153,6 +169,7 @@ internal sealed class NodeStarter(IServiceProvider provider, NodeRegistration re
             PreviousKey = settings.PreviousKey,
             Replicas = settings.Replicas,
             Format = registration.Format ?? settings.Format ?? (registration.IsCluster ? DatumFormat.Json() : DatumFormat.Postcard),
+            IsFormatChosen = (registration.Format ?? settings.Format) is not null,
             Zone = settings.Zone,
             ClusterId = settings.ClusterId,
             Backup = settings.Backup,
@@ -167,7 +184,7 @@ internal sealed class NodeStarter(IServiceProvider provider, NodeRegistration re
             OnlineTimeout = TimeSpan.Zero, // startup does not wait for a relay; the health checks report a missing one
             Reach = settings.Reach,
             Allow = settings.Allow,
-            StrictnessLevel = settings.StrictnessLevel,
+            StrictnessLevel = settings.StrictnessLevel ?? DefaultNode?.GetConfiguredOptions().StrictnessLevel ?? 0,
             Mdns = settings.Mdns,
             DhtNodes = settings.DhtNodes,
             RelayToken = settings.RelayToken,
@@ -196,14 +213,33 @@ internal sealed class NodeStarter(IServiceProvider provider, NodeRegistration re
     {
         if (provider.IsDesignTime) // a build tool runs the host
             return DesignTime.Isolate(options);
+
+        // A keyed node never gets the cluster's default format, because a higher level must not change how its data is stored.
+        var isBesideCluster = DefaultNode?.IsCluster == true;
+        var hasSafeDefaults = IsCluster || (isBesideCluster && options.StrictnessLevel >= 1);
         if (provider.TestCluster is { } cluster)
             options = cluster.Isolate(network, options);
-        else if (!registration.IsCluster)
-            return options;
+        else if (!hasSafeDefaults)
+            return isBesideCluster ? WarnOfMissingSettings(options) : WarnOfOpenNetwork(options);
         options.Validate();
         Development = provider.IsDevelopment ? new DevelopmentNode(provider, network) : null;
         options = Development?.AddDefaults(options) ?? options;
-        return registration.IsCluster ? ClusterPreset.Apply(options, provider, registration) : options;
+        return WarnOfOpenNetwork(hasSafeDefaults ? ClusterPreset.Apply(options, provider, registration) : options);
+    }
+
+    private NetworkOptions WarnOfMissingSettings(NetworkOptions options)
+    {
+        options.Validate();
+
+        // The safe defaults require a key only outside Development.
+        return ClusterPreset.Warn(provider.IsDevelopment ? WarnOfOpenNetwork(options) : options, provider, registration);
+    }
+
+    private NetworkOptions WarnOfOpenNetwork(NetworkOptions options)
+    {
+        if (AcceptsUnknownPeers(options) && !options.Allow.HasFlag(Allowances.OpenNetwork))
+            HostingLog.NoNetworkKey(provider.Logger, registration.Section);
+        return options;
     }
 
     /// <summary>Whether other hosts can reach a node and join without a network key. Custom transports are not checked.</summary>

@@ -29,9 +29,10 @@ internal sealed class NodeSettings(SettingsSection section)
     public Allowances Allow { get; } = section.GetList(nameof(Allow), ReadAllowance).Aggregate(Allowances.None, static (all, next) => all | next);
 
     /// <summary>
-    /// <c>1</c> makes the node refuse suspected mistakes, about which it otherwise warns. See docs/compatibility.md#strictness-levels. Default: <c>0</c>.
+    /// <c>1</c> makes the node refuse suspected mistakes, about which it otherwise warns. See docs/compatibility.md#strictness-levels. Default: <c>0</c>,
+    /// or for a keyed node the level of the default node.
     /// </summary>
-    public int StrictnessLevel { get; } = section.GetValue(nameof(StrictnessLevel), ReadStrictnessLevel, 0);
+    public int? StrictnessLevel { get; } = section.GetValue(nameof(StrictnessLevel), ReadStrictnessLevel, null);
 
     /// <summary>The node's display name. Default: the host name.</summary>
     public string? Name { get; } = section.GetValue<string?>(nameof(Name), ReadName, null);
@@ -200,7 +201,7 @@ internal sealed class NodeSettings(SettingsSection section)
     private static int? ReadDatagramSize(string text) =>
         int.CreateSaturating(SizeText.Parse(text) ?? throw new FormatException("the value must be a number of bytes, such as 1200"));
 
-    private static int ReadStrictnessLevel(string text) =>
+    private static int? ReadStrictnessLevel(string text) =>
         int.TryParse(text, NumberStyles.None, CultureInfo.InvariantCulture, out var level) && level <= NetworkOptions.HighestStrictnessLevel
             ? level
             : throw new FormatException($"the value must be a number from 0 to {NetworkOptions.HighestStrictnessLevel} in this version of Mosaik");

@@ -99,6 +99,19 @@ public sealed partial class FormatTests : IDisposable
         Assert.Contains($"producer uses the format {(isProducerJson ? "json" : "postcard")}", Assert.Single(losses).Message, StringComparison.Ordinal);
     });
 
+    [Theory, InlineData(false), InlineData(true)]
+    public void A_consumer_adopts_no_format_if_its_node_has_set_one(bool isProducerJson) => _world.Run(async () =>
+    {
+        var (json, postcard) = await StartAsync(DatumFormat.Json(), DatumFormat.Postcard);
+        var (from, to) = isProducerJson ? (json, postcard) : (postcard, json);
+        var losses = new List<DatumLoss>();
+        await using var consumer = to.Streams.Consume("prices", new ConsumerOptions<int> { OnLoss = losses.Add });
+        await using var producer = from.Streams.Produce<int>("prices");
+        await _world.DelayAsync(60);
+        Assert.Empty(producer.Consumers);
+        Assert.Single(losses);
+    });
+
     [Fact]
     public void Ordinary_types_round_trip() => _world.Run(async () =>
     {

@@ -119,8 +119,26 @@ public sealed class AdoptionTests : IDisposable
         Assert.Equal(Apples, await consumer.ReadAsync());
         await binary.WriteAsync(Apples with { Count = 4 });
         Assert.Equal(4, (await consumer.ReadAsync()).Count);
-        Assert.Equal(0, Count(hosts[0], 3041));
+        Assert.Equal((0, 1), (Count(hosts[0], 3041), Count(hosts[0], 3060)));
         Assert.Empty(hosts[0].Node.Local.Findings.GetFindings());
+    });
+
+    [Theory, InlineData(0), InlineData(30)]
+    public void Gateways_that_republish_a_stream_do_not_adopt_each_other(int secondsBeforeProducing) => _stored.Run(async () =>
+    {
+        var hosts = await _stored.StartAsync(2);
+        var asJson = new ProducerOptions<Sale> { Format = DatumFormat.Json() };
+        var first = hosts[0].Node.Streams.Produce("sales", asJson);
+        _ = hosts[1].Node.Streams.Consume<Sale>("sales");
+        await _stored.World.DelayAsync(secondsBeforeProducing);
+        var second = hosts[1].Node.Streams.Produce("sales", asJson);
+        await _stored.World.DelayAsync(30);
+        Assert.Empty(first.Consumers);
+        Assert.Equal((1, 0), (Count(hosts[1], 3041), Count(hosts[1], 3060)));
+
+        await second.DisposeAsync();
+        await _stored.World.DelayAsync(30);
+        Assert.Single(first.Consumers);
     });
 
     [Fact]

@@ -10,7 +10,7 @@ internal static class ClusterPreset
     /// <exception cref="MosaikConfigurationException">A required setting is missing. The message lists all missing settings.</exception>
     public static NetworkOptions Apply(NetworkOptions options, IServiceProvider provider, NodeRegistration registration)
     {
-        options = new ClusterRequirements(options, isHosted: true, provider.IsDevelopment).Apply(HasDurableGroups(provider, registration));
+        options = GetRequirements(options, provider, registration).Apply(HasDurableGroups(provider, registration));
 
         // The application's clock is adopted only in development and tests.
         var hasCustomClock = provider.Clock != options.TimeProvider && provider.Clock != TimeProvider.System;
@@ -18,15 +18,22 @@ internal static class ClusterPreset
         return options with { Policy = options.Policy with { ApplicationTime = adoptsClock ? provider.Clock : null } };
     }
 
+    /// <summary>Warns about the missing settings for which <see cref="Apply"/> would throw.</summary>
+    public static NetworkOptions Warn(NetworkOptions options, IServiceProvider provider, NodeRegistration registration) =>
+        GetRequirements(options, provider, registration).Report(
+            HasDurableGroups(provider, registration), problems => HostingLog.UnsafeKeyedNode(provider.Logger, registration.Section, problems));
+
     /// <summary>Whether a type is or extends <c>FakeTimeProvider</c>. The name is compared so that this package needs no testing package.</summary>
     public static bool IsFakeClock(Type? type) => type is not null && (type.Name == "FakeTimeProvider" || IsFakeClock(type.BaseType));
+
+    private static ClusterRequirements GetRequirements(NetworkOptions options, IServiceProvider provider, NodeRegistration registration) =>
+        new(options, isHosted: true, provider.IsDevelopment, registration.Section);
 
     /// <summary>Whether the application or an integration uses a Raft group whose data must survive restarts. Streams and caches do not.</summary>
     private static bool HasDurableGroups(IServiceProvider provider, NodeRegistration registration) =>
         registration.Components.Any(static c => c.Kind is not ("producer" or "consumer" or "cache") && !ClusterRequirements.IsVolatile(c.Name))
-        || LiveSettings.FindAll(provider).Any()
-        || provider.GetServices<CollectionInUse>().Any()
-        || provider.GetServices<GroupInUse>().Any(static group => group.NodeKey is null);
+        || (registration.Key is null && (LiveSettings.FindAll(provider).Any() || provider.GetServices<CollectionInUse>().Any()))
+        || provider.GetServices<GroupInUse>().Any(group => group.NodeKey == registration.Key);
 }
 
 /// <summary>Marks a node on which an integration, such as locks or Orleans, joins a group after the node has started.</summary>

@@ -91,10 +91,12 @@ internal sealed partial class ConsumerDriver<T>
             EvaluateLocalNode(rttFeed);
             while (!_stop.IsCancellationRequested)
             {
+                UpdateRepublishing(formatGuard, rttFeed);
                 while (producerFeed.TryTake(out var delta))
                     ApplyDelta(delta!, rttFeed); // not null if TryTake succeeds
                 while (mismatchFeed is not null && mismatchFeed.TryTake(out var delta))
                     ReportMismatch(delta!, Options.Mismatch!, formatGuard!); // this feed exists only if Mismatch is set
+                ReportBothFormats();
                 RunDueEvaluations(rttFeed);
                 if (producerFeed.IsCompleted)
                     break;

@@ -7,12 +7,14 @@ using Mosaik.Streams.Protocol;
 namespace Mosaik.Streams.Driver;
 
 /// <content>
-/// Handles producers that advertise the stream in the other built-in format, and therefore under another id. A consumer that has not chosen
-/// its format subscribes under that id, with that format's codec. Otherwise the mismatch is reported on both nodes.
+/// Handles producers that advertise the stream in the other built-in format, and therefore under another id. If neither the consumer nor its
+/// node has chosen a format, the consumer subscribes under that id, with that format's codec. Otherwise the mismatch is reported on both nodes.
 /// </content>
 internal sealed partial class ConsumerDriver<T>
 {
     private readonly HashSet<PeerId> _mismatchedProducers = [];
+    private bool _hasAdopted, _hasReportedBothFormats;
+    private volatile bool _isRepublished;
 
     private StreamId? AdoptableId => Options.OtherCodec is null ? null : Options.Mismatch?.Id;
 
@@ -26,7 +28,7 @@ internal sealed partial class ConsumerDriver<T>
             return StreamId;
         if (_alias is { } alias && producer.HasStream(alias))
             return alias;
-        return AdoptableId is { } id && producer.HasStream(id) && FindAdoptedCodec(id) is not null ? id : StreamId;
+        return AdoptableId is { } id && producer.HasStream(id) && !_isRepublished && FindAdoptedCodec(id) is not null ? id : StreamId;
     }
 
     /// <summary>Returns the codec for a requested stream id, or null if that id has the consumer's own format.</summary>
@@ -47,6 +49,7 @@ internal sealed partial class ConsumerDriver<T>
             return;
         var isAdopted = entry.HasStream(GetRequestedStreamId(entry));
         guard.Activate(isAdopted);
+        _hasAdopted |= isAdopted;
         if (isAdopted)
             return;
         StreamsLog.FormatMismatchDetected(Context.Logger, Name, delta.PeerId, mismatch.ProducerFormat, mismatch.ConsumerFormat);
@@ -54,6 +57,32 @@ internal sealed partial class ConsumerDriver<T>
             $"The producer uses the format {mismatch.ProducerFormat}, and this consumer uses {mismatch.ConsumerFormat}.");
         if (Options.ReceiveHooks is null) // both sides of a broadcast are consumers
             Context.Discovery.Driver.StartBackgroundTask(() => NotifyProducerAsync(entry));
+    }
+
+    // A node that produces the stream in the other format is a gateway. Two gateways that adopted each other's format would pass each message
+    // back and forth forever.
+    private void UpdateRepublishing(FormatGuard? guard, PeerUpdateSubscription rttFeed)
+    {
+        if (AdoptableId is not { } id || Options.IncludeOwnNode || Context.Discovery.Driver.Local.Entry.HasStream(id) == _isRepublished)
+            return;
+        _isRepublished = !_isRepublished;
+        _mismatchedProducers.Clear();
+        foreach (var peer in Context.Discovery.Catalog.PeersOf(id).Where(peer => peer.Id != Context.LocalId && !peer.Entry.HasStream(StreamId)))
+        {
+            var delta = new StreamPeerDelta(StreamPeerDeltaKind.AddedOrUpdated, peer.Id, peer.Entry, ContentChanged: false, Restarted: false);
+            ApplyDelta(delta, rttFeed);
+            ReportMismatch(delta, Options.Mismatch!, guard!); // an adoptable id implies both
+        }
+    }
+
+    // Producers with both formats are either in a rolling update, or one of them republishes the messages of the other.
+    private void ReportBothFormats()
+    {
+        if (!_hasAdopted || _isRepublished || _hasReportedBothFormats || _mismatchedProducers.Count == 0)
+            return;
+        _hasReportedBothFormats = Context.Discovery.Catalog.PeersOf(StreamId).Any(peer => peer.Id != Context.LocalId);
+        if (_hasReportedBothFormats)
+            StreamsLog.BothFormatsReceived(Context.Logger, Name);
     }
 
     // Consumers are not advertised, so the producer learns about the mismatch from a subscription under this consumer's id, which it refuses.

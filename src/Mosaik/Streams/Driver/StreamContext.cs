@@ -29,6 +29,9 @@ internal sealed class StreamContext(NetworkDiscovery discovery, ILogger logger) 
     /// </summary>
     public bool IsFormatImplicit { get; init; }
 
+    /// <summary>Whether the application has set <see cref="DefaultFormat"/>. Consumers then adopt no other format.</summary>
+    public bool IsFormatChosen { get; init; }
+
     /// <summary>Whether an insecurely configured validator of tickets (credentials) causes an exception instead of a warning.</summary>
     public bool RejectsUnsafeTicketValidators { get; init; }
 

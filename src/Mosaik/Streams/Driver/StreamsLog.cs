@@ -125,6 +125,11 @@ internal static partial class StreamsLog
         + "Set the same Format on both nodes.", EventName = "OtherFormat")]
     public static partial void FormatMismatchDetected(ILogger logger, string stream, PeerId peer, string theirs, string ours);
 
+    [LoggerMessage(3060, LogLevel.Warning,
+        "Stream {Stream}: this consumer has no Format, and receives from producers with postcard and with JSON. If a gateway republishes the "
+        + "stream in the other format, each message arrives twice. Set Format on the consumer or its node to receive only one format.")]
+    public static partial void BothFormatsReceived(ILogger logger, string stream);
+
     [LoggerMessage(3200, LogLevel.Error, "Stream {Stream}: this node receives nothing from {Peer:N}, whose release has an incompatible type. {Conflict}")]
     public static partial void ProducerIncompatible(ILogger logger, string stream, PeerId peer, string conflict);
 
