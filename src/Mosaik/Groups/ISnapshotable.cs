@@ -13,8 +13,9 @@ public interface ISnapshotable
 
     /// <summary>
     /// Gets whether the result of <see cref="Save"/> is unaffected by later commands and later snapshots. The default is false, so the
-    /// group copies all chunks before it applies another command. If it is true, the group enumerates the chunks one at a time and applies
-    /// commands in between, which needs neither a pause nor memory for a copy. An iterator that reads the state's fields does not qualify.
+    /// group copies all chunks before it applies another command, and copies a large snapshot to a temporary file. If it is true, the group
+    /// enumerates the chunks one at a time and applies commands in between, which needs neither a pause nor a copy. An iterator that reads
+    /// the state's fields does not qualify.
     /// </summary>
     bool HasImmutablePieces => false;
 

@@ -2,7 +2,7 @@ namespace Mosaik.Groups;
 
 /// <summary>
 /// A state machine that supplies the checksum by which the members of its group compare their states. Without this interface, the members
-/// compare their snapshots, and a state machine without snapshots is not compared.
+/// compare only a typed state (<see cref="ISnapshotable{TState}"/>).
 /// </summary>
 /// <remarks>Only members that run the same build of the state machine's assembly compare their checksums, so a release can change the algorithm.</remarks>
 public interface IStateChecksum

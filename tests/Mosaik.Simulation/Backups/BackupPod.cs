@@ -34,7 +34,7 @@ internal sealed class BackupPod
         }
         else
         {
-            var machine = new NumberList(kind == ServiceKind.MachineWithSnapshots);
+            var machine = kind == ServiceKind.MachineWithSnapshots ? new NumberList.Compared() : new NumberList(hasSnapshots: false);
             var group = Group = node.Groups.Join(GroupKey.FromSecret(UniqueId.From("numbers")), machine);
             (Write, Read) = (async number => await group.ExecuteAsync(number, new CallOptions()), () => [.. machine.Numbers]);
         }

@@ -6,7 +6,7 @@ namespace Mosaik.Simulation.Backups;
 
 /// <summary>A state machine that records its commands in order, so that a lost, repeated or reordered entry is visible.</summary>
 [WireName("number-list")]
-internal sealed class NumberList(bool hasSnapshots) : IStateMachine<uint, Unit, int>, ISnapshotable, IResettable, IFeatureLevels<uint>
+internal class NumberList(bool hasSnapshots) : IStateMachine<uint, Unit, int>, ISnapshotable, IResettable, IFeatureLevels<uint>
 {
     public List<uint> Numbers { get; } = [];
 
@@ -30,4 +30,6 @@ internal sealed class NumberList(bool hasSnapshots) : IStateMachine<uint, Unit, 
     }
 
     public void Reset() => Numbers.Clear();
+
+    internal sealed class Compared() : NumberList(hasSnapshots: true), ISnapshotChecksum;
 }

@@ -5,7 +5,7 @@ namespace Mosaik.Simulation.Costs;
 
 /// <summary>A custom state machine that costs nothing itself.</summary>
 [WireName("sum")]
-internal sealed class SumMachine : IStateMachine<long, Unit, long>, ISnapshotable
+internal sealed class SumMachine : IStateMachine<long, Unit, long>, ISnapshotChecksum
 {
     private long _sum;
 

@@ -6,7 +6,7 @@ namespace Mosaik.Simulation.Deployments;
 
 /// <summary>The state machine of the service. Clients submit each number once, so a number that is applied twice is a violation.</summary>
 [WireName("numbers")]
-internal sealed class NumberSet(NodeWorld world, Store store) : IStateMachine<int, int, bool>, ISnapshotable
+internal class NumberSet(NodeWorld world, Store store) : IStateMachine<int, int, bool>, ISnapshotable
 {
     private readonly HashSet<int> _numbers = [];
 
@@ -31,5 +31,14 @@ internal sealed class NumberSet(NodeWorld world, Store store) : IStateMachine<in
         _numbers.Clear();
         foreach (var piece in pieces)
             _numbers.UnionWith(MemoryMarshal.Cast<byte, int>(piece.Span).ToArray());
+    }
+
+    /// <summary>The variant with snapshots. A disposable state machine is never replaced, so its catch-up causes no warning.</summary>
+    internal sealed class Compared(NodeWorld world, Store store) : NumberSet(world, store), ISnapshotChecksum, IDisposable
+    {
+        public void Dispose()
+        {
+            // Nothing is held.
+        }
     }
 }

@@ -63,7 +63,9 @@ internal abstract class StoreReplica(Pod pod, Store store) : IAsyncDisposable
 
         public MachineReplica(NodeWorld world, Pod pod, Network network, Store store)
             : base(pod, store) =>
-            _group = network.Groups.Join(GroupKey.FromSecret(UniqueId.From(store.Name)), () => _machine = new NumberSet(world, store));
+            _group = network.Groups.Join(
+                GroupKey.FromSecret(UniqueId.From(store.Name)),
+                () => _machine = store.Kind == StoreKind.MachineWithSnapshots ? new NumberSet.Compared(world, store) : new NumberSet(world, store));
 
         public override GroupId GroupId => _group.Id;
 

@@ -11,7 +11,7 @@ namespace Mosaik.Simulation.Groups;
 /// state machine sees that order.
 /// </summary>
 [WireName("journal")]
-internal sealed class Journal(Membership owner) : IStateMachine<Note, Question, Answer, Note>, ISnapshotable
+internal class Journal(Membership owner) : IStateMachine<Note, Question, Answer, Note>, ISnapshotable
 {
     private const int LineBytes = (2 * sizeof(ulong)) + (3 * sizeof(int));
     private const int LinesPerPiece = 40;
@@ -142,4 +142,7 @@ internal sealed class Journal(Membership owner) : IStateMachine<Note, Question, 
     /// <param name="Note">The note.</param>
     [StructLayout(LayoutKind.Auto)]
     internal readonly record struct Line(ulong Index, Term Term, Note Note);
+
+    [WireName("journal")]
+    internal sealed class Compared(Membership owner) : Journal(owner), ISnapshotChecksum;
 }

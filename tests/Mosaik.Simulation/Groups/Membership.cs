@@ -247,12 +247,8 @@ internal sealed class Membership
         if (Journal is { } old)
         {
             if (!_hasJoined)
-                return new Journal(this); // for an additional handle; never used
+                return NewJournal(); // for an additional handle; never used
 
-            // The factory also runs before a snapshot, which the journal must check against its own notes. A rollback still fails the
-            // run, because its divergence finds no replaced journal.
-            if (Group.Plan.RetainedCommands is not null)
-                return old;
             if (Group.Plan.IsMajority)
                 _world.Fail("commits-stay", $"{this} takes back committed notes");
             Rebuilds++;
@@ -261,7 +257,9 @@ internal sealed class Membership
             _world.Record(Node.Index, "rebuilds", old.Lines.Count);
         }
 
-        return Journal = new Journal(this);
+        return Journal = NewJournal();
+
+        Journal NewJournal() => Group.Plan.RetainedCommands is null ? new Journal(this) : new Journal.Compared(this);
     }
 
     private async Task ReadDivergencesAsync()

@@ -112,9 +112,6 @@ internal sealed partial class GroupContext(GroupsContext node, GroupKey key, Gro
     /// <summary>Whether the state machine's latest attempt to save a snapshot has failed.</summary>
     public bool HasFailedSnapshot { get => Volatile.Read(ref field); set => Volatile.Write(ref field, value); }
 
-    /// <inheritdoc cref="States.ApplicationHashes.IsExact"/>
-    public bool HasExactStateHash { get; set; }
-
     /// <summary>Whether peers without the .NET protocol extensions, such as Rust nodes, are rejected.</summary>
     public bool RequiresPeerExtensions { get; init; }
 

@@ -32,7 +32,8 @@ internal class StateMachineAdapter<TCommand, TQuery, TResult> : IRaftMachine
     private IBuiltInMachine<TCommand>? _builtIn;
     private GroupContext? _context;
     private ApplicationSnapshots? _applicationSnapshots; // null for a built-in data type, and without snapshots
-    private bool _hasReportedLazyResult;
+    private bool _hasReportedLazyResult, _hasReportedSharedCollection;
+    private Action? _onSharedCollection; // null if query results share nothing that may be mutable
     private StateMachineUsage _usage; // detects an instance that is shared, or has state from an earlier group
     private TCommand[] _decodedCommands = []; // reused for each batch; stays unfilled for an in-place state machine
 
@@ -90,7 +91,9 @@ internal class StateMachineAdapter<TCommand, TQuery, TResult> : IRaftMachine
     /// <summary>Creates the store that saves and loads snapshots. The state machine must be <see cref="ISnapshotable"/>.</summary>
     public StateMachineSnapshotStore CreateSnapshotStore(GroupContext context)
     {
-        _applicationSnapshots = _builtIn is null ? new(() => (ISnapshotable)Machine, () => TryRenewMachine(hasState: true), context) : null;
+        _applicationSnapshots = _builtIn is null ? new(() => (ISnapshotable)Machine, _factory is null ? null : () => TryRenewMachine(hasState: true), context) : null;
+        if (_builtIn is null && Machine is not IStateTransfer && !ApplicationHashes.CanHash(Machine) && context.Options.Safety.VoterCount != 1)
+            GroupsLog.StatesAreNotCompared(context.Logger, context.GroupId);
         return new(
             () =>
             {
@@ -113,7 +116,7 @@ internal class StateMachineAdapter<TCommand, TQuery, TResult> : IRaftMachine
 
     public bool CanReset => _factory is not null || Machine is IResettable;
 
-    public bool CanHashState => _builtIn is not null || (_usage.HasState && ApplicationHashes.CanHash(Machine, _applicationSnapshots is not null));
+    public bool CanHashState => _builtIn is not null || (_usage.HasState && ApplicationHashes.CanHash(Machine));
 
     public Type MachineType => Machine.GetType();
 
@@ -145,7 +148,8 @@ internal class StateMachineAdapter<TCommand, TQuery, TResult> : IRaftMachine
             GroupsLog.MachineIsShared(context.Logger, context.GroupId, MachineType.Name);
         _context = context;
         _usage.Loop = context.Loop;
-        context.HasExactStateHash = _builtIn is not null || ApplicationHashes.IsExact(Machine);
+        if (context.NodeContext.Policy.StrictnessLevel < 1 && Machine is not ISnapshotable { TypedState: not null })
+            _onSharedCollection = () => ReportSharedCollection(context);
         context.ApplyWatchdog.StateMachineType = MachineType;
         context.ApplyWatchdog.IsBuiltIn = BuiltIn is not null;
         if (_usage.HasState)
@@ -158,7 +162,7 @@ internal class StateMachineAdapter<TCommand, TQuery, TResult> : IRaftMachine
         Invariant.Holds(Loop is { IsCurrent: true });
         if (_builtIn is not null)
             return Machine.Query(query);
-        var result = QueryResultCopier.Copy(Machine.Query(query), out var isComplete);
+        var result = QueryResultCopier.Copy(Machine.Query(query), out var isComplete, _onSharedCollection);
         if (!isComplete && !_hasReportedLazyResult && _context is { } context)
             GroupsLog.QueryResultIsLazy(context.Logger, GroupId, typeof(TResult).GetDisplayName());
         _hasReportedLazyResult |= !isComplete;
@@ -264,7 +268,7 @@ internal class StateMachineAdapter<TCommand, TQuery, TResult> : IRaftMachine
     {
         if (_builtIn is not null)
             return hasHadLegacyPeer ? null : StateHasher.ForBuiltIn(_builtIn);
-        return _context is { } context && ApplicationHashes.CanHash(Machine, _applicationSnapshots is not null)
+        return _context is { } context && ApplicationHashes.CanHash(Machine)
             ? ApplicationHashes.Capture(Machine, error => GroupsLog.StateNotHashed(context.Logger, error, GroupId))
             : null;
     }
@@ -354,6 +358,12 @@ internal class StateMachineAdapter<TCommand, TQuery, TResult> : IRaftMachine
         _usage.Loop = Loop;
         _usage.HasState |= hasState;
         return true;
+    }
+
+    private void ReportSharedCollection(GroupContext context)
+    {
+        if (!Interlocked.Exchange(ref _hasReportedSharedCollection, true))
+            GroupsLog.QueryResultIsShared(context.Logger, GroupId, typeof(TResult).GetDisplayName());
     }
 
     private void ResetForReuse()

@@ -7,7 +7,7 @@ namespace Mosaik.Simulation.Deployments.Scenarios;
 /// <summary>
 /// A state machine with two releases. Its state lists each command with the feature level at which it was applied, as in <c>a1 new2</c>.
 /// </summary>
-internal sealed class WriteRecorder(NodeWorld world, int release) : IStateMachine<string, Unit, string>, ISnapshotable, IResettable, IFeatureLevels<string>
+internal sealed class WriteRecorder(NodeWorld world, int release) : IStateMachine<string, Unit, string>, ISnapshotChecksum, IResettable, IFeatureLevels<string>
 {
     /// <summary>The command that only the second release knows.</summary>
     public const string NewCommand = "new";

@@ -9,6 +9,7 @@ using Mosaik.Groups.Protocol.Raft.Verifying;
 using Mosaik.Jobs.Protocol;
 using Mosaik.Primitives;
 using Mosaik.Testing;
+using Mosaik.Tests.Networking;
 using Machine = Mosaik.Groups.IStateMachine<int, Mosaik.Groups.Unit, Mosaik.Groups.Unit>;
 
 namespace Mosaik.Tests.Groups.Styles;
@@ -17,6 +18,7 @@ namespace Mosaik.Tests.Groups.Styles;
 public sealed class DivergenceTests : IDisposable
 {
     private readonly SimulatedWorld _world = new();
+    private readonly ListLogger _log = new();
     private readonly List<Network> _nodes = [];
     private readonly List<Group<int, Unit, Unit>> _groups = [];
 
@@ -25,14 +27,13 @@ public sealed class DivergenceTests : IDisposable
     public void Dispose() => _world.Dispose();
 
     [Theory]
-    [InlineData("typed", true), InlineData("checksum", true), InlineData("handwritten", false), InlineData("list order", true), InlineData("nested order", true)]
-    public void A_nondeterministic_Apply_is_reported_within_seconds(string style, bool isExact) => _world.Run(async () =>
+    [InlineData("typed"), InlineData("checksum"), InlineData("list order"), InlineData("nested order")]
+    public void A_nondeterministic_Apply_is_reported_within_seconds(string style) => _world.Run(async () =>
     {
         await JoinAsync(member => style switch
         {
             "typed" => new Typed<int>(0, (sum, command) => sum + command + (member / 2)),
             "checksum" => new Checksummed(error: member / 2),
-            "handwritten" => new Handwritten(isReversed: false, error: member / 2),
             "nested order" => new Typed<Listed>(new([]), (state, command) => new(member == 2 ? [command, .. state.Items] : [.. state.Items, command])),
             _ => new Typed<int[]>([], (list, command) => member == 2 ? [command, .. list] : [.. list, command]),
         });
@@ -40,13 +41,13 @@ public sealed class DivergenceTests : IDisposable
         await _world.DelayAsync(TimeSpan.FromSeconds(2));
 
         var finding = Assert.Single(_nodes[0].Local.Findings.GetFindings(), static finding => finding.Code == "states-differ");
-        Assert.Equal(isExact ? FindingLevel.Unhealthy : FindingLevel.Degraded, finding.Level);
+        Assert.Equal(FindingLevel.Unhealthy, finding.Level);
         Assert.StartsWith($"At log index {_groups[0].Committed}, the state of ", finding.Cause, StringComparison.Ordinal);
         Assert.Equal([_nodes[2].Local.Id], Leader.Status.Current.Core.Verdict?.Differing ?? []);
     });
 
     [Theory]
-    [InlineData("tables", 3), InlineData("computed", 3), InlineData("handwritten", 3), InlineData("added property", 2), InlineData("compressed", 0)]
+    [InlineData("tables", 3), InlineData("computed", 3), InlineData("handwritten", 0), InlineData("added property", 2), InlineData("compressed", 0)]
     [InlineData("projected state", 3), InlineData("projected property", 3)]
     public void Equal_states_raise_no_alarm(string style, int comparedCount) => _world.Run(async () =>
     {
@@ -58,12 +59,13 @@ public sealed class DivergenceTests : IDisposable
                 new(), (state, command) => new() { Items = member == 2 ? [command, .. state.Items] : [.. state.Items, command] }),
             "added property" when member == 2 => new Typed<Extended>(new(0), static (state, command) => new(state.Sum + command)),
             "computed" or "added property" => new Typed<Computed>(new(0), static (state, command) => new(state.Sum + command)),
-            _ => new Handwritten(isReversed: member == 2, error: 0, isCompressed: style == "compressed"),
+            _ => new Handwritten(isReversed: member == 2, isCompressed: style == "compressed"),
         });
         await _groups[0].ExecuteManyAsync([.. Enumerable.Range(1, 200)]);
 
         var verdict = Assert.IsType<StateVerdict>(await Leader.VerifyAsync());
         Assert.Equal((comparedCount, 0, 3 - comparedCount), (verdict.Agreeing.Length, verdict.Differing.Length, verdict.Skipped.Length));
+        Assert.Equal(comparedCount == 0 ? 3 : 0, _log.Lines.Count(static line => line.Id == 9270));
     });
 
     [Fact]
@@ -261,7 +263,7 @@ public sealed class DivergenceTests : IDisposable
     {
         for (var member = 0; member < 3; member++)
         {
-            _nodes.Add(await _world.StartAsync("shop", new() { Replicas = 3 }));
+            _nodes.Add(await _world.StartAsync("shop", new() { Replicas = 3, LoggerFactory = _log }));
             _groups.Add(_nodes[^1].Groups.Join(GroupWorld.Key, create(member)));
         }
 
@@ -340,7 +342,7 @@ public sealed class DivergenceTests : IDisposable
         public ulong? GetChecksum() => throws ? throw new InvalidOperationException("The test's checksum has a bug.") : IsExcluded ? null : (ulong)_sum;
     }
 
-    private sealed class Handwritten(bool isReversed, int error, bool isCompressed = false) : Machine, ISnapshotable
+    private sealed class Handwritten(bool isReversed, bool isCompressed = false) : Machine, ISnapshotable
     {
         private readonly Dictionary<int, int> _values = [];
 
@@ -348,7 +350,7 @@ public sealed class DivergenceTests : IDisposable
 
         public IStateSync StateSync { get; } = new SnapshotSync(typeof(Handwritten));
 
-        public void Apply(int command, in ApplyContext context) => _values[command] = (command * 7919) + error;
+        public void Apply(int command, in ApplyContext context) => _values[command] = command * 7919;
 
         public Unit Query(Unit query) => default;
 

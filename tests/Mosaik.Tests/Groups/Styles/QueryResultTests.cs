@@ -35,6 +35,22 @@ public sealed class QueryResultTests : IDisposable
         Assert.Single(_log.Lines, static line => line.Id == 4092);
     });
 
+    [Theory]
+    [InlineData(0), InlineData(1)]
+    public void An_immutable_collection_of_read_only_views_is_shared_with_a_warning_or_copied_at_level_1(int level) => _world.Run(async () =>
+    {
+        var result = await QueryThenWriteAsync(static counts => ImmutableList.Create(new View(counts), new View(counts)), DatumFormat.Json(), level);
+        Assert.Equal(level == 0 ? (3, 1) : (2, 0), (result[0].Counts.Count, _log.Lines.Count(static line => line.Id == 9273)));
+    });
+
+    [Fact]
+    public void Mutable_elements_and_views_outside_immutable_collections_are_always_copied() => _world.Run(async () =>
+    {
+        Assert.Equal(2, (await QueryThenWriteAsync(static counts => ImmutableList.Create(new Report(counts)), DatumFormat.Json()))[0].Counts.Count);
+        Assert.Equal(2, (await QueryThenWriteAsync(static counts => new List<View> { new(counts) }, DatumFormat.Json()))[0].Counts.Count);
+        Assert.DoesNotContain(_log.Lines, static line => line.Id == 9273);
+    });
+
     [Fact]
     public void A_copy_keeps_the_order_the_comparers_and_the_members_that_a_serializer_omits()
     {
@@ -66,9 +82,9 @@ public sealed class QueryResultTests : IDisposable
         Assert.Equal(Enumerable.Range(0, 200_000), copy);
     }
 
-    private async Task<T> QueryThenWriteAsync<T>(Func<Dictionary<string, int>, T> query, DatumFormat format)
+    private async Task<T> QueryThenWriteAsync<T>(Func<Dictionary<string, int>, T> query, DatumFormat format, int level = 0)
     {
-        await using var node = await _world.StartAsync("shop", new() { Replicas = 1, Format = format, LoggerFactory = _log });
+        await using var node = await _world.StartAsync("shop", new() { Replicas = 1, Format = format, LoggerFactory = _log, StrictnessLevel = level });
         var group = node.Groups.Join(GroupWorld.Key, new Counts<T>(query));
         await group.When.Online();
         await group.ExecuteManyAsync(["B", "A"]);
@@ -78,6 +94,8 @@ public sealed class QueryResultTests : IDisposable
     }
 
     internal sealed record Report(Dictionary<string, int> Counts);
+
+    internal sealed record View(IReadOnlyDictionary<string, int> Counts);
 
     private sealed class Cell
     {

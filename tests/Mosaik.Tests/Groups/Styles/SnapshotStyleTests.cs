@@ -1,4 +1,5 @@
 using Mosaik.Groups;
+using Mosaik.Groups.Driver.States;
 using Mosaik.Primitives;
 using Mosaik.Testing;
 using Mosaik.Tests.Groups.Restarts;
@@ -16,7 +17,7 @@ public sealed class SnapshotStyleTests : IDisposable
 
     private readonly DirectoryInfo _folder = Directory.CreateTempSubdirectory("mosaik-styles-");
     private long _acknowledged;
-    private int _loadCount;
+    private int _loadCount, _instanceCount;
 
     public static TheoryData<Type> Styles =>
     [
@@ -28,7 +29,26 @@ public sealed class SnapshotStyleTests : IDisposable
     public void Dispose() => _folder.Delete(recursive: true);
 
     [Theory, MemberData(nameof(Styles))]
-    public void The_state_survives_a_join_a_catch_up_and_a_restart_under_load(Type style)
+    public void The_state_survives_a_join_a_catch_up_and_a_restart_under_load(Type style) => JoinCatchUpAndRestart(style, level: 1);
+
+    [Theory, InlineData(typeof(IteratorLedger)), InlineData(typeof(PooledBufferLedger)), InlineData(typeof(HeaderAndShardsLedger))]
+    public void At_level_0_a_catch_up_keeps_the_instance_and_warns(Type style) => JoinCatchUpAndRestart(style, level: 0);
+
+    [Theory, MemberData(nameof(Styles))]
+    public void A_copy_beyond_the_memory_budget_is_read_back_from_a_file(Type style)
+    {
+        var (ledger, replica, errors) = (Create(style), Create(style), new List<Exception?>());
+        for (var account = 0; account < 1000; account++)
+            ledger.Apply(account, default);
+        var copy = ApplicationSnapshots.Capture((ISnapshotable)ledger, maxHeapBytes: 1000, errors.Add);
+        ledger.Apply(0, default);
+        ((ISnapshotable)replica).Load([.. copy]);
+
+        Assert.Equal(1000, replica.Query(default));
+        Assert.Null(Assert.Single(errors));
+    }
+
+    private void JoinCatchUpAndRestart(Type style, int level)
     {
         using var stored = new StoredWorld();
         stored.Run(async () =>
@@ -48,11 +68,13 @@ public sealed class SnapshotStyleTests : IDisposable
             await stored.StopAsync(hosts[3]);
             await WriteAsync(groups[0], rounds: 30);
             await stored.World.DelayAsync(SecondsUntilPruned);
+            hosts[3].StrictnessLevel = level;
             await stored.StartAsync(hosts[3]);
             groups[3] = Join(hosts[3].Node, style);
             await WriteAsync(groups[0], rounds: 30);
             await AssertAllAsync();
             Assert.Equal(3, _loadCount); // from its disk, and then from a peer
+            Assert.Equal((5 + level, 1 - level), (_instanceCount, hosts[3].Log.Lines.Count(static line => line.Id == 9271)));
 
             await stored.CutPowerAsync(hosts);
             foreach (var host in hosts)
@@ -105,7 +127,11 @@ public sealed class SnapshotStyleTests : IDisposable
 
     private static Ledger Create(Type style) => Assert.IsType<Ledger>(Activator.CreateInstance(style), exactMatch: false);
 
-    private LedgerGroup Join(Network node, Type style) => node.Groups.Join(StoredWorld.Key, () => new ShortLog(Create(style), () => _loadCount++), Options);
+    private LedgerGroup Join(Network node, Type style) => node.Groups.Join(StoredWorld.Key, () =>
+    {
+        _instanceCount++;
+        return new ShortLog(Create(style), () => _loadCount++);
+    }, Options);
 
     // Several callers keep commands in flight, so that some are applied while a snapshot is being read.
     private Task WriteAsync(LedgerGroup group, int rounds) => Task.WhenAll(Enumerable.Range(0, 4).Select(async caller =>

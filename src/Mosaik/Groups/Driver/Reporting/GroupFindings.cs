@@ -90,7 +90,6 @@ internal static class GroupFindings
     {
         if (group.Status.Current.Core is not { Verdict: { Differing.Length: > 0 } verdict, State: not RaftState.Terminated })
             return null;
-        var (name, isExact) = (group.Statistics.SharedName, group.Context.HasExactStateHash);
         var source = verdict.Agreeing.Length > 0 ? formatNames([verdict.Agreeing[0]]) : "NODE";
         var fix = group switch
         {
@@ -100,10 +99,8 @@ internal static class GroupFindings
         };
         if (!group.IsBuiltInMachine)
             fix += " Only then deploy an Apply that depends on no clock, random number, file or hash order, because a restart applies recent commands again.";
-        if (!isExact)
-            fix += " If Save writes more than the replicated state, such as the time, implement IStateChecksum instead.";
         return new Finding(
-            "states-differ", isExact ? FindingLevel.Unhealthy : FindingLevel.Degraded, $"The members of '{name}' have different {(isExact ? "states" : "snapshots")}.",
+            "states-differ", FindingLevel.Unhealthy, $"The members of '{group.Statistics.SharedName}' have different states.",
             verdict.DescribeDifference(formatNames), "Results depend on the member that answers. A new member or a backup can copy either state.", fix)
         { Group = group.GroupId };
     }

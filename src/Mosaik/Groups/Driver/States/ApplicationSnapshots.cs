@@ -5,9 +5,9 @@ namespace Mosaik.Groups.Driver.States;
 /// <see cref="ISnapshotable.Save"/> is written. It also tracks the size of a typed state. Used only on the group's event loop.
 /// </summary>
 /// <param name="getMachine">Returns the current state machine.</param>
-/// <param name="renewMachine">Replaces the state machine with a new instance, if that is possible.</param>
+/// <param name="renewMachine">Replaces the state machine with a new instance. Null if the group has no factory.</param>
 /// <param name="context">The group's context.</param>
-internal sealed class ApplicationSnapshots(Func<ISnapshotable> getMachine, Action renewMachine, GroupContext context) : ISnapshotable
+internal sealed class ApplicationSnapshots(Func<ISnapshotable> getMachine, Action? renewMachine, GroupContext context) : ISnapshotable
 {
     // An estimate for dictionaries of small records. Text takes twice its size.
     public const int HeapBytesPerJsonByte = 3;
@@ -17,33 +17,20 @@ internal sealed class ApplicationSnapshots(Func<ISnapshotable> getMachine, Actio
 
     private readonly bool _isTyped = getMachine().TypedState is not null;
     private long _snapshotBytes, _commandBytesSinceMeasuring, _commandCount, _nextTrialAt = 1;
-    private bool _hasState;
+    private bool _hasState, _hasReportedLargeCopy, _hasReportedLoad;
 
     /// <summary>The estimated heap size of a typed state, or null for a state machine that writes its own snapshots.</summary>
     public long? StateBytes => _isTyped ? HeapBytesPerJsonByte * _snapshotBytes : null;
 
     /// <summary>Returns the chunks of a snapshot in a form that later commands cannot change.</summary>
-    public static IEnumerable<ReadOnlyMemory<byte>> Capture(ISnapshotable machine)
-    {
-        if (machine.HasImmutablePieces)
-            return machine.Save();
-
-        // Each chunk is copied before the next one is requested, because an iterator may refill its buffer.
-        return Release(new([.. machine.Save().Select(static chunk => chunk.ToArray())]));
-
-        static IEnumerable<ReadOnlyMemory<byte>> Release(Queue<byte[]> chunks)
-        {
-            while (chunks.TryDequeue(out var chunk))
-                yield return chunk;
-        }
-    }
+    public static IEnumerable<ReadOnlyMemory<byte>> Capture(ISnapshotable machine, long maxHeapBytes = long.MaxValue, Action<Exception?>? onExceeded = null) =>
+        machine.HasImmutablePieces ? machine.Save() : SnapshotCopy.Create(machine.Save(), maxHeapBytes, onExceeded);
 
     public IEnumerable<ReadOnlyMemory<byte>> Save()
     {
-        var chunks = Capture(getMachine());
         if (!_isTyped)
-            return chunks;
-        List<ReadOnlyMemory<byte>> list = [.. chunks];
+            return Capture(getMachine(), context.NodeContext.Memory.MaxSnapshotCopyBytes, ReportLargeCopy);
+        List<ReadOnlyMemory<byte>> list = [.. Capture(getMachine())];
         RecordSize(list);
         return list;
     }
@@ -52,10 +39,16 @@ internal sealed class ApplicationSnapshots(Func<ISnapshotable> getMachine, Actio
 
     public void Consume(Queue<ReadOnlyMemory<byte>> pieces)
     {
-        // A handwritten Load often only adds to the state that it finds, which is correct for a new instance. A state machine that owns
-        // resources, or that fetches differences to its state, must stay the same instance.
-        if (_hasState && !_isTyped && getMachine() is not (IStateTransfer or IDisposable or IAsyncDisposable))
-            renewMachine();
+        // A state machine that owns resources, or that fetches differences to its state, must stay the same instance.
+        if (_hasState && !_isTyped && renewMachine is not null && getMachine() is not (IStateTransfer or IDisposable or IAsyncDisposable))
+        {
+            // Load may only add to the state that it finds, which needs a new instance. But the application may hold the current instance.
+            if (context.NodeContext.Policy.StrictnessLevel >= 1)
+                renewMachine();
+            else if (!Interlocked.Exchange(ref _hasReportedLoad, true))
+                GroupsLog.LoadsIntoUsedMachine(context.Logger, context.GroupId);
+        }
+
         _hasState = true;
         RecordSize(pieces);
         getMachine().Consume(pieces);
@@ -91,6 +84,12 @@ internal sealed class ApplicationSnapshots(Func<ISnapshotable> getMachine, Actio
         {
             context.ReportFailedSnapshot(error);
         }
+    }
+
+    private void ReportLargeCopy(Exception? fileError)
+    {
+        if (!Interlocked.Exchange(ref _hasReportedLargeCopy, true))
+            GroupsLog.SnapshotCopyIsLarge(context.Logger, fileError, context.GroupId, context.NodeContext.Memory.MaxSnapshotCopyBytes);
     }
 
     private void RecordSize(IEnumerable<ReadOnlyMemory<byte>> chunks) => _snapshotBytes = chunks.Sum(static chunk => (long)chunk.Length);
