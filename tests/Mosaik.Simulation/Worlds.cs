@@ -39,7 +39,7 @@ internal static class Worlds
         new QuicWorldKind(hasRelay: true), new DeploymentsWorldKind(), new ReleasesWorldKind(), new MergeRacesWorldKind(), new RivalBootstrapsWorldKind(),
         new OutboxWorldKind(hasNodes: false), new OutboxWorldKind(hasNodes: true), new BacklogWorld.Kind(), new CancellationWorld.Kind(),
         new DisastersWorldKind(), new DeploymentsWorldKind(stopsOnlyHolder: true), new HealthWorldKind(),
-        BarrierScenarios.World, RestorePlanScenarios.World, RestoreCrossingScenarios.World,
+        BarrierScenarios.World, RestorePlanScenarios.World, RestoreCrossingScenarios.World, RestoreCommitScenarios.World,
         new DatabaseWorld.Kind(), new DatabaseNodesWorld.Kind(), new ApplicationWorldKind(hasDatabase: true),
         new ApplicationWorldKind(), new FunctionsWorld.Kind(),
         FaultyStoreScenario.World, RestoreScenarios.World, RollbackScenarios.World, BackupIncidentScenarios.World,

@@ -41,6 +41,19 @@ public sealed class RestorePlanCoreTests
     }
 
     [Fact]
+    public void The_fields_of_a_restore_commit_follow_those_of_earlier_releases()
+    {
+        var epoch = CreatePoint(Blue).Index.Epochs[0].Record;
+        Assert.Equal([.. epoch.Encode(), 1], (epoch with { AwaitsCommit = true }).Encode());
+        Assert.Equal((false, true), (EpochRecord.Decode(epoch.Encode())?.AwaitsCommit, EpochRecord.Decode([.. epoch.Encode(), 1])?.AwaitsCommit));
+
+        var (owner, digest) = (new BackupOwner(UniqueId.From("backup"), UniqueId.From("shop"), 1, [Guid.AllBitsSet]), UniqueId.From("digest"));
+        Assert.Equal([.. owner.Encode(), .. digest.ToByteArray()], (owner with { RestoreDigest = digest }).Encode());
+        Assert.Null(Assert.IsType<BackupOwner>(BackupOwner.Decode(owner.Encode())).RestoreDigest);
+        Assert.Equal(digest, BackupOwner.Decode([.. owner.Encode(), .. digest.ToByteArray()])?.RestoreDigest);
+    }
+
+    [Fact]
     public void An_epoch_of_an_earlier_release_fences_only_a_new_conflict_and_lifts_no_fence()
     {
         var index = CreatePoint(Blue, Green).Index;

@@ -33,7 +33,10 @@ internal sealed class EpochWriter(GroupBackup group, BackupReader reader)
         if (index.CanStartEpoch(history, group.IsStateless))
         {
             var restoreDigest = group.NodeBackup.Settings.RestoreFrom?.Digest ?? UniqueId.Zero;
-            var record = new EpochRecord(history, group.UnixTimeMs, group.Name, group.Context.Definition.Description, restoreDigest);
+            var record = new EpochRecord(history, group.UnixTimeMs, group.Name, group.Context.Definition.Description, restoreDigest)
+            {
+                AwaitsCommit = group.NodeBackup.Committer.Digest is not null && !group.IsStateless, // terms must never repeat
+            };
             var epochNumber = index.EpochNumbers.LastOrDefault(0UL) + 1;
             var recordName = BackupNames.GetEpochRecordName(group.GroupDirectory, epochNumber);
 
@@ -85,7 +88,7 @@ internal sealed class EpochWriter(GroupBackup group, BackupReader reader)
             throw new BackupException(BackupProblem.Unreachable, "this node does not know its cluster id yet");
         if (owner is null)
         {
-            var newOwner = new BackupOwner(UniqueId.Random(node.Random), network, group.UnixTimeMs, ids);
+            var newOwner = new BackupOwner(UniqueId.Random(node.Random), network, group.UnixTimeMs, ids) { RestoreDigest = group.NodeBackup.Committer.Digest };
             if (!await _metadataClient.SupportsConditionalWritesAsync(stopToken).ConfigureAwait(false))
             {
                 throw new BackupException(BackupProblem.Mismatch,

@@ -30,6 +30,7 @@ internal sealed class NodeBackup : INodeBackup
     {
         (_groups, Settings) = (groups, settings);
         Restores = new NodeRestores(groups);
+        Committer = new RestoreCommitter(groups, this);
         WarningLimiter = new LogLimiter(Context.TimeProvider, TimeSpan.FromMinutes(1));
         Destination = OpenStore(settings.Backup, nameof(settings.Backup));
         if (Destination?.Client.Store is DirectoryBackupStore directory)
@@ -49,6 +50,8 @@ internal sealed class NodeBackup : INodeBackup
     public Func<GroupBackup, BackupReader, IRestoreAdjuster?>? CreateAdjuster { get; init; }
 
     public NodeRestores Restores { get; }
+
+    public RestoreCommitter Committer { get; }
 
     public LogLimiter WarningLimiter { get; }
 

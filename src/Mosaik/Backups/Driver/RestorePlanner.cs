@@ -44,22 +44,30 @@ internal sealed class RestorePlanner(GroupBackup groupBackup)
         }
 
         // Case 2: this restore was applied before. Repeating it would lose all later writes, so restore the destination's latest state.
-        if (destination is not null && owner is not null && index?.HasAppliedRestore(restoreFrom) == true)
+        if (destination is not null && owner is not null && index is not null
+            && await groupBackup.NodeBackup.Committer.IsAppliedAsync(index, stopToken).ConfigureAwait(false))
         {
-            var latestPlan = await CreatePlanAsync(destination, time: null, owner, stopToken).ConfigureAwait(false);
+            var latestPlan = await CreatePlanAsync(destination, time: null, owner, writtenIndex: null, stopToken).ConfigureAwait(false);
             if (restoreFrom.Digest == groupBackup.NodeBackup.Settings.Backup?.Digest)
                 return latestPlan; // both settings are equal, so this is the requested state
             return latestPlan with { DeviationReason = "the setting had been applied before, so the latest state in Mosaik:Backup was restored instead" };
         }
 
-        // Case 3: restore from the source.
+        // Case 3: restore from the source. The destination may hold an attempt that was not committed.
         var sourceOwner = await source.ReadOwnerAsync(stopToken).ConfigureAwait(false)
             ?? throw CreateMismatchException("Mosaik:RestoreFrom holds no backup; correct the URL, or remove the setting to start empty");
         var isSameBackup = sourceOwner.Id == owner?.Id;
-        if (!isSameBackup && (HasGroupData(index) || IsAnotherCluster(owner)))
+        var isRepeated = index?.HasAppliedRestore(restoreFrom) == true;
+        var isOwnAttempt = isRepeated || (owner?.RestoreDigest == restoreFrom.Digest && !HasGroupData(index));
+        if (!isSameBackup && !isOwnAttempt && (HasGroupData(index) || IsAnotherCluster(owner)))
             throw CreateMismatchException(
                 "Mosaik:Backup holds another backup than Mosaik:RestoreFrom; choose an empty destination, or restore from that destination");
-        return await CreatePlanAsync(source, restoreFrom.Time, isSameBackup ? owner : null, stopToken).ConfigureAwait(false);
+        var plan = await CreatePlanAsync(source, restoreFrom.Time, isSameBackup || isOwnAttempt ? owner : null, isSameBackup ? null : index, stopToken)
+            .ConfigureAwait(false);
+        return plan with
+        {
+            DeviationReason = plan.DeviationReason ?? (isRepeated ? "an earlier attempt was lost before all groups were backed up, so its writes are discarded" : null),
+        };
     }
 
     private static BackupException CreateMismatchException(string reason) => new(BackupProblem.Mismatch, reason);
@@ -71,8 +79,10 @@ internal sealed class RestorePlanner(GroupBackup groupBackup)
     private bool IsAnotherCluster(BackupOwner? owner) =>
         owner is not null && !owner.Matches((UniqueId)groupBackup.Context.NetworkId, groupBackup.Context.NodeContext.Cluster.GetKnownIds());
 
-    // The predecessor is the cluster that wrote the backup, if this cluster is going to write to the same destination.
-    private async Task<RestorePlan> CreatePlanAsync(BackupReader reader, DateTimeOffset? time, BackupOwner? predecessor, CancellationToken stopToken)
+    // The predecessor is the cluster that wrote the backup, if this cluster is going to write to the same destination. The written
+    // index is the group's index in that destination, if the restore reads another store.
+    private async Task<RestorePlan> CreatePlanAsync(
+        BackupReader reader, DateTimeOffset? time, BackupOwner? predecessor, BackupIndex? writtenIndex, CancellationToken stopToken)
     {
         var context = groupBackup.Context;
         if (context.NodeContext.ClusterId is { } configuredId && predecessor?.ClusterIds.Contains(configuredId) == false)
@@ -80,8 +90,8 @@ internal sealed class RestorePlanner(GroupBackup groupBackup)
         var facts = await RestoreSurvey.ObserveAsync(groupBackup, reader, time, isRunning: false, stopToken).ConfigureAwait(false);
         if (facts.Point is null)
             await _nameSearch.ThrowIfDefinitionChangedAsync(reader, stopToken).ConfigureAwait(false);
-        else if (predecessor is not null)
-            facts = facts with { Writer = await RestoreSurvey.ObserveWriterAsync(groupBackup, _writerWatch, reader, facts.Point.Index, stopToken).ConfigureAwait(false) };
+        else if (predecessor is not null && groupBackup.NodeBackup.Destination is { } destination && (writtenIndex ?? facts.Point.Index) is { Epochs.Count: > 0 } index)
+            facts = facts with { Writer = await RestoreSurvey.ObserveWriterAsync(groupBackup, _writerWatch, destination, index, stopToken).ConfigureAwait(false) };
 
         var plan = RestorePlanCore.Decide(facts) switch
         {

@@ -83,6 +83,8 @@ internal sealed partial class Uploader
 
     private TimeSpan Now => _groupBackup.Context.Now;
 
+    private bool HasSnapshot => _lastSnapshot.Time != 0;
+
     private NodeBackup NodeBackup => _groupBackup.NodeBackup;
 
     /// <summary>Whether the member still runs with the uploaded Raft log, and has its state in memory. Read only on the loop.</summary>
@@ -151,9 +153,15 @@ internal sealed partial class Uploader
         var backgroundTasks = new TaskSet(_groupBackup.Context.Scheduler);
         try
         {
-            var epoch = await OpenAsync(stopSource.Token).ConfigureAwait(false);
+            var (epoch, record) = await OpenAsync(stopSource.Token).ConfigureAwait(false);
             backgroundTasks.Start(() => _groupBackup.RunUntilStoppedAsync(() => MaintainAsync(epoch, stopSource.Token)));
+            if (record.AwaitsCommit)
+                backgroundTasks.Start(() => _groupBackup.RunUntilStoppedAsync(() => CommitRestoreAsync(record, stopSource.Token)));
             await UploadAsync(epoch, backgroundTasks, stopSource.Token).ConfigureAwait(false);
+
+            // After a graceful stop, no later restore may discard the uploaded writes.
+            if (record.AwaitsCommit && _groupBackup.IsStopping && HasSnapshot)
+                await NodeBackup.Committer.CommitAsync(_reader, record, stopSource.Token).ConfigureAwait(false);
         }
         catch (Exception error) when (error is OperationCanceledException || (error is BackupException && _isClosed))
         {
@@ -178,7 +186,10 @@ internal sealed partial class Uploader
         await _groupBackup.Context.Loop.PostAsync(() => _groupBackup.OnUploaderExited(this)).ConfigureAwait(false);
     }
 
-    private async Task<EpochName> OpenAsync(CancellationToken stopToken)
+    private Task CommitRestoreAsync(EpochRecord record, CancellationToken stopToken) =>
+        NodeBackup.Committer.RunAsync(_groupBackup, new(_reader.Client with { ShouldRetry = null }), record, () => HasSnapshot, stopToken);
+
+    private async Task<BackupEpoch> OpenAsync(CancellationToken stopToken)
     {
         for (var delay = FirstRetryDelay; ; delay = TimeMath.Min(2 * delay, RetryDelay))
         {
@@ -187,7 +198,7 @@ internal sealed partial class Uploader
                 var (backupIndex, epoch) = await new EpochWriter(_groupBackup, _reader).ClaimAsync(History, stopToken).ConfigureAwait(false);
                 await ResumeAsync(backupIndex, epoch.Name, stopToken).ConfigureAwait(false);
                 _error = null;
-                return epoch.Name;
+                return epoch;
             }
             catch (BackupException error)
             {

@@ -149,8 +149,8 @@ internal sealed class BackupIndex
     }
 
     /// <summary>
-    /// Whether the restore that the <c>RestoreFrom</c> setting requests has already been done: an epoch has recorded that setting, and a
-    /// snapshot has been uploaded since.
+    /// Whether the restore that the <c>RestoreFrom</c> setting requests has reached this group's backup: an epoch has recorded that setting,
+    /// and a snapshot has been uploaded since.
     /// </summary>
     public bool HasAppliedRestore(BackupLocation restore) =>
         Epochs.Exists(epoch => epoch.Record.AppliedRestoreDigest == restore.Digest

@@ -20,12 +20,18 @@ internal sealed record BackupOwner(UniqueId Id, UniqueId Network, long CreatedAt
 {
     private const int MaxClusterIds = 64, GuidBytes = 16;
 
+    /// <summary>The <see cref="BackupLocation.Digest"/> of the restore from another store that has started this backup, or null.</summary>
+    public UniqueId? RestoreDigest { get; init; }
+
     public static BackupOwner? Decode(ReadOnlySpan<byte> body)
     {
         var reader = new PostcardReader(body);
         var owner = new BackupOwner(
             reader.ReadId(), reader.ReadId(), (long)reader.ReadUInt64(BackupNames.MaxTime),
-            reader.ReadList(MaxClusterIds, static (ref r) => r.TryReadRaw(GuidBytes, out var raw) ? new Guid(raw, bigEndian: true) : Guid.Empty, GuidBytes));
+            reader.ReadList(MaxClusterIds, static (ref r) => r.TryReadRaw(GuidBytes, out var raw) ? new Guid(raw, bigEndian: true) : Guid.Empty, GuidBytes))
+        {
+            RestoreDigest = reader.IsAtEnd ? default(UniqueId?) : reader.ReadId(),
+        };
         return reader.IsValid() ? owner : null;
     }
 
@@ -40,6 +46,7 @@ internal sealed record BackupOwner(UniqueId Id, UniqueId Network, long CreatedAt
         writer.WriteCount(ClusterIds.Count);
         foreach (var cluster in ClusterIds)
             writer.WriteRaw(cluster.ToByteArray(bigEndian: true));
+        writer.WriteRaw(RestoreDigest?.ToByteArray());
         return writer.ToArrayAndDispose();
     }
 }
@@ -57,12 +64,18 @@ internal sealed record BackupOwner(UniqueId Id, UniqueId Network, long CreatedAt
 /// <param name="FencesPredecessors">Whether the replaced histories must stop serving. Earlier releases omit the field.</param>
 internal sealed record EpochRecord(GroupHistory History, long CreatedAt, string Name, string Label, UniqueId AppliedRestoreDigest, bool FencesPredecessors = true)
 {
+    /// <summary>Whether the restore counts as applied only once its <see cref="RestoreCommit"/> exists. Earlier releases omit the field.</summary>
+    public bool AwaitsCommit { get; init; }
+
     public static EpochRecord? Decode(ReadOnlySpan<byte> body)
     {
         var reader = new PostcardReader(body);
         var record = GroupHistory.Decode(reader.ReadBytes()) is not { } history ? null : new EpochRecord(
             history, (long)reader.ReadUInt64(BackupNames.MaxTime), reader.ReadString(body.Length), reader.ReadString(body.Length), reader.ReadId(),
-            FencesPredecessors: !reader.IsAtEnd && reader.ReadBool());
+            FencesPredecessors: !reader.IsAtEnd && reader.ReadBool())
+        {
+            AwaitsCommit = !reader.IsAtEnd && reader.ReadBool(),
+        };
         return reader.IsValid() ? record : null;
     }
 
@@ -77,6 +90,8 @@ internal sealed record EpochRecord(GroupHistory History, long CreatedAt, string 
         writer.WriteString(Label);
         writer.WriteRaw(AppliedRestoreDigest.ToByteArray());
         writer.WriteBool(FencesPredecessors);
+        if (AwaitsCommit)
+            writer.WriteBool(true);
         return writer.ToArrayAndDispose();
     }
 }

@@ -28,6 +28,10 @@ internal sealed class QueueRestore(GroupBackup group, BackupReader reader, Queue
 
     private long NormalLagMs => (long)(group.NodeBackup.Settings.Interval + UploadCore.MinInterval).TotalMilliseconds;
 
+    // RestoreFrom continues some groups from the destination, and returns the others to the source. This is the store that the queue does not use.
+    private BackupReader? OtherStore => _isPlanning || group.IsRollingBack || group.NodeBackup.Committer.Digest is null ? null
+        : reader == group.NodeBackup.Source ? group.NodeBackup.Destination : group.NodeBackup.Source;
+
     public static IRestoreAdjuster? Create(GroupBackup group, BackupReader reader) =>
         group.Context.Options.OwningService is QueueInstance instance ? new QueueRestore(group, reader, instance) : null;
 
@@ -53,8 +57,9 @@ internal sealed class QueueRestore(GroupBackup group, BackupReader reader, Queue
 
     public async Task<(RestorePoint Point, ulong LastIndex)> ChoosePointAsync(RestorePoint plannedPoint)
     {
-        var tables = await reader.ListGroupsAsync(
-            static record => record.IsOfType(TableKind.Instance.Name) || record.IsOfType(DatabaseKind.Instance.Name), group.StopToken).ConfigureAwait(false);
+        var tables = await ListTablesAsync(reader).ConfigureAwait(false);
+        if (OtherStore is { } otherStore)
+            tables = [.. tables.UnionBy(await ListTablesAsync(otherStore).ConfigureAwait(false), static table => table.Directory, StringComparer.Ordinal)];
         Report(null);
         _ledgersStartAt = plannedPoint.Time - (2 * QueueLogTail.MaxTruncationMs);
         foreach (var batch in tables.Chunk(BackupReader.MaxParallelRequests))
@@ -88,11 +93,11 @@ internal sealed class QueueRestore(GroupBackup group, BackupReader reader, Queue
 
     private async Task ReadMissingBatchesAsync(Source source, OutboxReceipt? receipt)
     {
-        var (name, point, ledger) = source;
+        var (name, store, point, ledger) = source;
         while (ledger.FindMissingBatches(receipt) is null && point.Snapshot?.Name.Time >= _ledgersStartAt && ledger.Bytes <= Queue.Options.MaxBytes
-            && await reader.FindPreviousSegmentAsync(point, group.StopToken).ConfigureAwait(false) is { } previous)
+            && await store.FindPreviousSegmentAsync(point, group.StopToken).ConfigureAwait(false) is { } previous)
         {
-            ledger.Prepend(await ReadLedgerAsync(previous).ConfigureAwait(false));
+            ledger.Prepend(await ReadLedgerAsync(store, previous).ConfigureAwait(false));
             point = previous;
         }
 
@@ -136,24 +141,37 @@ internal sealed class QueueRestore(GroupBackup group, BackupReader reader, Queue
         Source? source = null;
         await TryReadAsync(name, async () =>
         {
-            if (await reader.FindRestorePointAsync(directory, time, group.StopToken).ConfigureAwait(false) is not { } point)
+            // The queue must be compared with the state to which the table itself returns.
+            var (node, store) = (group.NodeBackup, reader);
+            if (OtherStore is { } otherStore && node.Destination is { } destination)
+            {
+                var index = await destination.ReadIndexAsync(directory, group.StopToken).ConfigureAwait(false);
+                var isApplied = await node.Committer.IsAppliedAsync(index, group.StopToken).ConfigureAwait(false);
+                if (isApplied != (reader == destination))
+                    (store, time) = (otherStore, isApplied ? null : node.Settings.RestoreFrom?.Time);
+            }
+
+            if (await store.FindRestorePointAsync(directory, time, group.StopToken).ConfigureAwait(false) is not { } point)
                 return;
 
             // If a running cluster loads the end of its backup, as in a recovery, a surviving table may be ahead of its own backup.
             var exact = time is not null || !(_isPlanning || group.IsRollingBack) ? point
                 : FindOpenTable(point) is { } table ? await table.Rollback.ExtendAsync(point, group.StopToken).ConfigureAwait(false) : null;
-            source = new Source(name, point, await ReadLedgerAsync(exact ?? point).ConfigureAwait(false)) { MayBeAhead = exact is null };
+            source = new Source(name, store, point, await ReadLedgerAsync(store, exact ?? point).ConfigureAwait(false)) { MayBeAhead = exact is null };
         }).ConfigureAwait(false);
         return source;
     }
 
-    private async Task<OutboxLedger> ReadLedgerAsync(RestorePoint point)
+    private Task<List<(string Directory, string Name)>> ListTablesAsync(BackupReader store) =>
+        store.ListGroupsAsync(static record => record.IsOfType(TableKind.Instance.Name) || record.IsOfType(DatabaseKind.Instance.Name), group.StopToken);
+
+    private async Task<OutboxLedger> ReadLedgerAsync(BackupReader store, RestorePoint point)
     {
         var ledger = new OutboxLedger(TableOutboxStore.GetAddress(Queue), _ledgersStartAt);
         var outboxLevel = point.Epoch.Record.IsOfType(DatabaseKind.Instance.Name) ? 1 : TableOutbox.RequiredFeatureLevel;
         if (point.Snapshot?.Manifest.FeatureLevel >= outboxLevel)
-            await reader.ReadStateChunksAsync(point, group.StopToken).AllAsync(chunks => chunks.TrueForAll(ledger.TryLoad), group.StopToken).ConfigureAwait(false);
-        await foreach (var (_, time, command) in reader.ReadCommandsAsync(point, group.StopToken).ConfigureAwait(false))
+            await store.ReadStateChunksAsync(point, group.StopToken).AllAsync(chunks => chunks.TrueForAll(ledger.TryLoad), group.StopToken).ConfigureAwait(false);
+        await foreach (var (_, time, command) in store.ReadCommandsAsync(point, group.StopToken).ConfigureAwait(false))
             ledger.Apply(command.Span, time);
         return ledger;
     }
@@ -180,7 +198,7 @@ internal sealed class QueueRestore(GroupBackup group, BackupReader reader, Queue
             Queue.ReportRestoreMismatch(mismatch);
     }
 
-    private sealed record Source(string Name, RestorePoint Point, OutboxLedger Ledger)
+    private sealed record Source(string Name, BackupReader Store, RestorePoint Point, OutboxLedger Ledger)
     {
         public bool MayBeAhead { get; init; }
     }

@@ -1,0 +1,103 @@
+using System.Buffers.Binary;
+using Mosaik.Backups.Protocol;
+using Mosaik.Groups;
+using Mosaik.Primitives;
+
+namespace Mosaik.Backups.Driver;
+
+/// <summary>
+/// Writes and reads the one object that commits <c>RestoreFrom</c> for all groups (docs/protocol/continuous-backup.md#committing-a-restore).
+/// Until that object exists, another total loss repeats the restore, because the groups' new backups may disagree. Thread-safe.
+/// </summary>
+internal sealed class RestoreCommitter(NetworkGroups groups, NodeBackup node)
+{
+    // A group that cannot upload must not make a later loss discard all writes of the other groups.
+    private const long MaxDelayMs = 5 * TimeSpan.MillisecondsPerMinute;
+
+    private static readonly TimeSpan PollInterval = TimeSpan.FromMilliseconds(250);
+
+    // Only the caller that has set _isChecking uses these two fields.
+    private readonly HashSet<UniqueId> _uploadedHistories = [];
+    private TimeSpan _commitAt;
+    private ulong _committedId;
+    private bool _isChecking;
+
+    /// <summary>The digest of <c>RestoreFrom</c>, or null if repeating the setting discards nothing, because it names the end of <c>Backup</c>.</summary>
+    public UniqueId? Digest { get; } = node.Settings is { RestoreFrom: { } from, Backup: { } to } && from.Digest != to.Digest ? from.Digest : default(UniqueId?);
+
+    /// <summary>Whether a group continues from the end of the destination, instead of the state that <c>RestoreFrom</c> names.</summary>
+    /// <param name="index">The group's index in the destination.</param>
+    /// <param name="stopToken">Cancels the requests.</param>
+    public async Task<bool> IsAppliedAsync(BackupIndex index, CancellationToken stopToken)
+    {
+        if (node is not { Source: { } source, Destination: { } destination, Settings.RestoreFrom: { } restore } || !index.HasAppliedRestore(restore))
+            return false;
+
+        // A group that the source lacks has no earlier state to return to.
+        return index.Epochs.Exists(epoch => epoch.Record is { AwaitsCommit: false } record && record.AppliedRestoreDigest == restore.Digest)
+            || await destination.ReadCommitTimeAsync(GetId(restore.Digest), stopToken).ConfigureAwait(false) is not null
+            || (await source.ReadIndexAsync(index.GroupDirectory, stopToken).ConfigureAwait(false)).EpochNumbers.Count == 0;
+    }
+
+    /// <summary>Commits the restore of an epoch once all open groups are backed up. Runs on a leader.</summary>
+    public async Task RunAsync(GroupBackup group, BackupReader reader, EpochRecord epoch, Func<bool> hasSnapshot, CancellationToken stopToken)
+    {
+        for (; !IsCommitted(epoch); await reader.Client.DelayAsync(PollInterval, stopToken).ConfigureAwait(false))
+        {
+            if (!hasSnapshot() || Interlocked.Exchange(ref _isChecking, true))
+                continue;
+            try
+            {
+                if (await reader.ReadCommitTimeAsync(GetId(epoch.AppliedRestoreDigest), stopToken).ConfigureAwait(false) is not null)
+                    Volatile.Write(ref _committedId, GetId(epoch.AppliedRestoreDigest));
+                else if (group.UnixTimeMs > epoch.CreatedAt + MaxDelayMs || await AreAllUploadedAsync(reader, stopToken).ConfigureAwait(false))
+                    await CommitAsync(reader, epoch, stopToken).ConfigureAwait(false);
+            }
+            catch (BackupException error)
+            {
+                group.LogFailure(error);
+            }
+            finally
+            {
+                Volatile.Write(ref _isChecking, false);
+            }
+        }
+    }
+
+    /// <summary>Commits the restore of an epoch without waiting for other groups.</summary>
+    public async Task CommitAsync(BackupReader reader, EpochRecord epoch, CancellationToken stopToken)
+    {
+        if (IsCommitted(epoch))
+            return;
+        var id = GetId(epoch.AppliedRestoreDigest);
+        await reader.Client.UnencryptedClient.CreateIfAbsentAsync(BackupNames.GetCommitName(id), RestoreCommit.Encode(node.UnixTimeMs), stopToken).ConfigureAwait(false);
+        Volatile.Write(ref _committedId, id);
+    }
+
+    // The restores of a running cluster have odd ids.
+    private static ulong GetId(UniqueId digest) => BinaryPrimitives.ReadUInt64LittleEndian(digest.AsSpan()) & ~1UL;
+
+    private bool IsCommitted(EpochRecord epoch) => Volatile.Read(ref _committedId) == GetId(epoch.AppliedRestoreDigest);
+
+    private async Task<bool> AreAllUploadedAsync(BackupReader reader, CancellationToken stopToken)
+    {
+        foreach (var driver in groups.Drivers)
+        {
+            if (driver is not { Backup: { IsStateless: false } backup, Status.Current.Core: { CanVote: true, History: var history } })
+                continue;
+            if (history is null)
+                return false; // the group has not been restored or bootstrapped yet
+            if (!history.IsUnconfirmedRestore || _uploadedHistories.Contains(history.Id))
+                continue;
+            var index = await reader.ReadIndexAsync(backup.GroupDirectory, stopToken).ConfigureAwait(false);
+            if (index.FindEpoch(history) is not { } epoch || index.FindLatestSnapshot(epoch.Name) is null)
+                return false;
+
+            // A queue and a table can be reconciled only through their logs, so each log must also reach the other's first snapshot.
+            _uploadedHistories.Add(history.Id);
+            _commitAt = groups.Context.Now + (_uploadedHistories.Count > 1 ? node.Settings.Interval + UploadCore.MinInterval : TimeSpan.Zero);
+        }
+
+        return groups.Context.Now >= _commitAt;
+    }
+}

@@ -1,0 +1,152 @@
+using Mosaik.Collections;
+using Mosaik.Jobs;
+using Mosaik.Simulation.Deployments;
+
+namespace Mosaik.Simulation.Backups;
+
+/// <summary>A shop with a database and a queue is restored to an earlier time, and loses all volumes again while it uploads the result.</summary>
+internal static class RestoreCommitScenarios
+{
+    private const string Whole = "an uncommitted restore is repeated for all groups", Agree = "the restored orders and jobs agree";
+    private const string Late = "a restore is committed after all first snapshots", Kept = "a committed restore keeps later writes";
+    private const int Steps = 26, RestoredOrders = 3, FirstNewOrder = 100;
+
+    public static IWorld World { get; } = new BackupWorldKind(
+        "restore-commits", "a restore of a database and a queue crashes twice, after each number of uploaded objects",
+        [CommitWithoutDatabaseAsync, .. Enumerable.Range(0, Steps).Select(CrashAfter)]);
+
+    private static Func<BackupWorld, Task> CrashAfter(int objects)
+    {
+        return CrashTwiceAsync;
+
+        async Task CrashTwiceAsync(BackupWorld world)
+        {
+            var store = await PrepareAsync(world);
+            var (next, kept) = (FirstNewOrder, new List<int>());
+            for (var attempt = 0; attempt < 2; attempt++)
+            {
+                var (before, wasCommitted) = (store.Objects.Keys.ToHashSet(), IsCommitted(store));
+                var shop = await Shop.StartAsync(world);
+                var slowPrefix = attempt == 0 && objects < Steps - 1 && world.Random.OneIn(3) ? shop.GetUploadPrefix(world.Random.Pick("main", "mails")) : "none";
+                store.IsDown = name => HasStopped() || name.StartsWith(slowPrefix, StringComparison.Ordinal);
+                List<(int Number, TimeSpan At)> orders = [];
+                for (var deadline = world.Now + TimeSpan.FromSeconds(60); !HasStopped() && world.Now < deadline; await world.PassAsync(0.2))
+                {
+                    if (shop.Pods[0].IsReady)
+                        orders.Add((await shop.OrderAsync(next++), world.Now));
+                }
+
+                kept.AddRange(orders.Where(order => IsCommitted(store) && order.At < world.Now - TimeSpan.FromSeconds(3)).Select(static order => order.Number));
+                await world.PassAsync(world.Random.NextDouble());
+                await world.StopAsync(shop.Pods, crashes: true);
+                await world.PassAsync(1);
+                var snapshots = store.Objects.Keys.Except(before).Where(static name => name.Contains("/state-", StringComparison.Ordinal));
+                world.Require(wasCommitted || !IsCommitted(store) || snapshots.DistinctBy(static name => name.Split('/')[1]).Count() == 2, Late, "a snapshot is missing");
+                world.Require(objects < Steps - 1 || IsCommitted(store), Late, "the steps do not reach the commit");
+                store.IsDown = static _ => false;
+
+                bool HasStopped() => store.Objects.Count >= before.Count + objects;
+            }
+
+            var isCommitted = IsCommitted(store);
+            var restored = await VerifyAsync(world);
+            world.Require(isCommitted || restored.Count == RestoredOrders, Whole, $"the orders are {string.Join(' ', restored)}");
+            world.Require(!kept.Except(restored).Any(), Kept, $"the orders {string.Join(' ', kept.Except(restored))} are lost");
+        }
+    }
+
+    /// <summary>The database cannot upload, so the queue commits alone. The next restore must not compare it with the discarded orders.</summary>
+    private static async Task CommitWithoutDatabaseAsync(BackupWorld world)
+    {
+        var store = await PrepareAsync(world);
+        var shop = await Shop.StartAsync(world);
+        var slowPrefix = shop.GetUploadPrefix("main");
+        store.IsDown = name => name.StartsWith(slowPrefix, StringComparison.Ordinal);
+        await world.ExpectReadyAsync(shop.Pods);
+        await world.PassAsync(280);
+        world.Require(!IsCommitted(store), Late, "the database has no snapshot");
+        await world.EventuallyAsync(() => IsCommitted(store), Kept, "the commit no longer waits");
+        await world.StopAsync(shop.Pods, crashes: true);
+        store.IsDown = static _ => false;
+        await VerifyAsync(world);
+    }
+
+    private static bool IsCommitted(SimulatedStore store) => store.Objects.Keys.Any(static name => name.StartsWith("restores/", StringComparison.Ordinal));
+
+    /// <summary>Creates a backup with wanted and unwanted orders, sets <c>RestoreFrom</c>, and returns the destination.</summary>
+    private static async Task<SimulatedStore> PrepareAsync(BackupWorld world)
+    {
+        (world.Kind, world.Limits, world.Settings) = (ServiceKind.Map, new(), world.Settings with { Replicas = world.Random.Pick(1, 1, 3) });
+        var shop = await Shop.StartAsync(world);
+        await world.ExpectReadyAsync(shop.Pods);
+        for (var number = 0; number < 2 * RestoredOrders; number++)
+        {
+            await shop.OrderAsync(number);
+            await world.PassAsync(1);
+            if (number == RestoredOrders - 1)
+                world.SetRestoreFrom(BackupWorld.MainUrl, world.Time.GetUtcNow().AddSeconds(-0.5));
+        }
+
+        await world.StopAsync(shop.Pods, crashes: false);
+        if (!world.Random.OneIn(3))
+            return world.Store;
+        world.Settings = world.Settings with { Backup = BackupWorld.OtherUrl };
+        return world.OtherStore;
+    }
+
+    private static async Task<List<int>> VerifyAsync(BackupWorld world)
+    {
+        var shop = await Shop.StartAsync(world);
+        await world.ExpectReadyAsync(shop.Pods);
+        List<int> jobs = [];
+        _ = shop.Mails.ProcessAsync((job, _) =>
+        {
+            jobs.Add(job.Value);
+            return Task.CompletedTask;
+        });
+        await world.PassAsync(8);
+        List<int> orders = [.. shop.Database.Orders.Snapshot().Select(static row => row.Key)];
+        world.Require(
+            orders.SequenceEqual(jobs.Order()) && orders.Where(static number => number < FirstNewOrder).SequenceEqual(Enumerable.Range(0, RestoredOrders)),
+            Agree, $"orders {string.Join(' ', orders)}, jobs {string.Join(' ', jobs)}");
+        return orders;
+    }
+
+    private sealed class OrderDatabase(DatabaseSchema schema) : Database(schema)
+    {
+        public Table<int, int> Orders { get; } = schema.Table<int, int>("orders");
+    }
+
+    private sealed record Shop(BackupWorld World, List<BackupPod> Pods, OrderDatabase Database, WorkQueue<int> Mails)
+    {
+        public static async Task<Shop> StartAsync(BackupWorld world)
+        {
+            List<BackupPod> pods = [];
+            List<Shop> replicas = [];
+            while (pods.Count < world.Settings.Replicas)
+            {
+                await world.StartPodAsync(pods);
+                var node = pods[^1].Node;
+                replicas.Add(new(
+                    world, pods, node.Collections.Database("main", static schema => new OrderDatabase(schema)),
+                    node.Jobs.WorkQueue<int>("mails", new() { ConsumerGroups = ["default"] })));
+            }
+
+            return replicas[0];
+        }
+
+        /// <summary>Returns the prefix of the data that a group uploads after its first restore.</summary>
+        public string GetUploadPrefix(string name) =>
+            $"data/{Pods[0].Backup?.GetOpenGroups().Single(group => group.Name == name).GroupDirectory}/{(World.Settings.Backup == BackupWorld.MainUrl ? "00000002" : "")}";
+
+        public async Task<int> OrderAsync(int number)
+        {
+            await Database.TransactAsync(transaction =>
+            {
+                transaction.Set(Database.Orders, number, number);
+                transaction.Enqueue(Mails, number);
+            });
+            return number;
+        }
+    }
+}
