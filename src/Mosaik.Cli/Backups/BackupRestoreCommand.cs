@@ -29,7 +29,7 @@ internal static class BackupRestoreCommand
 
     private static readonly Option<bool> IgnoreOutboxOption = new("--ignore-outbox")
     {
-        Description = "Restores one table or work queue although it uses an outbox. Jobs can be lost, or belong to discarded transactions.",
+        Description = "Restores one table or work queue although the discarded period has outbox jobs. Jobs can be lost, or belong to discarded transactions.",
     };
 
     private static readonly Option<string> TargetTimeOption = new("--to")

@@ -38,6 +38,10 @@ internal static class BarrierScenarios
             : Task.CompletedTask;
         var tool = await RestoreOperator.ConnectAsync(world, cluster);
         foreach (var name in (string[])["orders", "shipping"])
+            world.Require(await tool.FindRefusalAsync(time, name) is null, "only outbox jobs prevent the restore of one group", $"{name} is refused");
+        await PayAsync(0, next++);
+        await world.PassAsync(2);
+        foreach (var name in (string[])["orders", "shipping"])
             world.Require((await tool.RestoreAsync(time, name))?.Contains("--ignore-outbox", StringComparison.Ordinal) == true, Ships, $"{name} is restored alone");
         var restore = tool.RestoreAsync(time);
         await Task.WhenAll(Enumerable.Range(0, 3).Select(async pod =>

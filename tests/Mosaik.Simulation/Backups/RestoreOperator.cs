@@ -28,6 +28,13 @@ internal sealed class RestoreOperator(Network node, IEnumerable<Network> members
             : null;
     }
 
+    /// <summary>Plans the restore of one group, and changes nothing.</summary>
+    public async Task<string?> FindRefusalAsync(DateTimeOffset time, string group)
+    {
+        var groups = (await SurveyAsync(default)).FindAll(reports => reports[0].Name == group);
+        return (await new ClusterRestore(Client, SurveyAsync).PlanAsync(groups, time, isAll: false, default)).Refusal;
+    }
+
     private async Task<List<MemberReport[]>> SurveyAsync(CancellationToken cancellationToken)
     {
         var reports = await Task.WhenAll(members.Select(member => Client.ListGroupsAsync(member.Local.Address, cancellationToken)));

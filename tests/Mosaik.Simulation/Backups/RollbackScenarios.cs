@@ -87,7 +87,7 @@ internal static class RollbackScenarios
 
         var damaged = world.Store.Objects.First(static item => item.Key.Contains("/log/", StringComparison.Ordinal)).Value;
         damaged[^1] ^= 1;
-        Expect("damaged", (await client.PlanRestoreAsync(report, point.Time, default)).Refusal);
+        Expect("damaged", (await client.PlanRestoreAsync(report, point.Time, checksOutbox: false, default)).Refusal);
         damaged[^1] ^= 1;
 
         var state = await world.WriteAsync(cluster, count: 2, interval: 0.1);
@@ -166,7 +166,7 @@ internal static class RollbackScenarios
     private static async Task RollBackAsync(BackupWorld world, List<BackupPod> cluster, Point point)
     {
         var (_, client, report) = Connect(cluster);
-        var refusal = (await client.PlanRestoreAsync(report, point.Time, default)).Refusal ?? await client.RestoreAsync(report, point.Time, default);
+        var refusal = (await client.PlanRestoreAsync(report, point.Time, checksOutbox: false, default)).Refusal ?? await client.RestoreAsync(report, point.Time, default);
         world.Require(refusal is null, Exact, $"the request is refused: {refusal}");
         await world.EventuallyAsync(() => cluster.TrueForAll(pod => pod.Status.History?.Supersedes(report.HistoryId) == true), Exact, "all pods have the new history");
         await world.ExpectReadyAsync(cluster);

@@ -166,14 +166,20 @@ public sealed class QueueRestoreTests : IDisposable
     {
         var node = await _world.StartAsync("shop", Options);
         var mails = node.Jobs.WorkQueue<int>("mails");
-        await OpenOrders(node, isDatabase).TransactAsync(t => t.Enqueue(mails, 1));
+        var orders = OpenOrders(node, isDatabase);
+        await orders.TransactAsync(t => t.Enqueue(mails, 1));
         var client = new ClusterClient((await _world.StartAsync("shop", new NetworkOptions())).Local, static _ => null);
         await WaitAsync(10);
         var groups = (await client.ListGroupsAsync(node.Local.Address, default)).ConvertAll(static member => new[] { member });
         await WaitAsync(3);
         var selected = groups.FindAll(static members => members[0].Name == "mails");
         var restore = new ClusterRestore(client, _ => Task.FromResult(hasTable ? groups : selected));
-        var plan = await restore.PlanAsync(selected, _world.Time.GetUtcNow().AddSeconds(-3), isAll: false, default);
+        var time = _world.Time.GetUtcNow().AddSeconds(-3);
+        Assert.Null((await restore.PlanAsync(selected, time, isAll: false, default)).Refusal);
+
+        await orders.TransactAsync(t => t.Enqueue(mails, 2));
+        await WaitAsync(0.1); // the job has reached the queue, but not the backup
+        var plan = await restore.PlanAsync(selected, time, isAll: false, default);
         Assert.Equal(hasTable, plan.Refusal is not null);
     });
 

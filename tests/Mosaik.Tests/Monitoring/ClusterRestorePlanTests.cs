@@ -62,7 +62,7 @@ public sealed class ClusterRestorePlanTests
     public void A_plan_of_an_earlier_release_is_read()
     {
         Assert.Equal(new ClusterReply.RestorePlan(5, null), ClusterReply.Decode([4, 5, 0]));
-        var plan = new ClusterReply.RestorePlan(5, null) { Note = "note", LastIndex = new(3), Size = new(1, 2, 3, 4) };
+        var plan = new ClusterReply.RestorePlan(5, null) { Note = "note", LastIndex = new(3), Size = new(1, 2, 3, 4), DiscardsOutboxJobs = true };
         Assert.Equal(plan, ClusterReply.Decode(plan.Encode()));
     }
 
@@ -71,7 +71,10 @@ public sealed class ClusterRestorePlanTests
     {
         MemberReport[] members = [Report("a", Plain) with { Flags = Leader | MemberReportFlags.UsesOutbox }];
         var plan = ClusterRestorePlan.Create([members], Time, isAll: false) with { IgnoresOutbox = ignoresOutbox };
-        Assert.Equal(ignoresOutbox ? RestoreStepKind.Load : RestoreStepKind.Refuse, plan.PlanGroup(members).Kind);
+        var (step, answer) = (plan.PlanGroup(members), new ClusterReply.RestorePlan(5, null));
+        Assert.Equal(!ignoresOutbox, plan.ChecksOutbox(step));
+        Assert.Equal(RestoreStepKind.Load, plan.ApplyAnswer(step, answer, null).Kind);
+        Assert.Equal(RestoreStepKind.Refuse, plan.ApplyAnswer(step, answer with { DiscardsOutboxJobs = true }, null).Kind);
     }
 
     private static MemberReport Report(string group, GroupHistory history) =>

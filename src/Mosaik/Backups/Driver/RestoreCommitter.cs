@@ -27,10 +27,12 @@ internal sealed class RestoreCommitter(NetworkGroups groups, NodeBackup node)
 
     /// <summary>Whether a group continues from the end of the destination, instead of the state that <c>RestoreFrom</c> names.</summary>
     /// <param name="index">The group's index in the destination.</param>
+    /// <param name="source">Reads <c>RestoreFrom</c>.</param>
+    /// <param name="destination">Reads <c>Backup</c>.</param>
     /// <param name="stopToken">Cancels the requests.</param>
-    public async Task<bool> IsAppliedAsync(BackupIndex index, CancellationToken stopToken)
+    public async Task<bool> IsAppliedAsync(BackupIndex index, BackupReader source, BackupReader destination, CancellationToken stopToken)
     {
-        if (node is not { Source: { } source, Destination: { } destination, Settings.RestoreFrom: { } restore } || !index.HasAppliedRestore(restore))
+        if (node.Settings.RestoreFrom is not { } restore || !index.HasAppliedRestore(restore))
             return false;
 
         // A group that the source lacks has no earlier state to return to.

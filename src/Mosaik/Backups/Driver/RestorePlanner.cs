@@ -45,7 +45,7 @@ internal sealed class RestorePlanner(GroupBackup groupBackup)
 
         // Case 2: this restore was applied before. Repeating it would lose all later writes, so restore the destination's latest state.
         if (destination is not null && owner is not null && index is not null
-            && await groupBackup.NodeBackup.Committer.IsAppliedAsync(index, stopToken).ConfigureAwait(false))
+            && await groupBackup.NodeBackup.Committer.IsAppliedAsync(index, source, destination, stopToken).ConfigureAwait(false))
         {
             var latestPlan = await CreatePlanAsync(destination, time: null, owner, writtenIndex: null, stopToken).ConfigureAwait(false);
             if (restoreFrom.Digest == groupBackup.NodeBackup.Settings.Backup?.Digest)

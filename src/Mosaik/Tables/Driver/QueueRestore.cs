@@ -24,13 +24,12 @@ internal sealed class QueueRestore(GroupBackup group, BackupReader reader, Queue
     private long _ledgersStartAt;
     private bool _isPlanning, _hasMismatch;
 
+    // The tables that RestoreFrom takes from the store that the queue does not use, and the time to which they return.
+    private readonly Dictionary<string, (BackupReader Store, DateTimeOffset? Time)> _otherOrigins = new(StringComparer.Ordinal);
+
     private JobDriver Queue => instance.Driver;
 
     private long NormalLagMs => (long)(group.NodeBackup.Settings.Interval + UploadCore.MinInterval).TotalMilliseconds;
-
-    // RestoreFrom continues some groups from the destination, and returns the others to the source. This is the store that the queue does not use.
-    private BackupReader? OtherStore => _isPlanning || group.IsRollingBack || group.NodeBackup.Committer.Digest is null ? null
-        : reader == group.NodeBackup.Source ? group.NodeBackup.Destination : group.NodeBackup.Source;
 
     public static IRestoreAdjuster? Create(GroupBackup group, BackupReader reader) =>
         group.Context.Options.OwningService is QueueInstance instance ? new QueueRestore(group, reader, instance) : null;
@@ -42,6 +41,25 @@ internal sealed class QueueRestore(GroupBackup group, BackupReader reader, Queue
         CollectionInstance { CustomStateMachine: TableMachine table } => table.Driver.ReadLocked(static core => core.Outbox.HasQueues),
         _ => false,
     };
+
+    /// <summary>Whether jobs have entered or left a table's outbox, or have reached a queue from such an outbox, since a point of that group.</summary>
+    /// <exception cref="BackupException">The backup cannot be read.</exception>
+    public static async Task<bool> HasOutboxJobsAfterAsync(GroupBackup group, BackupReader reader, RestorePoint point)
+    {
+        if (group.Context.Options.OwningService is QueueInstance queue)
+            return await new QueueRestore(group, reader, queue) { _isPlanning = true }.HasReceivedJobsAfterAsync(point).ConfigureAwait(false);
+        var pages = group.Context.Options.OwningService is CollectionInstance { CustomStateMachine: TableMachine table }
+            ? table.Driver.ReadLocked(static core => core.Outbox.ReadAll())
+            : [];
+        foreach (var page in pages)
+        {
+            var ledger = await ReadLedgerAsync(new OutboxLedger(page.Queue, since: long.MaxValue), reader, point, group.StopToken).ConfigureAwait(false);
+            if (page.Cursor.Token != (ledger.Cursor?.Token ?? 0) || !page.Rows.All(row => ledger.Contains(row.Id)))
+                return true;
+        }
+
+        return false;
+    }
 
     public async Task<(bool NeedsAdjustment, string? Note)> CompareSurvivorAsync(RestorePoint point, bool isComplete)
     {
@@ -58,8 +76,8 @@ internal sealed class QueueRestore(GroupBackup group, BackupReader reader, Queue
     public async Task<(RestorePoint Point, ulong LastIndex)> ChoosePointAsync(RestorePoint plannedPoint)
     {
         var tables = await ListTablesAsync(reader).ConfigureAwait(false);
-        if (OtherStore is { } otherStore)
-            tables = [.. tables.UnionBy(await ListTablesAsync(otherStore).ConfigureAwait(false), static table => table.Directory, StringComparer.Ordinal)];
+        if (!_isPlanning && !group.IsRollingBack)
+            await AddOtherOriginsAsync(tables).ConfigureAwait(false);
         Report(null);
         _ledgersStartAt = plannedPoint.Time - (2 * QueueLogTail.MaxTruncationMs);
         foreach (var batch in tables.Chunk(BackupReader.MaxParallelRequests))
@@ -90,6 +108,57 @@ internal sealed class QueueRestore(GroupBackup group, BackupReader reader, Queue
     }
 
     public int Apply(bool isCopy) => Queue.AdjustRestoredReplica(_missingBatches, isCopy);
+
+    private static async Task<OutboxLedger> ReadLedgerAsync(OutboxLedger ledger, BackupReader store, RestorePoint point, CancellationToken stopToken)
+    {
+        var outboxLevel = point.Epoch.Record.IsOfType(DatabaseKind.Instance.Name) ? 1 : TableOutbox.RequiredFeatureLevel;
+        if (point.Snapshot?.Manifest.FeatureLevel >= outboxLevel)
+            await store.ReadStateChunksAsync(point, stopToken).AllAsync(chunks => chunks.TrueForAll(ledger.TryLoad), stopToken).ConfigureAwait(false);
+        await foreach (var (_, time, command) in store.ReadCommandsAsync(point, stopToken).ConfigureAwait(false))
+            ledger.Apply(command.Span, time);
+        return ledger;
+    }
+
+    // If a restore was committed without some groups, those return to the source again, and the others continue from the destination.
+    private async Task AddOtherOriginsAsync(List<(string Directory, string Name)> tables)
+    {
+        if (group.NodeBackup is not { Committer.Digest: not null, Source: { } from, Destination: { } to } node)
+            return;
+        var (source, destination) = (CreateRetryingReader(from), CreateRetryingReader(to));
+        var isQueueApplied = await IsAppliedAsync(group.GroupDirectory).ConfigureAwait(false);
+        var origin = isQueueApplied ? (Store: source, Time: node.Settings.RestoreFrom?.Time) : (Store: destination, Time: null);
+        foreach (var table in await ListTablesAsync(origin.Store).ConfigureAwait(false))
+        {
+            await TryReadAsync(table.Name, async () =>
+            {
+                if (await IsAppliedAsync(table.Directory).ConfigureAwait(false) == isQueueApplied)
+                    return;
+                _otherOrigins[table.Directory] = origin;
+                tables.RemoveAll(other => other.Directory == table.Directory);
+                tables.Add(table);
+            }).ConfigureAwait(false);
+        }
+
+        BackupReader CreateRetryingReader(BackupReader store) => new(store.Client with { ShouldRetry = reader.Client.ShouldRetry });
+
+        async Task<bool> IsAppliedAsync(string directory) => await node.Committer.IsAppliedAsync(
+            await destination.ReadIndexAsync(directory, group.StopToken).ConfigureAwait(false), source, destination, group.StopToken).ConfigureAwait(false);
+    }
+
+    // A table that had forwarded nothing at the requested time reveals the id of its outbox only later.
+    private async Task<bool> HasReceivedJobsAfterAsync(RestorePoint point)
+    {
+        _ledgersStartAt = long.MaxValue;
+        foreach (var (directory, name) in await ListTablesAsync(reader).ConfigureAwait(false))
+        {
+            var cursor = (await ReadSourceAsync(directory, name, point.RequestedTime).ConfigureAwait(false))?.Ledger.Cursor;
+            if ((cursor ?? (await ReadSourceAsync(directory, name, time: null).ConfigureAwait(false))?.Ledger.Cursor) is { OutboxId: var id }
+                && Queue.Read(replica => replica.Receipts.Find(id)) is { } receipt && receipt.Token != cursor?.Token)
+                return true;
+        }
+
+        return false;
+    }
 
     private async Task ReadMissingBatchesAsync(Source source, OutboxReceipt? receipt)
     {
@@ -141,16 +210,7 @@ internal sealed class QueueRestore(GroupBackup group, BackupReader reader, Queue
         Source? source = null;
         await TryReadAsync(name, async () =>
         {
-            // The queue must be compared with the state to which the table itself returns.
-            var (node, store) = (group.NodeBackup, reader);
-            if (OtherStore is { } otherStore && node.Destination is { } destination)
-            {
-                var index = await destination.ReadIndexAsync(directory, group.StopToken).ConfigureAwait(false);
-                var isApplied = await node.Committer.IsAppliedAsync(index, group.StopToken).ConfigureAwait(false);
-                if (isApplied != (reader == destination))
-                    (store, time) = (otherStore, isApplied ? null : node.Settings.RestoreFrom?.Time);
-            }
-
+            (var store, time) = _otherOrigins.GetValueOrDefault(directory, (reader, time));
             if (await store.FindRestorePointAsync(directory, time, group.StopToken).ConfigureAwait(false) is not { } point)
                 return;
 
@@ -165,16 +225,8 @@ internal sealed class QueueRestore(GroupBackup group, BackupReader reader, Queue
     private Task<List<(string Directory, string Name)>> ListTablesAsync(BackupReader store) =>
         store.ListGroupsAsync(static record => record.IsOfType(TableKind.Instance.Name) || record.IsOfType(DatabaseKind.Instance.Name), group.StopToken);
 
-    private async Task<OutboxLedger> ReadLedgerAsync(BackupReader store, RestorePoint point)
-    {
-        var ledger = new OutboxLedger(TableOutboxStore.GetAddress(Queue), _ledgersStartAt);
-        var outboxLevel = point.Epoch.Record.IsOfType(DatabaseKind.Instance.Name) ? 1 : TableOutbox.RequiredFeatureLevel;
-        if (point.Snapshot?.Manifest.FeatureLevel >= outboxLevel)
-            await store.ReadStateChunksAsync(point, group.StopToken).AllAsync(chunks => chunks.TrueForAll(ledger.TryLoad), group.StopToken).ConfigureAwait(false);
-        await foreach (var (_, time, command) in store.ReadCommandsAsync(point, group.StopToken).ConfigureAwait(false))
-            ledger.Apply(command.Span, time);
-        return ledger;
-    }
+    private Task<OutboxLedger> ReadLedgerAsync(BackupReader store, RestorePoint point) =>
+        ReadLedgerAsync(new OutboxLedger(TableOutboxStore.GetAddress(Queue), _ledgersStartAt), store, point, group.StopToken);
 
     // Damage outside the queue's own restore point must not prevent its restore.
     private async Task TryReadAsync(string name, Func<Task> read)

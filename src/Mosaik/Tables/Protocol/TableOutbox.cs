@@ -69,6 +69,8 @@ internal sealed class TableOutbox
     public OutboxPage? Read(string queue, int maxRows) =>
         _queues.TryGetValue(queue, out var state) && !state.Rows.IsEmpty ? new(queue, state.Cursor, [.. state.Rows.Take(maxRows)]) : null;
 
+    public List<OutboxPage> ReadAll() => [.. _queues.Select(static entry => new OutboxPage(entry.Key, entry.Value.Cursor, [.. entry.Value.Rows]))];
+
     public void Acknowledge(OutboxAck ack)
     {
         if (!_queues.TryGetValue(ack.Queue, out var state) || state.Cursor != ack.ExpectedCursor)

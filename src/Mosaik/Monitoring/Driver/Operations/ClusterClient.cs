@@ -108,12 +108,13 @@ internal sealed class ClusterClient(LocalNode node, Func<MemberReport, GroupKey?
     }
 
     /// <summary>Asks a leader to verify the restore point for a time. <c>Plan</c> is null if the group cannot be restored.</summary>
-    public Task<(ClusterReply.RestorePlan? Plan, string? Refusal)> PlanRestoreAsync(MemberReport leader, DateTimeOffset time, CancellationToken cancellationToken) =>
-        PlanAsync(leader, ClusterOperation.PlanRestore, time, cancellationToken);
+    public Task<(ClusterReply.RestorePlan? Plan, string? Refusal)> PlanRestoreAsync(
+        MemberReport leader, DateTimeOffset time, bool checksOutbox, CancellationToken cancellationToken) =>
+        PlanAsync(leader, ClusterOperation.PlanRestore, time, checksOutbox, cancellationToken);
 
     /// <summary>Asks a survivor to compare its copy with the backup. The plan's time is 0 unless the backup is newer.</summary>
     public Task<(ClusterReply.RestorePlan? Plan, string? Refusal)> PlanRecoveryAsync(MemberReport survivor, CancellationToken cancellationToken) =>
-        PlanAsync(survivor, ClusterOperation.PlanRecovery, time: default, cancellationToken);
+        PlanAsync(survivor, ClusterOperation.PlanRecovery, time: default, checksOutbox: false, cancellationToken);
 
     /// <summary>Asks a survivor to load the backup, and to become the only voter of its group.</summary>
     public Task<string?> RecoverFromBackupAsync(MemberReport survivor, CancellationToken cancellationToken) =>
@@ -156,10 +157,10 @@ internal sealed class ClusterClient(LocalNode node, Func<MemberReport, GroupKey?
     }
 
     private async Task<(ClusterReply.RestorePlan? Plan, string? Refusal)> PlanAsync(
-        MemberReport member, ClusterOperation operation, DateTimeOffset time, CancellationToken cancellationToken)
+        MemberReport member, ClusterOperation operation, DateTimeOffset time, bool checksOutbox, CancellationToken cancellationToken)
     {
         ClusterReply.RestorePlan? plan = null;
-        var rejectionReason = await SendAsync(member.Node, operation, member, [], TryHandleReply, cancellationToken, time).ConfigureAwait(false);
+        var rejectionReason = await SendAsync(member.Node, operation, member, [], TryHandleReply, cancellationToken, time, checksOutbox: checksOutbox).ConfigureAwait(false);
         return (rejectionReason is null ? plan : null, rejectionReason);
 
         bool TryHandleReply(ClusterReply reply)
@@ -175,7 +176,7 @@ internal sealed class ClusterClient(LocalNode node, Func<MemberReport, GroupKey?
     // That callback returns false for an unexpected reply, which aborts the connection.
     private async Task<string?> SendAsync(
         EndpointAddress peer, ClusterOperation operation, MemberReport? member, UniqueId[] historiesToDiscard, Func<ClusterReply, bool> tryHandleReply,
-        CancellationToken cancellationToken, DateTimeOffset time = default, PeerId source = default, ulong restoreId = 0, string table = "")
+        CancellationToken cancellationToken, DateTimeOffset time = default, PeerId source = default, ulong restoreId = 0, string table = "", bool checksOutbox = false)
     {
         var link = await Deadline.RunAsync(
             node.Links.TimeProvider, ConnectTimeout, "Connecting", peer.Id,
@@ -189,6 +190,7 @@ internal sealed class ClusterClient(LocalNode node, Func<MemberReport, GroupKey?
             RestoreTime = Math.Max(0, time.ToUnixTimeMilliseconds()),
             RepairSource = source,
             RestoreId = restoreId,
+            ChecksOutbox = checksOutbox,
             Table = table,
         };
         await link.SendRawAsync(request.Encode(), cancellationToken).ConfigureAwait(false);

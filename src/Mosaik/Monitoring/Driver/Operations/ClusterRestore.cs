@@ -39,7 +39,7 @@ internal sealed class ClusterRestore(ClusterClient client, Func<CancellationToke
                 steps.Add(step.Refuse(blocker));
             else if (step.Kind == RestoreStepKind.Load && time is { } target)
             {
-                var (answer, refusal) = await client.PlanRestoreAsync(step.Member, target, cancellationToken).ConfigureAwait(false);
+                var (answer, refusal) = await client.PlanRestoreAsync(step.Member, target, plan.ChecksOutbox(step), cancellationToken).ConfigureAwait(false);
                 steps.Add(plan.ApplyAnswer(step, answer, refusal));
             }
             else

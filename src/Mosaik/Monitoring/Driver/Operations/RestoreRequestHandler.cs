@@ -5,6 +5,7 @@ using Mosaik.Groups.Protocol.Histories;
 using Mosaik.Monitoring.Protocol.Operations;
 using Mosaik.Networking.Driver;
 using Mosaik.Quotas.Driver;
+using Mosaik.Tables.Driver;
 
 namespace Mosaik.Monitoring.Driver.Operations;
 
@@ -83,7 +84,10 @@ internal static class RestoreRequestHandler
                 if (plan.Point is not null)
                     await rollback.VerifyAsync(plan.Point, cancellation).ConfigureAwait(false);
                 var pointTime = plan.Point?.Snapshot is null ? NoSnapshotTime : plan.Point.Time;
-                return ([new ClusterReply.RestorePlan(pointTime, plan.ExclusionReason) { Note = plan.Note, LastIndex = plan.LastIndex, Size = size }], Refusal: null);
+                var discardsJobs = request.ChecksOutbox && plan.Point is { } point && backup.NodeBackup.Destination is { } reader
+                    && await QueueRestore.HasOutboxJobsAfterAsync(backup, reader, point).ConfigureAwait(false);
+                var reply = new ClusterReply.RestorePlan(pointTime, plan.ExclusionReason) { Note = plan.Note, LastIndex = plan.LastIndex, Size = size };
+                return ([reply with { DiscardsOutboxJobs = discardsJobs }], Refusal: null);
             }
 
             if (plan.Point is null)

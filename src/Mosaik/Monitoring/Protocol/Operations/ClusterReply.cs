@@ -62,6 +62,7 @@ internal abstract record ClusterReply
             Note = ReadOptionalText(ref reader),
             LastIndex = new LogIndex((ulong)reader.ReadNumber()),
             Size = new RestoreSize(reader.ReadNumber(), reader.ReadNumber(), reader.ReadNumber(), reader.ReadNumber()),
+            DiscardsOutboxJobs = !reader.IsAtEnd && reader.ReadBool(),
         };
     }
 
@@ -156,6 +157,9 @@ internal abstract record ClusterReply
 
         public RestoreSize Size { get; init; } = RestoreSize.Unknown;
 
+        /// <summary>Whether the check that <see cref="ClusterRequest.ChecksOutbox"/> requests has found outbox jobs after the point.</summary>
+        public bool DiscardsOutboxJobs { get; init; }
+
         protected override void Write(ref PostcardWriter writer)
         {
             writer.WriteByte(RestorePlanTag);
@@ -165,6 +169,8 @@ internal abstract record ClusterReply
             writer.WriteUInt64(LastIndex.Value);
             foreach (var bytes in (ReadOnlySpan<long>)[Size.SnapshotBytes, Size.TotalBytes, Size.CurrentBytes, Size.MaxBytes])
                 writer.WriteUInt64((ulong)bytes);
+            if (DiscardsOutboxJobs)
+                writer.WriteBool(true);
         }
     }
 

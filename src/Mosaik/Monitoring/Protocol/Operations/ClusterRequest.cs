@@ -32,6 +32,9 @@ internal sealed record ClusterRequest(
     /// <summary>The id of the restore that holds the group, or 0 without a barrier. The field follows the time, and earlier releases omit it.</summary>
     public ulong RestoreId { get; init; }
 
+    /// <summary>Whether a plan must say if the restore discards outbox jobs. The field follows the restore id, and earlier releases ignore it.</summary>
+    public bool ChecksOutbox { get; init; }
+
     /// <summary>The member whose state is copied. Only <see cref="ClusterOperation.Repair"/> has this field.</summary>
     public PeerId RepairSource { get; init; }
 
@@ -50,6 +53,8 @@ internal sealed record ClusterRequest(
             reader.ReadList(GroupHistory.MaxSuperseded, static (ref r) => r.ReadId(), UniqueId.Length));
         if (request.HasRestoreTime)
             request = request with { RestoreTime = (long)reader.ReadUInt64(AgreedClock.MaxTimestamp), RestoreId = reader.IsAtEnd ? 0 : reader.ReadUInt64() };
+        if (request.Operation == ClusterOperation.PlanRestore && !reader.IsAtEnd)
+            request = request with { ChecksOutbox = reader.ReadBool() };
         if (request.Operation == ClusterOperation.Repair)
             request = request with { RepairSource = reader.ReadPeerUnchecked() };
         if (request.Operation == ClusterOperation.Export && !reader.IsAtEnd)
@@ -68,8 +73,10 @@ internal sealed record ClusterRequest(
             writer.WriteRaw(history.ToByteArray());
         if (HasRestoreTime)
             writer.WriteUInt64((ulong)RestoreTime);
-        if (HasRestoreTime && RestoreId != 0)
+        if (HasRestoreTime && (RestoreId != 0 || ChecksOutbox))
             writer.WriteUInt64(RestoreId);
+        if (ChecksOutbox)
+            writer.WriteBool(true);
         if (Operation == ClusterOperation.Repair)
             writer.WriteRaw(RepairSource.AsSpan());
         if (Table.Length > 0)

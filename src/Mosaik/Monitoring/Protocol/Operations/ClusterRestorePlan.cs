@@ -99,23 +99,31 @@ internal sealed record ClusterRestorePlan(DateTimeOffset? Time, bool IsAll, Hist
         {
             null => step.Refuse("it has no leader, or its leader runs a version without continuous backup"),
             var leader when leader.HasFlag(MemberReportFlags.NeedsTicket) => step.Refuse("it admits only nodes with a ticket, so use Mosaik:RestoreFrom"),
-            var leader when leader.HasFlag(MemberReportFlags.UsesOutbox) && Time is not null && !IsAll && !IgnoresOutbox => step.Refuse(
-                "it uses an outbox, so its restore would lose jobs or keep the jobs of discarded transactions; pass --all instead, or accept that with --ignore-outbox"),
             { DisconnectedVoters: [var voter, ..] } => step.Refuse($"its voter {voter.PeerId:N} is not connected"),
             _ => step,
         };
     }
+
+    /// <summary>Whether the step restores only one side of an outbox, so that the leader must look for jobs in the discarded period.</summary>
+    public bool ChecksOutbox(RestoreStep step) => step.Member.HasFlag(MemberReportFlags.UsesOutbox) && !IsAll && !IgnoresOutbox;
 
     /// <summary>Completes a step with the leader's answer.</summary>
     public RestoreStep ApplyAnswer(RestoreStep step, ClusterReply.RestorePlan? plan, string? refusal) => plan switch
     {
         null => step.Refuse(refusal ?? "its leader has sent no plan"),
         { ExclusionReason: { } reason } => step with { Kind = RestoreStepKind.Skip, Text = $"none: {reason}" },
+        { DiscardsOutboxJobs: true } => step.Refuse("the discarded period has outbox jobs, so its restore would lose jobs or keep the jobs of "
+            + "discarded transactions; pass --all instead, or accept that with --ignore-outbox"),
 
         // With --all, a group whose first backup is later must become empty. For a named group, such a time is almost always a mistake.
         { Time: 0 } when !IsAll => step.Refuse("the time precedes its first backup; check the time zone, and see 'mosaik backup list'"),
         { Time: 0 } => step with { Size = plan.Size, Text = $"remove all data, because its first backup is later{(plan.Note is null ? "" : $"; {plan.Note}")}" },
-        _ => step with { Size = plan.Size, Text = $"restore the state of {BackupLocation.FormatTime(plan.Time)}{(plan.Note is null ? "" : $"; {plan.Note}")}" },
+        _ => step with
+        {
+            Size = plan.Size,
+            Text = $"restore the state of {BackupLocation.FormatTime(plan.Time)}{(plan.Note is null ? "" : $"; {plan.Note}")}"
+                + (ChecksOutbox(step) ? "; the other side of its outbox is restored only with --all" : ""),
+        },
     };
 
     /// <summary>
