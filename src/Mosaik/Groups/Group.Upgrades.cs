@@ -21,8 +21,8 @@ public partial class Group<TCommand, TQuery, TResult>
     /// <param name="level">The level, which this node's state machine must support.</param>
     /// <param name="cancellationToken">Cancels the wait. The level may still be activated.</param>
     /// <exception cref="GroupOfflineException">
-    /// A member does not support the level, or a voter or the leader was unreachable for 15 seconds. After such a timeout, the level may
-    /// still be activated.
+    /// A member does not support the level, or the leader or a voter whose support is unknown was unreachable for 15 seconds. After such
+    /// a timeout, the level may still be activated.
     /// </exception>
     /// <exception cref="NotSupportedException">The group uses <see cref="Safety.Available"/>, which always has level 1.</exception>
     internal async ValueTask ActivateFeatureLevelAsync(int level, CancellationToken cancellationToken = default)

@@ -37,7 +37,11 @@ public sealed partial class WorkQueueTests
         var queues = await OpenAsync(3);
         await queues[0].When.RosterComplete();
         var leader = queues.FindIndex(static queue => queue.When.IsLeader().IsMet);
-        _world.Isolate(_nodes[(leader + 1) % 3]);
+        _world.Isolate(_nodes[leader]);
+        await PassAsync(60);
+
+        // After a recovery, the releases of the future voters are unknown.
+        Assert.Null(await _nodes[leader].Groups.Drivers.Single().RecoverAsync());
         await PassAsync(20);
         var replacing = queues[leader].EnqueueAsync("new", Reminder).AsTask();
 

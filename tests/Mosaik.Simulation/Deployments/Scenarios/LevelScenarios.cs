@@ -24,16 +24,30 @@ internal static class LevelScenarios
             await world.ExpectStateAsync(Reversible, "a1", all);
         }
 
-        // The other members cannot know that the stopped one is being rolled back.
+        // An absent voter counts with the release that it ran last.
         all = world.Random.Shuffled(all);
-        await world.StopAsync(all[0]);
-        await ExpectNoFeatureAsync(world, all[1]);
         await InstallAsync(world, all[0], release: 1);
         await all[0].WriteAsync("b");
+        await world.ExpectVotersAsync(all);
+        await world.StopAsync(all[0]);
+        await ExpectNoFeatureAsync(world, all[1]);
         await InstallAsync(world, all[0], release: 2);
         await world.ExpectVotersAsync(all);
-        await UseFeatureAsync(world, all.First(static instance => !instance.Group.IsLeader));
-        await world.ExpectStateAsync(Permanent, "a1 b1 new2", all);
+        await world.PassAsync(1);
+        await world.CrashAsync(world.Random.OneIn(2) ? all : all[..1]);
+        await world.StartAsync([.. all[1..].Where(static instance => !instance.IsRunning)]);
+        await world.EventuallyAsync(
+            () => all[1..].All(static instance => instance.Group is { IsOnline: true, Bonds.Count: 1 }) && all[1..].Any(static instance => instance.Group.IsLeader),
+            Reversible, "the other voters have a leader");
+        await UseFeatureAsync(world, all[1..].First(static instance => !instance.Group.IsLeader));
+
+        world.ExpectedErrors.Add(LevelUnsupportedEvent);
+        await InstallAsync(world, all[0], release: 1);
+        await world.EventuallyAsync(
+            () => all[0].Status.Suspension?.Reason.Contains("feature level 2", StringComparison.Ordinal) == true && !all[0].IsReady, Refused, "the voter names the level");
+        await all[1].WriteAsync("c");
+        await InstallAsync(world, all[0], release: 2);
+        await world.ExpectStateAsync(Permanent, "a1 b1 new2 c2", all);
     }
 
     private static async Task LoseMembersAfterActivationAsync(ScenarioWorld world)

@@ -25,14 +25,14 @@ public sealed class FeatureLevelTests : IDisposable
         var (hosts, groups) = await StartAsync();
         await groups[0].ExecuteAsync("a");
         await AssertPendingAsync(groups[0].ExecuteAsync("new", new CallOptions { Timeout = Timeout.InfiniteTimeSpan }).AsTask(), "level is not active");
-        await _stored.StopAsync(hosts[2]);
-        await AssertPendingAsync(groups[0].ActivateFeatureLevelAsync(2).AsTask(), "is not connected");
 
         groups[2] = await RestartAsync(hosts[2], release: 1);
         await _stored.AssertLinesAsync(["a@1"], groups);
         foreach (var group in groups[..2])
             await AssertPendingAsync(group.ActivateFeatureLevelAsync(2).AsTask(), $"{hosts[2].Node.Local.Id:N} does not support feature level 2");
         Assert.Equal(OfflineReason.UpgradePending, Assert.ThrowsAny<GroupOfflineException>(() => groups[0].ThrowIfUpgradeIsPending(2)).Reason);
+        await _stored.StopAsync(hosts[2]);
+        await AssertPendingAsync(groups[0].ActivateFeatureLevelAsync(2).AsTask(), "is not connected");
 
         groups[2] = await RestartAsync(hosts[2], release: 2);
         await _stored.UntilCompleteAsync(groups);
@@ -42,6 +42,20 @@ public sealed class FeatureLevelTests : IDisposable
         await follower.ExecuteAsync("new");
         await _stored.AssertLinesAsync(["a@1", "new@2"], groups);
     });
+
+    [Fact]
+    public void The_level_of_a_voter_is_stored_in_a_line_that_earlier_releases_skip()
+    {
+        var (disk, id) = (_stored.NewDisk().Root, $"{SecretKey.FromText("voter").PeerId}{new string('1', 32)}");
+        var sample = $"{id} disk node-1\n{id} level 3\n";
+        TextFile.WriteText(disk, VotersFile.FileName, sample);
+        var voter = Assert.Single(VotersFile.Read(disk));
+        Assert.Equal(("node-1", true, 3), (voter.Name, voter.HasDisk, voter.MaxLevel));
+        Assert.Equal(sample, VotersFile.Format([voter]));
+
+        TextFile.WriteText(disk, VotersFile.FileName, $"{id} disk node-1\n");
+        Assert.Equal(1, Assert.Single(VotersFile.Read(disk)).MaxLevel);
+    }
 
     [Theory]
     [InlineData(true, 0), InlineData(true, 70), InlineData(false, 70)]

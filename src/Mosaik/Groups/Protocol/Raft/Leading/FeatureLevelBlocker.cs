@@ -1,3 +1,5 @@
+using Mosaik.Groups.Protocol.Raft.Voting;
+
 namespace Mosaik.Groups.Protocol.Raft.Leading;
 
 /// <summary>
@@ -9,7 +11,7 @@ namespace Mosaik.Groups.Protocol.Raft.Leading;
 internal sealed record FeatureLevelBlocker(string Reason, bool NeedsUpgrade)
 {
     /// <summary>Returns the first blocker, or null if all voters and all connected members are known to support the level.</summary>
-    public static FeatureLevelBlocker? Find(int level, RaftSettings settings, BondTable bonds, ConfigLog configs)
+    public static FeatureLevelBlocker? Find(int level, RaftSettings settings, BondTable bonds, ConfigLog configs, IReadOnlyList<VoterRecord> voters)
     {
         foreach (var bond in bonds)
         {
@@ -22,13 +24,11 @@ internal sealed record FeatureLevelBlocker(string Reason, bool NeedsUpgrade)
         if (configs.Current is not { } voterSet || voterSet.Count != settings.GetTargetSize(voterSet))
             return new("the voter set is incomplete or changing", NeedsUpgrade: false);
 
-        // A disconnected voter may come back with an older release, so the level that it announced earlier cannot be trusted.
-        foreach (var voter in voterSet.Members)
-        {
-            if (voter != settings.Member && !bonds.Contains(voter))
-                return new($"the voter {voter.PeerId:N} is not connected, so its release is unknown", NeedsUpgrade: false);
-        }
-
-        return null;
+        // A disconnected voter that returns with an older release is refused until it is upgraded, so the others must have a quorum without it.
+        var absentVoters = voters.Where(voter => voter.Member != settings.Member && !bonds.Contains(voter.Member)).ToList();
+        var hasQuorum = 2 * absentVoters.Count < voterSet.Count;
+        return absentVoters.Find(voter => !hasQuorum || voter.MaxLevel < level) is { } missing
+            ? new($"the voter {missing.Member.PeerId:N} is not connected, and is not known to support feature level {level}", NeedsUpgrade: false)
+            : null;
     }
 }

@@ -132,12 +132,12 @@ internal sealed class Leadership
     }
 
     /// <summary>Appends the entry that activates a feature level (state machine version), if that is possible now.</summary>
-    public void ActivateFeatureLevel(int level, RaftSettings settings)
+    public void ActivateFeatureLevel(int level, RaftSettings settings, IReadOnlyList<VoterRecord> knownVoters)
     {
         if (level <= _log.Configs.Level || _log.Configs.Current is not { } voterSet || !IsConfigCommitted)
             return;
         if (_isTransferringLeadership
-            || !voterSet.Contains(settings.Member) || FeatureLevelBlocker.Find(level, settings, _bonds, _log.Configs) is not null)
+            || !voterSet.Contains(settings.Member) || FeatureLevelBlocker.Find(level, settings, _bonds, _log.Configs, knownVoters) is not null)
             return;
         Quiescence.End();
         var voters = new VoterSet(voterSet.Members, settings.GetTargetSize(voterSet));

@@ -4,8 +4,9 @@ using Mosaik.Groups.Protocol.Raft.Leaving;
 namespace Mosaik.Groups.Protocol.Raft.Voting;
 
 /// <summary>
-/// Remembers the name of each disconnected voter and standby (a member that can become a voter), and whether it has a disk. Status reports
-/// and the replacement of voters need this information, and the Raft log does not contain it. Used only in Majority mode (standard Raft).
+/// Remembers the name of each disconnected voter and standby (a member that can become a voter), whether it has a disk, and its highest
+/// feature level. Status reports, the replacement of voters and the activation of levels need this information, and the Raft log does not
+/// contain it. Used only in Majority mode (standard Raft).
 /// </summary>
 internal sealed class KnownMembers(RaftSettings settings, StepContext step, BondTable bonds, ConfigLog configs, StaleCopyDetector staleCopyDetector)
 {
@@ -81,7 +82,7 @@ internal sealed class KnownMembers(RaftSettings settings, StepContext step, Bond
         _cachedVoters.Source = null;
         if (!settings.IsMajorityMode || !bond.IsVoterOrStandby)
             return;
-        var record = new VoterRecord(bond.Member, bond.Profile.Name ?? FindAbsent(bond.Member)?.Name, bond.IsDurable);
+        var record = new VoterRecord(bond.Member, bond.Profile.Name ?? FindAbsent(bond.Member)?.Name, bond.IsDurable) { MaxLevel = bond.Profile.MaxLevel };
         _absentMembers.RemoveAll(entry => entry.Record.Member == bond.Member);
         var hasLeft = bond.HasDeparted || bond.Departure == DeparturePhase.Final;
         _absentMembers.Add(new(record, hasLeft ? NotExpected : step.Now + ReconnectTimeout, bond.Departure != DeparturePhase.None, bond.IsPortClosed));
@@ -101,7 +102,10 @@ internal sealed class KnownMembers(RaftSettings settings, StepContext step, Bond
         member,
         Name: member.PeerId == settings.LocalId ? settings.Name : bonds.Find(member.PeerId)?.Profile.Name ?? FindAbsent(member)?.Name,
         HasDisk: HasDisk(member),
-        IsPresent: member == settings.Member || bonds.HasVoter(member));
+        IsPresent: member == settings.Member || bonds.HasVoter(member))
+    {
+        MaxLevel = bonds.Find(member)?.Profile.MaxLevel ?? FindAbsent(member)?.MaxLevel ?? 1,
+    };
 
     /// <summary>A disconnected member, until when it is expected to reconnect, and what its bond showed last.</summary>
     private sealed record AbsentMember(VoterRecord Record, TimeSpan ExpectedUntil, bool IsLeaving = false, bool IsPortClosed = false);

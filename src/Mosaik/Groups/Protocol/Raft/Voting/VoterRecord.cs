@@ -7,6 +7,9 @@ namespace Mosaik.Groups.Protocol.Raft.Voting;
 /// <param name="IsPresent">Whether the voter is this node, or is connected with the voter role.</param>
 internal sealed record VoterRecord(GroupMember Member, string? Name, bool? HasDisk, bool IsPresent = false)
 {
+    /// <summary>The highest feature level that another voter supported when it was last connected, or 1 if that is unknown.</summary>
+    public int MaxLevel { get; init; } = 1;
+
     /// <summary>Returns a message suffix such as "; missing: a, b", or an empty string if no voter is missing.</summary>
     public static string DescribeMissing(IEnumerable<VoterRecord> voters) =>
         string.Join(", ", voters.Where(static voter => !voter.IsPresent).Select(static voter => voter.ToString()).Order(StringComparer.Ordinal))
