@@ -192,7 +192,7 @@ public sealed class ClusterIdTests : IDisposable
         Assert.All(Enumerable.Range(0, bytes.Length), length => Assert.Empty(DefinitionCodec.DecodeClusterIds(bytes.AsSpan(0, length))));
 
         var core = new ClusterCore(ids[^1]);
-        core.MergePeerIds([ids]);
+        core.MergePeerIds([[.. ids]]);
         Assert.Equal([.. ids[..(ClusterCore.MaxIds - 1)], ids[^1]], core.Ids);
     }
 
@@ -203,6 +203,22 @@ public sealed class ClusterIdTests : IDisposable
         var core = new ClusterCore(own);
         core.MergePeerIds([[own], [other], [own, other]]);
         Assert.Equal([own], core.Ids);
+    }
+
+    [Fact]
+    public void A_configured_node_adopts_the_ids_of_a_peer_without_the_setting_only_when_it_finds_its_cluster()
+    {
+        Guid[] ids = [.. Enumerable.Range(1, 4).Select(static i => ClusterCore.NewId(DateTimeOffset.UnixEpoch, 4 * (ulong)i))];
+        var core = new ClusterCore(ids[0]);
+        core.MergePeerIds([Announce(ids[..2], isConfigured: false)]);
+        core.MergePeerIds([Announce(ids, isConfigured: false)]);
+        Assert.Equal(ids[..2], core.Ids);
+        core.MergePeerIds([Announce(ids[..3], isConfigured: true)]);
+        Assert.Equal(ids[..3], core.Ids);
+        core.MergePeerIds([Announce(ids, isConfigured: null)]);
+        Assert.Equal(ids, core.Ids);
+
+        static AnnouncedIds Announce(Guid[] ids, bool? isConfigured) => DefinitionCodec.DecodeClusterIds(DefinitionCodec.Encode([], ids, isConfigured: isConfigured));
     }
 
     /// <summary>Runs the first deployment, and configures later pods with its id.</summary>

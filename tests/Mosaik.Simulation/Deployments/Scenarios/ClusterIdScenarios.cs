@@ -8,7 +8,7 @@ internal static class ClusterIdScenarios
 
     public static IWorld World { get; } = new ScenarioWorldKind(
         "deployments/cluster-id", "two clusters with different ids, a volume of the wrong cluster, and a service that has lost its data",
-        ConnectClustersAsync, MountWrongVolumeAsync, LoseOneServiceAsync);
+        ConnectClustersAsync, MountWrongVolumeAsync, LoseOneServiceAsync, ConnectThroughUnconfiguredVoterAsync);
 
     /// <summary>Each cluster adds a replica, and a service without the setting then meets both.</summary>
     private static async Task ConnectClustersAsync(ScenarioWorld world)
@@ -25,6 +25,37 @@ internal static class ClusterIdScenarios
         await world.PassAsync(10);
         await world.ExpectStateAsync(Apart, "blue1", [.. blue, newBlue]);
         await world.ExpectStateAsync(Apart, "green1", [.. green, newGreen]);
+    }
+
+    /// <summary>A voter lacks the setting. So does another service, which brings green's id to blue before the two clusters meet.</summary>
+    private static async Task ConnectThroughUnconfiguredVoterAsync(ScenarioWorld world)
+    {
+        world.Replicas = 2;
+        var (green, mail) = (await DeployAsync(world, "green"), await world.DeployAsync(static instance => instance.Service = "mail"));
+        await mail[0].WriteAsync("a");
+        await world.ConnectAsync();
+        await world.PassAsync(5);
+        await world.StopAsync([.. green, .. mail]);
+        var blue = await DeployAsync(world, "blue");
+        await world.StartAsync(mail);
+        await world.ConnectAsync();
+        await world.PassAsync(10);
+        world.Require(blue.All(HasOneId), Apart, "a configured node has adopted the ids that another service has collected");
+
+        await world.StopAsync(mail);
+        blue[0].ClusterId = null;
+        await world.StartAsync(blue);
+        await world.ExpectVotersAsync(blue);
+        await world.StartAsync(green);
+        await world.PassAsync(10);
+        await world.StartAsync(mail);
+        await world.ConnectAsync();
+        await world.PassAsync(20);
+        world.Require(blue.Concat(green).All(HasOneId), Apart, "a voter has adopted an id of another cluster");
+        await world.ExpectStateAsync(Apart, "blue1", blue);
+        await world.ExpectStateAsync(Apart, "green1", green);
+
+        static bool HasOneId(Instance instance) => instance.Node.Groups.Context.Cluster.GetLocalIds().Count == 1;
     }
 
     private static async Task MountWrongVolumeAsync(ScenarioWorld world)

@@ -169,7 +169,7 @@ internal sealed class ClusterDriver(GroupsContext context) : IReadinessComponent
         if (context.ClusterId is null && (_announcedIds.Count == 0 || _announcedIds[0] != _core.Ids[0]))
             DefinitionsLog.ClusterIdKnown(context.Logger, _core.Ids[0]);
         _announcedIds = _core.Ids;
-        context.Definitions.AnnounceCluster(_announcedIds, isConfirmed: true);
+        context.Definitions.AnnounceCluster(_announcedIds, isConfirmed: true, isConfigured: context.ClusterId is not null);
         File?.Store(_announcedIds);
     }
 

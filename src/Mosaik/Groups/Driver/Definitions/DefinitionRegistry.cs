@@ -46,7 +46,7 @@ internal sealed class DefinitionRegistry(NetworkDiscovery discovery, TimeProvide
     private readonly Dictionary<GroupId, GroupId> _previouslyOpenIds = [];
     private readonly Queue<GroupId> _previouslyOpenIdQueue = []; // the same ids, oldest first, for eviction
 
-    private (IReadOnlyList<Guid> Ids, bool IsConfirmed) _cluster = ([], false);
+    private (IReadOnlyList<Guid> Ids, bool IsConfirmed, bool IsConfigured) _cluster = ([], false, false);
     private ITimer? _batchTimer;
     private Ticket? _announcementsTicket; // the encoded announcements; a ticket is an attachment to the peer entry
     private bool _isStopped;
@@ -125,11 +125,11 @@ internal sealed class DefinitionRegistry(NetworkDiscovery discovery, TimeProvide
     /// Announces the ids of this node's cluster. There can be several, because the leaders of different groups may each create one at the
     /// same time. An unconfirmed id is known only from the node's configuration.
     /// </summary>
-    public void AnnounceCluster(IReadOnlyList<Guid> ids, bool isConfirmed)
+    public void AnnounceCluster(IReadOnlyList<Guid> ids, bool isConfirmed, bool isConfigured = true)
     {
         lock (_lock)
         {
-            _cluster = (ids, isConfirmed);
+            _cluster = (ids, isConfirmed, isConfigured);
             Publish();
         }
     }
@@ -318,7 +318,7 @@ internal sealed class DefinitionRegistry(NetworkDiscovery discovery, TimeProvide
     {
         if (_isStopped)
             return;
-        var records = DefinitionCodec.Encode(_announcements.Values.Concat(_closedGroups.Values), _cluster.Ids, _cluster.IsConfirmed);
+        var records = DefinitionCodec.Encode(_announcements.Values.Concat(_closedGroups.Values), _cluster.Ids, _cluster.IsConfirmed, _cluster.IsConfigured);
         if (_announcementsTicket is null || !_announcementsTicket.Data.Span.SequenceEqual(records))
             _announcementsTicket = records.Length == 0 ? null : new Ticket(Descriptions.GroupDefinitionsClass, records);
         var ticket = _announcementsTicket;

@@ -123,7 +123,7 @@ internal sealed class PeerDefinitions
     /// Returns the cluster ids of each peer that announces any. A cluster can have several ids, because the leaders of several groups may
     /// each create one at the same time.
     /// </summary>
-    public List<List<Guid>> GetClusterIds()
+    public List<AnnouncedIds> GetClusterIds()
     {
         lock (_lock)
             return [.. _peers.Values.Select(static peer => peer.ClusterIds).Where(static ids => ids.Count > 0)];
@@ -162,7 +162,7 @@ internal sealed class PeerDefinitions
 
         public HashSet<GroupId> IdsWithoutDefinition { get; }
 
-        public List<Guid> ClusterIds { get; }
+        public AnnouncedIds ClusterIds { get; }
 
         public bool Lists(GroupId group) => _entry.Groups.Contains(group);
 

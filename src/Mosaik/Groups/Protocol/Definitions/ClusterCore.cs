@@ -17,6 +17,7 @@ internal sealed class ClusterCore(Guid? configuredId)
     public const int MaxIds = 8;
 
     private Guid? _oldestAnnouncedId; // the oldest id that any peer announces, even a foreign peer
+    private bool _hasMetConfiguredMember; // whether a peer with the setting has announced one of this node's ids
 
     /// <summary>The ids of this node's cluster, the oldest first. The list is replaced when it changes.</summary>
     public IReadOnlyList<Guid> Ids { get; private set; } = [];
@@ -62,8 +63,9 @@ internal sealed class ClusterCore(Guid? configuredId)
     }
 
     /// <summary>Merges the ids that the peers in the catalog announce.</summary>
-    public void MergePeerIds(IReadOnlyList<IReadOnlyList<Guid>> idsPerPeer)
+    public void MergePeerIds(IReadOnlyList<AnnouncedIds> idsPerPeer)
     {
+        var hadFoundCluster = configuredId is not null && IsConfirmed;
         _oldestAnnouncedId = idsPerPeer.SelectMany(static ids => ids).Min(static id => (Guid?)id);
 
         // Adopt the configured id when a peer announces it. The exception is a node whose disk comes from another cluster: it shares no
@@ -72,10 +74,16 @@ internal sealed class ClusterCore(Guid? configuredId)
             Add([expectedId]);
 
         // A node that already belongs to the cluster also adopts its peers' other ids, except from a peer that announces any foreign id.
-        // Such a peer may have no ClusterId setting and announce the ids of two clusters, which would otherwise merge through it.
-        HashSet<Guid> foreignIds = [.. idsPerPeer.Where(IsForeign).SelectMany(static ids => ids)];
+        // A node without the setting recognizes such ids too, once it has seen that its own cluster and the other one are both configured.
+        _hasMetConfiguredMember |= idsPerPeer.Any(ids => ids.IsConfigured == true && ids.Intersect(Ids).Any());
+        var foreignPeers = idsPerPeer.Where(ids => IsForeign(ids) || (_hasMetConfiguredMember && ids.IsConfigured == true && !ids.Intersect(Ids).Any()));
+        HashSet<Guid> foreignIds = [.. foreignPeers.SelectMany(static ids => ids)];
+
+        // A peer without the setting may have collected the ids of a cluster that this node cannot see. Its ids are needed only once, by a
+        // node that replaces it when the setting is first deployed.
+        var sources = idsPerPeer.Where(ids => !hadFoundCluster || ids.IsConfigured != false);
         if (IsConfirmed && (HasData || Ids.Count > 0))
-            Add(idsPerPeer.Where(ids => !foreignIds.Overlaps(ids)).SelectMany(static ids => ids));
+            Add(sources.Where(ids => !foreignIds.Overlaps(ids)).SelectMany(static ids => ids));
     }
 
     /// <summary>

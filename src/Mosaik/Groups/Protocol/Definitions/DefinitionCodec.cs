@@ -13,7 +13,7 @@ namespace Mosaik.Groups.Protocol.Definitions;
 /// <para>All groups with the same name form a <i>family</i>. The announcement is a list of length-prefixed records, each of which starts with
 /// a 6-byte family key:</para>
 /// <code>
-/// cluster record (optional, first): reserved family key (0 = confirmed, 1 = only configured) | cluster ids
+/// cluster record (optional, first): reserved family key (0 = confirmed, 1 = only configured) | cluster ids | optional: has ClusterId
 /// group record: family key | flags | group id or its prefix | voter count | maximum member count | optional conversion source end | description
 /// </code>
 /// <para>A <i>conversion source</i> is a log from before the group required a quorum. It can become the group's initial state.</para>
@@ -42,10 +42,10 @@ internal static class DefinitionCodec
 
     /// <summary>
     /// Encodes the cluster ids and as many groups as the limits allow. <paramref name="isConfirmed"/> is false if the node has not found
-    /// its configured cluster yet.
+    /// its configured cluster yet, and <paramref name="isConfigured"/> is false if the node has no <c>ClusterId</c>.
     /// </summary>
     public static byte[] Encode(
-        IEnumerable<(UniqueId Family, DiscoveredGroup Group)> records, IReadOnlyList<Guid>? clusterIds = null, bool isConfirmed = true)
+        IEnumerable<(UniqueId Family, DiscoveredGroup Group)> records, IReadOnlyList<Guid>? clusterIds = null, bool isConfirmed = true, bool? isConfigured = null)
     {
         clusterIds ??= [];
         var reservedFamilyKey = isConfirmed ? ConfirmedClusterFamilyKey : UnconfirmedClusterFamilyKey;
@@ -57,7 +57,8 @@ internal static class DefinitionCodec
             if (clusterIds.Count > 0)
             {
                 var idBytes = clusterIds.SelectMany(static id => id.ToByteArray(bigEndian: true));
-                writer.WriteBytes([reservedFamilyKey, .. new byte[FamilyBytes - 1], .. idBytes]);
+                byte[] flag = isConfigured is { } value ? [Convert.ToByte(value)] : [];
+                writer.WriteBytes([reservedFamilyKey, .. new byte[FamilyBytes - 1], .. idBytes, .. flag]);
             }
 
             var textBytes = 0;
@@ -105,9 +106,9 @@ internal static class DefinitionCodec
     /// <remarks>
     /// If <paramref name="includesUnconfirmed"/> is true, also returns the configured id of a peer that has not found its cluster yet.
     /// </remarks>
-    public static List<Guid> DecodeClusterIds(ReadOnlySpan<byte> bytes, bool includesUnconfirmed = false)
+    public static AnnouncedIds DecodeClusterIds(ReadOnlySpan<byte> bytes, bool includesUnconfirmed = false)
     {
-        List<Guid> ids = [];
+        AnnouncedIds ids = [];
         var reader = new PostcardReader(bytes);
         var maxFamilyKey = includesUnconfirmed ? UnconfirmedClusterFamilyKey : ConfirmedClusterFamilyKey;
         if (!reader.TryReadBytes(out var record) || record.Length < FamilyBytes || GetFamilyKey(record) > maxFamilyKey)
@@ -115,6 +116,8 @@ internal static class DefinitionCodec
         var idCount = Math.Min((record.Length - FamilyBytes) / ClusterIdBytes, ClusterCore.MaxIds);
         for (var i = 0; i < idCount; i++)
             ids.Add(new Guid(record.Slice(FamilyBytes + (i * ClusterIdBytes), ClusterIdBytes), bigEndian: true));
+        var extraBytes = (record.Length - FamilyBytes) % ClusterIdBytes;
+        ids.IsConfigured = extraBytes == 0 ? null : record[^extraBytes] == 1;
         return ids;
     }
 
