@@ -28,7 +28,7 @@ internal static class RestoreCommitScenarios
                 var (before, wasCommitted) = (store.Objects.Keys.ToHashSet(), IsCommitted(store));
                 var shop = await Shop.StartAsync(world);
                 var slowPrefix = attempt == 0 && objects < Steps - 1 && world.Random.OneIn(3) ? shop.GetUploadPrefix(world.Random.Pick("main", "mails")) : "none";
-                store.IsDown = name => HasStopped() || name.StartsWith(slowPrefix, StringComparison.Ordinal);
+                store.IsDown = name => HasStopped() || IsObjectBelow(name, slowPrefix);
                 List<(int Number, TimeSpan At)> orders = [];
                 for (var deadline = world.Now + TimeSpan.FromSeconds(60); !HasStopped() && world.Now < deadline; await world.PassAsync(0.2))
                 {
@@ -61,7 +61,7 @@ internal static class RestoreCommitScenarios
         var store = await PrepareAsync(world);
         var shop = await Shop.StartAsync(world);
         var slowPrefix = shop.GetUploadPrefix("main");
-        store.IsDown = name => name.StartsWith(slowPrefix, StringComparison.Ordinal);
+        store.IsDown = name => IsObjectBelow(name, slowPrefix);
         await world.ExpectReadyAsync(shop.Pods);
         await world.PassAsync(280);
         world.Require(!IsCommitted(store), Late, "the database has no snapshot");
@@ -70,6 +70,9 @@ internal static class RestoreCommitScenarios
         store.IsDown = static _ => false;
         await VerifyAsync(world);
     }
+
+    // Listings must keep working, because the restore of the queue lists the database's log.
+    private static bool IsObjectBelow(string name, string prefix) => name.StartsWith(prefix, StringComparison.Ordinal) && !name.EndsWith('/');
 
     private static bool IsCommitted(SimulatedStore store) => store.Objects.Keys.Any(static name => name.StartsWith("restores/", StringComparison.Ordinal));
 
