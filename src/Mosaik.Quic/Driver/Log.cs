@@ -11,8 +11,8 @@ internal static partial class Log
         "Socket buffer sizes: {Receive} bytes for receiving, {Send} bytes for sending")]
     public static partial void SocketBuffers(ILogger logger, int receive, int send);
 
-    [LoggerMessage(1901, LogLevel.Warning, "The operating system limits socket buffers to {Size} bytes, which causes packet "
-        + "loss on fast links. On Linux, raise net.core.rmem_max and net.core.wmem_max to 8388608")]
+    [LoggerMessage(1901, LogLevel.Warning, "Linux has dropped datagrams, because it limits the socket's buffer to {Size} bytes. They are sent "
+        + "again, which slows down transfers. Raise net.core.rmem_max and net.core.wmem_max to 8388608")]
     public static partial void SmallSocketBuffers(ILogger logger, int size);
 
     [LoggerMessage(1902, LogLevel.Debug, "The operating system rejected a socket buffer size of {Size} bytes: {Error}")]

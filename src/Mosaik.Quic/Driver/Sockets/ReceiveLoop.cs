@@ -23,6 +23,7 @@ internal sealed class ReceiveLoop : IDisposable
     private readonly SystemSocket _socket;
     private readonly IDatagramReceiver _receiver;
     private readonly TimeSpan _busyPollDuration;
+    private readonly Action _onBacklog;
     private readonly DatagramPool _pool = new(PoolCapacity);
     private readonly ReceivedDatagrams[] _rentedBuffers = new ReceivedDatagrams[BuffersPerCall];
     private readonly ReceivedDatagrams[] _filledBuffers = new ReceivedDatagrams[BuffersPerCall];
@@ -31,8 +32,10 @@ internal sealed class ReceiveLoop : IDisposable
     private volatile bool _isClosing;
 
     /// <summary>Starts the receive thread for a bound socket. It polls for up to <paramref name="busyPollDuration"/> before blocking.</summary>
-    public ReceiveLoop(SystemSocket socket, IDatagramReceiver receiver, string threadName, TimeSpan busyPollDuration)
+    /// <remarks>The thread calls <paramref name="onBacklog"/> when more datagrams were waiting than one call receives.</remarks>
+    public ReceiveLoop(SystemSocket socket, IDatagramReceiver receiver, string threadName, TimeSpan busyPollDuration, Action onBacklog)
     {
+        _onBacklog = onBacklog;
         _socket = socket;
         _receiver = receiver;
         _busyPollDuration = busyPollDuration;
@@ -77,6 +80,8 @@ internal sealed class ReceiveLoop : IDisposable
             if (isOpen && datagramCount == 0)
                 isOpen = TryReceive(canBlock: true, out datagramCount, out filledAllBuffers);
             var start = clock.GetTimestamp();
+            if (filledAllBuffers)
+                _onBacklog();
             // If a call did not fill all buffers, the socket is empty.
             while (isOpen && filledAllBuffers && ReceiveSchedulingPolicy.ShouldKeepDraining(datagramCount, clock.GetElapsedTime(start)))
             {

@@ -33,6 +33,9 @@ internal abstract class SystemSocket(Socket socket) : IDisposable
     /// <summary>Tries to raise the kernel buffers above the limit for unprivileged processes.</summary>
     public virtual bool TryForceBufferSize(int size) => false;
 
+    /// <summary>Whether the OS has dropped a datagram for this socket. Only Linux reports that, and only Linux has small buffers by default.</summary>
+    public virtual bool HasDroppedDatagrams() => false;
+
     /// <summary>Receives the available datagrams and sets their metadata. Ignores errors that concern only one datagram or peer.</summary>
     /// <param name="buffers">One or more pinned buffers.</param>
     /// <param name="canBlock">Whether to wait for the first datagram.</param>

@@ -11,7 +11,7 @@ internal sealed class UdpSocketDriver : IDatagramSocket
     /// <summary>The requested size of the kernel buffers.</summary>
     private const int SocketBufferSize = 8 * 1024 * 1024;
 
-    /// <summary>If the kernel buffers are smaller than this, a warning is logged that names the OS setting to raise.</summary>
+    /// <summary>If a receive buffer below this size overflows, a warning is logged that names the OS setting to raise.</summary>
     private const int MinRecommendedBufferSize = 2 * 1024 * 1024;
 
     /// <summary>How long a send may block on a full buffer before it returns "would block".</summary>
@@ -21,6 +21,9 @@ internal sealed class UdpSocketDriver : IDatagramSocket
     private readonly SocketSender _sender;
     private readonly TimeSpan _busyPollDuration;
     private readonly bool _isWildcard;
+    private readonly ILogger _logger;
+    private readonly int _receiveBufferSize;
+    private bool _hasReportedDrops;
     private ReceiveLoop? _loop;
     private int _disposed;
 
@@ -33,6 +36,8 @@ internal sealed class UdpSocketDriver : IDatagramSocket
         LocalEndPoint = (IPEndPoint)socket.Socket.LocalEndPoint!;
         _isWildcard = IsWildcard(LocalEndPoint.Address);
         _sender = new SocketSender(socket, logger);
+        _logger = logger;
+        _receiveBufferSize = socket.Socket.ReceiveBufferSize;
     }
 
     public IPEndPoint LocalEndPoint { get; }
@@ -93,7 +98,7 @@ internal sealed class UdpSocketDriver : IDatagramSocket
     {
         if (receiver is EndpointSocket endpoint)
             _socket.SetPortUnreachableHandler(endpoint.OnPortUnreachable);
-        _loop = new ReceiveLoop(_socket, receiver, $"quic {LocalEndPoint}", _busyPollDuration);
+        _loop = new ReceiveLoop(_socket, receiver, $"quic {LocalEndPoint}", _busyPollDuration, ReportDrops);
     }
 
     public DatagramSendResult Send(in OutgoingDatagrams datagrams)
@@ -126,8 +131,6 @@ internal sealed class UdpSocketDriver : IDatagramSocket
 
         var (receiveSize, sendSize) = (socket.ReceiveBufferSize, socket.SendBufferSize);
         Log.SocketBuffers(logger, receiveSize, sendSize);
-        if (receiveSize < MinRecommendedBufferSize || sendSize < MinRecommendedBufferSize)
-            Log.SmallSocketBuffers(logger, Math.Min(receiveSize, sendSize));
     }
 
     private static void SetBufferSize(Socket socket, SocketOptionName name, ILogger logger)
@@ -145,6 +148,15 @@ internal sealed class UdpSocketDriver : IDatagramSocket
                 Log.SocketBufferRefused(logger, size, e.SocketErrorCode);
             }
         }
+    }
+
+    /// <summary>Small buffers are Linux's default and are harmless at low rates, so only their first overflow is worth a warning.</summary>
+    private void ReportDrops()
+    {
+        if (_hasReportedDrops || _receiveBufferSize >= MinRecommendedBufferSize || !_socket.HasDroppedDatagrams())
+            return;
+        _hasReportedDrops = true;
+        Log.SmallSocketBuffers(_logger, _receiveBufferSize);
     }
 
     /// <summary>Implements the system calls of <see cref="SegmentedSender"/>.</summary>

@@ -1,5 +1,7 @@
+using System.Collections.Concurrent;
 using System.Net;
 using System.Net.Sockets;
+using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.Logging.Abstractions;
 using Mosaik.Quic.Driver.Sockets;
 using Mosaik.Quic.Driver.Sockets.Linux;
@@ -291,6 +293,23 @@ public sealed class UdpSocketDriverTests
         Assert.Equal(Enumerable.Range(1, Count).Sum(), held.Bytes);
     }
 
+    [Theory, InlineData(10, 0), InlineData(1000, 1)]
+    public void A_small_buffer_is_reported_once_and_only_if_it_overflows(int queued, int expectedWarnings)
+    {
+        Assert.SkipUnless(OperatingSystem.IsLinux(), "Only Linux reports dropped datagrams.");
+        var warnings = new WarningIds();
+        var socket = new Socket(AddressFamily.InterNetwork, SocketType.Dgram, ProtocolType.Udp) { ReceiveBufferSize = 64 * 1024 };
+        socket.Bind(new IPEndPoint(IPAddress.Loopback, 0));
+        using var a = Open(IPAddress.Loopback, SocketKind.Native);
+        using var b = new UdpSocketDriver(SystemSockets.Wrap(socket), warnings);
+        for (var i = 0; i < queued; i++)
+            Send(a, b, Bytes(1200), 1200);
+        var received = new Collector();
+        b.Start(received);
+        received.WaitFor(10);
+        Assert.Equal(Enumerable.Repeat(1901, expectedWarnings), warnings);
+    }
+
     private static UdpSocketDriver Open(IPAddress address, SocketKind kind, bool dualStack = false) =>
         kind.Open(new IPEndPoint(address, 0), dualStack);
 
@@ -307,6 +326,17 @@ public sealed class UdpSocketDriverTests
     }
 
     private sealed record Datagram(byte[] Bytes, IPEndPoint Remote, IPAddress? Local, Ecn Ecn);
+
+    private sealed class WarningIds : ConcurrentQueue<int>, ILogger
+    {
+        public IDisposable? BeginScope<TState>(TState state)
+            where TState : notnull => null;
+
+        public bool IsEnabled(LogLevel logLevel) => logLevel >= LogLevel.Warning;
+
+        public void Log<TState>(LogLevel logLevel, EventId eventId, TState state, Exception? exception, Func<TState, Exception?, string> formatter) =>
+            Enqueue(eventId.Id);
+    }
 
     private sealed class FailingSocket(Socket socket, Exception failure) : SystemSocket(socket)
     {

@@ -15,6 +15,7 @@ internal static class LinuxOption
     // LevelSocket
     public const int SendBufferForce = 32;
     public const int ReceiveBufferForce = 33;
+    public const int MemoryInfo = 55;
 
     // LevelIp
     public const int Tos = 1;

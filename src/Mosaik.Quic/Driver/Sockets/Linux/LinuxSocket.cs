@@ -14,6 +14,7 @@ internal sealed unsafe class LinuxSocket(Socket socket) : MessageSocket(socket, 
     private const int MessagesPerCall = 4;
     private const int MaxErrorsPerCall = 64;
     private const int MaxSendAttempts = 4;
+    private const int DropCountIndex = 8; // SK_MEMINFO_DROPS
     private const int RejectedDatagramPrefixLength = 32; // how much of an undeliverable datagram _onPortUnreachable receives
 
     private Action<ReadOnlySpan<byte>>? _onPortUnreachable;
@@ -43,6 +44,21 @@ internal sealed unsafe class LinuxSocket(Socket socket) : MessageSocket(socket, 
     public override bool TryForceBufferSize(int size) =>
         TrySetOption(LinuxOption.LevelSocket, LinuxOption.ReceiveBufferForce, size)
         && TrySetOption(LinuxOption.LevelSocket, LinuxOption.SendBufferForce, size);
+
+    public override bool HasDroppedDatagrams()
+    {
+        Span<uint> counters = stackalloc uint[DropCountIndex + 1];
+        counters.Clear();
+        try
+        {
+            Socket.GetRawSocketOption(LinuxOption.LevelSocket, LinuxOption.MemoryInfo, MemoryMarshal.AsBytes(counters));
+            return counters[DropCountIndex] > 0;
+        }
+        catch (Exception e) when (e is SocketException or ObjectDisposedException)
+        {
+            return false; // some sandboxes lack the option, and the socket may be closing
+        }
+    }
 
     public override int Receive(ReadOnlySpan<ReceivedDatagrams> buffers, bool canBlock)
     {
