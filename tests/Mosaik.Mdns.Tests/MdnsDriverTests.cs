@@ -12,7 +12,13 @@ public sealed class MdnsDriverTests
 {
     /// <summary>Uses real sockets, on the loopback interface only.</summary>
     [Fact]
-    public async Task Two_nodes_find_each_other_over_loopback()
+    public Task Two_nodes_find_each_other_over_loopback() => FindOverLoopbackAsync(static (name, port) => new([name], port));
+
+    [Fact]
+    public Task Two_nodes_find_each_other_if_they_join_as_on_macOS() =>
+        FindOverLoopbackAsync(static (name, port) => new([name], port) { JoinsByAddress = true });
+
+    private static async Task FindOverLoopbackAsync(Func<string, int, UdpMulticast> createTransport)
     {
         var loopback = NetworkInterface.GetAllNetworkInterfaces()
             .FirstOrDefault(static n => n.NetworkInterfaceType == NetworkInterfaceType.Loopback);
@@ -22,8 +28,8 @@ public sealed class MdnsDriverTests
         free.Dispose();
 
         Node a = new(1, TimeProvider.System), b = new(2, TimeProvider.System);
-        await using var first = new MdnsDriver(a.Options, new UdpMulticast([loopback.Name], port));
-        await using var second = new MdnsDriver(b.Options, new UdpMulticast([loopback.Name], port));
+        await using var first = new MdnsDriver(a.Options, createTransport(loopback.Name, port));
+        await using var second = new MdnsDriver(b.Options, createTransport(loopback.Name, port));
         first.Start();
         second.Start();
         Assert.Equal(b.Name, (await a.NextAsync()).Instance);

@@ -25,6 +25,12 @@ internal sealed class UdpMulticast(IReadOnlyCollection<string>? interfaces = nul
     private Action? _onInterfacesChanged;
     private bool _disposed;
 
+    /// <summary>
+    /// Whether the IPv4 group is joined through the interface's address. macOS ignores an index there, and would select the default route.
+    /// Other systems use the index, because several interfaces can have the same address.
+    /// </summary>
+    public bool JoinsByAddress { get; init; } = OperatingSystem.IsMacOS();
+
     public void Start(Action<MulticastDatagram> onReceived, Action onInterfacesChanged)
     {
         (_onReceived, _onInterfacesChanged) = (onReceived, onInterfacesChanged);
@@ -42,13 +48,13 @@ internal sealed class UdpMulticast(IReadOnlyCollection<string>? interfaces = nul
             _ipv6Socket ??= TryOpen(AddressFamily.InterNetworkV6, ref error);
             if (_ipv4Socket is null && _ipv6Socket is null)
                 throw error!; // not null: set by the failed TryOpen
-            var candidates = new List<(int Index, bool IsIpv6)>();
+            var candidates = new List<(int Index, IPAddress Address)>();
             foreach (var nic in NetworkInterface.GetAllNetworkInterfaces().Where(IsEligible))
                 candidates.AddRange(GetAddressFamilies(nic));
-            _memberships.IntersectWith(candidates); // the OS drops the group memberships of a removed interface
+            _memberships.IntersectWith(candidates.Select(ToMembership)); // the OS drops the group memberships of a removed interface
             return
             [
-                .. candidates.Where(TryJoin).GroupBy(static membership => membership.Index)
+                .. candidates.Where(TryJoin).Select(ToMembership).GroupBy(static membership => membership.Index)
                     .Select(static joined => new MulticastInterface(joined.Key, joined.Any(static membership => !membership.IsIpv6))),
             ];
         }
@@ -98,18 +104,23 @@ internal sealed class UdpMulticast(IReadOnlyCollection<string>? interfaces = nul
         && (interfaces?.Contains(nic.Name, StringComparer.Ordinal)
             ?? (nic.SupportsMulticast && nic.NetworkInterfaceType != NetworkInterfaceType.Loopback));
 
-    private IEnumerable<(int Index, bool IsIpv6)> GetAddressFamilies(NetworkInterface nic)
+    private static (int Index, bool IsIpv6) ToMembership((int Index, IPAddress Address) candidate) =>
+        (candidate.Index, candidate.Address.AddressFamily == AddressFamily.InterNetworkV6);
+
+    /// <summary>Returns the interface's index and first address for each IP version that has a socket.</summary>
+    private IEnumerable<(int Index, IPAddress Address)> GetAddressFamilies(NetworkInterface nic)
     {
         var properties = nic.GetIPProperties();
-        var families = properties.UnicastAddresses.Select(static u => u.Address.AddressFamily).ToHashSet();
-        if (_ipv4Socket is not null && families.Contains(AddressFamily.InterNetwork))
-            yield return (properties.GetIPv4Properties().Index, false);
-        if (_ipv6Socket is not null && families.Contains(AddressFamily.InterNetworkV6))
-            yield return (properties.GetIPv6Properties().Index, true);
+        var addresses = properties.UnicastAddresses.Select(static u => u.Address).ToLookup(static address => address.AddressFamily);
+        if (_ipv4Socket is not null && addresses[AddressFamily.InterNetwork].FirstOrDefault() is { } ipv4)
+            yield return (properties.GetIPv4Properties().Index, ipv4);
+        if (_ipv6Socket is not null && addresses[AddressFamily.InterNetworkV6].FirstOrDefault() is { } ipv6)
+            yield return (properties.GetIPv6Properties().Index, ipv6);
     }
 
-    private bool TryJoin((int Index, bool IsIpv6) networkInterface)
+    private bool TryJoin((int Index, IPAddress Address) candidate)
     {
+        var networkInterface = ToMembership(candidate);
         if (_memberships.Contains(networkInterface))
             return true;
         try
@@ -117,6 +128,8 @@ internal sealed class UdpMulticast(IReadOnlyCollection<string>? interfaces = nul
             var (index, isIpv6) = networkInterface; // GetAddressFamilies lists only the IP versions that have a socket
             if (isIpv6)
                 _ipv6Socket!.SetSocketOption(SocketOptionLevel.IPv6, SocketOptionName.AddMembership, new IPv6MulticastOption(Ipv6Group.Address, index));
+            else if (JoinsByAddress)
+                _ipv4Socket!.SetSocketOption(SocketOptionLevel.IP, SocketOptionName.AddMembership, new MulticastOption(Ipv4Group.Address, candidate.Address));
             else
                 _ipv4Socket!.SetSocketOption(SocketOptionLevel.IP, SocketOptionName.AddMembership, new MulticastOption(Ipv4Group.Address, index));
         }
