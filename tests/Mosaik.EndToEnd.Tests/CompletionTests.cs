@@ -14,7 +14,7 @@ public sealed class CompletionTests
         Assert.SkipWhen(!File.Exists("/bin/bash"), "uses bash");
         var script = $$"""
             mosaik() { dotnet '{{Programs.Tool}}' "$@"; }
-            source <(mosaik completion bash)
+            eval "$(mosaik completion bash)"
             COMP_LINE='{{line}}' COMP_POINT={{line.Length}} COMP_WORDS=({{line}}) COMP_CWORD={{line.Count(' ')}}
             _mosaik
             echo "${COMPREPLY[*]}"

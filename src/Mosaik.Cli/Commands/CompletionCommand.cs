@@ -35,7 +35,7 @@ internal static class CompletionCommand
     {
         Shell.AcceptOnlyFromAmong("bash", "zsh", "pwsh");
         var command = new Command("completion", "Prints a shell completion script. Example: "
-            + "source <(mosaik completion bash).")
+            + "eval \"$(mosaik completion bash)\".")
         {
             Shell,
         };
