@@ -56,7 +56,7 @@ internal sealed class ClusterRequirements(NetworkOptions options, bool isHosted,
         return options with
         {
             ClusterIdSection = isDevelopment ? null : section,
-            AdjustBackup = backup => options.AdjustBackup(backup with { RequiresMountProof = !isDevelopment, DataDirectory = options.DataDirectory, DestinationRisk = _backupRisk?.Text }),
+            AdjustBackup = backup => options.AdjustBackup(backup with { ChecksMount = !isDevelopment, DataDirectory = options.DataDirectory, DestinationRisk = _backupRisk?.Text }),
             Policy = options.Policy with
             {
                 IsStrict = true, // rejects risky configurations instead of warning about them

@@ -13,6 +13,11 @@ internal static partial class BackupLog
         + "uploads them, so do not delete the data directories.", EventName = "BackupIncomplete")]
     public static partial void Incomplete(ILogger logger, GroupId group, TimeSpan lag);
 
+    [LoggerMessage(9250, LogLevel.Warning,
+        "The node starts a new backup in a directory that may be the wrong one: {Reason}. If the volume is missing, an earlier backup is not "
+        + "restored, and the new backup is not on that volume.", EventName = "BackupMountUnproven")]
+    public static partial void UnprovenMount(ILogger logger, string reason);
+
     [LoggerMessage(9202, LogLevel.Information,
         "Group {Group:N}: restored the backup up to {Time:O}. The group comes online when a quorum has the data.", EventName = "BackupRestored")]
     public static partial void Restored(ILogger logger, GroupId group, DateTimeOffset time);

@@ -11,8 +11,8 @@ internal sealed record BackupSettings(BackupLocation? Backup, BackupLocation? Re
     /// <inheritdoc cref="GroupBackupStatus.ExtraLag"/>
     public TimeSpan ExtraLag => Interval - UploadCore.MinInterval;
 
-    /// <inheritdoc cref="DirectoryBackupStore.RequiresMountProof"/>
-    public bool RequiresMountProof { get; init; }
+    /// <summary>Whether the node looks for proof that the volume of a backup directory is mounted.</summary>
+    public bool ChecksMount { get; init; }
 
     /// <inheritdoc cref="DirectoryBackupStore.DataDirectory"/>
     public string? DataDirectory { get; init; }

@@ -24,8 +24,11 @@ internal sealed class DirectoryBackupStore(string path, TaskScheduler scheduler)
     private int _pendingRequestCount;
     private bool _hasRemovedAbandonedFiles;
 
-    /// <summary>Whether requests fail while the directory looks like a mount point without its volume.</summary>
-    public bool RequiresMountProof { get; set; }
+    /// <summary>
+    /// Runs before each request while the directory looks like a mount point without its volume, and receives the reason with its fix. It
+    /// can throw to fail the request. Null disables the check.
+    /// </summary>
+    public Action<string>? OnUnprovenMount { get; set; }
 
     /// <summary>The node's data directory, or null. A new backup whose parent contains that directory has no separate volume.</summary>
     public string? DataDirectory { get; set; }
@@ -118,7 +121,7 @@ internal sealed class DirectoryBackupStore(string path, TaskScheduler scheduler)
     /// Only a backup proves that its volume is mounted. A new volume looks like an unused mount point, so the operator must mark it.
     /// The mount table cannot decide this, because a container also mounts a host directory whose own volume is missing.
     /// </summary>
-    private void ThrowIfUnmounted()
+    private string? FindMountDoubt()
     {
         var hasRoot = Directory.Exists(_root);
         var directory = hasRoot ? _root : Path.GetDirectoryName(_root) ?? _root;
@@ -126,11 +129,9 @@ internal sealed class DirectoryBackupStore(string path, TaskScheduler scheduler)
 
         // The staging directory is the first part of a backup. An unrelated directory may have that name, so the volume's marker must exist too.
         var isNewBackup = hasRoot && Directory.Exists(GetPath(StagingDirectory));
-        if (!File.Exists(marker) && !HasBackup(directory) && !((isNewBackup || !hasRoot) && IsBackupVolume(Path.GetDirectoryName(_root) ?? _root)))
-        {
-            throw new BackupException(BackupProblem.Unreachable,
-                $"'{directory}' looks like a mount point without its volume; mount the backup volume, or create the empty file '{marker}' if the volume is new");
-        }
+        return File.Exists(marker) || HasBackup(directory) || ((isNewBackup || !hasRoot) && IsBackupVolume(Path.GetDirectoryName(_root) ?? _root))
+            ? null
+            : $"'{directory}' looks like a mount point without its volume; mount the backup volume, or create the empty file '{marker}' if the volume is new";
     }
 
     private string GetPath(string name) => Path.GetFullPath(Path.Combine(_root, name));
@@ -190,8 +191,8 @@ internal sealed class DirectoryBackupStore(string path, TaskScheduler scheduler)
                 cancellationToken.ThrowIfCancellationRequested();
                 if (Path.GetDirectoryName(_root) is { } parent && !Directory.Exists(parent))
                     throw new DirectoryNotFoundException($"The directory '{parent}' does not exist. Create it, or mount the backup volume there.");
-                if (RequiresMountProof)
-                    ThrowIfUnmounted();
+                if (OnUnprovenMount is { } onUnprovenMount && FindMountDoubt() is { } doubt)
+                    onUnprovenMount(doubt);
                 result = request();
             }).ConfigureAwait(false);
             return result;

@@ -24,6 +24,7 @@ internal sealed class NodeBackup : INodeBackup
     private volatile ClosedGroupAudit? _closedGroups;
     private long _bufferedBytes;
     private int _mergeCount;
+    private bool _hasReportedMount;
 
     /// <exception cref="MosaikConfigurationException">A URL cannot be used.</exception>
     public NodeBackup(NetworkGroups groups, BackupSettings settings)
@@ -33,8 +34,8 @@ internal sealed class NodeBackup : INodeBackup
         Committer = new RestoreCommitter(groups, this);
         WarningLimiter = new LogLimiter(Context.TimeProvider, TimeSpan.FromMinutes(1));
         Destination = OpenStore(settings.Backup, nameof(settings.Backup));
-        if (Destination?.Client.Store is DirectoryBackupStore directory)
-            (directory.RequiresMountProof, directory.DataDirectory) = (settings.RequiresMountProof, settings.DataDirectory);
+        if (Destination?.Client.Store is DirectoryBackupStore directory && settings.ChecksMount)
+            (directory.OnUnprovenMount, directory.DataDirectory) = (OnUnprovenMount, settings.DataDirectory);
         Source = OpenStore(settings.RestoreFrom, nameof(settings.RestoreFrom));
     }
 
@@ -177,5 +178,14 @@ internal sealed class NodeBackup : INodeBackup
             Dispose();
             throw new MosaikConfigurationException($"NetworkOptions.{option}", $"cannot be used: {error.Message.TrimEnd('.')}");
         }
+    }
+
+    /// <summary>A new volume looks like an unused mount point, so a missing mount is only a suspicion.</summary>
+    private void OnUnprovenMount(string doubt)
+    {
+        if (Context.Policy.StrictnessLevel >= 1)
+            throw new BackupException(BackupProblem.Unreachable, doubt);
+        if (!Interlocked.Exchange(ref _hasReportedMount, true))
+            BackupLog.UnprovenMount(Context.Logger, doubt);
     }
 }
