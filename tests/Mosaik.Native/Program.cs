@@ -1,5 +1,6 @@
 // A program of a user that is published as a native one: what is found by reflection alone is missing there, and shows only when
-// the program runs. Streams of nested types, criteria over an enum, a group whose commands are classes of one family, a JSON map and a database.
+// the program runs. Streams of nested types, criteria over an enum, a group whose commands are classes of one family, a typed state,
+// a JSON map, functions and a database.
 using System.Diagnostics;
 using System.Net;
 using System.Runtime.CompilerServices;
@@ -33,6 +34,13 @@ await group.ExecuteAsync(new SumCommand.Add(40));
 await group.ExecuteAsync(new SumCommand.Twice());
 var sum = await group.QueryAsync(default, Consistency.Strong);
 
+var basketKey = GroupKey.Generate();
+await using var basket = shop.Groups.Join(basketKey, static () => new BasketMachine());
+await basket.ExecuteAsync(new OrderLine("x", 2));
+await using var lateBasket = store.Groups.Join(basketKey, static () => new BasketMachine());
+await lateBasket.When.Online();
+var isBasketRight = await lateBasket.QueryAsync("x", Consistency.Strong) == 3;
+
 await using var lines = shop.Collections.Map<string, OrderLine>("lines", new() { Format = DatumFormat.Json(NativeJson.Default) });
 await lines.SetAsync("first", new("x", 3));
 await lines.UpdateAsync("first", static line => line! with { Count = line.Count + 1 });
@@ -48,7 +56,7 @@ Array.ForEach(indexFaults, static index => Console.WriteLine($"wrong answer from
 
 Console.WriteLine($"{(RuntimeFeature.IsDynamicCodeSupported ? "with the runtime" : "native")}: received {order}, the sum is {sum}");
 Console.WriteLine($"the first node ran {started.TotalMilliseconds:F0} ms after the start of the process");
-return isOrderRight && isLineRight && areRowsRight && areCallsRight && indexFaults is [] && sum == 80 ? 0 : 1;
+return isOrderRight && isBasketRight && isLineRight && areRowsRight && areCallsRight && indexFaults is [] && sum == 80 ? 0 : 1;
 
 async Task<bool> IsCalledAsync<T>(DatumFormat format, T value)
 {

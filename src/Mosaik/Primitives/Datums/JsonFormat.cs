@@ -45,7 +45,7 @@ internal sealed class JsonFormat(JsonSerializerOptions options) : DatumFormat("j
 
         throw new NotSupportedException(
             $"The JSON format has no metadata for {typeof(T).GetDisplayName()}. Add [JsonSerializable(typeof({typeof(T).GetDisplayName()}))] to a JsonSerializerContext, "
-            + "and pass that context to DatumFormat.Json.");
+            + "and pass that context to DatumFormat.Json. For the State of a state machine, return the context's Options from SerializerOptions.");
     }
 
     /// <summary>
