@@ -18,6 +18,8 @@ internal static class Runner
     public static int RunAll(ulong from, int count, int threads)
     {
         WorldTally[] worlds = [.. Worlds.All.Select(world => new WorldTally(world, from, world.SeedsAmongAll(count)))];
+        if (Array.Find(worlds, static world => world.Count == 0) is { } unused)
+            throw new InvalidOperationException($"The world {unused.World.Name} would get no seed.");
         WorldTally[] all = [.. worlds, .. RegressionSeeds.Tallies()];
         var replays = new int[worlds.Length];
         var replayedSeeds = Math.Clamp(count / SeedsPerReplay, 1, MaxReplayedSeeds);
@@ -29,6 +31,8 @@ internal static class Runner
             .Concat(worlds.Select((world, i) => (Action)(() => replays[i] = CompareTraces(world.World, from, replayedSeeds, [.. otherTraces.Value.Skip(i * replayedSeeds)])))));
         foreach (var world in worlds)
             Console.WriteLine(world);
+        Console.WriteLine("Seeds per world, with regression seeds: " + string.Join(", ", all.GroupBy(static tally => tally.World.Name, StringComparer.Ordinal)
+            .Select(static tallies => string.Create(CultureInfo.InvariantCulture, $"{tallies.Key} {tallies.Sum(static tally => tally.Count)}"))));
         var violations = all.Sum(static world => world.Violations);
         var failed = violations + replays.Count(static code => code != 0);
         Console.WriteLine($"{all.Sum(static world => world.Count) + replays.Length - failed} passed, {failed} failed");

@@ -30,7 +30,7 @@ namespace Mosaik.Simulation;
 /// <summary>All worlds by name.</summary>
 internal static class Worlds
 {
-    /// <summary>The worlds, in the order in which they are listed.</summary>
+    /// <summary>The worlds and their variants. <c>run all</c> gives seeds to each of them.</summary>
     public static IReadOnlyList<IWorld> All { get; } =
         [new QuicWorldKind(), new TableWorldKind(), new RangesWorldKind(), new StreamsWorldKind(), new GroupsWorldKind(), new CollectionsWorldKind(), RaftWorldKind.Any,
         new DiscoveryWorldKind(null), new LayoutsWorld.Kind(), new JournalWorldKind(), new JournalWorldKind(hasRedoLog: true),
@@ -45,16 +45,12 @@ internal static class Worlds
         FaultyStoreScenario.World, RestoreScenarios.World, RollbackScenarios.World, BackupIncidentScenarios.World,
         LevelScenarios.World, HistoryScenarios.World, ClusterIdScenarios.World, EvidenceScenarios.World, StartOrderScenarios.World,
         SelectionWorldKind.Choices, SelectionWorldKind.SilentVoter, SelectionWorldKind.CutOffVoter, SelectionWorldKind.PartlyConnectedVoter,
-        new GroupMigrationsWorldKind(), new BestProducersWorldKind()];
+        new GroupMigrationsWorldKind(), new BestProducersWorldKind(),
+        new DiscoveryWorldKind(null, isMixed: true), new StreamsWorldKind(isMixed: true), new GroupsWorldKind(isMixed: true),
+        new CollectionsWorldKind(CollectionsVariant.Plain), new CollectionsWorldKind(CollectionsVariant.Founding),
+        new DisksWorldKind("voters"), new DisksWorldKind("memory"), new GroupsWorldKind(hasDisks: true), new CollectionsWorldKind(CollectionsVariant.Disks)];
 
-    private static readonly IWorld[] Variants =
-    [
-        new StreamsWorldKind(isMixed: true), new GroupsWorldKind(isMixed: true), new CollectionsWorldKind(CollectionsVariant.Founding),
-        new CollectionsWorldKind(CollectionsVariant.Plain),
-        new DisksWorldKind("voters"), new DisksWorldKind("memory"), new GroupsWorldKind(hasDisks: true), new CollectionsWorldKind(CollectionsVariant.Disks),
-    ];
-
-    /// <summary>Returns the world with this name, or null.</summary>
+    /// <summary>Returns the world with this name, or null. The names of two worlds can also fix settings that their seeds would choose.</summary>
     public static IWorld? Find(string name) => All.FirstOrDefault(world => world.Name == name)
-        ?? Variants.FirstOrDefault(world => world.Name == name) ?? (IWorld?)DiscoveryWorldKind.Find(name) ?? RaftWorldKind.Find(name);
+        ?? (IWorld?)DiscoveryWorldKind.Find(name) ?? RaftWorldKind.Find(name);
 }

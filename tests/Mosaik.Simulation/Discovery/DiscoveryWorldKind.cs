@@ -26,10 +26,6 @@ internal sealed class DiscoveryWorldKind(int? nodes, bool isMixed = false) : IWo
     /// <summary>Returns the discovery simulation with this name, or null.</summary>
     public static DiscoveryWorldKind? Find(string name)
     {
-        if (name == Prefix)
-            return new DiscoveryWorldKind(null);
-        if (name == Mixed)
-            return new DiscoveryWorldKind(null, isMixed: true);
         return name.StartsWith(Prefix + "/", StringComparison.Ordinal)
             && int.TryParse(name.AsSpan(Prefix.Length + 1), NumberStyles.None, CultureInfo.InvariantCulture, out var nodes)
             && nodes is >= FewestNodes and <= MostNodes
