@@ -1,5 +1,3 @@
-using System.Text.RegularExpressions;
-
 namespace Mosaik.EndToEnd.Tests.Tutorials;
 
 /// <summary>The samples are the programs that the manual describes.</summary>
@@ -41,40 +39,6 @@ public sealed class SampleTests
         Assert.True(await recipes.ExitAsync() == 0, recipes.Output + recipes.Errors);
         Assert.NotEmpty(names);
         Assert.All(names, name => Assert.Matches($@"(?m)^{name}\s+OK: ", recipes.Output));
-    }
-
-    [Fact, Slow]
-    public async Task The_counter_of_the_readme_continues_after_a_process_is_killed()
-    {
-        var readme = await File.ReadAllTextAsync(Repository.PathOf("README.md"));
-        var project = new Project(Directory.CreateTempSubdirectory().FullName, isWeb: false);
-        try
-        {
-            project.AddReference("Mosaik");
-            project.Write("Program.cs", readme.Split("## A state machine")[1].Split("```csharp")[1].Split("```")[0]);
-            await using Terminal second = Start(), third = Start();
-            await using (var first = Start())
-            {
-                await CountAsync(first, "1");
-                await CountAsync(second, "2");
-                await CountAsync(third, "3");
-            }
-
-            await CountAsync(second, "4");
-            await CountAsync(third, "5");
-        }
-        finally
-        {
-            Directory.Delete(project.Folder, recursive: true);
-        }
-
-        Terminal Start() => new(["dotnet", project.Build()], project.Folder, [new("HOME", project.Folder)]);
-
-        static async Task CountAsync(Terminal terminal, string expected)
-        {
-            await terminal.TypeAsync("");
-            await terminal.ExpectAsync(new($"^{expected}$", RegexOptions.None, BusyMachine.Timeout));
-        }
     }
 
     [Fact]

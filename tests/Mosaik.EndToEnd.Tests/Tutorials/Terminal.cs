@@ -4,7 +4,7 @@ using System.Threading.Channels;
 
 namespace Mosaik.EndToEnd.Tests.Tutorials;
 
-/// <summary>A program as its user sees it, with one screen for stdout and stderr.</summary>
+/// <summary>A shell command in the root of the clone as its user sees it, with one screen for stdout and stderr.</summary>
 internal sealed class Terminal : IAsyncDisposable
 {
     private readonly Process _process;
@@ -12,22 +12,19 @@ internal sealed class Terminal : IAsyncDisposable
     private readonly List<string> _read = [];
     private readonly Task _screen;
 
-    public Terminal(string[] command, string directory, IEnumerable<KeyValuePair<string, string>> environment)
+    public Terminal(string command)
     {
-        var start = new ProcessStartInfo(command[0], command[1..])
+        // As in a terminal, the command has its own process group, and does not ignore SIGINT as a background job would.
+        var start = new ProcessStartInfo("setsid", ["env", "--default-signal", "bash", "-c", command])
         {
-            WorkingDirectory = directory,
+            WorkingDirectory = Repository.Root,
             RedirectStandardInput = true,
             RedirectStandardOutput = true,
             RedirectStandardError = true,
         };
-        foreach (var (name, value) in environment)
-            start.Environment[name] = value;
-        _process = Process.Start(start) ?? throw new InvalidOperationException($"cannot start {command[0]}");
+        _process = Process.Start(start) ?? throw new InvalidOperationException($"cannot start {command}");
         _screen = ShowAsync(_process.StandardOutput, _process.StandardError);
     }
-
-    public int Id => _process.Id;
 
     public Task TypeAsync(string line) => _process.StandardInput.WriteLineAsync(line);
 
@@ -41,7 +38,10 @@ internal sealed class Terminal : IAsyncDisposable
             {
                 _read.Add(text);
                 if (line.Match(text) is { Success: true } match)
+                {
+                    AssertNoBuildWarning();
                     return match;
+                }
             }
         }
         catch (OperationCanceledException)
@@ -52,29 +52,36 @@ internal sealed class Terminal : IAsyncDisposable
         throw new InvalidOperationException($"No line is {line}. The screen has:\n{string.Join('\n', _read.TakeLast(30))}");
     }
 
-    /// <summary>Stops the program gracefully. The method sends SIGTERM, because the children of a background job ignore SIGINT.</summary>
+    /// <summary>Presses Ctrl+C, and waits for the program to exit.</summary>
     public async Task InterruptAsync()
     {
-        using var signal = Process.Start("sh", ["-c", $"kill {Id}"]);
+        using var signal = Process.Start("bash", ["-c", $"kill -INT -- -{_process.Id}"]);
         await WaitForExitAsync();
     }
 
-    /// <summary>Waits for the program to exit, and asserts exit code 0.</summary>
-    public async Task WaitForExitAsync()
+    /// <summary>Waits for the program to exit, and asserts that it has printed no build warning and that its exit code is 0 or the given one.</summary>
+    /// <returns>All lines of the screen.</returns>
+    public async Task<List<string>> WaitForExitAsync(int alsoAllowed = 0)
     {
         await _process.WaitForExitAsync().WaitAsync(BusyMachine.Timeout);
-        var rest = await _unread.Reader.ReadAllAsync().ToListAsync();
-        Assert.True(_process.ExitCode == 0, $"The previous command exited with {_process.ExitCode}:\n{string.Join('\n', _read.Concat(rest).TakeLast(30))}");
+        _read.AddRange(await _unread.Reader.ReadAllAsync().ToListAsync());
+        Assert.True(
+            _process.ExitCode == 0 || _process.ExitCode == alsoAllowed,
+            $"The previous command exited with {_process.ExitCode}:\n{string.Join('\n', _read.TakeLast(30))}");
+        AssertNoBuildWarning();
+        return _read;
     }
 
     /// <summary>Kills the program if it is still running.</summary>
     public async ValueTask DisposeAsync()
     {
-        _process.Kill();
+        _process.Kill(entireProcessTree: true);
         await _process.WaitForExitAsync();
         await _screen;
         _process.Dispose();
     }
+
+    private void AssertNoBuildWarning() => Assert.DoesNotContain(_read, static line => line.Contains(": warning ", StringComparison.Ordinal));
 
     private async Task ShowAsync(params StreamReader[] outputs)
     {

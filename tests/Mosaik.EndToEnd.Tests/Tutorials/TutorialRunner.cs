@@ -4,21 +4,22 @@ using System.Text.RegularExpressions;
 namespace Mosaik.EndToEnd.Tests.Tutorials;
 
 /// <summary>
-/// Executes a tutorial from top to bottom: saves its files, runs its commands, and waits for the output that it shows. An
-/// unknown command or listing fails the test.
+/// Executes a tutorial from top to bottom: saves its files, gives its commands to a shell, and waits for the output that it shows. An
+/// unknown listing fails the test.
 /// </summary>
 /// <remarks>
-/// The tutorial's ports are mapped to free ports, and its files to a temporary directory. The shop tutorial calls the leader replica 1, so
-/// the runner swaps that number with the number of the actual leader, as the page tells its reader to do.
+/// The runner changes only what the page tells its reader to change. The shop tutorial calls the leader replica 1, so the runner swaps that
+/// number with the number of the actual leader, and fills in process ids.
 /// </remarks>
 internal sealed partial class TutorialRunner : IAsyncDisposable
 {
-    private readonly DirectoryInfo _folder = Directory.CreateTempSubdirectory("mosaik-tutorial-");
+    private const int KilledExitCode = 137;
+
     private readonly Dictionary<string, string> _placeholders = new(StringComparer.Ordinal);
-    private readonly Dictionary<string, Project> _projects = new(StringComparer.Ordinal);
     private readonly Dictionary<string, Terminal> _terminals = new(StringComparer.Ordinal);
-    private readonly List<Terminal> _running = [];
-    private readonly int _udp = FreePorts.Udp(3), _tcp = FreePorts.Tcp(4) + 1;
+    private readonly List<Terminal> _started = [];
+    private readonly List<string> _projects = [];
+    private bool _hasKilled;
 
     /// <returns>The number of verified output lines.</returns>
     public async Task<int> FollowAsync(string page)
@@ -54,19 +55,22 @@ internal sealed partial class TutorialRunner : IAsyncDisposable
         return seen;
     }
 
+    /// <returns>The lines that the command has printed.</returns>
+    public Task<List<string>> RunToEndAsync(string command) => Start(command).WaitForExitAsync();
+
     public async ValueTask DisposeAsync()
     {
-        foreach (var terminal in _running)
+        foreach (var terminal in _started)
             await terminal.DisposeAsync();
-        _folder.Delete(recursive: true);
+        foreach (var project in _projects.Where(Directory.Exists))
+            Directory.Delete(project, recursive: true);
     }
 
     private void Save(string caption, string[] lines, bool isDiff)
     {
         Assert.Matches("^`.+/.+`:$", caption);
-        var path = caption[1..^2].Split('/', 3);
-        var project = _projects[$"{path[0]}/{path[1]}"];
-        project.Write(path[2], FillPlaceholders(isDiff ? Patch(File.ReadAllText(Path.Combine(project.Folder, path[2])), lines) : string.Join('\n', lines)));
+        var path = Repository.PathOf(caption[1..^2]);
+        File.WriteAllText(path, FillPlaceholders(isDiff ? Patch(File.ReadAllText(path), lines) : string.Join('\n', lines) + '\n'));
     }
 
     /// <summary>Applies one hunk that only adds lines.</summary>
@@ -83,7 +87,7 @@ internal sealed partial class TutorialRunner : IAsyncDisposable
     private async Task<bool> DoAsync(string terminal, string line)
     {
         if (line.StartsWith("$ ", StringComparison.Ordinal))
-            await RunAsync(terminal, [.. line[2..].Split(' ').Select(static word => word.Trim('"'))]);
+            await RunAsync(terminal, line[2..]);
         else if (line.StartsWith("> ", StringComparison.Ordinal))
             await _terminals[terminal].TypeAsync(line[2..]);
         else if (line == "^C")
@@ -104,83 +108,38 @@ internal sealed partial class TutorialRunner : IAsyncDisposable
         return true;
     }
 
-    private async Task RunAsync(string terminal, string[] command)
+    private async Task RunAsync(string terminal, string command)
     {
-        if (_terminals.Remove(terminal, out var last) && _running.Contains(last))
-            await last.WaitForExitAsync();
-        switch (command)
-        {
-            case ["dotnet", "new", ("console" or "web") and var template, "-o", var folder]:
-                _projects.Add(folder, new Project(Path.Combine(_folder.FullName, Path.GetFileName(folder)), template == "web"));
-                break;
-            case ["dotnet", "add", var folder, "reference", .. var libraries] when libraries.All(static library => Directory.Exists(Repository.PathOf(library))):
-                foreach (var library in libraries)
-                    _projects[folder].AddReference(Path.GetFileName(library));
-                break;
-            case ["dotnet", "run", "--project", var folder, .. var options]:
-                var arguments = GetProgramArguments(_projects[folder], options);
-                Start(terminal, ["dotnet", _projects[folder].Build(), .. arguments], _projects[folder].Folder);
-                break;
-            case ["cp", var file, var folder]:
-                _projects[folder].Write(Path.GetFileName(file), await File.ReadAllTextAsync(Repository.PathOf(file)));
-                break;
-            case ["mosaik", .. var rest]:
-                Start(terminal, ["dotnet", Programs.Tool, .. rest, "--listen", "127.0.0.1:0", "--wait", "300s"]); // a busy machine exceeds the default
-                break;
-            case ["curl", .. var rest]:
-                // The page tells its reader to repeat only the readiness probe. Every other request must succeed the first time.
-                var retries = rest[^1].EndsWith("/ready", StringComparison.Ordinal) ? "600" : "0";
-                Start(terminal, ["curl", "-sSf", "--noproxy", "*", "--retry", retries, "--retry-delay", "1", "--retry-connrefused", .. rest]);
-                break;
-            case ["kill", "-9", var id]:
-                await KillAsync(_running.Single(running => running.Id == int.Parse(id, CultureInfo.InvariantCulture)));
-                break;
-            default:
-                Assert.Fail("This command is not known.");
-                break;
-        }
+        if (_terminals.Remove(terminal, out var last))
+            await last.WaitForExitAsync(alsoAllowed: _hasKilled ? KilledExitCode : 0);
+        _hasKilled |= command.StartsWith("kill -9 ", StringComparison.Ordinal);
+
+        // The page tells its reader to repeat only the readiness probe. Every other request must succeed the first time.
+        if (command.EndsWith("/ready", StringComparison.Ordinal))
+            await BusyMachine.UntilAsync(async () => (await RunToEndAsync($"{command} || true")).Contains("Healthy"), command);
+        _terminals[terminal] = Start(command);
     }
 
-    private static string[] GetProgramArguments(Project project, string[] options) => options switch
+    private Terminal Start(string command)
     {
-        [] => [],
-        ["--", .. var arguments] => arguments,
-        ["-lp", var profile, .. var rest] => [.. project.ReadProfileArguments(profile), .. GetProgramArguments(project, rest)],
-        ["-c", "Release", .. var rest] => GetProgramArguments(project, rest),
-        ["--no-build", .. var rest] when project.IsBuilt => GetProgramArguments(project, rest),
-        _ => throw new InvalidOperationException($"The option {options[0]} is not valid here."),
-    };
-
-    private void Start(string terminal, string[] command, string? directory = null) =>
-        _running.Add(_terminals[terminal] = new Terminal(command, directory ?? _folder.FullName, new Dictionary<string, string>
+        if (command.Split(' ') is ["dotnet", "new", _, "-o", var project])
         {
-            ["ASPNETCORE_ENVIRONMENT"] = "Development", // the default launch profile sets this variable, and --environment overrides it
-            ["Mosaik__Allow"] = "TemporaryDirectory",
-            ["HOME"] = _folder.FullName, // keeps simultaneous runs with Reach.ThisMachine apart
-        }));
+            Assert.False(Directory.Exists(Repository.PathOf(project)), $"The test would overwrite {project}.");
+            _projects.Add(Repository.PathOf(project));
+        }
 
-    private async Task KillAsync(Terminal terminal)
-    {
-        Assert.True(_running.Remove(terminal));
-        await terminal.DisposeAsync();
+        _started.Add(new Terminal(command));
+        return _started[^1];
     }
 
     private string SwapLeader(string text) => _placeholders.TryGetValue("leader", out var leader)
         ? ReplicaNumber().Replace(text, number => number.Value == "1" ? leader : number.Value == leader ? "1" : number.Value)
         : text;
 
-    private string FillPlaceholders(string text)
-    {
-        text = Port().Replace(text, port => FormattableString.Invariant($"{(port.Value[0] == '5' ? _tcp : _udp) + port.Value[^1] - '0'}"));
-        text = ProcessId().Replace(text, word => _placeholders.GetValueOrDefault(word.Value, word.Value));
-        return text.Replace("file:///tmp", new Uri(_folder.FullName).AbsoluteUri, StringComparison.Ordinal);
-    }
+    private string FillPlaceholders(string text) => ProcessId().Replace(text, word => _placeholders.GetValueOrDefault(word.Value, word.Value));
 
     [GeneratedRegex("(?<=Terminal |-lp |:508|PID)[123]")]
     private static partial Regex ReplicaNumber();
-
-    [GeneratedRegex("(?<=:)[57]08[0-3]")]
-    private static partial Regex Port();
 
     [GeneratedRegex(@"PID\d")]
     private static partial Regex ProcessId();
