@@ -1,5 +1,8 @@
 # What the scripts beside this file share. They read it from the root of the checkout.
 
+# Holds what is expensive to make and depends on no commit of the checkout: tools, other runtimes, and builds of earlier releases.
+cache=${MOSAIK_CACHE:-${XDG_CACHE_HOME:-$HOME/.cache}/mosaik}
+
 # build PROJECT [CONFIGURATION]: builds it without a word, or ends the run as failed. With MOSAIK_BUILT=1 the solution has been built
 # already, as .ci/run does it: scripts that run side by side must not build into the same folders.
 build() {
@@ -27,6 +30,14 @@ list_skips() {
         /^[0-9]+ passed, [0-9]+ failed, [0-9]+ skipped$/ { counted = $5 }
         match($0, /Total: .* Skipped: [0-9]+/) { split(substr($0, RSTART, RLENGTH), parts, "Skipped: "); counted = parts[2] }
         END { if (counted + 0 > named + 0) print "skip  " counted - named " checks that the output does not name" }'
+}
+
+# count_tests FILE: prints "PASSED FAILED" from the last summary of a test assembly, and fails if the output has none.
+count_tests() {
+    local total errors failed skipped not_run=0 line
+    line=$(grep -aEo 'Total: [0-9]+(, [A-Za-z ]+: [0-9]+)*' "$1" | tail -n 1 | grep .) || return
+    read -r total errors failed skipped not_run _ < <(tr -cs '0-9' ' ' <<<"$line")
+    echo "$((total - ${failed:-0} - ${skipped:-0} - ${not_run:-0})) $((${errors:-0} + ${failed:-0}))"
 }
 
 # skip REASON: ends a run that this machine cannot make. .ci/run fails unless .ci/allowed-skips lists the reason.

@@ -1,7 +1,6 @@
 # What eng/platforms/windows and eng/platforms/arm64 share: they run the build of this machine on the .NET runtime of another system. Nothing is installed:
 # what they fetch is unpacked into a folder of its own below MOSAIK_CACHE, by default ~/.cache/mosaik. Read after eng/lib/common.sh.
 
-cache=${MOSAIK_CACHE:-${XDG_CACHE_HOME:-$HOME/.cache}/mosaik}
 passed=0 failed=0 skipped=0
 # Short runs: it does not pay to profile code, to map it twice, or to spin.
 export DOTNET_TieredPGO=0 DOTNET_EnableWriteXorExecute=0 DOTNET_ThreadPool_UnfairSemaphoreSpinLimit=0

@@ -1,0 +1,39 @@
+# The part "tests" of eng/compat: the compiled tests of a release run unedited against today's libraries and CLI. tests/compat/selector
+# chooses the tests that use only the public API. Those in corrected-results.txt are left out, because the release's expectation was wrong.
+
+# run_tests COMMIT [OPTION...]: the options go to each test assembly.
+run_tests() {
+    local tree=$releases/$1 copy=$dir/$1 library project folder good bad libraries=() all stale
+    released=$1
+    build_tests "$1"
+    mkdir -p "$copy/artifacts" && git archive "$1" | tar -x -C "$copy" && cp -r "$tree/artifacts/tests" "$copy/artifacts/bin" || exit 1
+    for project in src/Mosaik*; do
+        library=$new/${project#src/}/release/${project#src/}.dll
+        [ -e "$library" ] || continue # the templates have no assembly
+        libraries+=("$library")
+        find "$copy/artifacts/bin" -name "${library##*/}" -exec cp "$library" {} \;
+    done
+
+    sed -E '/^(#|$)/d' tests/compat/corrected-results.txt | awk -v commit="$1" 'index($1, commit) { print $2 }' | sort >"$dir/corrected"
+    : >"$dir/known"
+    for folder in "$tree"/artifacts/tests/*.Tests; do
+        project=${folder##*/}
+        dotnet "$new/PublicTestSelector/release/PublicTestSelector.dll" "$folder/release/$project.dll" "${libraries[@]}" | sort >"$dir/public" \
+            || give_up "The tests of $project cannot be selected."
+        cat "$dir/public" >>"$dir/known"
+        comm -23 "$dir/public" "$dir/corrected" | sed '/^-/d; s/^/-method\n/' >"$dir/arguments"
+        [ -s "$dir/arguments" ] || continue
+        printf '%s\n' -noLogo -noColor "${@:2}" >>"$dir/arguments"
+        env -u MOSAIK_TOOL -u MOSAIK_PROGRAMS dotnet "$copy/artifacts/bin/$project/release/$project.dll" @@ "$dir/arguments" >"$dir/tests.log" 2>&1
+        read -r good bad < <(count_tests "$dir/tests.log" || echo 0 1)
+        passed=$((passed + good)) failed=$((failed + bad))
+        [ "$bad" -eq 0 ] && echo "ok    $1 $project: $good tests" || { echo "FAIL  $1 $project" && grep -av '^ *at \|--- End of' "$dir/tests.log"; }
+        list_skips "$dir/tests.log"
+    done
+    sed 's/^-//' "$dir/known" | sort | comm -13 - "$dir/corrected" | sed 's/^/corrected-results.txt names no public test: /' >"$dir/list.err"
+    all=$(wc -l <"$dir/known") stale=$(grep -c '^-' "$dir/known")
+    [ "$stale" -eq 0 ] || echo "skip  $1: $stale of $all test methods: their fixtures use internals that have changed"
+    [ "$all" -gt 0 ] && [ ! -s "$dir/list.err" ]
+    verdict "$(wc -l <"$dir/corrected") corrected results among $all test methods" $?
+    rm -rf "$copy"
+}
