@@ -66,7 +66,7 @@ jobs:
           dotnet-version: ${{ env.SDK_VERSION }}
       - run: dotnet restore Mosaik.slnx --locked-mode
       - run: dotnet format whitespace --folder --exclude artifacts --verify-no-changes
-      - run: dotnet build Mosaik.slnx -c Checked --no-restore -warnaserror -p:RunAnalyzersDuringBuild=true
+      - run: dotnet build Mosaik.slnx -c Release --no-restore -warnaserror -p:RunAnalyzersDuringBuild=true
 
   audit:
     name: Audit the dependencies

@@ -1,0 +1,164 @@
+# The steps of .ci/run.
+#
+# LANE    A lane runs one step at a time, in this order. Clusters under load cost more in total when they slow each other down, so they share a
+#         lane. "background" has a low priority. A step in "alone" measures time or needs the end of the run, so nothing runs beside it.
+# INPUTS  The committed files whose change makes --resume repeat the step: "tree" is all of them, and "code" is all but docs/ and the pages in the root.
+# NEEDS   The steps that must have passed. A step's needs are declared before it.
+#
+#         NAME               LANE        INPUTS  NEEDS                    COMMAND
+step      clone              build       tree    ''                       clone
+step      tools              mixed       code    clone                    install_tools
+step      restore            build       code    clone                    'dotnet restore Mosaik.slnx --locked-mode'
+step      tests              user        tree    clone,tools,restore      'readme_command 2 "dotnet test "'
+step      simulator          user        code    clone,tools,restore      'as_user dotnet build tests/Mosaik.Simulation -c Checked'
+step      demo               user        tree    clone,tools,restore      'readme_command 1 "dotnet run "'
+step      format             build       code    clone                    'nice dotnet format whitespace --folder --exclude artifacts --verify-no-changes'
+step      benchmark-tables   build       tree    clone                    'bench/report --check'
+step      scripts            build       tree    clone                    'nice eng/test-scripts'
+step      analyzers          build       code    clone,restore            'nice dotnet build Mosaik.slnx -c Release --no-restore -warnaserror -p:RunAnalyzersDuringBuild=true'
+step      release            build       code    clone,tools,analyzers    build_release
+step      mutant-build       build       code    clone,analyzers          'rm -rf "$MOSAIK_PLANTED" && nice eng/mutation/build "$MOSAIK_PLANTED"'
+step      counts             background  code    clone,simulator          eng/counts
+step      simulation         background  code    clone,simulator          eng/simulate
+step      released-builds    build       code    clone,restore            'nice eng/compat prepare'
+step      slow-tests         clusters    tree    clone,tests,release      slow_tests
+step      compat             clusters    code    clone,release,released-builds  'eng/compat nodes'
+step      deployments        clusters    code    clone,release            'eng/scenarios/deployments --short'
+step      object-stores      clusters    code    clone,release            eng/scenarios/backup-stores
+step      kill-replicas      clusters    code    clone,release            'eng/scenarios/kill-replicas 1'
+step      tutorials          clusters    tree    clone,demo,release       'eng/scenarios/tutorials "$home"'
+step      interop            mixed       code    clone,release            eng/interop/run
+step      kill-forwarders    mixed       code    clone,release            eng/scenarios/kill-forwarders
+step      dashboard          mixed       code    clone,release            eng/scenarios/dashboard-application
+step      alerts             mixed       tree    clone,tools              eng/scenarios/alerts
+step      released-programs  mixed       code    clone,release            'eng/compat programs'
+step      released-tests     mixed       code    clone,release,released-builds  'eng/lib/isolate-network eng/compat tests'
+long_step mutants            background  code    clone,mutant-build       eng/mutation/run
+long_step soak               background  code    clone,simulator          eng/soak
+long_step large-tests        background  code    clone,analyzers          large_tests
+long_step native             build       code    clone,restore            'nice eng/platforms/native-aot'
+long_step packages           build       tree    clone,release            'nice eng/scenarios/install-packages'
+long_step site               build       tree    clone,release            'nice eng/docs/site'
+long_step older-releases     clusters    code    clone,release,released-builds  'eng/compat nodes --older'
+long_step kill-workers       clusters    code    clone,release            eng/scenarios/kill-workers
+long_step lose-volumes       clusters    code    clone,release            'eng/scenarios/lose-volumes "" 3'
+long_step fill-memory        clusters    code    clone,release            eng/scenarios/fill-memory
+long_step drill              clusters    code    clone,release            eng/scenarios/drill
+long_step hosts              mixed       code    clone,release            eng/scenarios/multiple-hosts
+long_step containers         mixed       tree    clone,release            eng/scenarios/containers
+long_step windows            mixed       tree    clone,release            eng/platforms/windows
+long_step arm64              mixed       code    clone,release            eng/platforms/arm64
+long_step dashboard-hosts    alone       code    clone,release            eng/scenarios/dashboard
+long_step throttle-cpu       alone       code    clone,release            'eng/scenarios/throttle-cpu 120'
+step      unchanged          alone       tree    clone                    check_unchanged
+
+# The README's commands run in an unprivileged user's clone. All other steps run in a second clone, which has the Release build.
+home=$state/home release=$state/release tools=$cache/tools
+checked=$home/mosaik
+
+# enter_step NAME: sets the directory, the environment and the priority of a step.
+enter_step() {
+    [ "$1" = clone ] || cd "$release" || return
+    [ "${lane_of[$1]}" != background ] || renice -n 10 -p $BASHPID >/dev/null
+    unset CI
+    export DOTNET_CLI_TELEMETRY_OPTOUT=1 DOTNET_NOLOGO=1 DOTNET_SKIP_FIRST_TIME_EXPERIENCE=1 NUGET_XMLDOC_MODE=skip
+    # Hundreds of processes live for seconds on cores that are never idle: it does not pay to profile their code, to map it twice, or to spin.
+    export DOTNET_TieredPGO=0 DOTNET_EnableWriteXorExecute=0 DOTNET_ThreadPool_UnfairSemaphoreSpinLimit=0 DOTNET_TC_CallCountThreshold=800
+    # With the commit id in each assembly, a resumed run would compile and analyze all projects again after each commit.
+    export EnableSourceControlManagerQueries=false EnableSourceLink=false
+    export MOSAIK_BUILT=1 MOSAIK_CONFIGURATION=Release MOSAIK_HANG_SECONDS=900 MOSAIK_PLANTED=$state/planted
+    export MOSAIK_SIMULATION=$checked/artifacts/bin/Mosaik.Simulation/checked/Mosaik.Simulation
+    export MOSAIK_TOOL=$home/tool/Mosaik.Cli MOSAIK_PROGRAMS=$release/artifacts/programs/Mosaik.EndToEnd.Tests/release
+    export MOSAIK_MINIUPNPD=$tools/miniupnpd-nftables/usr/sbin/miniupnpd
+    PATH=$PATH:$tools/prometheus/usr/bin:$tools/seaweedfs/bin:$tools/azurite/node_modules/.bin
+}
+
+# The user owns one of the clones, which Git would otherwise refuse to enter.
+git_in() { git -C "$1" -c safe.directory='*' --git-dir="$1/.git" --work-tree="$1" "${@:2}"; }
+
+clone() {
+    local tree
+    for tree in "$checked" "$release"; do
+        [ -e "$tree/.git/index" ] || { rm -rf "$tree" && git clone -q --no-hardlinks "$root" "$tree"; } || return
+        git_in "$tree" fetch -q "$root" HEAD && git_in "$tree" checkout -q --force --detach "$commit" && git_in "$tree" clean -qfd || return
+    done
+}
+
+check_unchanged() {
+    local changes
+    changes=$(git_in "$checked" status --short && git_in "$release" status --short) && echo "$changes" && [ -z "$changes" ]
+}
+
+# provide WHAT COMMAND...: runs an installation. If it fails, this names what is missing and quotes the installer's last lines.
+provide() {
+    local output
+    output=$("${@:2}" 2>&1) && return
+    echo "FAIL  $1 could not be installed:"
+    tail -n 3 <<<"$output"
+    return 1
+}
+
+# A machine that lives for one run needs no flush after each file.
+apt_install() { apt-get install -y --no-install-recommends --no-upgrade -o Acquire::Retries=3 -o Dpkg::Options::=--force-unsafe-io "$@"; }
+
+# A package whose service shall not be started.
+unpack() { (cd "$tools" && apt-get download "$1" && dpkg-deb -x "$1"_*.deb "$1" && rm "$1"_*.deb); }
+
+# once NAME COMMAND...: runs an installation into the cache, unless the same command has succeeded there.
+once() { [ "$(cat "$tools/$1.done" 2>/dev/null)" = "${*:2}" ] || { rm -rf "${tools:?}/$1" && "${@:2}" && echo "${*:2}" >"$tools/$1.done"; }; }
+
+# Installs the third-party programs that the steps need. It continues after a failure, so that one run names all missing programs.
+install_tools() {
+    local code=0
+    export DEBIAN_FRONTEND=noninteractive
+    mkdir -p "$tools" || return
+    if command -v apt-get >/dev/null && [ "$(id -u)" -eq 0 ]; then
+        provide "The package lists" apt-get update -o Acquire::Retries=3 || code=1
+        provide PostgreSQL apt_install postgresql || code=1
+        provide "The network tools" apt_install tshark python3-libtorrent nftables iproute2 curl openssl || code=1
+        provide "The libraries of the QUIC peer" make -C tests/interop/quic-peer deps || code=1
+        provide "Chromium, tmux, jq and unzip" apt_install chromium fonts-liberation tmux jq unzip || code=1
+        provide miniupnpd once miniupnpd-nftables unpack miniupnpd-nftables || code=1
+        provide Prometheus once prometheus unpack prometheus || code=1
+    else
+        echo "Debian packages can be installed only by root, with apt-get. A step fails if its programs are missing."
+    fi
+    provide SeaweedFS once seaweedfs micromamba create -y -q -p "$tools/seaweedfs" -c conda-forge seaweedfs=4.18 || code=1
+    provide Azurite once azurite npm install --prefix "$tools/azurite" --no-audit --no-fund --ignore-scripts azurite@3.35.0 || code=1
+    return $code
+}
+
+as_user() { eng/lib/isolate-network eng/lib/as-user "$home" "$@"; }
+
+# readme_command NUMBER START: runs a line of the README's first shell listing, which must have two. The line must start with the given text.
+readme_command() {
+    local lines
+    mapfile -t lines < <(awk '/^```sh$/ { inside = 1; next } /^```/ && inside { exit } inside' README.md)
+    [ ${#lines[@]} -eq 2 ] && [[ ${lines[$1 - 1]} == "$2"* ]] || { echo "FAIL  The README must start with two commands, and command $1 with '$2'." && return 1; }
+    as_user sh -c "${lines[$1 - 1]}"
+}
+
+# Together with the README's command, this runs every test. A project without slow tests exits with code 8.
+slow_tests() {
+    eng/lib/isolate-network env -C "$checked" dotnet test --test-modules 'artifacts/bin/*.Tests/checked/*.Tests.dll' \
+        --filter-trait Category=Slow --ignore-exit-code 8 && grep -aqE '^ *succeeded: [1-9]' "$logs/slow-tests.log"
+}
+
+# The cases of unit tests that need minutes: a week of backups, and a member that joins a million entries.
+large_tests() {
+    MOSAIK_NEWCOMER_ENTRIES=1000000 dotnet artifacts/bin/Mosaik.Tests/release/Mosaik.Tests.dll -noLogo -noColor -explicit on \
+        -class '*.BackupCostTests' -class '*.NewcomerUdpTests'
+}
+
+# The CLI, the samples and the replicas of tests start several hundred times, and would spend half of each run in the JIT compiler.
+# They therefore use the ReadyToRun libraries that the release script builds.
+build_release() {
+    local library programs=$PWD/artifacts/programs libraries=$state/libraries rid
+    rid=$(dotnet --info | awk '$1 == "RID:" { print $2 }')
+    rm -rf "$home/tool" "$programs" "$libraries" && eng/scenarios/release "$home/tool" && mkdir "$programs" "$libraries" || return
+    (cd artifacts/bin && cp -r --parents {Mosaik.EndToEnd.{Tests,Service},Mosaik.Web.Replica,Recipes,Shop,StockService}/release "$programs") \
+        && cp artifacts/obj/*/release/ReadyToRun/"$rid"/*.dll "$libraries" && cp "$home"/tool/*.dll "$libraries" || return
+    for library in "$programs"/*/release/*.dll artifacts/bin/Mosaik.{EndToEnd.{Member,Outbox,Tests},Quic.Peer,Ui.Shop}/release/*.dll; do
+        [ ! -e "$libraries/${library##*/}" ] || cp --remove-destination "$libraries/${library##*/}" "$library" || return
+    done
+}
