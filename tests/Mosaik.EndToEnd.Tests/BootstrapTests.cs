@@ -3,7 +3,7 @@ namespace Mosaik.EndToEnd.Tests;
 /// <summary>The bootstrap sample: a node that knows only its address discovers all other nodes.</summary>
 public sealed class BootstrapTests
 {
-    [Fact]
+    [Fact, Slow]
     public async Task Two_nodes_that_know_only_the_bootstrap_node_find_each_other()
     {
         await using var bootstrap = ToolProcess.Sample(
@@ -22,7 +22,7 @@ public sealed class BootstrapTests
         Assert.True(await bootstrap.ExitAsync() == 0, bootstrap.Errors + bootstrap.Output);
     }
 
-    [Fact]
+    [Fact, Slow]
     public async Task Its_identity_comes_from_the_environment()
     {
         await using var id = ToolProcess.Mosaik("id", "--secret", "a bootstrap node");

@@ -7,7 +7,7 @@ namespace Mosaik.EndToEnd.Tests;
 /// <summary><c>mosaik call</c> against a real node.</summary>
 public sealed class CallCommandTests
 {
-    [Theory, InlineData(false), InlineData(true)]
+    [Theory, Slow, InlineData(false), InlineData(true)]
     public async Task A_function_is_called_with_JSON_in_either_format(bool isJson)
     {
         await using var node = await Network.StartAsync(

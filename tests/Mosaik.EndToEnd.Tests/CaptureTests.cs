@@ -9,7 +9,7 @@ public sealed class CaptureTests
 {
     private static readonly TimeSpan Deadline = BusyMachine.Timeout;
 
-    [Fact]
+    [Fact, Slow]
     public async Task Tshark_decrypts_every_packet_of_a_run()
     {
         Assert.SkipUnless(await CanCaptureAsync(), "tshark is not installed or may not capture on the loopback device");

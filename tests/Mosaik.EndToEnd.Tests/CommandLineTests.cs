@@ -103,7 +103,7 @@ public sealed class CommandLineTests
         Assert.DoesNotContain("s3cret", tool.Errors, StringComparison.Ordinal);
     }
 
-    [Fact]
+    [Fact, Slow]
     public async Task A_bootstrap_node_reads_every_option_from_the_environment_and_the_command_line_overrides_it()
     {
         var peer = new string('0', 63) + "1";
@@ -138,7 +138,7 @@ public sealed class CommandLineTests
         Assert.EndsWith("no peer was found within 300 ms; give a seed node with --peer, or search the local network with --mdns", tool.Errors, StringComparison.Ordinal);
     }
 
-    [Fact]
+    [Fact, Slow]
     public async Task A_peer_is_found_by_the_name_of_its_host()
     {
         await using var node = ToolProcess.Mosaik("bootstrap", "--network", "e2e-names", "--listen", "127.0.0.1:0");
@@ -150,7 +150,7 @@ public sealed class CommandLineTests
         Assert.Contains(address[..10], peers.Output, StringComparison.Ordinal);
     }
 
-    [Fact]
+    [Fact, Slow]
     public async Task A_wait_of_a_year_is_accepted()
     {
         await using var node = ToolProcess.Mosaik("bootstrap", "--network", "e2e-year", "--listen", "127.0.0.1:0");
@@ -159,7 +159,7 @@ public sealed class CommandLineTests
         Assert.True(await peers.ExitAsync() == 0, peers.Errors);
     }
 
-    [Fact]
+    [Fact, Slow]
     public async Task A_wrong_peer_id_is_reported()
     {
         await using var node = ToolProcess.Mosaik("bootstrap", "--network", "e2e-wrong", "--listen", "127.0.0.1:0");

@@ -5,7 +5,7 @@ namespace Mosaik.EndToEnd.Tests;
 /// <summary>Tab completion in a shell that has loaded the CLI's completion script.</summary>
 public sealed class CompletionTests
 {
-    [Theory]
+    [Theory, Slow]
     [InlineData("mosaik pe", "peers")]
     [InlineData("mosaik pub --lag", "--lagging")]
     [InlineData("mosaik pub --lagging s", "skip slow")]

@@ -46,7 +46,7 @@ public sealed partial class GroupCommandTests : IAsyncLifetime
         Assert.Equal(inspected, await SucceedAsync("group", "inspect", "map1", "--data", data));
     }
 
-    [Fact]
+    [Fact, Slow]
     public async Task A_collection_is_not_backed_up_while_a_migration_copies_into_it()
     {
         await SetAsync((await StartAsync(Safety.Majority(1), "a"))[0], "key", "value");
@@ -57,7 +57,7 @@ public sealed partial class GroupCommandTests : IAsyncLifetime
         await SucceedAsync("group", "backup", Name, PathOf("backup"), "--data", PathOf("a"));
     }
 
-    [Fact]
+    [Fact, Slow]
     public async Task Backups_under_load_have_all_that_was_acknowledged()
     {
         const int keys = 16, writes = 700; // 44 MiB, enough for snapshots and log compaction
@@ -101,7 +101,7 @@ public sealed partial class GroupCommandTests : IAsyncLifetime
         async Task WriteAsync(int i) => Volatile.Write(ref acknowledged, new Written(i, (await SetAsync(map, $"{i % keys}", $"{i}{padding}")).Value));
     }
 
-    [Fact]
+    [Fact, Slow]
     public async Task Status_shows_the_cluster_id_and_a_restore_keeps_it()
     {
         await SetAsync((await StartAsync(Safety.Majority(1), "a"))[0], "apples", "12");
@@ -117,7 +117,7 @@ public sealed partial class GroupCommandTests : IAsyncLifetime
         Assert.Contains($"\"clusterId\":\"{id}\"", (await ToolCall.RunAsync([.. status, "--json"])).Output, StringComparison.Ordinal);
     }
 
-    [Fact]
+    [Fact, Slow]
     public async Task A_lost_quorum_is_reported_and_recovered_from_one_member_or_a_backup()
     {
         var (three, data) = (Safety.Majority(3), PathOf("a"));

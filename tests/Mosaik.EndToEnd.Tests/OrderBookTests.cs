@@ -3,7 +3,7 @@ namespace Mosaik.EndToEnd.Tests;
 /// <summary>The order book sample, which kills its leader and adds a matcher while two traders send orders.</summary>
 public sealed class OrderBookTests
 {
-    [Fact]
+    [Fact, Slow]
     public async Task The_order_book_sample_fails_over_and_loses_nothing()
     {
         await using var sample = ToolProcess.Sample("OrderBook", []);

@@ -52,7 +52,7 @@ public sealed class RelayCommandTests
         }
     }
 
-    [Theory]
+    [Theory, Slow]
     [InlineData("--quic-address-port"), InlineData("--refusal-port")]
     public async Task The_port_for_address_discovery_is_set_by_either_name(string option)
     {
@@ -62,7 +62,7 @@ public sealed class RelayCommandTests
         await relay.ErrorsContainAsync(port); // the relay logs that the port is in use
     }
 
-    [Fact]
+    [Fact, Slow]
     public async Task A_relay_prints_its_address_and_shuts_down_gracefully()
     {
         await using var relay = ToolProcess.Mosaik(

@@ -55,7 +55,7 @@ public sealed class ScriptTests
         Assert.Contains("Usage:", tool.Output, StringComparison.Ordinal);
     }
 
-    [Theory]
+    [Theory, Slow]
     [InlineData("peers"), InlineData("top --once"), InlineData("set add paths /?")]
     public async Task A_command_that_finds_no_peer_reports_why_each_seed_node_failed(string command)
     {
@@ -71,7 +71,7 @@ public sealed class ScriptTests
         Assert.EndsWith($"; {own:S} has the same identity as this command's own node", tool.Errors, StringComparison.Ordinal);
     }
 
-    [Theory]
+    [Theory, Slow]
     [InlineData("id -s s >/dev/full", 1, "mosaik: No space left on device")]
     [InlineData("id -s s >&-", 1, "mosaik: standard output is closed")]
     [InlineData("id -s s >&- 2>&-", 1, "")]
@@ -88,7 +88,7 @@ public sealed class ScriptTests
         Assert.Equal(exitCode, process.ExitCode);
     }
 
-    [Fact]
+    [Fact, Slow]
     public async Task Invalid_utf8_is_rejected_with_its_line_number_and_earlier_lines_are_delivered()
     {
         await using var node = await Network.StartAsync("e2e-latin", new NetworkOptions { BindAddresses = [new(System.Net.IPAddress.Loopback, 0)] });

@@ -38,7 +38,7 @@ public sealed class SecretTests : IDisposable
         Assert.DoesNotContain("ouvre", tool.Errors, StringComparison.Ordinal);
     }
 
-    [Theory]
+    [Theory, Slow]
     [InlineData(Secret, true), InlineData("", false)]
     public async Task Inspecting_a_network_with_a_key_requires_that_key(string key, bool isRight)
     {

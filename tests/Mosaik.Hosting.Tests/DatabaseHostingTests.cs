@@ -9,7 +9,7 @@ namespace Mosaik.Hosting.Tests;
 /// <summary>Databases in a host and in a test cluster.</summary>
 public sealed class DatabaseHostingTests : ClusterHosts
 {
-    [Theory, InlineData(1), InlineData(3)]
+    [Theory, Slow, InlineData(1), InlineData(3)]
     public async Task A_database_and_its_tables_are_injected(int replicas)
     {
         var cluster = new TestCluster(replicas);

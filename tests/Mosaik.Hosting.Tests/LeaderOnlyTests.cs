@@ -17,7 +17,7 @@ public sealed class LeaderOnlyTests : IDisposable
 
     public void Dispose() => _lines.Dispose();
 
-    [Theory]
+    [Theory, Slow]
     [InlineData("constructor"), InlineData("start"), InlineData("work"), InlineData("time-out")]
     public async Task A_failed_service_restarts_with_backoff_and_the_host_keeps_running(string where)
     {

@@ -64,7 +64,7 @@ public sealed class ReadinessTests
         await Hosts.StopAsync(first);
     }
 
-    [Fact]
+    [Fact, Slow]
     public async Task The_first_replica_of_a_release_with_Data_Protection_is_ready_and_answers_503()
     {
         using var old = Hosts.Build(static s => s.AddMosaik("shop", Hosts.FastShutdown).AddMap<string, int>("stock"), "Replicas=2", "Key=" + Hosts.GroupKey);

@@ -22,7 +22,7 @@ public sealed class RealWorldSampleTests : IAsyncDisposable
 
     public ValueTask DisposeAsync() => _service.DisposeAsync();
 
-    [Fact]
+    [Fact, Slow]
     public async Task Related_rows_stay_consistent_across_replicas()
     {
         while (_clients.Count < 3)

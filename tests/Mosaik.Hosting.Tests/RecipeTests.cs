@@ -21,7 +21,7 @@ public sealed partial class RecipeTests : IDisposable
         _volumes.Delete(recursive: true);
     }
 
-    [Theory]
+    [Theory, Slow]
     [InlineData("Compose"), InlineData("Kubernetes"), InlineData("systemd")]
     public async Task Replicas_find_each_other_and_keep_their_data_when_all_stop_and_get_another_key(string recipe)
     {

@@ -7,7 +7,7 @@ namespace Mosaik.Hosting.Tests;
 /// <summary>Readiness during an outage that affects all replicas alike.</summary>
 public sealed class SharedOutageTests : ClusterHosts
 {
-    [Theory, InlineData(true, HealthStatus.Degraded), InlineData(false, HealthStatus.Unhealthy)]
+    [Theory, Slow, InlineData(true, HealthStatus.Degraded), InlineData(false, HealthStatus.Unhealthy)]
     public async Task The_last_replica_of_a_cluster_stays_in_service_after_the_other_voter_has_left(bool isCluster, HealthStatus expected)
     {
         using var first = await StartReplicaAsync("DataDirectory=first");

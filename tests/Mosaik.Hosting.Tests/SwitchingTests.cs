@@ -39,7 +39,7 @@ public sealed class SwitchingTests : ClusterHosts
         await BusyMachine.UntilAsync(() => Get<Network>(host).Local.Findings.GetFindings().Any(static finding => finding.Code == "cluster-id-missing"));
     }
 
-    [Theory]
+    [Theory, Slow]
     [InlineData("Name=next"), InlineData("Format=Postcard")]
     public async Task Tables_queues_and_protection_keys_are_kept_with_either_format(string setting)
     {

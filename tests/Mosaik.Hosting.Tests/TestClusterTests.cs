@@ -12,7 +12,7 @@ public sealed class TestClusterTests : ClusterHosts
 {
     private readonly FakeTimeProvider _time = new();
 
-    [Theory, InlineData(1), InlineData(3)]
+    [Theory, Slow, InlineData(1), InlineData(3)]
     public async Task Idle_follows_a_chain_of_jobs_through_the_outbox(int replicas)
     {
         var cluster = new TestCluster(replicas, TimeSpan.FromMilliseconds(20));

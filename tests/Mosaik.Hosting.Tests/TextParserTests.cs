@@ -48,7 +48,7 @@ public sealed class TextParserTests
     };
 
     // The shorter texts pass the length checks, so they reach the parsers themselves, and some of them are valid.
-    [Theory]
+    [Theory, Slow]
     [InlineData(10 << 20), InlineData(10_000), InlineData(150)]
     public void Repeated_and_nested_text_costs_little_memory_and_gets_a_short_message(int length)
     {

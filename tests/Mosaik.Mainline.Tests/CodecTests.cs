@@ -101,7 +101,7 @@ public sealed class CodecTests
     }
 
     /// <summary>A mutated message is either ignored or parsed, and a parsed message round-trips.</summary>
-    [Fact]
+    [Fact, Slow]
     public void Mutated_messages_are_handled_safely()
     {
         byte[][] seeds = [.. Vectors.All.GetProperty("krpc").EnumerateArray().Select(static v => v.Hex())];

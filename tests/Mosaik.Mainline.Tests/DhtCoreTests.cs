@@ -103,7 +103,7 @@ public sealed class DhtCoreTests
         Assert.Equal(Public, votes.Add(IPAddress.Parse("198.51.100.8"), Public));
     }
 
-    [Fact]
+    [Fact, Slow]
     public void A_store_has_a_bound_and_its_tokens_expire()
     {
         var store = new ItemStore(_random);

@@ -13,7 +13,7 @@ public sealed class DhtSearchTests
 {
     private static readonly NetworkId Name = NetworkId.From("my-app");
 
-    [Theory]
+    [Theory, Slow]
     [InlineData(1, 2, 15), InlineData(2, 3, 15), InlineData(3, 20, 60)]
     [InlineData(4, 2, 30, DhtScheme.SlotChain), InlineData(5, 3, 30, DhtScheme.SlotChain), InlineData(6, 20, 60, DhtScheme.SlotChain)]
     public void Nodes_of_one_network_find_each_other(ulong seed, int count, int seconds, DhtScheme scheme = DhtScheme.SharedRecord)
@@ -59,7 +59,7 @@ public sealed class DhtSearchTests
     }
 
     /// <summary>With these seeds, the second node overwrites the slot that the first node has just written.</summary>
-    [Theory]
+    [Theory, Slow]
     [InlineData(36), InlineData(41), InlineData(59)]
     public void Two_nodes_racing_for_a_slot_each_get_one(ulong seed)
     {
@@ -98,7 +98,7 @@ public sealed class DhtSearchTests
     }
 
     /// <summary>Anyone who knows the network name can overwrite the record. A node can still join by other means.</summary>
-    [Theory]
+    [Theory, Slow]
     [InlineData(long.MaxValue, "nonsense"), InlineData(long.MaxValue, ""), InlineData(long.MinValue, ""), InlineData(1, "nonsense")]
     public void A_garbage_record_is_tolerated(long sequence, string value)
     {

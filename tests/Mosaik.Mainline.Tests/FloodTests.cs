@@ -17,7 +17,7 @@ public sealed class FloodTests
     /// <summary>The allowed growth in bytes, far less than one object per query.</summary>
     private const long MaxRetainedBytes = 4_000_000;
 
-    [Fact]
+    [Fact, Slow]
     public void A_flood_of_queries_retains_almost_no_memory()
     {
         var random = new SimulationRandom(1);

@@ -109,7 +109,7 @@ public sealed class SharedRecordTests
         Assert.Empty(Chosen());
     }
 
-    [Fact]
+    [Fact, Slow]
     public void Mutated_records_are_handled_safely()
     {
         var mine = RecordEntry.Create(SecretKey.FromText("x").PeerId, 900, 1, []);

@@ -51,7 +51,7 @@ public sealed class SlotRecordTests
         }
     }
 
-    [Fact]
+    [Fact, Slow]
     public void Mutated_records_are_handled_safely()
     {
         var random = new SimulationRandom(1);

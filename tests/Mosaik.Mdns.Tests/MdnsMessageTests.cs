@@ -122,7 +122,7 @@ public sealed class MdnsMessageTests
     }
 
     /// <summary>A mutated message is either ignored or parsed, and a parsed message can be written again.</summary>
-    [Fact]
+    [Fact, Slow]
     public void Mutated_messages_are_handled_safely()
     {
         byte[][] seeds =

@@ -23,7 +23,7 @@ public sealed class AllocationTests
         public Span<byte> GetSpan(int sizeHint = 0) => sizeHint <= 64 ? _buffer.AsSpan(0, 64) : _buffer;
     }
 
-    [Fact]
+    [Fact, Slow]
     public void Writing_allocates_nothing()
     {
         AssertWriteDoesNotAllocate(new Order(ulong.MaxValue, 5, 7, 1, "BONDBOND", -1));

@@ -121,7 +121,7 @@ public sealed class LayoutTests
             Convert.ToHexStringLower(Of<int?>().Encoded.Span));
     }
 
-    [Fact]
+    [Fact, Slow]
     public void Mutated_encodings_are_refused_or_harmless()
     {
         Layout[] seeds = [History(Of<LaterCommand>(), Of<Command>()), Of<Everything>(), Of<Collections>(), Of<Tree>(), Of<MoreRights>(), Of<Fixed>()];

@@ -166,7 +166,7 @@ public sealed class RoundTripTests
             Gen.Dictionary(Gen.Int, Gen.Byte)[0, 50].Select(static d => new SortedDictionary<int, byte>(d)));
     }
 
-    [Fact]
+    [Fact, Slow]
     public void Large_collections_grow_with_what_is_read()
     {
         var numbers = Enumerable.Range(0, 1_000_000).ToList();

@@ -258,7 +258,7 @@ public sealed class CoreTests
         Assert.True(returns.Max() - returns.Min() > 0.5);
     }
 
-    [Fact]
+    [Fact, Slow]
     public void Total_queued_bytes_are_bounded()
     {
         const int Max = 1 << 20;

@@ -148,7 +148,7 @@ public sealed class FrameTests
     }
 
     /// <summary>A mutated frame is either rejected or parsed, and the parsed fields lie within the input.</summary>
-    [Fact]
+    [Fact, Slow]
     public void Mutated_frames_are_handled_safely()
     {
         byte[][] frames = [.. Recording.Connections.SelectMany(static c => c).Select(static f => f.Frame), [3, 2, 65, 66], [12, 0, 0, 0, 1, 0, 0, 0, 2]];

@@ -66,7 +66,7 @@ public sealed class HttpTests
     [InlineData("GET / HTTP/1.1\r\nno colon\r\n\r\n"), InlineData("GET / HTTP/1.1\r\nHost : x\r\n\r\n"), InlineData("GET / HTTP/1.1\r\n folded: x\r\n\r\n")]
     public void Malformed_requests_are_refused(string request) => Assert.Null(RelayHttpRequest.Read(Encoding.ASCII.GetBytes(request)));
 
-    [Fact]
+    [Fact, Slow]
     public void Mutated_requests_are_handled_safely()
     {
         var request = Encoding.ASCII.GetBytes(Upgrade("iroh-relay-v2, iroh-relay-v1", "websocket") + "\r\n\r\n");

@@ -46,7 +46,7 @@ public sealed class StressTests
         Assert.Equal(0, mailbox.Count);
     }
 
-    [Fact]
+    [Fact, Slow]
     public async Task Cancellation_races_lose_nothing()
     {
         const int Items = 20_000;
@@ -128,7 +128,7 @@ public sealed class StressTests
         await producer;
     }
 
-    [Fact]
+    [Fact, Slow]
     public async Task A_signal_survives_racing_sets_cancellations_and_deadlines()
     {
         var signal = new Signal();

@@ -10,7 +10,7 @@ public sealed class DevelopmentNodeTests : IDisposable
 
     public void Dispose() => _solution.Delete(recursive: true);
 
-    [Fact]
+    [Fact, Slow]
     public async Task The_CLI_finds_a_running_node_from_its_solution_or_project()
     {
         var project = _solution.CreateSubdirectory("src/Shop");

@@ -3,7 +3,7 @@ namespace Mosaik.EndToEnd.Tests.Tutorials;
 /// <summary>The samples are the programs that the manual describes.</summary>
 public sealed class SampleTests
 {
-    [Fact]
+    [Fact, Slow]
     public async Task The_quick_start_is_the_program_of_its_page_and_streams_three_readings()
     {
         var program = await File.ReadAllTextAsync(Repository.PathOf("samples", "QuickStart", "Program.cs"));

@@ -69,7 +69,7 @@ public sealed class DataProtectionTests : IDisposable
         void Import(IDataProtectionBuilder protection) => protection.PersistKeysToFileSystem(Previous).ImportExistingKeys();
     }
 
-    [Fact]
+    [Fact, Slow]
     public async Task A_new_map_adopts_the_keys_of_the_repository_that_it_overrides()
     {
         var (cookie, log) = (WithPreviousRelease(static protector => protector.Protect("ann")), new CapturedLog());

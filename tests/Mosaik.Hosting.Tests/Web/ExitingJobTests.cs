@@ -14,7 +14,7 @@ public sealed class ExitingJobTests
     /// <summary>It needs several round trips, so it cannot leave the process before an immediate exit.</summary>
     private static readonly string Text = new('x', 200_000);
 
-    [Fact]
+    [Fact, Slow]
     public async Task Its_last_message_is_delivered()
     {
         await using var server = await ChatServer.StartAsync("");

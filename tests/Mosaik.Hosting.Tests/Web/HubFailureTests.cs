@@ -9,7 +9,7 @@ namespace Mosaik.Hosting.Tests.Web;
 /// <summary>Real SignalR clients while servers are partitioned, replaced, or configured differently.</summary>
 public sealed class HubFailureTests
 {
-    [Fact]
+    [Fact, Slow]
     public async Task Nothing_is_lost_in_a_twelve_second_partition_or_a_rolling_restart()
     {
         const int Rounds = 48;
@@ -73,7 +73,7 @@ public sealed class HubFailureTests
         }
     }
 
-    [Fact]
+    [Fact, Slow]
     public async Task A_group_change_for_a_closed_connection_does_not_wait_for_an_unreachable_server_and_is_logged()
     {
         var servers = await ChatServer.StartThreeAsync();
@@ -97,7 +97,7 @@ public sealed class HubFailureTests
         }
     }
 
-    [Fact]
+    [Fact, Slow]
     public async Task A_pending_client_result_fails_when_the_failure_detector_loses_its_server_and_is_counted()
     {
         await using var asker = await ChatServer.StartAsync("");

@@ -33,7 +33,7 @@ public sealed class ReadYourWritesTests : IAsyncDisposable
         await Task.WhenAll(_apps.Select(static app => app.DisposeAsync().AsTask()));
     }
 
-    [Fact]
+    [Fact, Slow]
     public async Task Requests_see_earlier_writes_and_only_reads_pay()
     {
         await StartAsync("Testing");
@@ -69,7 +69,7 @@ public sealed class ReadYourWritesTests : IAsyncDisposable
         while (await _client.GetStringAsync(Url("/stale")) == $"{count}");
     }
 
-    [Theory, InlineData("Development"), InlineData("Production")]
+    [Theory, Slow, InlineData("Development"), InlineData("Production")]
     public async Task Without_a_quorum_only_reading_requests_fail(string environment)
     {
         await StartAsync(environment);
@@ -94,7 +94,7 @@ public sealed class ReadYourWritesTests : IAsyncDisposable
         ExecutionContext.Run(_finishedRequest!, _ => Assert.Single(Stock(2)), null);
     }
 
-    [Fact]
+    [Fact, Slow]
     public async Task A_request_that_has_written_is_not_safe_to_repeat()
     {
         await StartAsync("Production");

@@ -44,7 +44,7 @@ public sealed class ReplacementTests
         Assert.Throws<ObjectDisposedException>(() => cache.TryGet(0, out _));
     }
 
-    [Fact]
+    [Fact, Slow]
     public async Task A_replica_without_traffic_keeps_the_tag_records_of_FusionCache()
     {
         await using var farm = await new Farm(static builder => builder.Services.AddSingleton<IFusionCacheProvider>(static _ => throw new NotSupportedException())

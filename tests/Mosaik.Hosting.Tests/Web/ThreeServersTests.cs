@@ -130,7 +130,7 @@ public sealed class ThreeServersTests(ThreeServersTests.Farm farm) : IClassFixtu
         Assert.Equal(2, await asking);
     }
 
-    [Fact]
+    [Fact, Slow]
     public async Task A_client_that_reads_nothing_blocks_no_other_and_is_disconnected()
     {
         using var stuck = await ConnectRawAsync(1, "stuck");

@@ -29,7 +29,7 @@ public sealed class ConformanceTests
     public void Every_shared_option_has_a_test() => Assert.Empty(typeof(ReplicationOptions).GetProperties().Select(static option => option.Name)
         .Except(typeof(ConformanceTests).GetMethods().SelectMany(static test => test.GetCustomAttributes<TraitAttribute>(), static (_, trait) => trait.Value)));
 
-    [Theory, MemberData(nameof(Types))]
+    [Theory, Slow, MemberData(nameof(Types))]
     public void Bootstrapping_waits_for_all_replicas(string type) => Deployment.Run(type, 3, static async cluster =>
     {
         Member[] early = [await cluster.StartAsync(), await cluster.StartAsync()];
@@ -51,7 +51,7 @@ public sealed class ConformanceTests
             Assert.Contains("Mosaik:Replicas", (await Assert.ThrowsAsync<MosaikConfigurationException>(() => start)).Message);
     });
 
-    [Theory, MemberData(nameof(Types))]
+    [Theory, Slow, MemberData(nameof(Types))]
     public void Data_survives_a_power_failure_of_all_replicas(string type) => Deployment.Run(type, 3, static async cluster =>
     {
         var members = await cluster.FillAsync();
@@ -69,7 +69,7 @@ public sealed class ConformanceTests
         await cluster.ExpectAsync(hasItem: false, await cluster.StartAsync(restartOf: member));
     });
 
-    [Theory, MemberData(nameof(Types))]
+    [Theory, Slow, MemberData(nameof(Types))]
     public void Data_survives_a_rolling_update_to_empty_disks(string type) => Deployment.Run(type, 3, static async cluster =>
     {
         var members = await cluster.FillAsync();
@@ -97,7 +97,7 @@ public sealed class ConformanceTests
         await cluster.StayOfflineAsync(learner);
     });
 
-    [Theory, MemberData(nameof(Types)), Trait(Option, nameof(ReplicationOptions.Tickets))]
+    [Theory, Slow, MemberData(nameof(Types)), Trait(Option, nameof(ReplicationOptions.Tickets))]
     public void A_node_gets_the_data_only_with_a_ticket(string type) => Deployment.Run(type, 1, static async cluster =>
     {
         await cluster.FillAsync(WithTickets, Ticket);
@@ -108,7 +108,7 @@ public sealed class ConformanceTests
         await cluster.ExpectAsync(hasItem: true, other);
     });
 
-    [Theory, MemberData(nameof(Types)), Trait(Option, nameof(ReplicationOptions.Secret))]
+    [Theory, Slow, MemberData(nameof(Types)), Trait(Option, nameof(ReplicationOptions.Secret))]
     public void Joining_and_operating_need_the_secret(string type) => Deployment.Run(type, 1, static async cluster =>
     {
         var member = (await cluster.FillAsync(WithSecret))[0];
@@ -139,7 +139,7 @@ public sealed class ConformanceTests
         await cluster.ExpectAsync(hasItem: false, await cluster.StartAsync(WithSecret));
     });
 
-    [Theory, MemberData(nameof(Types))]
+    [Theory, Slow, MemberData(nameof(Types))]
     public void The_files_of_one_member_restore_a_lost_cluster(string type) => Deployment.Run(type, 3, static async cluster =>
     {
         var members = await cluster.FillAsync();
@@ -190,7 +190,7 @@ public sealed class ConformanceTests
         Assert.True(CallerWrites.HasWritten);
     });
 
-    [Theory, MemberData(nameof(Types)), Trait(Option, nameof(ReplicationOptions.AffectsReadiness))]
+    [Theory, Slow, MemberData(nameof(Types)), Trait(Option, nameof(ReplicationOptions.AffectsReadiness))]
     public void A_member_without_a_leader_is_unready_and_exports_its_copy(string type) => Deployment.Run(type, 2, static async cluster =>
     {
         var members = await cluster.FillAsync();
@@ -203,7 +203,7 @@ public sealed class ConformanceTests
         await ExpectExportAsync(cluster, optional, members[0]);
     });
 
-    [Theory, MemberData(nameof(Types))]
+    [Theory, Slow, MemberData(nameof(Types))]
     public void A_fenced_member_exports_its_copy(string type) => Deployment.Run(type, 1, static async cluster =>
     {
         var older = (await cluster.FillAsync())[0];
@@ -214,7 +214,7 @@ public sealed class ConformanceTests
         await ExpectExportAsync(cluster, older, younger);
     });
 
-    [Theory, MemberData(nameof(Types)), Trait(Option, nameof(ReplicationOptions.ElectionTimeout))]
+    [Theory, Slow, MemberData(nameof(Types)), Trait(Option, nameof(ReplicationOptions.ElectionTimeout))]
     public void A_failover_waits_for_the_election_timeout(string type) => Deployment.Run(type, 3, static async cluster =>
     {
         var members = await cluster.FillAsync(new() { ElectionTimeout = TimeSpan.FromSeconds(20) });
@@ -226,7 +226,7 @@ public sealed class ConformanceTests
         await cluster.ExpectAsync(hasItem: true, followers);
     });
 
-    [Theory, MemberData(nameof(Types)), Trait(Option, nameof(ReplicationOptions.QuorumHoldTime))]
+    [Theory, Slow, MemberData(nameof(Types)), Trait(Option, nameof(ReplicationOptions.QuorumHoldTime))]
     public void A_stopping_voter_holds_the_quorum(string type) => Deployment.Run(type, 2, static async cluster =>
     {
         var members = await cluster.FillAsync(new() { QuorumHoldTime = TimeSpan.FromSeconds(3) });

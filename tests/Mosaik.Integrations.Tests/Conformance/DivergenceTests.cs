@@ -24,7 +24,7 @@ public sealed class DivergenceTests
         }
     }
 
-    [Theory, MemberData(nameof(Cases))]
+    [Theory, Slow, MemberData(nameof(Cases))]
     public void A_lost_write_is_reported_and_repaired_for_good(string type, bool hasQuorum, bool isOnLeader) => Deployment.Run(type, 3, async cluster =>
     {
         var options = hasQuorum ? new ReplicationOptions() : new() { Safety = Safety.Available };

@@ -17,7 +17,7 @@ public sealed class BackplaneTests : IAsyncDisposable
     private readonly List<IHost> _hosts = [];
     private readonly MemoryDistributedCache _secondLevel = new(Options.Create(new MemoryDistributedCacheOptions()));
 
-    [Theory, InlineData(false), InlineData(true)]
+    [Theory, Slow, InlineData(false), InlineData(true)]
     public async Task Setting_removing_and_expiring_reach_all_servers(bool hasSecondLevel)
     {
         var caches = await StartAsync(hasSecondLevel);
@@ -39,7 +39,7 @@ public sealed class BackplaneTests : IAsyncDisposable
         Assert.All(caches, cache => Assert.Equal(1, cache.GetOrDefault<int>("expired", options: failSafe)));
     }
 
-    [Theory, InlineData(false), InlineData(true)]
+    [Theory, Slow, InlineData(false), InlineData(true)]
     public async Task Tags_and_clearing_reach_all_servers(bool hasSecondLevel)
     {
         var caches = await StartAsync(hasSecondLevel);
@@ -56,7 +56,7 @@ public sealed class BackplaneTests : IAsyncDisposable
         }
     }
 
-    [Fact]
+    [Fact, Slow]
     public async Task A_factory_that_completes_in_the_background_notifies_other_servers()
     {
         var caches = await StartAsync(hasSecondLevel: true);
@@ -80,7 +80,7 @@ public sealed class BackplaneTests : IAsyncDisposable
         Assert.Equal([1, 1, 1, 0, 0, 0], Read([.. caches, .. others], "k"));
     }
 
-    [Fact]
+    [Fact, Slow]
     public async Task A_graceful_replacement_evicts_nothing_and_a_crash_clears_the_cache()
     {
         var caches = await StartAsync(hasSecondLevel: false);
@@ -94,7 +94,7 @@ public sealed class BackplaneTests : IAsyncDisposable
         await BusyMachine.UntilAsync(() => Read(caches[..1], "k") is [0]);
     }
 
-    [Fact]
+    [Fact, Slow]
     public async Task A_malformed_message_is_treated_as_a_missed_message()
     {
         var caches = await StartAsync(hasSecondLevel: false);

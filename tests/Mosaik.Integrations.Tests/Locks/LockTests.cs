@@ -201,7 +201,7 @@ public sealed class LockTests : IDisposable
     });
 
     /// <summary>Runs three seeds by default. Set <c>MOSAIK_LOCK_SEEDS=500</c> for more.</summary>
-    [Fact]
+    [Fact, Slow]
     public void Under_random_partitions_a_lock_never_has_two_holders_and_is_eventually_free()
     {
         var seeds = int.TryParse(Environment.GetEnvironmentVariable("MOSAIK_LOCK_SEEDS"), out var count) ? count : 3;

@@ -21,7 +21,7 @@ public sealed class OverloadTests : IDisposable
 
     public void Dispose() => _world.Dispose();
 
-    [Theory]
+    [Theory, Slow]
     [InlineData("lock", 0), InlineData("lock", 12), InlineData("lock", 200)]
     [InlineData("writer", 0), InlineData("writer", 200)]
     [InlineData("semaphore", 0), InlineData("semaphore", 12), InlineData("semaphore", 200)]
@@ -48,7 +48,7 @@ public sealed class OverloadTests : IDisposable
         });
     });
 
-    [Fact]
+    [Fact, Slow]
     public void A_full_queue_keeps_its_worker_busy() => _world.Run(async () =>
     {
         var options = new WorkQueueOptions { MaxBytes = 64 * 1024, WriteTimeout = 4 * Work };

@@ -18,7 +18,7 @@ public sealed class SoleNodeTests : IDisposable
 
     public void Dispose() => _root.Delete(recursive: true);
 
-    [Fact]
+    [Fact, Slow]
     public async Task A_lock_and_a_job_survive_a_pause_that_exceeds_the_lease()
     {
         using var host = Build("Development");
@@ -37,7 +37,7 @@ public sealed class SoleNodeTests : IDisposable
         Assert.False(job.IsCancellationRequested);
     }
 
-    [Fact]
+    [Fact, Slow]
     public async Task A_restart_after_a_kill_frees_the_lock_and_resumes_the_job()
     {
         for (var run = 0; run < 5; run++)

@@ -245,7 +245,7 @@ public sealed class OutboxTransactionTests
             plain.GetService<IDesignTimeModel>().Model.GetRelationalModel(), db.GetService<IDesignTimeModel>().Model.GetRelationalModel()));
     }
 
-    [Theory]
+    [Theory, Slow]
     [InlineData(false), InlineData(true)]
     public async Task A_context_that_is_disposed_with_unsaved_jobs_warns(bool isPooled)
     {

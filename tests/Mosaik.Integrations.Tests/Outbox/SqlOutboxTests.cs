@@ -44,7 +44,7 @@ public sealed class SqlOutboxTests : IDisposable
         Assert.Empty(_log.Warnings);
     });
 
-    [Theory]
+    [Theory, Slow]
     [InlineData(100_000), InlineData(10)]
     public void Job_control_sees_the_rows_that_wait_for_a_full_queue(int maxSearchedRows) => Run(async db =>
     {
@@ -83,7 +83,7 @@ public sealed class SqlOutboxTests : IDisposable
         Assert.Equal([4, 1], _handled);
     });
 
-    [Fact]
+    [Fact, Slow]
     public void An_idle_replica_logs_no_SQL() => Run(async db =>
     {
         await SaveAsync(db, 1);
@@ -93,7 +93,7 @@ public sealed class SqlOutboxTests : IDisposable
         Assert.Empty(_log);
     });
 
-    [Fact]
+    [Fact, Slow]
     public void A_forwarder_that_fails_after_any_step_neither_loses_nor_repeats_a_job() => Run(async db =>
     {
         foreach (var fatal in Enum.GetValues<Step>())
@@ -146,7 +146,7 @@ public sealed class SqlOutboxTests : IDisposable
         });
     });
 
-    [Fact]
+    [Fact, Slow]
     public void A_cluster_that_is_restored_from_its_backup_forwards_the_waiting_jobs() => _world.Run(async () =>
     {
         var options = new NetworkOptions { Replicas = 1, Backup = new Uri(GetPath("backups")).AbsoluteUri };

@@ -28,7 +28,7 @@ public sealed class RestoreDrillTests(ITestOutputHelper output) : IDisposable
 
     private string Url => Environment.GetEnvironmentVariable("MOSAIK_DRILL_URL") is [_, ..] url ? url : new Uri(Path.Combine(_folder.FullName, "backup")).AbsoluteUri;
 
-    [Fact]
+    [Fact, Slow]
     public async Task Each_group_is_restored_to_a_recent_prefix_of_its_history()
     {
         await StartAsync();

@@ -24,7 +24,7 @@ public sealed class ServiceDiscoveryTests : IAsyncDisposable
         await app.DisposeAsync();
     }));
 
-    [Fact]
+    [Fact, Slow]
     public async Task Clients_and_a_proxy_follow_servers_that_come_stop_and_die()
     {
         await ServerAsync("a");
@@ -70,7 +70,7 @@ public sealed class ServiceDiscoveryTests : IAsyncDisposable
         }
     }
 
-    [Fact]
+    [Fact, Slow]
     public async Task Announced_URLs_named_endpoints_and_other_providers_are_resolved()
     {
         var app = await StartAsync(

@@ -91,7 +91,7 @@ public sealed class MembershipTableTests : IDisposable
         Assert.Equal((2, SiloStatus.Dead), (third.Version.Version, Assert.Single(third.Members).Item1.Status));
     });
 
-    [Fact]
+    [Fact, Slow]
     public void A_heartbeat_only_moves_its_timestamp_forward() => Run(async () =>
     {
         await InsertAsync(Entry(1));

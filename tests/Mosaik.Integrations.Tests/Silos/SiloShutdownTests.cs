@@ -14,7 +14,7 @@ public sealed class SiloShutdownTests
 {
     public static MatrixTheoryData<int, int> Clusters => new([3, 5], Enumerable.Range(1, 20));
 
-    [Theory, MemberData(nameof(Clusters))]
+    [Theory, Slow, MemberData(nameof(Clusters))]
     public void No_silo_waits_for_its_timeout_in_any_shutdown_order(int count, int seed) => Run(count, seed, (world, silos) =>
     {
         var random = new Random(seed);

@@ -21,7 +21,7 @@ public sealed class SiloStorageTests : IAsyncDisposable
 
     public ValueTask DisposeAsync() => ((IAsyncDisposable)_host).DisposeAsync();
 
-    [Fact]
+    [Fact, Slow]
     public async Task A_stale_activation_can_neither_write_nor_clear()
     {
         var (storage, grain) = (_host.Services.GetRequiredService<IGrainStorage>(), GrainId.Create("cart", "änn"));

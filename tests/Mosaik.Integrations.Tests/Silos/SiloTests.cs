@@ -28,7 +28,7 @@ public sealed class SiloTests : IDisposable
         _log.Dispose();
     }
 
-    [Fact]
+    [Fact, Slow]
     public async Task Silos_form_a_cluster_serve_a_client_replace_one_silo_and_stop_together()
     {
         List<IHost> silos = [Silo("")];
@@ -54,7 +54,7 @@ public sealed class SiloTests : IDisposable
         Assert.True(failures is [], $"{string.Join(" | ", failures)}. All warnings, newest first: {string.Join(" | ", _log.Warnings.Reverse())}".ReplaceLineEndings(" "));
     }
 
-    [Fact]
+    [Fact, Slow]
     public async Task Reminders_start_when_their_table_gets_a_quorum_and_a_silo_stops_without_one()
     {
         var (rolledBack, silo) = (WithReminders(""), WithReminders(""));
@@ -77,7 +77,7 @@ public sealed class SiloTests : IDisposable
             peer);
     }
 
-    [Fact]
+    [Fact, Slow]
     public async Task A_client_that_starts_before_the_silos_waits_for_them()
     {
         var client = Build(

@@ -31,7 +31,7 @@ public sealed class HighLatencyLinkTests
         Assert.True(client.Sent > 2000, "the receiver acknowledges much");
     }
 
-    [Theory]
+    [Theory, Slow]
     [InlineData(CongestionControl.Cubic, 100, 100, 0, 0.9)]
     [InlineData(CongestionControl.Cubic, 300, 60, 0, 0.9)]
     [InlineData(CongestionControl.Bbr, 20, 20, 0.01, 0.88)]
@@ -125,7 +125,7 @@ public sealed class HighLatencyLinkTests
     }
 
     /// <summary>A queue overflow in a large window leaves more gaps than are permitted in a small window.</summary>
-    [Fact]
+    [Fact, Slow]
     public void A_grown_window_survives_the_loss_of_every_other_packet()
     {
         (var world, _, var server, var receiver, var sender) = Connected(300, 120);

@@ -54,7 +54,7 @@ public sealed class AesGcmTests
         }
     }
 
-    [Theory]
+    [Theory, Slow]
     [InlineData(16)]
     [InlineData(32)]
     public void A_million_random_messages_are_those_of_the_base_class_library(int keyLength)

@@ -10,7 +10,7 @@ public sealed class Ed25519EquationTests
 {
     private const int Signatures = 1_000;
 
-    [Fact]
+    [Fact, Slow]
     public void Accepts_valid_signatures_and_rejects_corrupted_ones()
     {
         var random = new SeededRandom(8032);

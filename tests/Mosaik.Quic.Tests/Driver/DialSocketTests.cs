@@ -139,7 +139,7 @@ public sealed class DialSocketTests
         });
     }
 
-    [Fact]
+    [Fact, Slow]
     public void Dials_beyond_the_limit_share_the_socket_of_the_endpoint()
     {
         using var world = new DriverWorld();

@@ -29,7 +29,7 @@ public sealed class LoopbackTests
         Assert.Equal(IPAddress.Loopback, connection.RemoteEndPoint.Address);
     }
 
-    [Theory]
+    [Theory, Slow]
     [MemberData(nameof(Kinds))]
     public async Task Connections_with_dedicated_sockets_open_and_close_repeatedly(SocketKind kind)
     {

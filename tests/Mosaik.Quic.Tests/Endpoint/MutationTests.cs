@@ -11,7 +11,7 @@ public sealed class MutationTests
 {
     private const int Rounds = 120_000;
 
-    [Fact]
+    [Fact, Slow]
     public void Endpoint_survives_mutated_datagrams()
     {
         var corpus = Corpus();

@@ -5,7 +5,7 @@ namespace Mosaik.Quic.Tests.Streams;
 
 public sealed class ReassemblerTests
 {
-    [Fact]
+    [Fact, Slow]
     public void Any_order_with_duplicates_and_overlaps_reads_as_written()
     {
         for (ulong seed = 0; seed < 200; seed++)

@@ -45,7 +45,7 @@ public sealed class SendBufferTests
         Assert.Equal(0, buffer.AllocatedBytes);
     }
 
-    [Fact]
+    [Fact, Slow]
     public void Agrees_with_a_model_of_single_bytes()
     {
         for (ulong seed = 0; seed < 100; seed++)

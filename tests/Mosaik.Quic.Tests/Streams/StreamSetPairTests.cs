@@ -9,7 +9,7 @@ namespace Mosaik.Quic.Tests.Streams;
 /// </summary>
 public sealed class StreamSetPairTests
 {
-    [Theory]
+    [Theory, Slow]
     [InlineData(0, 0, 0)]
     [InlineData(0.3, 0, 0)]
     [InlineData(0, 0.2, 0.5)]

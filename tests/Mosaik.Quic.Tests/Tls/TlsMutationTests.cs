@@ -72,7 +72,7 @@ public sealed class TlsMutationTests
             iterations: 60_000);
     }
 
-    [Fact]
+    [Fact, Slow]
     public void Client_survives_mutated_server_hellos()
     {
         using var puppet = new TlsPuppet(isServer: true);
@@ -90,7 +90,7 @@ public sealed class TlsMutationTests
             iterations: 20_000);
     }
 
-    [Fact]
+    [Fact, Slow]
     public void Client_survives_mutated_server_flights()
     {
         using var puppet = new TlsPuppet(isServer: true);
@@ -115,7 +115,7 @@ public sealed class TlsMutationTests
             iterations: 5_000);
     }
 
-    [Fact]
+    [Fact, Slow]
     public void Server_survives_mutated_client_flights()
     {
         var clientHello = TlsPair.PuppetClientHello();

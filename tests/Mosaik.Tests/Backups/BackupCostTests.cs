@@ -20,7 +20,7 @@ public sealed class BackupCostTests(ITestOutputHelper output) : IDisposable
         _store.Dispose();
     }
 
-    [Theory]
+    [Theory, Slow]
     [InlineData(Hour, 1, 950), InlineData(Hour, 60, 40), InlineData(7 * Day, 1, 5000, Explicit = true)]
     public void The_cost_is_bounded_and_every_second_is_a_restore_point(int seconds, int interval, int maxObjects) => _world.Run(
         async () =>

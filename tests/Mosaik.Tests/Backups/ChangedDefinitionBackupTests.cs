@@ -75,7 +75,7 @@ public sealed class ChangedDefinitionBackupTests : IDisposable
         }
     });
 
-    [Theory]
+    [Theory, Slow]
     [InlineData(null, true), InlineData("old", true), InlineData("old", false)]
     public void A_new_replica_of_a_known_cluster_does_not_start_empty_with_another_secret(string? before, bool hasClusterId) => _world.Run(async () =>
     {

@@ -23,7 +23,7 @@ public sealed class QueueRestoreTests : IDisposable
         _store.Delete(recursive: true);
     }
 
-    [Theory]
+    [Theory, Slow]
     [InlineData("orders", 0, false), InlineData("orders", 60, false), InlineData("orders", 60, true)]
     [InlineData("mails", 0, false), InlineData("mails", 60, false), InlineData("mails", 60, true)]
     [InlineData("orders", 60, false, true), InlineData("orders", 60, true, true), InlineData("mails", 0, false, true), InlineData("mails", 60, true, true)]

@@ -22,7 +22,7 @@ public sealed class CacheSeedTests
         Stormy,
     }
 
-    [Theory]
+    [Theory, Slow]
     [InlineData(FaultLevel.Calm), InlineData(FaultLevel.Lossy), InlineData(FaultLevel.Stormy)]
     public void No_stale_value_returns_and_all_nodes_converge(FaultLevel faults)
     {

@@ -213,7 +213,7 @@ public sealed class CacheTests : IDisposable
         Assert.Equal((1, null, 69_999), (Peek(caches[1], "kept"), Peek(caches[1], "removed"), Peek(caches[1], "busy")));
     });
 
-    [Theory]
+    [Theory, Slow]
     [InlineData(300, 20_000), InlineData(8000, 2000), InlineData(8, 70_000)]
     public void A_burst_of_awaited_writes_loses_nothing(int keyLength, int count) => _world.Run(async () =>
     {
@@ -273,7 +273,7 @@ public sealed class CacheTests : IDisposable
         await Assert.ThrowsAnyAsync<ArgumentException>(() => small.RemoveByPrefixAsync("").AsTask());
     });
 
-    [Fact]
+    [Fact, Slow]
     public void Large_values_on_a_slow_link_neither_delay_small_writes_nor_look_like_a_failure() => _world.Run(async () =>
     {
         _nodes = await _world.StartAsync(3);
@@ -310,7 +310,7 @@ public sealed class CacheTests : IDisposable
         Assert.Equal(2, Peek(caches[1], "cart"));
     });
 
-    [Fact]
+    [Fact, Slow]
     public void The_cost_of_a_write_grows_linearly_with_the_nodes()
     {
         var costs = new[] { 3, 12, 30 }.Select(CostPerPeer).ToArray();

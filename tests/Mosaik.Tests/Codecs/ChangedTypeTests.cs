@@ -47,7 +47,7 @@ public sealed class ChangedTypeTests : IDisposable
 
     public void Dispose() => _stored.Dispose();
 
-    [Theory, MemberData(nameof(Deployments))]
+    [Theory, Slow, MemberData(nameof(Deployments))]
     public void A_change_works_or_is_refused_by_name(string change, string deployment) => _stored.Run(async () =>
     {
         var hosts = await _stored.StartAsync(3);

@@ -56,7 +56,7 @@ public sealed partial class CorpusTests(ITestOutputHelper output)
         Of(new Holder<ReadOnlyCollection<int>>().With(new(Numbers)), "Holder.Value"), Of(new PriorityQueue<int, int>([(1, 2)]), "PriorityQueue."),
     ];
 
-    [Theory, InlineData("json"), InlineData("web"), InlineData("postcard"), InlineData("custom")]
+    [Theory, Slow, InlineData("json"), InlineData("web"), InlineData("postcard"), InlineData("custom")]
     public void No_value_changes_silently(string name)
     {
         var format = name switch

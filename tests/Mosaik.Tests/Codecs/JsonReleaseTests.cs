@@ -10,7 +10,7 @@ namespace Mosaik.Tests.Codecs;
 /// <summary>Two releases that update and compare each other's JSON values.</summary>
 public sealed class JsonReleaseTests
 {
-    [Theory, InlineData(false), InlineData(true)]
+    [Theory, Slow, InlineData(false), InlineData(true)]
     public void Alternating_releases_neither_lose_nor_misplace_a_property(bool isWeb)
     {
         var (old, next) = (Release<Item>(isWeb, writesNames: false), Release<NewItem>(isWeb, writesNames: true));

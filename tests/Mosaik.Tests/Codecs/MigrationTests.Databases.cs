@@ -16,7 +16,7 @@ public sealed partial class MigrationTests
         Out,
     }
 
-    [Theory, InlineData(Move.IntoNewDatabase), InlineData(Move.IntoExistingDatabase), InlineData(Move.Within), InlineData(Move.Out)]
+    [Theory, Slow, InlineData(Move.IntoNewDatabase), InlineData(Move.IntoExistingDatabase), InlineData(Move.Within), InlineData(Move.Out)]
     public void A_table_moves_in_a_rolling_update_and_a_rollback_is_noticed(Move move) => _stored.Run(async () =>
     {
         var hosts = await _stored.StartAsync(3);
@@ -60,7 +60,7 @@ public sealed partial class MigrationTests
         }
     });
 
-    [Theory]
+    [Theory, Slow]
     [InlineData(Move.IntoNewDatabase, true), InlineData(Move.IntoNewDatabase, false), InlineData(Move.IntoExistingDatabase, false)]
     [InlineData(Move.Out, true), InlineData(Move.Out, false)]
     public void A_move_without_a_migration_stops_at_the_first_replica(Move move, bool keepsDisk) => _stored.Run(async () =>

@@ -23,7 +23,7 @@ public sealed partial class MigrationTests : IDisposable
 
     public void Dispose() => _stored.Dispose();
 
-    [Theory]
+    [Theory, Slow]
     [InlineData("new", true)]
     [InlineData("old", true)]
     [InlineData("new", false)]
@@ -153,7 +153,7 @@ public sealed partial class MigrationTests : IDisposable
         await HasAsync(maps, 10, ("k3", "19"));
     });
 
-    [Theory]
+    [Theory, Slow]
     [InlineData("crash of the leader")]
     [InlineData("partition of the leader")]
     [InlineData("power loss")]
@@ -207,7 +207,7 @@ public sealed partial class MigrationTests : IDisposable
         await HasAsync(await DeployAsync(hosts, Declared, "newer"), 11, ("late", "1 points"));
     });
 
-    [Fact]
+    [Fact, Slow]
     public void A_write_to_a_source_that_an_earlier_release_left_unsealed_is_reported_without_an_outage() => _stored.Run(async () =>
     {
         var (hosts, _) = await FirstReleaseAsync();
@@ -343,7 +343,7 @@ public sealed partial class MigrationTests : IDisposable
         await HasAsync(await DeployAsync(hosts, mistyped with { AllowEmptyStart = true }), 0);
     });
 
-    [Theory, InlineData(false, false), InlineData(false, true), InlineData(true, true), InlineData(true, false, true), InlineData(false, true, true)]
+    [Theory, Slow, InlineData(false, false), InlineData(false, true), InlineData(true, true), InlineData(true, false, true), InlineData(false, true, true)]
     public void A_restored_target_opens_without_its_record(bool restoresSource, bool requiresSource, bool isEmptied = false) => _stored.Run(async () =>
     {
         var (hosts, old) = await FirstReleaseAsync();

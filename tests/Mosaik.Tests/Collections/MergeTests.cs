@@ -260,7 +260,7 @@ public sealed class MergeTests
         });
     }
 
-    [Theory]
+    [Theory, Slow]
     [InlineData(0), InlineData(1)]
     public void The_later_of_two_values_merged_into_different_sides_wins(int heir)
     {

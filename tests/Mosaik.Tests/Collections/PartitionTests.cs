@@ -6,7 +6,7 @@ namespace Mosaik.Tests.Collections;
 /// <summary>All members converge after random concurrent writes during repeated network partitions.</summary>
 public sealed class PartitionTests
 {
-    [Theory]
+    [Theory, Slow]
     [InlineData(1UL, "Map"), InlineData(2UL, "Set"), InlineData(3UL, "Vec"), InlineData(4UL, "PriorityQueue")]
     [InlineData(5UL, "Map"), InlineData(6UL, "Vec"), InlineData(7UL, "PriorityQueue"), InlineData(8UL, "Set")]
     public void Members_are_equal_after_healing(ulong seed, string kind)

@@ -37,7 +37,7 @@ public sealed class RustLedMergeTests
     });
 
     // The seed decides which side has the higher term, and therefore wins.
-    [Theory]
+    [Theory, Slow]
     [InlineData(1), InlineData(2), InlineData(3), InlineData(4), InlineData(5), InlineData(6)]
     public void A_late_members_value_loses_to_a_later_write_from_its_own_side(ulong seed) => Run(seed, async (maps, partition) =>
     {

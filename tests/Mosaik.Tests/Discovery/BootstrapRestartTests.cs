@@ -18,7 +18,7 @@ public sealed class BootstrapRestartTests
 
     private static DiscoveryOptions Defaults { get; } = new() { RttProbe = RttProbe.Never };
 
-    [Theory]
+    [Theory, Slow]
     [InlineData(1, 0.1)]
     [InlineData(2, 1)]
     [InlineData(3, 5)]

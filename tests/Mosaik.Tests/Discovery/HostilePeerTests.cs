@@ -293,7 +293,7 @@ public sealed class HostilePeerTests
         Assert.Equal([(TestEntries.Key(1).PeerId, UpsertResult.Invalid)], scan.Rejections);
     }
 
-    [Fact]
+    [Fact, Slow]
     public void Mutated_snapshots_never_throw()
     {
         var snapshot = Snapshot(

@@ -98,7 +98,7 @@ public sealed class ReachTests : IDisposable
         Assert.Equal(TimeSpan.Zero, node.Discovery.Driver.InitialSync.GetRemainingTime());
     }
 
-    [Fact]
+    [Fact, Slow]
     public async Task A_deleted_listing_is_restored_and_a_deleted_user_key_is_reported()
     {
         Assert.SkipWhen(OperatingSystem.IsWindows(), "Windows cannot delete an open file.");
@@ -157,7 +157,7 @@ public sealed class ReachTests : IDisposable
         Assert.True(internet with { Reach = Reach.Configured } is { CanFindPeers: false, Relay.Urls: [], BindAddresses: [] });
     }
 
-    [Fact]
+    [Fact, Slow]
     public async Task Nodes_with_the_internet_preset_meet_through_a_private_dht_and_relay()
     {
         var loopback = new IPEndPoint(IPAddress.Loopback, 0);

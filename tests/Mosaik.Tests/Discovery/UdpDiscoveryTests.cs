@@ -50,7 +50,7 @@ public sealed class UdpDiscoveryTests
         Scenarios.AssertIsolated(inB);
     }
 
-    [Fact]
+    [Fact, Slow]
     public async Task Depart_stale_peers_are_purged()
     {
         await using LoopbackNodes nodes = new();

@@ -13,7 +13,7 @@ public sealed class CommandEncoderTests
 {
     private static readonly RawCodec Codec = new();
 
-    [Theory]
+    [Theory, Slow]
     [InlineData(1, 1, false), InlineData(5000, 40, false), InlineData(5000, 40, true), InlineData(300, 90_000, false)]
     public void Encoding_preserves_every_command(int count, int longest, bool isRepeatable)
     {

@@ -21,7 +21,7 @@ public sealed class DefinitionCodecTests
         }
     }
 
-    [Fact]
+    [Fact, Slow]
     public void Corrupted_bytes_yield_only_valid_records()
     {
         for (var seed = 1ul; seed <= 20_000; seed++)

@@ -12,7 +12,7 @@ public sealed class GracefulStopTests
     /// <summary>Members 0 to 2 vote, and 0 leads.</summary>
     public static MatrixTheoryData<string, int> Stops => new(["5:01", "5:12", "5:13", "5:03", "6:012", "6:210", "7:0123"], [0, 7, 30]);
 
-    [Theory, MemberData(nameof(Stops))]
+    [Theory, Slow, MemberData(nameof(Stops))]
     public void The_remaining_members_keep_the_quorum(string scenario, int millisecondsApart) => Run(millisecondsApart, async (world, load) =>
     {
         var members = await StartAsync(world, scenario[0] - '0', voters: 3, load);
@@ -29,7 +29,7 @@ public sealed class GracefulStopTests
         Assert.All(members.Except(stopping), static member => Assert.True(member.Group.When.RosterComplete().IsMet));
     });
 
-    [Theory]
+    [Theory, Slow]
     [InlineData(0, 1), InlineData(0, 2), InlineData(3, 1), InlineData(3, 2), InlineData(3, 3)]
     public void No_call_fails_during_rolling_restarts(int voters, int seed) => Run(seed, async (world, load) =>
     {

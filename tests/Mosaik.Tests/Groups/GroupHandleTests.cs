@@ -80,7 +80,7 @@ public sealed class GroupHandleTests : IDisposable
         Assert.DoesNotContain(first.Id, node.Discovery.Me.Entry.Groups);
     });
 
-    [Fact]
+    [Fact, Slow]
     public void Leaving_fails_pending_waits_and_notifies_the_other_members() => _world.Run(async () =>
     {
         var (nodes, groups) = await _world.ClusterAsync(2);

@@ -25,7 +25,7 @@ public sealed class GroupUdpTests
     /// <summary>Timeouts that are long enough that a slow host is not mistaken for a leader failure.</summary>
     private static readonly GroupOptions LongTimeouts = ShortTimeouts with { Consensus = ShortTimeouts.Consensus.Deprioritized(8) };
 
-    [Fact]
+    [Fact, Slow]
     public async Task Members_replicate_elect_another_leader_and_catch_up()
     {
         var nodes = new List<Network>();

@@ -20,7 +20,7 @@ public sealed class NewLeaderTests
     public static TheoryData<Mode, ulong> Cases =>
         [.. Enum.GetValues<Mode>().SelectMany(static mode => Enumerable.Range(1, 10).Select(seed => (mode, (ulong)seed)))];
 
-    [Theory, MemberData(nameof(Cases))]
+    [Theory, Slow, MemberData(nameof(Cases))]
     public void A_successor_reads_the_last_acknowledged_command_locally(Mode mode, ulong seed) => Failover(mode, seed, static async (_, group) =>
     {
         await group.When.IsLeader();
@@ -28,7 +28,7 @@ public sealed class NewLeaderTests
         return (await group.QueryAsync(default)).Result;
     });
 
-    [Theory, MemberData(nameof(Cases))]
+    [Theory, Slow, MemberData(nameof(Cases))]
     public void Every_sign_of_leadership_appears_at_once(Mode mode, ulong seed) => Failover(mode, seed, static async (node, group) =>
     {
         // The predicate sees every published status, and runs on the group's loop.
@@ -45,7 +45,7 @@ public sealed class NewLeaderTests
         return (await group.QueryAsync(default)).Result;
     });
 
-    [Theory, MemberData(nameof(Cases))]
+    [Theory, Slow, MemberData(nameof(Cases))]
     public void A_strong_query_right_after_the_election_sees_the_last_acknowledged_command(Mode mode, ulong seed) =>
         Failover(mode, seed, static async (_, group) =>
         {

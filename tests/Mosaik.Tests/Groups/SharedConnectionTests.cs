@@ -25,7 +25,7 @@ public sealed class SharedConnectionTests : IDisposable
 
     public void Dispose() => _world.Dispose();
 
-    [Fact]
+    [Fact, Slow]
     public void All_groups_of_two_nodes_share_one_connection() => _world.Run(async () =>
     {
         var nodes = await _world.StartManyAsync(2);
@@ -124,7 +124,7 @@ public sealed class SharedConnectionTests : IDisposable
         Assert.Equal(CloseCode.ProtocolViolation, (await connection.WaitClosedAsync()).RemoteCode);
     });
 
-    [Fact]
+    [Fact, Slow]
     public void A_member_rejected_at_the_connection_limit_logs_it_and_does_not_lead_alone() => _world.Run(async () =>
     {
         const int Count = 520, ConnectionLimit = 512;

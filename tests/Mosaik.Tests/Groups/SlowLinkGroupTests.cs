@@ -15,7 +15,7 @@ public sealed class SlowLinkGroupTests : IDisposable
 
     public void Dispose() => _world.Dispose();
 
-    [Theory]
+    [Theory, Slow]
     [InlineData(false, true, false), InlineData(false, false, false), InlineData(true, true, false), InlineData(true, false, false)]
     [InlineData(false, false, true)]
     public void A_large_command_completes_without_failing_other_calls(bool isMajority, bool byLeader, bool isPlain) => _world.Run(async () =>

@@ -61,7 +61,7 @@ public sealed class BacklogTests : IDisposable
         Assert.Equal(Enumerable.Repeat(Filler, 20).Append("first"), _handled);
     });
 
-    [Fact]
+    [Fact, Slow]
     public void A_transaction_cancels_in_order_and_overtakes_a_backlog() => Run(10_000, async () =>
     {
         var queue = _queues[0];
@@ -141,7 +141,7 @@ public sealed class BacklogTests : IDisposable
         await _tables[0].SetAsync(-1, text);
     });
 
-    [Theory]
+    [Theory, Slow]
     [InlineData(false), InlineData(true)]
     public void A_handler_that_fans_out_at_the_quota_enqueues_each_job_once_and_in_order(bool isConcurrent) => Run(2 << 20, async () =>
     {

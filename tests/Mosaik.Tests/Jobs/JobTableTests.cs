@@ -114,7 +114,7 @@ public sealed class JobTableTests
         }
     }
 
-    [Theory]
+    [Theory, Slow]
     [InlineData(1)]
     [InlineData(2)]
     public void A_damaged_command_is_rejected_or_applied_without_an_exception(int level)

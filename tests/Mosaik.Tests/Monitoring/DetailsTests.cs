@@ -94,7 +94,7 @@ public sealed class DetailsTests
         Assert.EndsWith("🍎...", read.Name, StringComparison.Ordinal);
     }
 
-    [Fact]
+    [Fact, Slow]
     public void Any_decodable_report_gives_a_sanitized_overview()
     {
         using var shop = new WatchedShop(1);

@@ -95,7 +95,7 @@ public sealed class ObserverTests : IDisposable
         await UntilAsync(watcher, static overview => overview.Health is { Problems: [], Notices: [{ Summary: "Zone west holds a quorum of the voters of 'stock'." }] });
     });
 
-    [Theory, InlineData(0), InlineData(1), InlineData(2)]
+    [Theory, Slow, InlineData(0), InlineData(1), InlineData(2)]
     public void A_quorum_without_disks_is_reported_if_another_voter_has_one(int disks) => _world.Run(async () =>
     {
         var log = new ListLogger();

@@ -23,7 +23,7 @@ public sealed class PageFeedTests
         Assert.DoesNotMatch("https?:|innerHTML|outerHTML|insertAdjacentHTML|document.write", page.Replace("'http://www.w3.org/2000/svg'", "", StringComparison.Ordinal));
     }
 
-    [Fact]
+    [Fact, Slow]
     public void Messages_have_what_has_changed_and_less_than_100_bytes_for_each_node_on_average()
     {
         using var shop = new WatchedShop(3);

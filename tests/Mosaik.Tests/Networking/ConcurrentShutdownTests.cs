@@ -45,7 +45,7 @@ public sealed class ConcurrentShutdownTests
         }
     }
 
-    [Fact]
+    [Fact, Slow]
     public async Task Both_sides_of_a_stream_can_be_disposed_during_open_write_and_read()
     {
         await using var nodes = new LoopbackNodes();

@@ -95,7 +95,7 @@ public sealed class QuicLifecycleTests : IDisposable
     });
 
     /// <summary>The transfer would take 6 s with a fixed window, and minutes with CUBIC at 1% loss.</summary>
-    [Theory]
+    [Theory, Slow]
     [InlineData(CongestionControl.Cubic, 0)]
     [InlineData(CongestionControl.Bbr, 0.01)]
     public void A_stream_reaches_full_throughput_on_a_high_latency_link(CongestionControl control, double loss) => Run(async () =>
@@ -124,7 +124,7 @@ public sealed class QuicLifecycleTests : IDisposable
         }
     });
 
-    [Theory]
+    [Theory, Slow]
     [InlineData(false)]
     [InlineData(true)]
     public void Connections_of_departed_peers_are_not_retained(bool crashes) => Run(async () =>

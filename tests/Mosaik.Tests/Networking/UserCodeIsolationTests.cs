@@ -99,7 +99,7 @@ public sealed class UserCodeIsolationTests
         answer.Set();
     }
 
-    [Fact]
+    [Fact, Slow]
     public async Task A_callback_can_dispose_its_node_synchronously()
     {
         await using var nodes = new LoopbackNodes();

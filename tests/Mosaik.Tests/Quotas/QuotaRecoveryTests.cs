@@ -40,7 +40,7 @@ public sealed class QuotaRecoveryTests : IDisposable
         Assert.Single(stale);
     });
 
-    [Fact]
+    [Fact, Slow]
     public void A_voter_that_unloads_a_state_above_its_quota_fetches_it_again() => _world.Run(async () =>
     {
         var nodes = await StartAllAsync(new() { Replicas = 3, MemoryQuota = "3MiB" });
@@ -91,7 +91,7 @@ public sealed class QuotaRecoveryTests : IDisposable
         Assert.Equal([-1, 0], table.Select(static row => row.Key));
     });
 
-    [Theory]
+    [Theory, Slow]
     [InlineData("memory", 5000 << 10, 1 << 30), InlineData("disk", 1 << 30, 10 << 20)]
     public void Data_above_a_default_quota_at_the_start_is_reported_and_grows_until_the_resource_is_short(string resource, long heap, long volume) =>
         _world.Run(async () =>

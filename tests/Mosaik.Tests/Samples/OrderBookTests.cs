@@ -42,7 +42,7 @@ public sealed class OrderBookTests
         Assert.Equal(new Totals(Orders: 2, Fills: 1, Resting: 3), _book.Query(default));
     }
 
-    [Fact]
+    [Fact, Slow]
     public void A_book_is_never_crossed_loses_nothing_and_replicates() =>
         Gen.Select(Gen.Bool, Gen.Int[95, 105], Gen.Int[1, 9]).Array[1, 30].ForAll(values =>
         {

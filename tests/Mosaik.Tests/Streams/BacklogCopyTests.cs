@@ -6,7 +6,7 @@ namespace Mosaik.Tests.Streams;
 /// <summary>A backlog copies small frames and shares large ones.</summary>
 public sealed class BacklogCopyTests
 {
-    [Theory, InlineData(30, 50), InlineData(300, 50), InlineData(250, 2000)]
+    [Theory, Slow, InlineData(30, 50), InlineData(300, 50), InlineData(250, 2000)]
     public void Batches_have_the_published_bytes_although_the_ring_wraps_grows_and_fills_up_during_a_write(int maxPayload, int maxBurst)
     {
         for (var seed = 0; seed < 10; seed++)

@@ -52,7 +52,7 @@ public sealed class BroadcastAddressingTests : IDisposable
         Assert.Equal([(1, 0), (2, 1), (0, 2), (0, 3), (0, 4), (3, 4)], headers);
     });
 
-    [Theory]
+    [Theory, Slow]
     [InlineData(3), InlineData(12), InlineData(30)]
     public void A_message_for_a_topic_reaches_only_its_subscriber_whatever_the_number_of_nodes(int nodes) => _world.Run(async () =>
     {

@@ -13,7 +13,7 @@ public sealed class StreamLifetimeTests : IDisposable
 
     public void Dispose() => _world.Dispose();
 
-    [Fact]
+    [Fact, Slow]
     public void A_disposed_network_always_closes_with_204() => _world.Run(async () =>
     {
         var consumerNode = await _world.StartAsync();

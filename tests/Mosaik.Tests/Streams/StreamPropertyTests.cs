@@ -17,7 +17,7 @@ public sealed class StreamPropertyTests
 
     public static TheoryData<ulong> Seeds => [.. Enumerable.Range(1, 40).Select(i => (ulong)i)];
 
-    [Theory, MemberData(nameof(Seeds))]
+    [Theory, Slow, MemberData(nameof(Seeds))]
     public void Invariants_hold(ulong seed)
     {
         using var world = new StreamWorld(seed);

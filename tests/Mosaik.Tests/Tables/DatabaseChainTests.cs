@@ -13,7 +13,7 @@ public sealed class DatabaseChainTests : IDisposable
 
     public void Dispose() => _world.Dispose();
 
-    [Theory, InlineData(1), InlineData(2)]
+    [Theory, Slow, InlineData(1), InlineData(2)]
     public void Reads_through_indexes_match_a_serial_replay_in_the_order_of_revisions(int seed) => _world.Run(async () =>
     {
         var (clubs, random, lastId, refusals) = (await OpenAsync(), new Random(seed), 0, 0);

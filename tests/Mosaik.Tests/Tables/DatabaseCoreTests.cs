@@ -164,7 +164,7 @@ public sealed class DatabaseCoreTests
         Assert.NotNull(Write(Set(252, "0-14")));
     }
 
-    [Theory, InlineData(1, 12), InlineData(2, 30), InlineData(3, 250)]
+    [Theory, Slow, InlineData(1, 12), InlineData(2, 30), InlineData(3, 250)]
     public void Indexes_equal_a_rebuild_after_every_command(int seed, int keyCount)
     {
         var random = new Random(seed);

@@ -9,7 +9,7 @@ namespace Mosaik.Tests.Tables;
 /// <summary>The core of a table against a sorted dictionary, with snapshots and a reader of the change feed in between.</summary>
 public sealed class TableModelTests
 {
-    [Fact]
+    [Fact, Slow]
     public void The_core_behaves_like_a_sorted_dictionary()
     {
         for (var seed = 0; seed < 80; seed++)

@@ -9,7 +9,7 @@ namespace Mosaik.Tests.Testing;
 /// <summary>Tests the public simulation API as its documentation uses it.</summary>
 public sealed class SimulatedWorldTests
 {
-    [Theory]
+    [Theory, Slow]
     [InlineData(1UL), InlineData(2UL), InlineData(3UL), InlineData(4UL), InlineData(5UL), InlineData(6UL), InlineData(7UL)]
     public void Replicas_survive_a_partition_and_a_crash_deterministically(ulong seed)
     {

@@ -22,7 +22,7 @@ public sealed class WrongClockTests : IDisposable
         int DaysAhead(Network node) => (int)Math.Round((node.Discovery.Me.Entry.Version.UpdatedAt - _world.Time.GetUtcNow()).TotalDays);
     });
 
-    [Theory]
+    [Theory, Slow]
     [InlineData(3, 1, false), InlineData(3, -1, false), InlineData(3, 1, true), InlineData(3, -1, true), InlineData(2, 1, false), InlineData(2, -1, false)]
     public void A_leader_whose_clock_has_jumped_does_not_keep_a_new_member_offline(int members, int days, bool isMajority) => _world.Run(async () =>
     {

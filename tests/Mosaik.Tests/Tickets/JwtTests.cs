@@ -62,7 +62,7 @@ public sealed class JwtTests
         }
     }
 
-    [Theory]
+    [Theory, Slow]
     [InlineData("HS384"), InlineData("HS512"), InlineData("ES256"), InlineData("ES384"), InlineData("ES512"), InlineData("EdDSA")]
     [InlineData("RS256"), InlineData("PS256")]
     public void Each_algorithm_signs_for_its_own_key_only(string algorithm)

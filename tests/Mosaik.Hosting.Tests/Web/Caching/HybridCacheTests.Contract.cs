@@ -132,7 +132,7 @@ public sealed partial class HybridCacheTests
         }
     }
 
-    [Fact]
+    [Fact, Slow]
     public async Task A_caller_that_blocks_its_scheduler_gets_its_value()
     {
         await using var farm = await StartAsync(hasSecondLevel: false);

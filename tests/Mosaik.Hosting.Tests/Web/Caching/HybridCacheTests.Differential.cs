@@ -24,7 +24,7 @@ public sealed partial class HybridCacheTests
         RemoveTag,
     }
 
-    [Theory, InlineData(false), InlineData(true)]
+    [Theory, Slow, InlineData(false), InlineData(true)]
     public async Task One_server_has_the_results_of_Microsofts_implementation(bool hasSecondLevel)
     {
         var clock = new StepClock();
@@ -49,7 +49,7 @@ public sealed partial class HybridCacheTests
         }
     }
 
-    [Theory, InlineData(false), InlineData(true)]
+    [Theory, Slow, InlineData(false), InlineData(true)]
     public async Task Three_servers_are_never_stale_and_load_more_than_Microsofts_only_after_an_invalidation(bool hasSecondLevel)
     {
         var (clock, staleOfTheirs) = (new StepClock(), 0);

@@ -51,7 +51,7 @@ public sealed partial class HybridCacheTests
         }
     }
 
-    [Fact]
+    [Fact, Slow]
     public async Task A_provider_whose_configured_peer_is_silent_adopts_nothing()
     {
         using var memory = new MemoryCache(new MemoryCacheOptions());

@@ -10,7 +10,7 @@ public sealed class OutputCacheTests
     private Func<Task> _afterReading = static () => Task.CompletedTask;
     private int _price = 1;
 
-    [Fact]
+    [Fact, Slow]
     public async Task A_tag_is_evicted_on_all_servers_also_from_a_response_that_is_being_made()
     {
         await using var farm = await Shop().StartAsync();

@@ -51,7 +51,7 @@ public sealed class SessionTests
         }
     }
 
-    [Fact]
+    [Fact, Slow]
     public async Task A_server_reads_cookies_from_its_own_disk_after_all_were_killed()
     {
         await using var farm = await Shop().StartAsync();

@@ -18,7 +18,7 @@ public sealed class BlockedCallerTests : IAsyncDisposable
 
     public ValueTask DisposeAsync() => _nodes.DisposeAsync();
 
-    [Theory]
+    [Theory, Slow]
     [InlineData("catch up")]
     [InlineData("get")]
     [InlineData("set")]

@@ -62,7 +62,7 @@ public sealed class LogMemoryTests : IDisposable
         JournalFiles Open() => JournalFiles.Open(disk, default, Incarnation.Random(random), random, log, out _);
     }
 
-    [Fact]
+    [Fact, Slow]
     public void A_restart_compacts_the_log_while_it_replays_it() => _stored.Run(async () =>
     {
         _stored.Limits = new JournalLimits();

@@ -4,7 +4,7 @@ namespace Mosaik.Tests.Collections.Persistent;
 
 public sealed class TreeDifferenceTests
 {
-    [Theory]
+    [Theory, Slow]
     [InlineData(1, 3), InlineData(2, 3), InlineData(3, 1000), InlineData(4, int.MaxValue), InlineData(5, int.MaxValue)]
     public void Differences_turn_one_version_into_the_other(int seed, int ranks)
     {

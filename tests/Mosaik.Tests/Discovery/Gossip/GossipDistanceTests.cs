@@ -16,7 +16,7 @@ public sealed class GossipDistanceTests : IMeterFactory
 
     public void Dispose() => _meter.Dispose();
 
-    [Theory]
+    [Theory, Slow]
     [InlineData(60), InlineData(100)]
     public void A_payload_reaches_each_node_about_once(int milliseconds)
     {

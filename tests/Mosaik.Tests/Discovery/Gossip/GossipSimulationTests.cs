@@ -75,12 +75,12 @@ public sealed class GossipSimulationTests(ITestOutputHelper output)
         Assert.Empty(world.Asymmetries());
     });
 
-    [Theory]
+    [Theory, Slow]
     [InlineData(false, 20), InlineData(true, 5)]
     public void A_single_sender_in_a_hundred_nodes(bool upstreamExact, int seeds) =>
         Measure("single", seeds, upstreamExact, rounds: 30, ldhBelow: 15, rmrBelow: 0.2, static (_, nodes) => [nodes[7]]);
 
-    [Theory]
+    [Theory, Slow]
     [InlineData(false, 10), InlineData(true, 5)]
     public void Random_senders_in_a_hundred_nodes(bool upstreamExact, int seeds) =>
         Measure("random", seeds, upstreamExact, rounds: 30, ldhBelow: 18, rmrBelow: 1,
@@ -117,7 +117,7 @@ public sealed class GossipSimulationTests(ITestOutputHelper output)
         output.WriteLine(Line($"seed {seed}: mean active view {mean:F2}, LDH {ldh:F1}, RMR {rmr:F3}"));
     });
 
-    [Fact]
+    [Fact, Slow]
     public void Peer_churn_leaks_no_state() => ForSeeds(3, seed =>
     {
         // Churn: over about an hour, 100 peers pass through a swarm of 20.

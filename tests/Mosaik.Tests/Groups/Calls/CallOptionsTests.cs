@@ -76,7 +76,7 @@ public sealed class CallOptionsTests
     });
 
     /// <summary>The leader is cut off at a seeded moment, while every member writes batches and reads.</summary>
-    [Theory]
+    [Theory, Slow]
     [InlineData(RetryPolicy.IfNotExecuted), InlineData(RetryPolicy.Idempotent)]
     public void A_failover_under_load_keeps_the_promise_of_the_policy(RetryPolicy policy)
     {

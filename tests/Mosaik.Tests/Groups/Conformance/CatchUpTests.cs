@@ -32,7 +32,7 @@ public abstract class CatchUpTests : GroupConformanceTests
         Assert.Equal(8L, (await g1.QueryAsync(default)).Result);
     });
 
-    [Theory, InlineData(7), InlineData(20), InlineData(100), InlineData(1000)]
+    [Theory, Slow, InlineData(7), InlineData(20), InlineData(100), InlineData(1000)]
     public Task One_leader_one_follower_large(int batchSize) => RunAsync(async env =>
     {
         var nodes = await env.StartManyAsync(3);

@@ -40,7 +40,7 @@ public abstract class LeaderTests : GroupConformanceTests
         Assert.Equal(first, await env.WithinAsync(g3.When.LeaderElected().WaitAsync(), GroupWorld.ElectionWait));
     });
 
-    [Fact]
+    [Fact, Slow]
     public Task Rivals_with_same_log_pos() => RunAsync(async env =>
     {
         var nodes = await env.StartManyAsync(3);
@@ -63,7 +63,7 @@ public abstract class LeaderTests : GroupConformanceTests
             await env.WithinAsync(group.When.LeaderIs(leader!.Value).WaitAsync(), 2); // set by the wait above
     });
 
-    [Fact]
+    [Fact, Slow]
     public Task Rivals_with_different_log_pos() => RunAsync(async env =>
     {
         var nodes = await env.StartManyAsync(3);

@@ -10,7 +10,7 @@ namespace Mosaik.Tests.Groups.Histories;
 // The revisions, checkpoints and fencing tokens of writes that a restore or recovery has discarded.
 public sealed partial class HistoryTests
 {
-    [Fact]
+    [Fact, Slow]
     public void Restoring_one_backup_repeatedly_repeats_no_number_and_a_running_learner_follows() => _stored.Run(async () =>
     {
         var hosts = await _stored.StartAsync(4);

@@ -25,7 +25,7 @@ public sealed partial class HistoryTests : IDisposable
 
     public void Dispose() => _stored.Dispose();
 
-    [Theory]
+    [Theory, Slow]
     [InlineData(3, true)]
     [InlineData(3, false)]
     [InlineData(1, true)]

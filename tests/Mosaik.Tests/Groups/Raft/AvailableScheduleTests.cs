@@ -425,7 +425,7 @@ public sealed class AvailableScheduleTests
         Assert.All(_cluster.Nodes, n => Assert.Empty(n.Divergences));
     }
 
-    [Theory]
+    [Theory, Slow]
     [InlineData(0), InlineData(3)]
     public void A_joining_member_never_overrides_an_established_group(int own)
     {

@@ -116,7 +116,7 @@ public sealed class LogStoreTests
         Assert.Equal(LogRange.FromBounds(100, 101), _store.Available);
     }
 
-    [Fact]
+    [Fact, Slow]
     public void Random_operations_agree_with_a_simple_list()
     {
         for (ulong seed = 0; seed < 200; seed++)

@@ -27,7 +27,7 @@ public sealed class RaftRandomTests
         Skips,
     }
 
-    [Theory]
+    [Theory, Slow]
     [InlineData(Faults.Delays), InlineData(Faults.Churn), InlineData(Faults.Restarts), InlineData(Faults.SeparateBoot)]
     [InlineData(Faults.Skips)]
     public void Available_converges(Faults faults)
@@ -36,7 +36,7 @@ public sealed class RaftRandomTests
             Guard(seed, random => RunAvailable(seed, faults, random));
     }
 
-    [Theory]
+    [Theory, Slow]
     [InlineData(Faults.Delays, 3), InlineData(Faults.Delays, 5), InlineData(Faults.Churn, 3), InlineData(Faults.Churn, 5)]
     [InlineData(Faults.Skips, 3), InlineData(Faults.Restarts, 3), InlineData(Faults.Restarts, 4), InlineData(Faults.Restarts, 5)]
     public void Majority_loses_nothing(Faults faults, int voters)

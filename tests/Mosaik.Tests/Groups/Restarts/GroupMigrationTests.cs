@@ -21,7 +21,7 @@ public sealed class GroupMigrationTests : IDisposable
 
     public void Dispose() => _stored.Dispose();
 
-    [Theory]
+    [Theory, Slow]
     [InlineData("base", "typed"), InlineData("base", "snapshots"), InlineData("snapshots", "typed"), InlineData("typed", "typed v2")]
     [InlineData("typed", "typed repeatable"), InlineData("snapshots", "snapshots time"), InlineData("repeatable time", "typed v2")]
     [InlineData("hosted base", "hosted typed repeatable time"), InlineData("hosted typed repeatable time", "hosted typed v2 time")]
@@ -125,7 +125,7 @@ public sealed class GroupMigrationTests : IDisposable
         await AssertSumAsync(11, hosts);
     });
 
-    [Theory]
+    [Theory, Slow]
     [InlineData("base"), InlineData("hosted typed")]
     public void A_replica_that_has_missed_the_migration_or_lost_its_disk_rejoins(string before) => _stored.Run(async () =>
     {
@@ -146,7 +146,7 @@ public sealed class GroupMigrationTests : IDisposable
         await AssertSumAsync(11, hosts);
     });
 
-    [Theory]
+    [Theory, Slow]
     [InlineData("base"), InlineData("hosted typed")]
     public void A_rollout_that_is_abandoned_halfway_can_be_repeated(string before) => _stored.Run(async () =>
     {
@@ -280,7 +280,7 @@ public sealed class GroupMigrationTests : IDisposable
         await AssertSumAsync(15, hosts);
     });
 
-    [Fact]
+    [Fact, Slow]
     public void A_state_may_exceed_the_largest_message_and_the_function_may_change_its_argument() => _stored.Run(async () =>
     {
         var hosts = await StartAsync("base");

@@ -28,7 +28,7 @@ public sealed class ManyGroupsTests
         workers.Close();
     }
 
-    [Fact]
+    [Fact, Slow]
     public void The_progress_of_many_groups_is_announced_in_a_few_peer_entries()
     {
         const int Maps = 150;

@@ -24,7 +24,7 @@ public sealed class OverloadedStartTests : IDisposable
         await AssertUsualFailoverAsync(hosts, groups);
     });
 
-    [Fact]
+    [Fact, Slow]
     public void Many_groups_on_slow_disks_need_one_election_each() => _world.Run(async () =>
     {
         (_world.Latency, _world.AreDisksSerial) = (0.02, true);
@@ -46,7 +46,7 @@ public sealed class OverloadedStartTests : IDisposable
         await AssertUsualFailoverAsync(hosts, groups);
     });
 
-    [Fact]
+    [Fact, Slow]
     public void A_trickle_of_new_groups_does_not_prolong_the_pacing_of_stuck_groups() => _world.Run(async () =>
     {
         var hosts = await _world.StartAsync(3);
@@ -61,7 +61,7 @@ public sealed class OverloadedStartTests : IDisposable
         Assert.All(hosts.SelectMany(static host => host.Node.Groups.Drivers), static driver => Assert.Equal(TimeSpan.Zero, driver.Context.TimeoutExtension));
     });
 
-    [Fact]
+    [Fact, Slow]
     public void The_work_for_a_new_group_does_not_grow_with_the_number_of_existing_groups() => _world.Run(async () =>
     {
         var hosts = await _world.StartAsync(3);
@@ -80,7 +80,7 @@ public sealed class OverloadedStartTests : IDisposable
         }
     });
 
-    [Fact]
+    [Fact, Slow]
     public void An_election_storm_ends_although_interruptions_continue_and_failover_is_fast_again_later() => _world.Run(async () =>
     {
         var hosts = await _world.StartAsync(3);
@@ -109,7 +109,7 @@ public sealed class OverloadedStartTests : IDisposable
         }
     });
 
-    [Fact]
+    [Fact, Slow]
     public void Many_groups_that_lose_their_quorum_together_log_one_warning_per_second() => _world.Run(async () =>
     {
         var hosts = await _world.StartAsync(3);
@@ -119,7 +119,7 @@ public sealed class OverloadedStartTests : IDisposable
         Assert.InRange(hosts[0].Log.Lines.Count(static line => line is { Id: 4041, Level: LogLevel.Warning }), 1, 40);
     });
 
-    [Fact]
+    [Fact, Slow]
     public void A_rolling_update_is_not_an_election_storm() => _world.Run(async () =>
     {
         var hosts = await _world.StartAsync(3);

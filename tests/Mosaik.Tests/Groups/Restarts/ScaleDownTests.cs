@@ -19,7 +19,7 @@ public sealed class ScaleDownTests : IDisposable
     public void Dispose() => _world.Dispose();
 
     /// <summary>Each step starts (+) or stops (-) pods together. A pod with a capital letter has a disk.</summary>
-    [Theory]
+    [Theory, Slow]
     [InlineData(1, "+a +b -a +c -c"), InlineData(2, "+ab -a +c -b +d"), InlineData(2, "+Ab -b +c")]
     [InlineData(3, "+abc -c -a +d -b +e"), InlineData(3, "+abc +de -ab -c -d +fg"), InlineData(3, "+abc -ab +defg -cdef +h")]
     [InlineData(5, "+abcde -abc -d +f -e +gh +ij"), InlineData(3, "+Abc -bc -A +A +d")]

@@ -337,7 +337,7 @@ public sealed class StoredGroupTests : IDisposable
         await World.DelayAsync(1000);
     });
 
-    [Theory]
+    [Theory, Slow]
     [InlineData(5, null), InlineData(4, null), InlineData(7, 7), InlineData(9, null)]
     public void Identically_configured_members_bootstrap_one_group_and_standbys_replace_voters(int count, int? members) => _stored.Run(async () =>
     {

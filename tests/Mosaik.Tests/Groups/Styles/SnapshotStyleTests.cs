@@ -28,7 +28,7 @@ public sealed class SnapshotStyleTests : IDisposable
 
     public void Dispose() => _folder.Delete(recursive: true);
 
-    [Theory, MemberData(nameof(Styles))]
+    [Theory, Slow, MemberData(nameof(Styles))]
     public void The_state_survives_a_join_a_catch_up_and_a_restart_under_load(Type style) => JoinCatchUpAndRestart(style, level: 1);
 
     [Theory, InlineData(typeof(IteratorLedger)), InlineData(typeof(PooledBufferLedger)), InlineData(typeof(HeaderAndShardsLedger))]
@@ -95,7 +95,7 @@ public sealed class SnapshotStyleTests : IDisposable
         });
     }
 
-    [Theory, MemberData(nameof(Styles))]
+    [Theory, Slow, MemberData(nameof(Styles))]
     public void The_state_survives_a_restore(Type style)
     {
         var url = new Uri(_folder.FullName).AbsoluteUri;

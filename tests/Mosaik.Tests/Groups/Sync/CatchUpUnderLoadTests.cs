@@ -21,7 +21,7 @@ public sealed class CatchUpUnderLoadTests : IDisposable
     public void Dispose() => _world.Dispose();
 
     /// <summary>At the larger scale the missed writes take several pages.</summary>
-    [Theory]
+    [Theory, Slow]
     [InlineData(false, 1), InlineData(true, 1), InlineData(false, 40), InlineData(true, 40)]
     public void A_member_of_a_collection_catches_up(bool isMajority, int scale) => _world.Run(async () =>
     {

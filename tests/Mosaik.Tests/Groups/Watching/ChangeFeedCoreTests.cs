@@ -10,7 +10,7 @@ public sealed class ChangeFeedCoreTests
 {
     private const ulong RecoveryTerms = 1 << 20;
 
-    [Theory]
+    [Theory, Slow]
     [InlineData(true, true), InlineData(true, false), InlineData(false, true), InlineData(false, false)]
     public void A_reader_gets_the_next_command_of_its_own_log_or_a_justified_gap(bool requiresQuorum, bool appliesWholeLog)
     {

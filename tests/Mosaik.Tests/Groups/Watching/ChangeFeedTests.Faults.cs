@@ -10,7 +10,7 @@ namespace Mosaik.Tests.Groups.Watching;
 // Failovers, restarts, snapshots, rollbacks and restores.
 public sealed partial class ChangeFeedTests
 {
-    [Theory]
+    [Theory, Slow]
     [InlineData(true, true), InlineData(true, false), InlineData(false, true), InlineData(false, false)]
     public void The_next_leader_continues_where_the_killed_one_stopped(bool hasQuorum, bool usesSnapshots) => _stored.Run(async () =>
     {
@@ -188,7 +188,7 @@ public sealed partial class ChangeFeedTests
         Assert.Equal(usesSnapshots ? "gap 6=6" : Describe(3, 6), Describe(await ReadAsync(groups[loser], common)));
     });
 
-    [Theory]
+    [Theory, Slow]
     [InlineData(true, true), InlineData(true, false), InlineData(false, true), InlineData(false, false)]
     public void A_reader_that_moves_between_failing_members_ends_with_the_surviving_commands(bool hasQuorum, bool usesSnapshots) => _stored.Run(async () =>
     {

@@ -31,7 +31,7 @@ public sealed class RelayServerTests
         Assert.Equal(new TransportAddress.Relay(UrlOf(relay)), client.Local.PathTo(server.Local.Id));
     }
 
-    [Fact]
+    [Fact, Slow]
     public async Task A_restarted_relay_loses_nothing()
     {
         var relay = await StartRelayAsync();
