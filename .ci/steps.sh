@@ -25,7 +25,6 @@ step      slow-tests         clusters    tree    clone,tests,release      slow_t
 step      compat             clusters    code    clone,release,released-builds  'eng/compat nodes'
 step      deployments        clusters    code    clone,release            'eng/scenarios/deployments --short'
 step      object-stores      clusters    code    clone,release            eng/scenarios/backup-stores
-step      kill-replicas      clusters    code    clone,release            'eng/scenarios/kill-replicas 1'
 step      tutorials          clusters    tree    clone,demo,release       'eng/scenarios/tutorials "$home"'
 step      interop            mixed       code    clone,release            eng/interop/run
 step      kill-forwarders    mixed       code    clone,release            eng/scenarios/kill-forwarders
@@ -40,6 +39,7 @@ long_step native             build       code    clone,restore            'nice 
 long_step packages           build       tree    clone,release            'nice eng/scenarios/install-packages'
 long_step site               build       tree    clone,release            'nice eng/docs/site'
 long_step older-releases     clusters    code    clone,release,released-builds  'eng/compat nodes --older'
+long_step kill-replicas      clusters    code    clone,release            'eng/scenarios/kill-replicas 1'
 long_step kill-workers       clusters    code    clone,release            eng/scenarios/kill-workers
 long_step lose-volumes       clusters    code    clone,release            'eng/scenarios/lose-volumes "" 3'
 long_step fill-memory        clusters    code    clone,release            eng/scenarios/fill-memory
