@@ -22,6 +22,8 @@ internal sealed class ContextInternals(DbContext db)
     public IEnumerable<IUpdateEntry> Changes =>
         _tracker.GetEntriesForState(added: true, modified: true, deleted: true).Where(static entry => !OutboxSchema.IsRow(entry.EntityType));
 
+    public static IUpdateEntry GetUpdateEntry(EntityEntry entry) => entry.GetInfrastructure();
+
     /// <summary>Unlike <see cref="EntityEntry.State"/>, the result reflects <see cref="ChangeTracker.Clear"/>.</summary>
     public EntityState GetState(EntityEntry entry) => _tracker.TryGetEntry(entry.Entity, entry.Metadata)?.EntityState ?? EntityState.Detached;
 

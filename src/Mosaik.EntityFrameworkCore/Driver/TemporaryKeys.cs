@@ -1,5 +1,4 @@
 using Microsoft.EntityFrameworkCore;
-using Microsoft.EntityFrameworkCore.Infrastructure;
 using Microsoft.EntityFrameworkCore.Update;
 
 namespace Mosaik.EntityFrameworkCore.Driver;
@@ -18,8 +17,8 @@ internal sealed class TemporaryKeys
         (_entries, _internals) = (new(internals.Changes.Where(HasTemporaryKey)), internals);
         db.ChangeTracker.Tracked += (_, tracked) => // a pool removes the handler with the rest of the context's state
         {
-            if (!tracked.FromQuery && HasTemporaryKey(tracked.Entry.GetInfrastructure()))
-                _entries.Push(tracked.Entry.GetInfrastructure());
+            if (!tracked.FromQuery && HasTemporaryKey(ContextInternals.GetUpdateEntry(tracked.Entry)))
+                _entries.Push(ContextInternals.GetUpdateEntry(tracked.Entry));
         };
     }
 
