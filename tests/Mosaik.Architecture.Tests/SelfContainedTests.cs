@@ -16,7 +16,7 @@ public sealed partial class SelfContainedTests
     [InlineData("eng/run", "cat {0}/data/x.json", true), InlineData("eng/run", "cat tests/x.json", false)]
     [InlineData("tests/A/A.csproj", "{0}/{0}/{0}/other/B.csproj", true), InlineData("tests/A/A.csproj", "{0}/{0}/src/B.csproj", false)]
     [InlineData("tests/A/A.cs", "Repository.PathOf(\"{0}\", \"data\")", true)]
-    [InlineData("docs/a.md", "cd /{1}/ann/mosaik", true), InlineData("docs/a.md", "cd ~/mosaik", false)]
+    [InlineData("README.md", "cd /{1}/ann/mosaik", true), InlineData("README.md", "cd ~/mosaik", false)]
     public void An_external_path_is_detected(string file, string line, bool isExternal) =>
         Assert.Equal(isExternal, IsExternal(file, string.Format(null, line, "..", "Users")));
 

@@ -22,6 +22,7 @@ public sealed partial class SystemTests
         ["src/Mosaik/Backups/Protocol/BackupLocation.cs"] = "refuses a Windows path on other systems",
         ["src/Mosaik/Discovery/Driver/RendezvousDirectory.cs"] = "finds and protects the directory of the user",
         ["src/Mosaik/FileSystem/Driver/SystemFiles.cs"] = "chooses how files are flushed, renamed and locked",
+        ["src/Mosaik.Mdns/Driver/UdpMulticast.cs"] = "chooses how a multicast group is joined",
         ["src/Mosaik.Relay/Driver/RelayCertificate.cs"] = "persists the private key on systems whose TLS stack requires it",
         ["src/Mosaik.Relay/Driver/RelayServerValidator.cs"] = "explains why binding a port is denied",
         ["src/Mosaik.Quic/Driver/Timers/TimerResolutionRequest.cs"] = "requests high-resolution timers",
