@@ -258,7 +258,7 @@ internal static partial class GroupsLog
 
     [LoggerMessage(9271, LogLevel.Warning,
         "Group {Group:N}: a snapshot is loaded into a state machine that already has a state. If Load only adds to that state, this member's "
-        + "results will be wrong. Test Load with StateMachineAssert, or set StrictnessLevel to 1, which loads into a new instance from the factory.")]
+        + "results can be wrong. Test Load with StateMachineAssert, or set StrictnessLevel to 1, which loads into a new instance from the factory.")]
     public static partial void LoadsIntoUsedMachine(ILogger logger, GroupId group);
 
     [LoggerMessage(9272, LogLevel.Warning,

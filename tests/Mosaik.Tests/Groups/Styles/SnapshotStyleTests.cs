@@ -34,6 +34,43 @@ public sealed class SnapshotStyleTests : IDisposable
     [Theory, InlineData(typeof(IteratorLedger)), InlineData(typeof(PooledBufferLedger)), InlineData(typeof(HeaderAndShardsLedger))]
     public void At_level_0_a_catch_up_keeps_the_instance_and_warns(Type style) => JoinCatchUpAndRestart(style, level: 0);
 
+    [Theory, InlineData(false), InlineData(true)]
+    public void At_level_0_a_Load_that_only_adds_gets_a_new_instance(bool rejectsDuplicates)
+    {
+        using var stored = new StoredWorld();
+        stored.Run(async () =>
+        {
+            var hosts = await stored.StartAsync(3);
+            var groups = hosts.Select(host => JoinSet(host.Node)).ToList();
+            await stored.DiscoverAllAsync();
+            await stored.World.UntilAsync(() => groups.TrueForAll(static group => group.When.RosterComplete().IsMet), 60, "the roster is complete");
+            await AddAsync(1);
+            await stored.StopAsync(hosts[2]);
+            await stored.World.DelayAsync(10);
+            await groups[0].ExecuteAsync(-1);
+            await AddAsync(101);
+
+            await stored.StartAsync(hosts[2]);
+            var returned = JoinSet(hosts[2].Node);
+            await returned.When.Online();
+            Assert.Equal(59, (await returned.QueryAsync(default, Consistency.Strong)).Result);
+            Assert.Equal(5, _instanceCount);
+
+            async Task AddAsync(int first)
+            {
+                foreach (var id in Enumerable.Range(first, 30))
+                    await groups[0].ExecuteAsync(id);
+                await stored.World.DelayAsync(SecondsUntilPruned);
+            }
+        });
+
+        LedgerGroup JoinSet(Network node) => node.Groups.Join(StoredWorld.Key, () =>
+        {
+            _instanceCount++;
+            return new ShortLog(new AddingSet(rejectsDuplicates), static () => { });
+        }, Options);
+    }
+
     [Theory, MemberData(nameof(Styles))]
     public void A_copy_beyond_the_memory_budget_is_read_back_from_a_file(Type style)
     {
@@ -160,6 +197,29 @@ public sealed class SnapshotStyleTests : IDisposable
         {
             onLoad();
             ((ISnapshotable)ledger).Load(pieces);
+        }
+    }
+
+    /// <summary>A positive command adds an id, and a negative command removes it.</summary>
+    private sealed class AddingSet(bool rejectsDuplicates) : Ledger, ISnapshotable
+    {
+        private readonly SortedSet<int> _ids = [];
+
+        public UniqueId Signature => UniqueId.From("adding set");
+
+        public void Apply(int command, in ApplyContext context) => _ = command > 0 ? _ids.Add(command) : _ids.Remove(-command);
+
+        public long Query(Unit query) => _ids.Count;
+
+        public IEnumerable<ReadOnlyMemory<byte>> Save() => _ids.Select(static id => (ReadOnlyMemory<byte>)BitConverter.GetBytes(id));
+
+        public void Load(IReadOnlyList<ReadOnlyMemory<byte>> pieces)
+        {
+            foreach (var piece in pieces)
+            {
+                if (!_ids.Add(BitConverter.ToInt32(piece.Span)) && rejectsDuplicates)
+                    throw new ArgumentException("The id exists.", nameof(pieces));
+            }
         }
     }
 }

@@ -40,17 +40,19 @@ internal sealed class ApplicationSnapshots(Func<ISnapshotable> getMachine, Actio
     public void Consume(Queue<ReadOnlyMemory<byte>> pieces)
     {
         // A state machine that owns resources, or that fetches differences to its state, must stay the same instance.
-        if (_hasState && !_isTyped && renewMachine is not null && getMachine() is not (IStateTransfer or IDisposable or IAsyncDisposable))
-        {
-            // Load may only add to the state that it finds, which needs a new instance. But the application may hold the current instance.
-            if (context.NodeContext.Policy.StrictnessLevel >= 1)
-                renewMachine();
-            else if (!Interlocked.Exchange(ref _hasReportedLoad, true))
-                GroupsLog.LoadsIntoUsedMachine(context.Logger, context.GroupId);
-        }
-
+        var renew = _hasState && !_isTyped && getMachine() is not (IStateTransfer or IDisposable or IAsyncDisposable) ? renewMachine : null;
         _hasState = true;
         RecordSize(pieces);
+
+        // Load may only add to the state that it finds, which needs a new instance. But the application may hold the current instance.
+        if (renew is not null && context.NodeContext.Policy.StrictnessLevel < 1 && TryLoadIntoUsedMachine(pieces))
+        {
+            if (!Interlocked.Exchange(ref _hasReportedLoad, true))
+                GroupsLog.LoadsIntoUsedMachine(context.Logger, context.GroupId);
+            return;
+        }
+
+        renew?.Invoke();
         getMachine().Consume(pieces);
     }
 
@@ -83,6 +85,27 @@ internal sealed class ApplicationSnapshots(Func<ISnapshotable> getMachine, Actio
         catch (Exception error) when (error is not OutOfMemoryException)
         {
             context.ReportFailedSnapshot(error);
+        }
+    }
+
+    /// <summary>Returns false, and leaves the chunks in the queue, if the instance has visibly not taken the state of the snapshot.</summary>
+    private bool TryLoadIntoUsedMachine(Queue<ReadOnlyMemory<byte>> pieces)
+    {
+        // A large snapshot is released while it loads, so it could not be loaded again.
+        if (_snapshotBytes > context.NodeContext.Memory.MaxSnapshotCopyBytes)
+        {
+            getMachine().Consume(pieces);
+            return true;
+        }
+
+        try
+        {
+            getMachine().Consume(new(pieces));
+            return getMachine().Save().Sum(static chunk => (long)chunk.Length) == _snapshotBytes;
+        }
+        catch (Exception error) when (error is not OutOfMemoryException)
+        {
+            return false; // an error that the earlier state has not caused occurs again with the new instance
         }
     }
 
