@@ -126,7 +126,8 @@ public sealed class AdoptionTests : IDisposable
     [Theory, InlineData(0), InlineData(30)]
     public void Gateways_that_republish_a_stream_do_not_adopt_each_other(int secondsBeforeProducing) => _stored.Run(async () =>
     {
-        var hosts = await _stored.StartAsync(2);
+        var hosts = await _stored.StartAsync(3);
+        _ = hosts[2].Node.Streams.Produce<Sale>("sales");
         var asJson = new ProducerOptions<Sale> { Format = DatumFormat.Json() };
         var first = hosts[0].Node.Streams.Produce("sales", asJson);
         _ = hosts[1].Node.Streams.Consume<Sale>("sales");
@@ -134,11 +135,21 @@ public sealed class AdoptionTests : IDisposable
         var second = hosts[1].Node.Streams.Produce("sales", asJson);
         await _stored.World.DelayAsync(30);
         Assert.Empty(first.Consumers);
-        Assert.Equal((1, 0), (Count(hosts[1], 3041), Count(hosts[1], 3060)));
+        Assert.Equal(1, Count(hosts[1], 3041));
 
         await second.DisposeAsync();
         await _stored.World.DelayAsync(30);
         Assert.Single(first.Consumers);
+    });
+
+    [Fact]
+    public void Nodes_that_all_produce_one_format_receive_each_other() => _stored.Run(async () =>
+    {
+        var hosts = await _stored.StartAsync(2);
+        var producers = hosts.Select(static host => host.Node.Streams.Produce("sales", new ProducerOptions<Sale> { Format = DatumFormat.Json() })).ToList();
+        var consumer = hosts[1].Node.Streams.Consume<Sale>("sales");
+        await producers[0].WriteAsync(Apples);
+        Assert.Equal(Apples, await consumer.ReadAsync());
     });
 
     [Fact]

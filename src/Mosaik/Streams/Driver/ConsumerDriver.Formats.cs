@@ -13,7 +13,7 @@ namespace Mosaik.Streams.Driver;
 internal sealed partial class ConsumerDriver<T>
 {
     private readonly HashSet<PeerId> _mismatchedProducers = [];
-    private bool _hasAdopted, _hasReportedBothFormats;
+    private bool _hasAdopted, _hasReportedBothFormats, _hasSeenOwnFormat;
     private volatile bool _isRepublished;
 
     private StreamId? AdoptableId => Options.OtherCodec is null ? null : Options.Mismatch?.Id;
@@ -59,11 +59,15 @@ internal sealed partial class ConsumerDriver<T>
             Context.Discovery.Driver.StartBackgroundTask(() => NotifyProducerAsync(entry));
     }
 
-    // A node that produces the stream in the other format is a gateway. Two gateways that adopted each other's format would pass each message
-    // back and forth forever.
+    // A node is a gateway if it produces the stream in the other format, and a peer has produced it in the consumer's own format. Two gateways
+    // that adopted each other's format would pass each message back and forth forever.
     private void UpdateRepublishing(FormatGuard? guard, PeerUpdateSubscription rttFeed)
     {
-        if (AdoptableId is not { } id || Options.IncludeOwnNode || Context.Discovery.Driver.Local.Entry.HasStream(id) == _isRepublished)
+        if (AdoptableId is not { } id || Options.IncludeOwnNode)
+            return;
+        var producesOtherFormat = Context.Discovery.Driver.Local.Entry.HasStream(id);
+        _hasSeenOwnFormat = _hasSeenOwnFormat || (producesOtherFormat && HasPeerWithOwnFormat());
+        if ((producesOtherFormat && _hasSeenOwnFormat) == _isRepublished)
             return;
         _isRepublished = !_isRepublished;
         _mismatchedProducers.Clear();
@@ -75,12 +79,14 @@ internal sealed partial class ConsumerDriver<T>
         }
     }
 
+    private bool HasPeerWithOwnFormat() => Context.Discovery.Catalog.PeersOf(StreamId).Any(peer => peer.Id != Context.LocalId);
+
     // Producers with both formats are either in a rolling update, or one of them republishes the messages of the other.
     private void ReportBothFormats()
     {
         if (!_hasAdopted || _isRepublished || _hasReportedBothFormats || _mismatchedProducers.Count == 0)
             return;
-        _hasReportedBothFormats = Context.Discovery.Catalog.PeersOf(StreamId).Any(peer => peer.Id != Context.LocalId);
+        _hasReportedBothFormats = HasPeerWithOwnFormat();
         if (_hasReportedBothFormats)
             StreamsLog.BothFormatsReceived(Context.Logger, Name);
     }
