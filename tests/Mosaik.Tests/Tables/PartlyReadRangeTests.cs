@@ -47,6 +47,22 @@ public sealed class PartlyReadRangeTests : IDisposable
         }
     });
 
+    [Fact]
+    public void Appends_do_not_starve_a_transaction_that_takes_the_first_row() => _world.Run(async () =>
+    {
+        var table = await OpenAsync();
+        List<Task> appends = [];
+        await table.TransactAsync(t =>
+        {
+            Assert.InRange(appends.Count, 0, 20);
+            appends.Add(table.SetAsync(1000 + appends.Count, 0).AsTask());
+            t.Remove(t.Range(0, int.MaxValue).First().Key);
+        });
+        await Task.WhenAll(appends);
+        Assert.InRange(appends.Count, 2, 20);
+        Assert.False(table.TryGetValue(0, out _));
+    });
+
     [Theory, InlineData(false), InlineData(true)]
     public void A_returned_page_does_not_depend_on_the_rest_of_its_range(bool hasLimit) => _world.Run(async () =>
     {

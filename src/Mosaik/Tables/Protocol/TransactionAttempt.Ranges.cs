@@ -10,6 +10,9 @@ namespace Mosaik.Tables.Protocol;
 // known which part the function has read.
 internal sealed partial class TransactionAttempt
 {
+    // Writes to rows that a transaction has not read must not starve it, as they would when it takes the first row of a growing range.
+    private const int MaxConflictsOfEntireRanges = 16;
+
     private static readonly (KeyBound From, KeyBound To) AllKeys = (new([], []), new([byte.MaxValue], []));
 
     // These fields are null until their first use, so that a transaction without ranges does not allocate them.

@@ -106,6 +106,7 @@ internal sealed partial class TransactionAttempt(TableState state, StoreId store
     public Proposal Close(uint conflictCount, bool hasFailed)
     {
         _isClosed = true;
+        ValidatesEntireRanges &= conflictCount < MaxConflictsOfEntireRanges;
         if (_ranges is not null)
             CloseRanges(_ranges, isReadOnly: hasFailed || _writes.Count == 0);
         return new Proposal([.. _conditions], hasFailed ? [] : [.. _writes], conflictCount);
