@@ -18,6 +18,12 @@ internal static partial class BackupLog
         + "restored, and the new backup is not on that volume.", EventName = "BackupMountUnproven")]
     public static partial void UnprovenMount(ILogger logger, string reason);
 
+    [LoggerMessage(9251, LogLevel.Warning,
+        "Group {Group:N}: the restore was repeated, because all data was lost again before the earlier attempt was committed. The writes of that "
+        + "attempt are discarded. Groups that the application opens only later can still have them, so compare those groups with this one.",
+        EventName = "BackupRestoreRepeated")]
+    public static partial void RestoreRepeated(ILogger logger, GroupId group);
+
     [LoggerMessage(9202, LogLevel.Information,
         "Group {Group:N}: restored the backup up to {Time:O}. The group comes online when a quorum has the data.", EventName = "BackupRestored")]
     public static partial void Restored(ILogger logger, GroupId group, DateTimeOffset time);

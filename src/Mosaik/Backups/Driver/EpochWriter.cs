@@ -37,6 +37,8 @@ internal sealed class EpochWriter(GroupBackup group, BackupReader reader)
             {
                 AwaitsCommit = group.NodeBackup.Committer.Digest is not null && !group.IsStateless, // terms must never repeat
             };
+            if (record.AwaitsCommit && history.IsUnconfirmedRestore && await group.NodeBackup.Committer.HasLostAttemptAsync(index, reader, stopToken).ConfigureAwait(false))
+                BackupLog.RestoreRepeated(group.Context.Logger, group.Context.GroupId);
             var epochNumber = index.EpochNumbers.LastOrDefault(0UL) + 1;
             var recordName = BackupNames.GetEpochRecordName(group.GroupDirectory, epochNumber);
 

@@ -41,6 +41,11 @@ internal sealed class RestoreCommitter(NetworkGroups groups, NodeBackup node)
             || (await source.ReadIndexAsync(index.GroupDirectory, stopToken).ConfigureAwait(false)).EpochNumbers.Count == 0;
     }
 
+    /// <summary>Whether a group's backup has an earlier attempt at the restore, which does not count as applied.</summary>
+    public async Task<bool> HasLostAttemptAsync(BackupIndex index, BackupReader destination, CancellationToken stopToken) =>
+        node is { Source: { } source, Settings.RestoreFrom: { } restore } && index.HasAppliedRestore(restore)
+        && !await IsAppliedAsync(index, source, destination, stopToken).ConfigureAwait(false);
+
     /// <summary>Commits the restore of an epoch once all open groups are backed up. Runs on a leader.</summary>
     public async Task RunAsync(GroupBackup group, BackupReader reader, EpochRecord epoch, Func<bool> hasSnapshot, CancellationToken stopToken)
     {

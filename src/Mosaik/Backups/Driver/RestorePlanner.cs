@@ -57,17 +57,12 @@ internal sealed class RestorePlanner(GroupBackup groupBackup)
         var sourceOwner = await source.ReadOwnerAsync(stopToken).ConfigureAwait(false)
             ?? throw CreateMismatchException("Mosaik:RestoreFrom holds no backup; correct the URL, or remove the setting to start empty");
         var isSameBackup = sourceOwner.Id == owner?.Id;
-        var isRepeated = index?.HasAppliedRestore(restoreFrom) == true;
-        var isOwnAttempt = isRepeated || (owner?.RestoreDigest == restoreFrom.Digest && !HasGroupData(index));
+        var isOwnAttempt = index?.HasAppliedRestore(restoreFrom) == true || (owner?.RestoreDigest == restoreFrom.Digest && !HasGroupData(index));
         if (!isSameBackup && !isOwnAttempt && (HasGroupData(index) || IsAnotherCluster(owner)))
             throw CreateMismatchException(
                 "Mosaik:Backup holds another backup than Mosaik:RestoreFrom; choose an empty destination, or restore from that destination");
-        var plan = await CreatePlanAsync(source, restoreFrom.Time, isSameBackup || isOwnAttempt ? owner : null, isSameBackup ? null : index, stopToken)
+        return await CreatePlanAsync(source, restoreFrom.Time, isSameBackup || isOwnAttempt ? owner : null, isSameBackup ? null : index, stopToken)
             .ConfigureAwait(false);
-        return plan with
-        {
-            DeviationReason = plan.DeviationReason ?? (isRepeated ? "an earlier attempt was lost before all groups were backed up, so its writes are discarded" : null),
-        };
     }
 
     private static BackupException CreateMismatchException(string reason) => new(BackupProblem.Mismatch, reason);
