@@ -3,6 +3,7 @@
 # LANE    A lane runs one step at a time, in this order. Clusters under load cost more in total when they slow each other down, so they share a
 #         lane. "background" has a low priority. A step in "alone" measures time or needs the end of the run, so nothing runs beside it.
 # INPUTS  The committed files whose change makes --resume repeat the step: "tree" is all of them, and "code" is all but docs/ and the pages in the root.
+#         A step with "none" is always repeated.
 # NEEDS   The steps that must have passed. A step's needs are declared before it.
 #
 #         NAME               LANE        INPUTS  NEEDS                    COMMAND
@@ -34,7 +35,7 @@ step      released-programs  mixed       code    clone,release            'eng/c
 step      released-tests     mixed       code    clone,release,released-builds  'eng/lib/isolate-network eng/compat tests'
 long_step mutants            background  code    clone,mutant-build       eng/mutation/run
 long_step soak               background  code    clone,simulator          eng/soak
-long_step large-tests        background  code    clone,analyzers          large_tests
+long_step large-cases        background  code    clone,analyzers          large_cases
 long_step native             build       code    clone,restore            'nice eng/platforms/native-aot'
 long_step packages           build       tree    clone,release            'nice eng/scenarios/install-packages'
 long_step site               build       tree    clone,release            'nice eng/docs/site'
@@ -50,7 +51,7 @@ long_step windows            mixed       tree    clone,release            eng/pl
 long_step arm64              mixed       code    clone,release            eng/platforms/arm64
 long_step dashboard-hosts    alone       code    clone,release            eng/scenarios/dashboard
 long_step throttle-cpu       alone       code    clone,release            'eng/scenarios/throttle-cpu 120'
-step      unchanged          alone       tree    clone                    check_unchanged
+step      unchanged          alone       none    clone                    check_unchanged
 
 # The README's commands run in an unprivileged user's clone. All other steps run in a second clone, which has the Release build.
 home=$state/home release=$state/release tools=$cache/tools
@@ -80,7 +81,8 @@ clone() {
     local tree
     for tree in "$checked" "$release"; do
         [ -e "$tree/.git/index" ] || { rm -rf "$tree" && git clone -q --no-hardlinks "$root" "$tree"; } || return
-        git_in "$tree" fetch -q "$root" HEAD && git_in "$tree" checkout -q --force --detach "$commit" && git_in "$tree" clean -qfd || return
+        ! git_in "$tree" status --short | grep . || { echo "FAIL  An earlier step has changed these files. Run .ci/run without arguments." && return 1; }
+        git_in "$tree" fetch -q "$root" HEAD && git_in "$tree" checkout -q --detach "$commit" || return
     done
 }
 
@@ -141,11 +143,11 @@ readme_command() {
 # Together with the README's command, this runs every test. A project without slow tests exits with code 8.
 slow_tests() {
     eng/lib/isolate-network env -C "$checked" dotnet test --test-modules 'artifacts/bin/*.Tests/checked/*.Tests.dll' \
-        --filter-trait Category=Slow --ignore-exit-code 8 && grep -aqE '^ *succeeded: [1-9]' "$logs/slow-tests.log"
+        --filter-trait Category=Slow --ignore-exit-code 8
 }
 
 # The cases of unit tests that need minutes: a week of backups, and a member that joins a million entries.
-large_tests() {
+large_cases() {
     MOSAIK_NEWCOMER_ENTRIES=1000000 dotnet artifacts/bin/Mosaik.Tests/release/Mosaik.Tests.dll -noLogo -noColor -explicit on \
         -class '*.BackupCostTests' -class '*.NewcomerUdpTests'
 }

@@ -43,6 +43,6 @@ count_tests() {
 # skip REASON: ends a run that this machine cannot make. .ci/run fails unless .ci/allowed-skips lists the reason.
 skip() {
     echo "skip  $1"
-    echo "0 passed, 0 failed, 1 skipped"
-    exit 0
+    echo "${passed:-0} passed, ${failed:-0} failed, 1 skipped"
+    exit $((${failed:-0} > 0))
 }

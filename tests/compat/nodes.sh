@@ -124,7 +124,7 @@ deployed() {
 beside_rust() {
     local member=Mosaik.EndToEnd.Member/release/Mosaik.EndToEnd.Member.dll code=0
     eng/scenarios/rust-rollback "$old/$member" "$new/$member" >"$dir/rust.log" 2>&1 || { code=1 && cat "$dir/rust.log"; }
-    grep '^skip  ' "$dir/rust.log" || verdict 'upgrade and rollback beside Rust 0.4' $code
+    { [ $code -eq 0 ] && grep '^skip  ' "$dir/rust.log"; } || verdict 'upgrade and rollback beside Rust 0.4' $code
 }
 
 feature_levels() { deployed 'a feature level and a late learner' Released_members_block_a_feature_level_and_are_refused_after_it; }

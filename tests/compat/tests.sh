@@ -3,13 +3,14 @@
 
 # run_tests COMMIT [OPTION...]: the options go to each test assembly.
 run_tests() {
-    local tree=$releases/$1 copy=$dir/$1 library project folder good bad libraries=() all stale
+    local tree=$releases/$1 copy=$dir/$1 library project folder code good bad libraries=() all stale
     released=$1
     build_tests "$1"
     mkdir -p "$copy/artifacts" && git archive "$1" | tar -x -C "$copy" && cp -r "$tree/artifacts/tests" "$copy/artifacts/bin" || exit 1
     for project in src/Mosaik*; do
         library=$new/${project#src/}/release/${project#src/}.dll
-        [ -e "$library" ] || continue # the templates have no assembly
+        [ "$project" != src/Mosaik.Templates ] || continue
+        [ -e "$library" ] || give_up "$library has not been built."
         libraries+=("$library")
         find "$copy/artifacts/bin" -name "${library##*/}" -exec cp "$library" {} \;
     done
@@ -25,7 +26,9 @@ run_tests() {
         [ -s "$dir/arguments" ] || continue
         printf '%s\n' -noLogo -noColor "${@:2}" >>"$dir/arguments"
         env -u MOSAIK_TOOL -u MOSAIK_PROGRAMS dotnet "$copy/artifacts/bin/$project/release/$project.dll" @@ "$dir/arguments" >"$dir/tests.log" 2>&1
+        code=$?
         read -r good bad < <(count_tests "$dir/tests.log" || echo 0 1)
+        [ "$bad" -gt 0 ] || { [ $code -eq 0 ] && [ "$good" -gt 0 ]; } || bad=1
         passed=$((passed + good)) failed=$((failed + bad))
         [ "$bad" -eq 0 ] && echo "ok    $1 $project: $good tests" || { echo "FAIL  $1 $project" && grep -av '^ *at \|--- End of' "$dir/tests.log"; }
         list_skips "$dir/tests.log"
@@ -33,7 +36,7 @@ run_tests() {
     sed 's/^-//' "$dir/known" | sort | comm -13 - "$dir/corrected" | sed 's/^/corrected-results.txt names no public test: /' >"$dir/list.err"
     all=$(wc -l <"$dir/known") stale=$(grep -c '^-' "$dir/known")
     [ "$stale" -eq 0 ] || echo "skip  $1: $stale of $all test methods: their fixtures use internals that have changed"
-    [ "$all" -gt 0 ] && [ ! -s "$dir/list.err" ]
+    [ $((4 * stale)) -lt "$all" ] && [ ! -s "$dir/list.err" ]
     verdict "$(wc -l <"$dir/corrected") corrected results among $all test methods" $?
     rm -rf "$copy"
 }
