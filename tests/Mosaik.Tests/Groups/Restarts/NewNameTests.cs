@@ -1,4 +1,3 @@
-using Mosaik.Collections;
 using Mosaik.Diagnostics;
 using Mosaik.Groups;
 using Mosaik.Primitives;
