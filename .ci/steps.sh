@@ -11,18 +11,18 @@ step      clone              build       tree    ''                       clone
 step      tools              mixed       code    clone                    install_tools
 step      restore            build       code    clone                    'dotnet restore Mosaik.slnx --locked-mode'
 step      tests              user        tree    clone,tools,restore      'readme_command 2 "dotnet test "'
-step      simulator          user        code    clone,tools,restore      'as_user dotnet build tests/Mosaik.Simulation -c Checked'
+step      checked-build      user        code    clone,tools,restore      'as_user sh -c "dotnet build -c Checked && dotnet build tests/Mosaik.Simulation -c Checked"'
 step      demo               user        tree    clone,tools,restore      'readme_command 1 "dotnet run "'
+step      analyzers          build       code    clone,restore            'nice dotnet build Mosaik.slnx -c Release --no-restore -warnaserror -p:RunAnalyzersDuringBuild=true'
+step      release            build       code    clone,tools,analyzers    build_release
+step      released-builds    build       code    clone,restore            'nice eng/compat prepare'
 step      format             build       code    clone                    'nice dotnet format whitespace --folder --exclude artifacts --verify-no-changes'
 step      benchmark-tables   build       tree    clone                    'bench/report --check'
 step      scripts            build       tree    clone                    'nice eng/test-scripts'
-step      analyzers          build       code    clone,restore            'nice dotnet build Mosaik.slnx -c Release --no-restore -warnaserror -p:RunAnalyzersDuringBuild=true'
-step      release            build       code    clone,tools,analyzers    build_release
 step      mutant-build       build       code    clone,analyzers          'rm -rf "$MOSAIK_PLANTED" && nice eng/mutation/build "$MOSAIK_PLANTED"'
-step      counts             background  code    clone,simulator          eng/counts
-step      simulation         background  code    clone,simulator          eng/simulate
-step      released-builds    build       code    clone,restore            'nice eng/compat prepare'
-step      slow-tests         clusters    tree    clone,tests,release      slow_tests
+step      counts             background  code    clone,checked-build      eng/counts
+step      simulation         background  code    clone,checked-build      eng/simulate
+step      slow-tests         clusters    tree    clone,checked-build,release  slow_tests
 step      compat             clusters    code    clone,release,released-builds  'eng/compat nodes'
 step      deployments        clusters    code    clone,release            'eng/scenarios/deployments --short'
 step      object-stores      clusters    code    clone,release            eng/scenarios/backup-stores
@@ -34,7 +34,7 @@ step      alerts             mixed       tree    clone,tools              eng/sc
 step      released-programs  mixed       code    clone,release            'eng/compat programs'
 step      released-tests     mixed       code    clone,release,released-builds  'eng/lib/isolate-network eng/compat tests'
 long_step mutants            background  code    clone,mutant-build       eng/mutation/run
-long_step soak               background  code    clone,simulator          eng/soak
+long_step soak               background  code    clone,checked-build      eng/soak
 long_step large-cases        background  code    clone,analyzers          large_cases
 long_step native             build       code    clone,restore            'nice eng/platforms/native-aot'
 long_step packages           build       tree    clone,release            'nice eng/scenarios/install-packages'
