@@ -15,7 +15,8 @@ internal sealed class Terminal : IAsyncDisposable
     public Terminal(string command)
     {
         // As in a terminal, the command has its own process group, and does not ignore SIGINT as a background job would.
-        var start = new ProcessStartInfo("setsid", ["env", "--default-signal", "bash", "-c", command])
+        // A new session would also get its own share of the CPU from Linux, and starve the tests that run beside it.
+        var start = new ProcessStartInfo("perl", ["-e", "setpgrp; exec @ARGV", "env", "--default-signal", "bash", "-c", command])
         {
             WorkingDirectory = Repository.Root,
             RedirectStandardInput = true,
