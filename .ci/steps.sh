@@ -1,7 +1,8 @@
 # The steps of .ci/run.
 #
 # LANE    A lane runs one step at a time, in this order. Clusters under load cost more in total when they slow each other down, so they share a
-#         lane. "background" has a low priority. A step in "alone" measures time or needs the end of the run, so nothing runs beside it.
+#         lane, and the slow tests take two. "background" has a low priority.
+#         A step in "alone" measures time or needs the end of the run, so nothing runs beside it.
 # INPUTS  The committed files whose change makes --resume repeat the step: "tree" is all of them, and "code" is all but docs/ and the pages in the root.
 #         A step with "none" is always repeated.
 # NEEDS   The steps that must have passed. A step's needs are declared before it.
@@ -22,7 +23,6 @@ step      scripts            build       tree    clone                    'nice 
 step      mutant-build       build       code    clone,analyzers          'rm -rf "$MOSAIK_PLANTED" && nice eng/mutation/build "$MOSAIK_PLANTED"'
 step      counts             background  code    clone,checked-build      eng/counts
 step      simulation         background  code    clone,checked-build      eng/simulate
-step      slow-tests         clusters    tree    clone,checked-build,release  slow_tests
 step      compat             clusters    code    clone,release,released-builds  'eng/compat nodes'
 step      deployments        clusters    code    clone,release            'eng/scenarios/deployments --short'
 step      object-stores      clusters    code    clone,release            eng/scenarios/backup-stores
@@ -33,12 +33,14 @@ step      dashboard          mixed       code    clone,release            eng/sc
 step      alerts             mixed       tree    clone,tools              eng/scenarios/alerts
 step      released-programs  mixed       code    clone,release            'eng/compat programs'
 step      released-tests     mixed       code    clone,release,released-builds  'eng/lib/isolate-network eng/compat tests'
+step      slow-tests         clusters,mixed  tree    clone,checked-build,release  slow_tests
 long_step mutants            background  code    clone,mutant-build       eng/mutation/run
 long_step soak               background  code    clone,checked-build      eng/soak
 long_step large-cases        background  code    clone,analyzers          large_cases
 long_step native             build       code    clone,restore            'nice eng/platforms/native-aot'
 long_step packages           build       tree    clone,release            'nice eng/scenarios/install-packages'
 long_step site               build       tree    clone,release            'nice eng/docs/site'
+long_step released-slow-tests clusters   code    clone,release,released-builds  'eng/lib/isolate-network eng/compat tests --slow'
 long_step older-releases     clusters    code    clone,release,released-builds  'eng/compat nodes --older'
 long_step kill-replicas      clusters    code    clone,release            'eng/scenarios/kill-replicas 1'
 long_step kill-workers       clusters    code    clone,release            eng/scenarios/kill-workers

@@ -1,7 +1,7 @@
 # The part "tests" of eng/compat: the compiled tests of a release run unedited against today's libraries and CLI. tests/compat/selector
 # chooses the tests that use only the public API. Those in corrected-results.txt are left out, because the release's expectation was wrong.
 
-# run_tests COMMIT [OPTION...]: the options go to each test assembly.
+# run_tests COMMIT [fast]: with "fast", it leaves out the tests that the release or this version marks as slow.
 run_tests() {
     local tree=$releases/$1 copy=$dir/$1 library project folder code good bad libraries=() all stale
     released=$1
@@ -22,9 +22,11 @@ run_tests() {
         dotnet "$new/PublicTestSelector/release/PublicTestSelector.dll" "$folder/release/$project.dll" "${libraries[@]}" | sort >"$dir/public" \
             || give_up "The tests of $project cannot be selected."
         cat "$dir/public" >>"$dir/known"
-        comm -23 "$dir/public" "$dir/corrected" | sed '/^-/d; s/^/-method\n/' >"$dir/arguments"
+        cp "$dir/corrected" "$dir/excluded"
+        [ -z "${2-}" ] || dotnet "$new/$project/release/$project.dll" -noLogo -noColor -list methods -trait Category=Slow | grep -o "$project\.[^ ]*" >>"$dir/excluded"
+        sort "$dir/excluded" | comm -23 "$dir/public" - | sed '/^-/d; s/^/-method\n/' >"$dir/arguments"
         [ -s "$dir/arguments" ] || continue
-        printf '%s\n' -noLogo -noColor "${@:2}" >>"$dir/arguments"
+        printf '%s\n' -noLogo -noColor ${2:+-trait- Category=Slow} >>"$dir/arguments"
         env -u MOSAIK_TOOL -u MOSAIK_PROGRAMS dotnet "$copy/artifacts/bin/$project/release/$project.dll" @@ "$dir/arguments" >"$dir/tests.log" 2>&1
         code=$?
         read -r good bad < <(count_tests "$dir/tests.log" || echo 0 1)
