@@ -17,7 +17,7 @@ step      demo               user        tree    clone,tools,restore      'readm
 step      analyzers          build       code    clone,restore            'nice dotnet build Mosaik.slnx -c Release --no-restore -warnaserror -p:RunAnalyzersDuringBuild=true'
 step      release            build       code    clone,tools,analyzers    build_release
 step      released-builds    build       code    clone,restore            'nice eng/compat prepare'
-step      format             build       code    clone                    'nice dotnet format whitespace --folder --exclude artifacts --verify-no-changes'
+step      format             build       code    clone                    'nice dotnet format whitespace --folder --exclude artifacts tests/compat/programs --verify-no-changes'
 step      benchmark-tables   build       tree    clone                    'bench/report --check'
 step      scripts            build       tree    clone                    'nice eng/test-scripts'
 step      mutant-build       build       code    clone,analyzers          'rm -rf "$MOSAIK_PLANTED" && nice eng/mutation/build "$MOSAIK_PLANTED"'

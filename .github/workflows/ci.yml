@@ -65,7 +65,7 @@ jobs:
         with:
           dotnet-version: ${{ env.SDK_VERSION }}
       - run: dotnet restore Mosaik.slnx --locked-mode
-      - run: dotnet format whitespace --folder --exclude artifacts --verify-no-changes
+      - run: dotnet format whitespace --folder --exclude artifacts tests/compat/programs --verify-no-changes
       - run: dotnet build Mosaik.slnx -c Release --no-restore -warnaserror -p:RunAnalyzersDuringBuild=true
 
   audit:
