@@ -46,9 +46,10 @@ internal static class Worlds
         LevelScenarios.World, HistoryScenarios.World, ClusterIdScenarios.World, EvidenceScenarios.World, StartOrderScenarios.World,
         SelectionWorldKind.Choices, SelectionWorldKind.SilentVoter, SelectionWorldKind.CutOffVoter, SelectionWorldKind.PartlyConnectedVoter,
         new GroupMigrationsWorldKind(), new BestProducersWorldKind(),
-        new DiscoveryWorldKind(null, isMixed: true), new StreamsWorldKind(isMixed: true), new GroupsWorldKind(isMixed: true),
-        new CollectionsWorldKind(CollectionsVariant.Plain), new CollectionsWorldKind(CollectionsVariant.Founding),
-        new DisksWorldKind("voters"), new DisksWorldKind("memory"), new GroupsWorldKind(hasDisks: true), new CollectionsWorldKind(CollectionsVariant.Disks)];
+        .. VariantWorld.Of(
+            new DiscoveryWorldKind(null, isMixed: true), new StreamsWorldKind(isMixed: true), new GroupsWorldKind(isMixed: true),
+            new CollectionsWorldKind(CollectionsVariant.Plain), new CollectionsWorldKind(CollectionsVariant.Founding), new DisksWorldKind("voters"),
+            new DisksWorldKind("memory"), new GroupsWorldKind(hasDisks: true), new CollectionsWorldKind(CollectionsVariant.Disks))];
 
     /// <summary>Returns the world with this name, or null. The names of two worlds can also fix settings that their seeds would choose.</summary>
     public static IWorld? Find(string name) => All.FirstOrDefault(world => world.Name == name)
