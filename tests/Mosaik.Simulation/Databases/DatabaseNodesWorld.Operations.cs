@@ -148,13 +148,15 @@ internal sealed partial class DatabaseNodesWorld
 
         await MarkAsync();
         List<MovingRelease> databases = [];
+        var update = Task.CompletedTask;
         foreach (var pod in _pods.ToArray())
         {
+            await update;
             await ExpectReadyAsync();
-            await StopAsync(pod, crashes: false);
-            databases.Add(Open(await StartAsync(pod.Disk)));
+            update = UpdateAsync(pod);
         }
 
+        // The copy can start as soon as the last old replica has stopped, before its successor runs.
         await ExpectPartialCopyAsync();
         var stall = new Completion(Scheduler);
         _pods.ForEach(pod => pod.Disk?.StalledUntil = stall);
@@ -162,6 +164,7 @@ internal sealed partial class DatabaseNodesWorld
         var point = Time.GetUtcNow();
         await PassAsync(0.2);
         stall.TrySetResult();
+        await update;
         await ExpectCompleteCopyAsync();
         await databases[0].Photos.RemoveAsync(0);
         await MarkAsync();
@@ -183,6 +186,12 @@ internal sealed partial class DatabaseNodesWorld
         await ExpectCompleteCopyAsync();
 
         MovingRelease Open(Pod pod) => pod.Node.Collections.Database(DatabaseName, static schema => new MovingRelease(schema), _options);
+
+        async Task UpdateAsync(Pod pod)
+        {
+            await StopAsync(pod, crashes: false);
+            databases.Add(Open(await StartAsync(pod.Disk)));
+        }
 
         async Task ExpectPartialCopyAsync()
         {
