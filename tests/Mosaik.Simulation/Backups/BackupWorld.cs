@@ -50,6 +50,9 @@ internal sealed class BackupWorld : NodeWorld
     /// <summary>When each number was submitted, and when it was acknowledged. The number is the index.</summary>
     public List<(DateTimeOffset Submitted, DateTimeOffset? Acknowledged)> Writes { get; } = [];
 
+    /// <summary>The ids of the events that any pod has logged.</summary>
+    public HashSet<int> Events { get; } = [];
+
     public Task PassAsync(double seconds) => DelayAsync(TimeSpan.FromSeconds(seconds));
 
     /// <summary>Starts a cluster with empty volumes.</summary>
@@ -183,7 +186,7 @@ internal sealed class BackupWorld : NodeWorld
             Fail(invariant, $"{detail}. {Describe()}");
     }
 
-    public override void OnEvent(string node, int id) => _lastEvent = id;
+    public override void OnEvent(string node, int id) => Events.Add(_lastEvent = id);
 
     public override void OnError(string node, string message, Exception? exception)
     {

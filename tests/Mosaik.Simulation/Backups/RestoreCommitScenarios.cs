@@ -9,11 +9,11 @@ internal static class RestoreCommitScenarios
 {
     private const string Whole = "an uncommitted restore is repeated for all groups", Agree = "the restored orders and jobs agree";
     private const string Late = "a restore is committed after all first snapshots", Kept = "a committed restore keeps later writes";
-    private const int Steps = 26, RestoredOrders = 3, FirstNewOrder = 100;
+    private const int Steps = 26, RestoredOrders = 3, FirstNewOrder = 100, RestoreRepeatedEvent = 9251;
 
     public static IWorld World { get; } = new BackupWorldKind(
         "restore-commits", "a restore of a database and a queue crashes twice, after each number of uploaded objects",
-        [CommitWithoutDatabaseAsync, .. Enumerable.Range(0, Steps).Select(CrashAfter)]);
+        [CommitWithoutDatabaseAsync, .. Enumerable.Range(0, Steps).Select(CrashAfter), OpenLate("main"), OpenLate("mails")]);
 
     private static Func<BackupWorld, Task> CrashAfter(int objects)
     {
@@ -71,6 +71,34 @@ internal static class RestoreCommitScenarios
         await VerifyAsync(world);
     }
 
+    /// <summary>The first attempt uploads everything except its commit. In the second attempt, one group is opened only after the commit.</summary>
+    private static Func<BackupWorld, Task> OpenLate(string group)
+    {
+        return OpenAfterCommitAsync;
+
+        async Task OpenAfterCommitAsync(BackupWorld world)
+        {
+            var store = await PrepareAsync(world);
+            await OrderAndCrashAsync(world, await Shop.StartAsync(world), FirstNewOrder);
+            foreach (var commit in store.Objects.Keys.Where(static name => IsObjectBelow(name, "restores/")).ToList())
+                store.Objects.Remove(commit);
+            var shop = await Shop.StartAsync(world, group, () => world.EventuallyAsync(() => IsCommitted(store), Late, "the open group commits"));
+            await OrderAndCrashAsync(world, shop, FirstNewOrder + 1);
+            var restored = await VerifyAsync(world);
+            world.Require(!restored.Contains(FirstNewOrder) && world.Events.Contains(RestoreRepeatedEvent), Whole, $"the orders are {string.Join(' ', restored)}");
+            world.Require(restored.Contains(FirstNewOrder + 1), Kept, "the order of the second attempt is lost");
+        }
+
+        static async Task OrderAndCrashAsync(BackupWorld world, Shop shop, int number)
+        {
+            await world.ExpectReadyAsync(shop.Pods);
+            await shop.OrderAsync(number);
+            await world.PassAsync(5);
+            await world.StopAsync(shop.Pods, crashes: true);
+            await world.PassAsync(1);
+        }
+    }
+
     // Listings must keep working, because the restore of the queue lists the database's log.
     private static bool IsObjectBelow(string name, string prefix) => name.StartsWith(prefix, StringComparison.Ordinal) && !name.EndsWith('/');
 
@@ -122,20 +150,23 @@ internal static class RestoreCommitScenarios
 
     private sealed record Shop(BackupWorld World, List<BackupPod> Pods, OrderDatabase Database, WorkQueue<int> Mails)
     {
-        public static async Task<Shop> StartAsync(BackupWorld world)
+        /// <summary>Starts the replicas, which open <paramref name="lateGroup"/> only after <paramref name="waitAsync"/> has completed.</summary>
+        public static async Task<Shop> StartAsync(BackupWorld world, string? lateGroup = null, Func<Task>? waitAsync = null)
         {
             List<BackupPod> pods = [];
-            List<Shop> replicas = [];
+            List<(OrderDatabase? Database, WorkQueue<int>? Mails)> opened = [];
             while (pods.Count < world.Settings.Replicas)
             {
                 await world.StartPodAsync(pods);
-                var node = pods[^1].Node;
-                replicas.Add(new(
-                    world, pods, node.Collections.Database("main", static schema => new OrderDatabase(schema)),
-                    node.Jobs.WorkQueue<int>("mails", new() { ConsumerGroups = ["default"] })));
+                opened.Add((lateGroup == "main" ? null : OpenDatabase(pods[^1]), lateGroup == "mails" ? null : OpenMails(pods[^1])));
             }
 
-            return replicas[0];
+            await (waitAsync?.Invoke() ?? Task.CompletedTask);
+            return pods.Zip(opened, (pod, own) => new Shop(world, pods, own.Database ?? OpenDatabase(pod), own.Mails ?? OpenMails(pod))).ToList()[0];
+
+            static OrderDatabase OpenDatabase(BackupPod pod) => pod.Node.Collections.Database("main", static schema => new OrderDatabase(schema));
+
+            static WorkQueue<int> OpenMails(BackupPod pod) => pod.Node.Jobs.WorkQueue<int>("mails", new() { ConsumerGroups = ["default"] });
         }
 
         /// <summary>Returns the prefix of the data that a group uploads after its first restore.</summary>

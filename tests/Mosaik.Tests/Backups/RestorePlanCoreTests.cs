@@ -54,6 +54,20 @@ public sealed class RestorePlanCoreTests
     }
 
     [Fact]
+    public void A_commit_covers_the_histories_that_it_lists_and_the_epochs_of_earlier_releases()
+    {
+        var (listed, other) = (CreatePoint(Blue).Index.Epochs[0].Record with { AwaitsCommit = true }, CreatePoint(Green).Index.Epochs[0].Record with { AwaitsCommit = true });
+        Assert.Equal([.. listed.Encode(), 1], (listed with { MustBeListed = true }).Encode());
+        (listed, var unlisted) = (Assert.IsType<EpochRecord>(EpochRecord.Decode([.. listed.Encode(), 1])), other with { MustBeListed = true });
+
+        Assert.Equal([5, 2, 8, 6], new RestoreCommit(5, [8, 6]).Encode());
+        var commit = Assert.IsType<RestoreCommit>(RestoreCommit.Decode(new RestoreCommit(5, [8, RestoreCommit.GetId(Blue.Id)]).Encode()));
+        Assert.Equal((true, true, false, true), (listed.MustBeListed, commit.Covers(listed), commit.Covers(unlisted), commit.Covers(other)));
+        Assert.True(RestoreCommit.Decode([5])?.Covers(unlisted));
+        Assert.Null(RestoreCommit.Decode([5, 2, 8]));
+    }
+
+    [Fact]
     public void An_epoch_of_an_earlier_release_fences_only_a_new_conflict_and_lifts_no_fence()
     {
         var index = CreatePoint(Blue, Green).Index;

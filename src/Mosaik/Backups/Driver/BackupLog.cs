@@ -20,7 +20,7 @@ internal static partial class BackupLog
 
     [LoggerMessage(9251, LogLevel.Warning,
         "Group {Group:N}: the restore was repeated, because all data was lost again before the earlier attempt was committed. The writes of that "
-        + "attempt are discarded. Groups that the application opens only later can still have them, so compare those groups with this one.",
+        + "attempt are discarded in all groups. Repeat them if they are needed.",
         EventName = "BackupRestoreRepeated")]
     public static partial void RestoreRepeated(ILogger logger, GroupId group);
 

@@ -44,13 +44,13 @@ internal sealed partial class BackupReader(BackupClient client)
         return owner with { ClusterIds = [.. owner.ClusterIds.Union(addedIds.OfType<Guid>())] };
     }
 
-    /// <summary>Returns when a restore of all groups was committed, or null if it was not.</summary>
-    public async Task<long?> ReadCommitTimeAsync(ulong restoreId, CancellationToken cancellationToken)
+    /// <summary>Returns the commit of a restore of all groups, or null if the restore was not committed.</summary>
+    public async Task<RestoreCommit?> ReadCommitAsync(ulong restoreId, CancellationToken cancellationToken)
     {
         var name = BackupNames.GetCommitName(restoreId);
         var (exists, body) = await client.ReadAsync(name, cancellationToken).ConfigureAwait(false);
-        var time = body is null ? null : RestoreCommit.Decode(body.Bytes.Span);
-        return exists && time is null ? throw BackupException.Damaged(DescribeDamage(name, exists), lastUsableTime: null) : time;
+        var commit = body is null ? null : RestoreCommit.Decode(body.Bytes.Span);
+        return exists && commit is null ? throw BackupException.Damaged(DescribeDamage(name, exists), lastUsableTime: null) : commit;
     }
 
     public async Task<BackupIndex> ReadIndexAsync(string directory, CancellationToken cancellationToken) =>
@@ -225,7 +225,7 @@ internal sealed partial class BackupReader(BackupClient client)
         // A committed restore of all groups also applies to a group that had not uploaded its restored state yet.
         foreach (var rollback in index.Rollbacks.Where(rollback => rollback.Epoch >= candidate.Epoch.Number && rollback.TargetTime < maxTime).Reverse())
         {
-            if (await ReadCommitTimeAsync(rollback.RestoreId, cancellationToken).ConfigureAwait(false) <= maxTime)
+            if ((await ReadCommitAsync(rollback.RestoreId, cancellationToken).ConfigureAwait(false))?.Time <= maxTime)
                 return await PlanAsync(directory, rollback.TargetTime, cancellationToken).ConfigureAwait(false);
         }
 

@@ -26,7 +26,8 @@ internal sealed class EpochWriter(GroupBackup group, BackupReader reader)
         if (history.Hold is { State: HoldState.Restored } hold)
         {
             // This one object switches the backups of all groups to the restored state, before the first group has a new epoch.
-            await _metadataClient.CreateIfAbsentAsync(BackupNames.GetCommitName(hold.RestoreId), RestoreCommit.Encode(group.UnixTimeMs), stopToken).ConfigureAwait(false);
+            var commit = new RestoreCommit(group.UnixTimeMs, Histories: []);
+            await _metadataClient.CreateIfAbsentAsync(BackupNames.GetCommitName(hold.RestoreId), commit.Encode(), stopToken).ConfigureAwait(false);
         }
 
         var index = await reader.ReadIndexAsync(group.GroupDirectory, stopToken).ConfigureAwait(false);
@@ -36,6 +37,7 @@ internal sealed class EpochWriter(GroupBackup group, BackupReader reader)
             var record = new EpochRecord(history, group.UnixTimeMs, group.Name, group.Context.Definition.Description, restoreDigest)
             {
                 AwaitsCommit = group.NodeBackup.Committer.Digest is not null && !group.IsStateless, // terms must never repeat
+                MustBeListed = true,
             };
             if (record.AwaitsCommit && history.IsUnconfirmedRestore && await group.NodeBackup.Committer.HasLostAttemptAsync(index, reader, stopToken).ConfigureAwait(false))
                 BackupLog.RestoreRepeated(group.Context.Logger, group.Context.GroupId);

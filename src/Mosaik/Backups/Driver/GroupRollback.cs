@@ -70,7 +70,7 @@ internal sealed partial class GroupRollback(GroupBackup group)
         var isUnused = status.History?.Hold is { IsUnused: true };
         var (reader, upload) = (GetReader(), GetUploadStatus());
         if (time is null && status.History?.ActiveHold is { } hold)
-            Require(await reader.ReadCommitTimeAsync(hold.RestoreId, cancellationToken).ConfigureAwait(false) is null, "the restore is committed, so it can only be resumed");
+            Require(await reader.ReadCommitAsync(hold.RestoreId, cancellationToken).ConfigureAwait(false) is null, "the restore is committed, so it can only be resumed");
         var age = (DateTimeOffset.FromUnixTimeMilliseconds(group.UnixTimeMs + 1) - time) ?? TimeSpan.Zero;
         Require(age >= TimeSpan.Zero, "the time is in the future; check its time zone");
         var hasReachedTime = isUnused || (upload is { Error: null, Lag: { } lag } && lag <= age);

@@ -1,6 +1,6 @@
-using System.Buffers.Binary;
 using Mosaik.Backups.Protocol;
 using Mosaik.Groups;
+using Mosaik.Groups.Protocol.Histories;
 using Mosaik.Primitives;
 
 namespace Mosaik.Backups.Driver;
@@ -19,7 +19,7 @@ internal sealed class RestoreCommitter(NetworkGroups groups, NodeBackup node)
     // Only the caller that has set _isChecking uses these two fields.
     private readonly HashSet<UniqueId> _uploadedHistories = [];
     private TimeSpan _commitAt;
-    private ulong _committedId;
+    private volatile KnownCommit? _known;
     private bool _isChecking;
 
     /// <summary>The digest of <c>RestoreFrom</c>, or null if repeating the setting discards nothing, because it names the end of <c>Backup</c>.</summary>
@@ -32,33 +32,38 @@ internal sealed class RestoreCommitter(NetworkGroups groups, NodeBackup node)
     /// <param name="stopToken">Cancels the requests.</param>
     public async Task<bool> IsAppliedAsync(BackupIndex index, BackupReader source, BackupReader destination, CancellationToken stopToken)
     {
-        if (node.Settings.RestoreFrom is not { } restore || !index.HasAppliedRestore(restore))
+        if (node.Settings.RestoreFrom is not { } restore || index.FindRestoreAttempts(restore) is not { Count: > 0 } attempts)
             return false;
+        foreach (var epoch in attempts)
+        {
+            if (!epoch.AwaitsCommit || await IsCommittedAsync(destination, epoch, stopToken).ConfigureAwait(false))
+                return true;
+        }
 
         // A group that the source lacks has no earlier state to return to.
-        return index.Epochs.Exists(epoch => epoch.Record is { AwaitsCommit: false } record && record.AppliedRestoreDigest == restore.Digest)
-            || await destination.ReadCommitTimeAsync(GetId(restore.Digest), stopToken).ConfigureAwait(false) is not null
-            || (await source.ReadIndexAsync(index.GroupDirectory, stopToken).ConfigureAwait(false)).EpochNumbers.Count == 0;
+        return (await source.ReadIndexAsync(index.GroupDirectory, stopToken).ConfigureAwait(false)).EpochNumbers.Count == 0;
     }
 
     /// <summary>Whether a group's backup has an earlier attempt at the restore, which does not count as applied.</summary>
     public async Task<bool> HasLostAttemptAsync(BackupIndex index, BackupReader destination, CancellationToken stopToken) =>
-        node is { Source: { } source, Settings.RestoreFrom: { } restore } && index.HasAppliedRestore(restore)
+        node is { Source: { } source, Settings.RestoreFrom: { } restore } && index.FindRestoreAttempts(restore).Count > 0
         && !await IsAppliedAsync(index, source, destination, stopToken).ConfigureAwait(false);
 
     /// <summary>Commits the restore of an epoch once all open groups are backed up. Runs on a leader.</summary>
     public async Task RunAsync(GroupBackup group, BackupReader reader, EpochRecord epoch, Func<bool> hasSnapshot, CancellationToken stopToken)
     {
-        for (; !IsCommitted(epoch); await reader.Client.DelayAsync(PollInterval, stopToken).ConfigureAwait(false))
+        for (; ; await reader.Client.DelayAsync(PollInterval, stopToken).ConfigureAwait(false))
         {
             if (!hasSnapshot() || Interlocked.Exchange(ref _isChecking, true))
                 continue;
             try
             {
-                if (await reader.ReadCommitTimeAsync(GetId(epoch.AppliedRestoreDigest), stopToken).ConfigureAwait(false) is not null)
-                    Volatile.Write(ref _committedId, GetId(epoch.AppliedRestoreDigest));
-                else if (group.UnixTimeMs > epoch.CreatedAt + MaxDelayMs || await AreAllUploadedAsync(reader, stopToken).ConfigureAwait(false))
+                if (await ReadCommitAsync(reader, epoch, stopToken).ConfigureAwait(false) is not null
+                    || group.UnixTimeMs > epoch.CreatedAt + MaxDelayMs || await AreAllUploadedAsync(reader, stopToken).ConfigureAwait(false))
+                {
                     await CommitAsync(reader, epoch, stopToken).ConfigureAwait(false);
+                    return;
+                }
             }
             catch (BackupException error)
             {
@@ -74,17 +79,36 @@ internal sealed class RestoreCommitter(NetworkGroups groups, NodeBackup node)
     /// <summary>Commits the restore of an epoch without waiting for other groups.</summary>
     public async Task CommitAsync(BackupReader reader, EpochRecord epoch, CancellationToken stopToken)
     {
-        if (IsCommitted(epoch))
-            return;
-        var id = GetId(epoch.AppliedRestoreDigest);
-        await reader.Client.UnencryptedClient.CreateIfAbsentAsync(BackupNames.GetCommitName(id), RestoreCommit.Encode(node.UnixTimeMs), stopToken).ConfigureAwait(false);
-        Volatile.Write(ref _committedId, id);
+        if (await ReadCommitAsync(reader, epoch, stopToken).ConfigureAwait(false) is null)
+        {
+            var running = groups.Drivers.Select(static driver => driver.Status.Current.Core.History).Prepend(epoch.History)
+                .OfType<GroupHistory>().Select(static history => RestoreCommit.GetId(history.Id));
+            await CreateAsync(epoch.AppliedRestoreDigest, [.. running.Distinct().Take(RestoreCommit.MaxHistories)]).ConfigureAwait(false);
+        }
+
+        // The epoch is running, so it belongs to the committed attempt, although its group was opened later or on other nodes.
+        if (!await IsCommittedAsync(reader, epoch, stopToken).ConfigureAwait(false))
+            await CreateAsync(epoch.History.Id, []).ConfigureAwait(false);
+
+        Task CreateAsync(UniqueId id, ulong[] histories) => reader.Client.UnencryptedClient.CreateIfAbsentAsync(
+            BackupNames.GetCommitName(RestoreCommit.GetId(id)), new RestoreCommit(node.UnixTimeMs, histories).Encode(), stopToken);
     }
 
-    // The restores of a running cluster have odd ids.
-    private static ulong GetId(UniqueId digest) => BinaryPrimitives.ReadUInt64LittleEndian(digest.AsSpan()) & ~1UL;
+    private async Task<bool> IsCommittedAsync(BackupReader reader, EpochRecord epoch, CancellationToken stopToken) =>
+        await ReadCommitAsync(reader, epoch, stopToken).ConfigureAwait(false) is { } commit
+        && (commit.Covers(epoch) || await reader.ReadCommitAsync(RestoreCommit.GetId(epoch.History.Id), stopToken).ConfigureAwait(false) is not null);
 
-    private bool IsCommitted(EpochRecord epoch) => Volatile.Read(ref _committedId) == GetId(epoch.AppliedRestoreDigest);
+    // A commit never changes, so all groups share one read.
+    private async Task<RestoreCommit?> ReadCommitAsync(BackupReader reader, EpochRecord epoch, CancellationToken stopToken)
+    {
+        var (id, known) = (RestoreCommit.GetId(epoch.AppliedRestoreDigest), _known);
+        if (known?.Id == id)
+            return known.Commit;
+        var commit = await reader.ReadCommitAsync(id, stopToken).ConfigureAwait(false);
+        if (commit is not null)
+            _known = new(id, commit);
+        return commit;
+    }
 
     private async Task<bool> AreAllUploadedAsync(BackupReader reader, CancellationToken stopToken)
     {
@@ -107,4 +131,6 @@ internal sealed class RestoreCommitter(NetworkGroups groups, NodeBackup node)
 
         return groups.Context.Now >= _commitAt;
     }
+
+    private sealed record KnownCommit(ulong Id, RestoreCommit Commit);
 }

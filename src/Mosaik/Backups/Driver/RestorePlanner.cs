@@ -57,7 +57,7 @@ internal sealed class RestorePlanner(GroupBackup groupBackup)
         var sourceOwner = await source.ReadOwnerAsync(stopToken).ConfigureAwait(false)
             ?? throw CreateMismatchException("Mosaik:RestoreFrom holds no backup; correct the URL, or remove the setting to start empty");
         var isSameBackup = sourceOwner.Id == owner?.Id;
-        var isOwnAttempt = index?.HasAppliedRestore(restoreFrom) == true || (owner?.RestoreDigest == restoreFrom.Digest && !HasGroupData(index));
+        var isOwnAttempt = index?.FindRestoreAttempts(restoreFrom).Count > 0 || (owner?.RestoreDigest == restoreFrom.Digest && !HasGroupData(index));
         if (!isSameBackup && !isOwnAttempt && (HasGroupData(index) || IsAnotherCluster(owner)))
             throw CreateMismatchException(
                 "Mosaik:Backup holds another backup than Mosaik:RestoreFrom; choose an empty destination, or restore from that destination");

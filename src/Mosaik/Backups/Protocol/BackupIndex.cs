@@ -149,12 +149,14 @@ internal sealed class BackupIndex
     }
 
     /// <summary>
-    /// Whether the restore that the <c>RestoreFrom</c> setting requests has reached this group's backup: an epoch has recorded that setting,
-    /// and a snapshot has been uploaded since.
+    /// Returns the attempts at the restore that the <c>RestoreFrom</c> setting requests, which have reached this group's backup: their epoch has
+    /// recorded that setting, and a snapshot has been uploaded since.
     /// </summary>
-    public bool HasAppliedRestore(BackupLocation restore) =>
-        Epochs.Exists(epoch => epoch.Record.AppliedRestoreDigest == restore.Digest
-            && _snapshots.Exists(snapshot => snapshot.Epoch.Number >= epoch.Name.Number));
+    public List<EpochRecord> FindRestoreAttempts(BackupLocation restore) =>
+    [
+        .. Epochs.Where(epoch => epoch.Record.AppliedRestoreDigest == restore.Digest && _snapshots.Exists(snapshot => snapshot.Epoch.Number >= epoch.Name.Number))
+            .Select(static epoch => epoch.Record),
+    ];
 }
 
 internal sealed record BackupEpoch(EpochName Name, EpochRecord Record);

@@ -67,6 +67,9 @@ internal sealed record EpochRecord(GroupHistory History, long CreatedAt, string 
     /// <summary>Whether the restore counts as applied only once its <see cref="RestoreCommit"/> exists. Earlier releases omit the field.</summary>
     public bool AwaitsCommit { get; init; }
 
+    /// <summary>Whether that commit counts only if it lists this history, or if the history has its own. Earlier releases omit the field.</summary>
+    public bool MustBeListed { get; init; }
+
     public static EpochRecord? Decode(ReadOnlySpan<byte> body)
     {
         var reader = new PostcardReader(body);
@@ -75,6 +78,7 @@ internal sealed record EpochRecord(GroupHistory History, long CreatedAt, string 
             FencesPredecessors: !reader.IsAtEnd && reader.ReadBool())
         {
             AwaitsCommit = !reader.IsAtEnd && reader.ReadBool(),
+            MustBeListed = !reader.IsAtEnd && reader.ReadBool(),
         };
         return reader.IsValid() ? record : null;
     }
@@ -91,6 +95,8 @@ internal sealed record EpochRecord(GroupHistory History, long CreatedAt, string 
         writer.WriteRaw(AppliedRestoreDigest.ToByteArray());
         writer.WriteBool(FencesPredecessors);
         if (AwaitsCommit)
+            writer.WriteBool(true);
+        if (AwaitsCommit && MustBeListed)
             writer.WriteBool(true);
         return writer.ToArrayAndDispose();
     }
@@ -129,24 +135,6 @@ internal sealed record SnapshotManifest(
         writer.WriteUInt64(PreviousEndIndex);
         writer.WriteCount(ChunkCount);
         writer.WriteUInt64((ulong)TotalBytes);
-        return writer.ToArrayAndDispose();
-    }
-}
-
-/// <summary>The time at which a restore of all groups was committed, in Unix milliseconds.</summary>
-internal static class RestoreCommit
-{
-    public static long? Decode(ReadOnlySpan<byte> body)
-    {
-        var reader = new PostcardReader(body);
-        var time = (long)reader.ReadUInt64(BackupNames.MaxTime);
-        return reader.IsValid() ? time : null;
-    }
-
-    public static byte[] Encode(long time)
-    {
-        var writer = new PostcardWriter([]);
-        writer.WriteUInt64((ulong)time);
         return writer.ToArrayAndDispose();
     }
 }
