@@ -28,6 +28,25 @@ public sealed class RegisteredNamesTests : ClusterHosts
     }
 
     [Theory, InlineData(false), InlineData(true)]
+    public async Task A_reported_rename_stays_a_notice_until_the_earlier_name_is_registered_again(bool isInDatabase)
+    {
+        await RunAsync(isInDatabase, level: 0, ["stock"], WriteAsync);
+        await RunAsync(isInDatabase, level: 0, ["inventory"], WriteAsync);
+        Assert.Equal(
+            isInDatabase ? "table main inventory stock\n" : "name inventory stock\n", await File.ReadAllTextAsync(Path.Combine(Root.FullName, "data", "replaced-names")));
+        for (var level = 0; level <= 1; level++)
+        {
+            await RunAsync(isInDatabase, level, ["inventory"], static async (host, table) =>
+            {
+                Assert.Equal(3, (await table.GetAsync("apple"))?.Value);
+                Assert.Equal(FindingLevel.Notice, Assert.Single(FindUnopenedData(host)).Level);
+            });
+        }
+
+        await RunAsync(isInDatabase, level: 1, ["inventory", "stock"], AssertIntactAsync);
+    }
+
+    [Theory, InlineData(false), InlineData(true)]
     public async Task The_strictness_level_refuses_a_rename_also_after_a_restart(bool isInDatabase)
     {
         await RunAsync(isInDatabase, level: 1, ["stock"], WriteAsync);

@@ -31,7 +31,7 @@ internal static class DirectoryScanner
         var definition = context.Definition;
         var related = FindRelated(dataDirectory, context, localGroups, earlierListings);
         var unopened = FindUnopenedGroups(dataDirectory, context, related);
-        var relatedIds = related.Where(r => r.Id != definition.Id && r.Record?.Relation != NameRelation.DroppedName).Select(static r => r.Id).ToList();
+        var relatedIds = related.Where(r => r.Id != definition.Id && r.Record?.Relation is not (NameRelation.DroppedName or NameRelation.ReplacedName)).Select(static r => r.Id).ToList();
         var scan = new DirectoryScan(ConflictingGroups: [], ConversionSourceMembers: [], relatedIds)
         {
             UnopenedGroups = unopened,
@@ -88,17 +88,25 @@ internal static class DirectoryScanner
         return [.. related.Concat(FindDroppedNames(dataDirectory, context, earlierListings)).DistinctBy(static r => r.Id)];
     }
 
-    /// <summary>If this release adds the group's name, finds the written groups whose names it no longer registers.</summary>
+    /// <summary>Finds the written groups whose names were dropped by the release that added the group's name.</summary>
     private static IEnumerable<(GroupId Id, GroupFile File, NameRecord? Record)> FindDroppedNames(NodeDataDirectory dataDirectory, GroupContext context, long earlierListings)
     {
-        if (context is not { Migrator: null, Options: { Role: not GroupRole.Learner, DataOwner: null or { IsMigrationTarget: false } } } || context.Label == nameof(NoOp)
-            || context.NodeContext.RegisteredNames is not { } names || !names.IsAdded(context.Name))
+        if (context is not { Migrator: null, Name: { } name, Options: { Role: not GroupRole.Learner, DataOwner: null or { IsMigrationTarget: false } } }
+            || context.Label == nameof(NoOp) || context.NodeContext.RegisteredNames is not { } names || !(names.IsAdded(name) || names.HasReplacements))
             return [];
         return
-            from r in dataDirectory.GroupFiles.Find(file => names.IsDropped(file.Name), earlierListings)
+            from r in dataDirectory.GroupFiles.Find(file => file.Name is { } stored && (IsDropped(stored) || names.WasReplaced(new(name, stored))), earlierListings)
             where MayBeWritten(r.File)
-            let cause = $"this release has added its name, and no longer registers \"{r.File.Name}\", which has data in the data directory"
-            select (r.Id, r.File, (NameRecord?)new(NameRelation.DroppedName, DataPlace.Disk, cause, $"restore the earlier name, {ConflictText.MigrateOrStartEmpty}") { Group = r.Id });
+            select (r.Id, r.File, (NameRecord?)(Describe(r.File.Name ?? "") with { Group = r.Id }));
+
+        bool IsDropped(string stored) => names.IsAdded(name) && names.IsDropped(stored);
+
+        NameRecord Describe(string stored) => !IsDropped(stored)
+            ? new(NameRelation.ReplacedName, DataPlace.Disk, Fix: ConflictText.CopyOrAccept)
+            : new(
+                NameRelation.DroppedName, DataPlace.Disk, $"this release has added its name, and no longer registers \"{stored}\", which has data in the data directory",
+                $"restore the earlier name, {ConflictText.MigrateOrStartEmpty}")
+            { Replacement = new(name, stored) };
     }
 
     /// <summary>Returns how a stored group is related to the group being opened, or null if it is unrelated.</summary>

@@ -1,5 +1,6 @@
 using Mosaik.Groups.Driver;
 using Mosaik.Groups.Driver.Ports;
+using Mosaik.Groups.Protocol.Definitions;
 
 namespace Mosaik.Storage.Driver;
 
@@ -13,6 +14,8 @@ internal sealed class NodeStorage(GroupsContext context, NodeDataDirectory dataD
     public RegisteredNames? RegisteredNames { get; } = context.Policy.RegisteredNames is { } names ? new(context, dataDirectory, names) : null;
 
     public IClusterIdStore ClusterIds { get; } = new ClusterFile(context, dataDirectory);
+
+    public void Remember(NameReplacement replacement) => RegisteredNames?.Remember(replacement);
 
     public bool TryAnnounceStoredGroups() => _announcer.TryAnnounceStoredGroups();
 

@@ -1,6 +1,7 @@
 using System.Collections.Concurrent;
 using Mosaik.Groups.Driver;
 using Mosaik.Groups.Driver.Definitions;
+using Mosaik.Groups.Protocol.Definitions;
 using Mosaik.Storage.Protocol;
 using Mosaik.Waiting;
 
@@ -12,16 +13,23 @@ namespace Mosaik.Storage.Driver;
 /// </summary>
 internal sealed class RegisteredNames(GroupsContext context, NodeDataDirectory dataDirectory, IReadOnlySet<string> names)
 {
-    public const string FileName = "names";
+    public const string FileName = "names", ReplacementsFileName = "replaced-names";
+
+    private const int MaxReplacements = 16;
 
     private static readonly TimeSpan PollInterval = TimeSpan.FromMilliseconds(100);
 
-    private readonly Lazy<HashSet<string>> _previousLines = new(
-        () => [.. (TextFile.ReadText(dataDirectory.Root, FileName) ?? "").Split('\n', StringSplitOptions.RemoveEmptyEntries)], LazyThreadSafetyMode.PublicationOnly);
+    private readonly Lazy<HashSet<string>> _previousLines = new(() => [.. ReadLines(dataDirectory, FileName)], LazyThreadSafetyMode.PublicationOnly);
+    private readonly Lazy<string[]> _previousReplacements = new(() => ReadLines(dataDirectory, ReplacementsFileName), LazyThreadSafetyMode.PublicationOnly);
+    private readonly ConcurrentDictionary<string, bool> _tableLines = new(StringComparer.Ordinal), _replacements = new(StringComparer.Ordinal);
 
-    private readonly ConcurrentDictionary<string, bool> _tableLines = new(StringComparer.Ordinal);
+    public bool HasReplacements => _previousReplacements.Value.Length > 0;
 
-    public void Load() => _ = _previousLines.Value;
+    public void Load() => _ = (_previousLines.Value, _previousReplacements.Value);
+
+    public void Remember(NameReplacement replacement) => _replacements[Format(replacement)] = true;
+
+    public bool WasReplaced(NameReplacement replacement) => HasReplacements && _previousReplacements.Value.Contains(Format(replacement), StringComparer.Ordinal);
 
     public bool IsAdded(string? name) => name is not null && names.Contains(name) && !_previousLines.Value.Contains(FormatName(name));
 
@@ -61,11 +69,20 @@ internal sealed class RegisteredNames(GroupsContext context, NodeDataDirectory d
 
         void Store()
         {
+            if (!_replacements.IsEmpty)
+                WriteLines(ReplacementsFileName, _previousReplacements.Value.Union(_replacements.Keys.Order(StringComparer.Ordinal), StringComparer.Ordinal).TakeLast(MaxReplacements));
             string[] lines = [.. names.Select(FormatName).Concat(_tableLines.Keys).Order(StringComparer.Ordinal)];
             if (!_previousLines.Value.SetEquals(lines))
-                TextFile.WriteText(dataDirectory.Root, FileName, string.Concat(lines.Select(static line => line + "\n")));
+                WriteLines(FileName, lines);
         }
+
+        void WriteLines(string file, IEnumerable<string> lines) => TextFile.WriteText(dataDirectory.Root, file, string.Concat(lines.Select(static line => line + "\n")));
     }
+
+    private static string[] ReadLines(NodeDataDirectory directory, string file) => (TextFile.ReadText(directory.Root, file) ?? "").Split('\n', StringSplitOptions.RemoveEmptyEntries);
+
+    private static string Format(NameReplacement replacement) =>
+        $"{(replacement.Database.Length == 0 ? FormatName(replacement.Added) : FormatTable(replacement.Database, replacement.Added))} {Uri.EscapeDataString(replacement.Dropped)}";
 
     // The escaping keeps spaces and line breaks out of a name.
     private static string FormatName(string name) => $"name {Uri.EscapeDataString(name)}";

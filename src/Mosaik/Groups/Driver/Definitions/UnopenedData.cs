@@ -12,11 +12,16 @@ internal sealed class UnopenedData(GroupContext context)
     /// <summary>Whether this process has created the group's directory.</summary>
     public bool HasNewDirectory { get => Volatile.Read(ref field); set => Volatile.Write(ref field, value); }
 
+    /// <summary>Decides on the tables that an earlier release of a database has replaced, or is null.</summary>
+    public Func<NameVerdict>? ReplacedTables { get => Volatile.Read(ref field); set => Volatile.Write(ref field, value); }
+
     /// <summary>Tracks a place if it has such data, and logs the place's first record.</summary>
     public void Track(DataPlace place, Func<NameVerdict> decide)
     {
-        if (decide().UnopenedData is not { } record)
+        if (decide() is not { UnopenedData: { } record } verdict)
             return;
+        if (verdict is { Answer: NameAnswer.LeftBehind, Cause.Replacement: { } replacement })
+            context.NodeContext.Storage?.Remember(replacement);
         var hasOwnEvent = record is { Group: not null, Relation: not NameRelation.DroppedName }; // event 4104 names the directory
         if (!_places.TryAdd(place, decide))
             _places[place] = decide;
@@ -28,6 +33,7 @@ internal sealed class UnopenedData(GroupContext context)
     public NameVerdict DecideForDisk() => _places.GetValueOrDefault(DataPlace.Disk)?.Invoke() ?? default;
 
     /// <summary>Returns the data that the application has still not opened, with at most one record for each place.</summary>
-    public IEnumerable<NameRecord> Find() =>
-        _places.IsEmpty ? [] : _places.ToArray().OrderBy(static place => place.Key).Select(static place => place.Value().UnopenedData).OfType<NameRecord>();
+    public IEnumerable<NameRecord> Find() => _places.IsEmpty && ReplacedTables is null ? []
+        : _places.ToArray().OrderBy(static place => place.Key).Select(static place => place.Value).Append(ReplacedTables)
+            .Select(static decide => decide?.Invoke().UnopenedData).OfType<NameRecord>();
 }

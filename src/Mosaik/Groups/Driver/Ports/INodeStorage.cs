@@ -1,3 +1,5 @@
+using Mosaik.Groups.Protocol.Definitions;
+
 namespace Mosaik.Groups.Driver.Ports;
 
 /// <summary>What consensus needs from a node's data directory. The <c>Storage</c> module implements it. Thread-safe.</summary>
@@ -10,6 +12,9 @@ internal interface INodeStorage
 
     /// <summary>Waits for the application to open its groups, and then announces the remaining stored groups as closed.</summary>
     Task AnnounceClosedGroupsAsync(CancellationToken cancellationToken);
+
+    /// <summary>Keeps the suspicion of a rename beyond this process, because the next one no longer sees the name as added.</summary>
+    void Remember(NameReplacement replacement);
 
     /// <summary>Gives a starting member access to the disk. Once <paramref name="isLeaving"/> returns true, waits for the disk time out.</summary>
     IMemberStorage CreateMemberStorage(GroupContext group, Func<bool> isLeaving);

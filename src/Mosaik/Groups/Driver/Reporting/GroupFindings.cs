@@ -117,6 +117,8 @@ internal static class GroupFindings
         {
             { Relation: NameRelation.DroppedName, Group: { } stored } =>
                 ($"This release has added the name, and no longer registers the stored group {stored:S} (event 4380).", $"{record.Advice}."),
+            { Relation: NameRelation.ReplacedName, Group: { } stored } =>
+                ($"The release that added the name stopped registering the stored group {stored:S}.", $"{record.Advice}."),
             { Group: { } stored } => (
                 $"The data directory also has the group {stored:S} with the same key or name, which nothing has opened. A release has probably changed its {setting}.",
                 "If the application opens that group later, for example for another tenant or shard, set AllowEmptyStart and delete nothing. "
@@ -126,7 +128,7 @@ internal static class GroupFindings
         };
 
         // After a restart, a written group has its own data, and the application may simply open the other group later. That is only a notice.
-        var isEmpty = record.Group is null ? !isOld || record.Place == DataPlace.Database
+        var isEmpty = record.Group is null ? record.Relation != NameRelation.ReplacedName && (!isOld || record.Place == DataPlace.Database)
             : context.UnopenedData.HasNewDirectory || (context.Variants is not null && status.IsUnwritten);
         return new Finding(
             "unopened-data", isEmpty ? FindingLevel.Degraded : FindingLevel.Notice, $"'{name}' may have left its earlier data behind.",

@@ -16,6 +16,9 @@ internal static class ConflictText
 
     public const string MigrateOrStartEmpty = "declare a Migration to keep the data, or set AllowEmptyStart to start it empty";
 
+    /// <summary>The advice for a name that has already started empty.</summary>
+    public const string CopyOrAccept = "if that data is needed, open it again and copy it, because a Migration needs an empty target. Otherwise set AllowEmptyStart";
+
     private const string ReplicasSetting = "Mosaik:Replicas (NetworkOptions.Replicas)";
 
     /// <summary>

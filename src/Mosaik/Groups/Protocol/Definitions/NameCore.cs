@@ -28,6 +28,8 @@ internal static class NameCore
             return NameAnswer.New;
         if (relation == NameRelation.Unsearched)
             return NameAnswer.Unknown;
+        if (relation == NameRelation.ReplacedName) // the name has its own writes by now, which a refusal would hide
+            return NameAnswer.LeftBehind;
         if (declaration.StrictnessLevel >= 1 || IsProven(declaration, relation, place))
             return NameAnswer.Conflict;
         return IsWorthReporting(declaration, relation, place) ? NameAnswer.LeftBehind : NameAnswer.New;

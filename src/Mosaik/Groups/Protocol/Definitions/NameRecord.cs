@@ -12,6 +12,9 @@ internal sealed record NameRecord(NameRelation Relation, DataPlace Place, string
     /// <summary>The stored group, if the data is in the data directory.</summary>
     public GroupId? Group { get; init; }
 
+    /// <summary>The two names, if the declared name may be a new name for the data.</summary>
+    public NameReplacement? Replacement { get; init; }
+
     /// <summary>Whether the application also uses the data, so that nothing is left behind.</summary>
     public bool IsOpen { get; init; }
 
@@ -20,6 +23,9 @@ internal sealed record NameRecord(NameRelation Relation, DataPlace Place, string
 
     public string Reason => Fix.Length == 0 ? Cause : $"{Cause}; {Fix}";
 }
+
+/// <summary>A name that a release has added, and a written name that it has dropped. The database is empty unless the names are tables.</summary>
+internal sealed record NameReplacement(string Added, string Dropped, string Database = "");
 
 internal enum NameRelation
 {
@@ -49,6 +55,9 @@ internal enum NameRelation
 
     /// <summary>The previous release has registered the data's name, and this release registers the declared name instead.</summary>
     DroppedName,
+
+    /// <summary>The declared name has started empty beside the data's <see cref="DroppedName"/> in an earlier process.</summary>
+    ReplacedName,
 
     /// <summary>The undeclared table has the application-defined types of the declared table.</summary>
     SameTypes,

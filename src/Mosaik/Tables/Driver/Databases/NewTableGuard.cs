@@ -105,7 +105,7 @@ internal sealed class NewTableGuard
             from old in abandoned
             let record = RenameDetector.Compare(table, old, names is not null && names.IsTableAdded(DatabaseName, table.Name) && names.IsTableDropped(DatabaseName, old.Name))
             where record is not null
-            select (old.Id, Record: record)).ToList();
+            select (old.Id, Record: record with { Replacement = new(table.Name, old.Name, DatabaseName) })).ToList();
         if (Refuse(suspects.Select(static suspect => suspect.Record)) is { } refusal)
             return refusal;
         _database.Group.Driver.Context.UnopenedData.Track(DataPlace.Database, () =>
@@ -115,6 +115,21 @@ internal sealed class NewTableGuard
             return NameCore.Decide(Declaration, renames.Concat(FindSightings(catalog)));
         });
         return null;
+    }
+
+    /// <summary>Reports the undeclared tables beside which a table has started empty in an earlier process, for as long as they have rows.</summary>
+    public void TrackReplacedTables(Func<HashSet<ulong>> getDeclaredIds)
+    {
+        if (Context.RegisteredNames is not { } names)
+            return;
+        _database.Group.Driver.Context.UnopenedData.ReplacedTables = () => !_database.Group.HasBeenOnline || !names.HasReplacements ? default : NameCore.Decide(
+            Declaration,
+            from old in RenameDetector.FindAbandoned(DatabaseState.From(_database.PublishedState), getDeclaredIds())
+            from table in _tables
+            where names.WasReplaced(new(table.Name, old.Name, DatabaseName))
+            select new NameRecord(
+                NameRelation.ReplacedName, DataPlace.Database, $"the table '{table.Name}' has started empty beside the undeclared table '{old.Name}', which has rows",
+                $"{ConflictText.CopyOrAccept}, or remove '{old.Name}' with 'mosaik database drop'"));
     }
 
     private static bool IsKeyed(string label) => label.Split(' ', 2)[0] is "table" or "map";

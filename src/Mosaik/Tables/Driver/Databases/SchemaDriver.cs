@@ -48,6 +48,7 @@ internal sealed partial class SchemaDriver(SchemaRegistry registry, DatabaseView
     public void Start()
     {
         var readiness = new SchemaReadiness(this, logger);
+        Guard.TrackReplacedTables(() => [.. registry.DeclaredIds]);
         _loop = Context.Scheduler.StartApplicationCode(() => RunAsync(readiness)); // checking an index deserializes rows
     }
 
