@@ -3,6 +3,7 @@ using Mosaik.Groups.Protocol.Bonds;
 using Mosaik.Groups.Protocol.Raft.Messages;
 using Mosaik.Networking;
 using Mosaik.Networking.Driver;
+using Mosaik.Networking.Driver.Sharing;
 using Mosaik.Networking.Frames;
 
 namespace Mosaik.Groups.Driver.Bonds;
@@ -67,6 +68,11 @@ internal sealed partial class BondManager
             handshake.RejectionResponse = EncodeResponse(handshake.Link, []);
             return CloseCode.GroupNotAllowed;
         }
+
+        // Other groups' dials may still wait for the earlier process. Until they end, this node would reject the dials of the new process.
+        if (existing is { Link.Connection: StreamConnection { Shared: var earlier } } && existing.Extension?.ProcessInstanceId != extension?.ProcessInstanceId
+            && earlier != (handshake.Link.Connection as StreamConnection)?.Shared)
+            earlier.AbortUnansweredLinks();
 
         // Accept. Each side lists the members that it is connected to (their peer entries), so that the other side can connect to them too.
         var bondNumber = ++_lastBondNumber;

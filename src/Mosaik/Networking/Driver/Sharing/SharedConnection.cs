@@ -145,6 +145,15 @@ internal sealed class SharedConnection
 
     public void OnDataReceived() => Volatile.Write(ref _lastReceivedAt, Context.TimeProvider.GetTimestamp());
 
+    /// <summary>Aborts the outbound links on which the peer has sent nothing yet, so that their owners dial again.</summary>
+    public void AbortUnansweredLinks()
+    {
+        List<StreamConnection> links;
+        lock (_lock)
+            links = [.. _links.Values.Where(static link => link is { IsDialler: true, HasReceivedData: false })];
+        links.ForEach(static link => link.Abort(CloseCode.Cancelled, CloseCode.Cancelled.Name));
+    }
+
     /// <summary>Called when either side closes a link.</summary>
     public void OnLinkClosed(StreamConnection link, TransportCloseInfo info)
     {
