@@ -49,6 +49,7 @@ public sealed class KilledGroupTests : IDisposable
         Directory.Move(DataOf("copy"), DataOf("0"));
         foreach (var key in Keys(3))
             await group.StartAsync(key);
+        await group.WaitForWritesAsync(Writes); // the others find each other only through the stale replica, so it must not be killed earlier
         Assert.Equal("OldCopy", await group.WaitForStorageProblemAsync("0"));
         await group.WaitForWritesAsync(Writes);
         Directory.Delete(DataOf("0"), recursive: true);
