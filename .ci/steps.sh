@@ -15,7 +15,7 @@ step      tests              user        tree    clone,tools,restore      'readm
 step      checked-build      user        code    clone,tools,restore      'as_user sh -c "dotnet build -c Checked && dotnet build tests/Mosaik.Simulation -c Checked"'
 step      demo               user        tree    clone,tools,restore      'readme_command 1 "dotnet run "'
 step      analyzers          build       code    clone,restore            'nice dotnet build Mosaik.slnx -c Release --no-restore -warnaserror -p:RunAnalyzersDuringBuild=true'
-step      release            build       code    clone,tools,analyzers    build_release
+step      release            build       code    clone,tools,analyzers    pack_and_precompile
 step      released-builds    build       code    clone,restore            'nice eng/compat prepare'
 step      format             build       code    clone                    'nice dotnet format whitespace --folder --exclude artifacts tests/compat/programs --verify-no-changes'
 step      benchmark-tables   build       tree    clone                    'bench/report --check'
@@ -69,7 +69,7 @@ enter_step() {
     export DOTNET_TieredPGO=0 DOTNET_EnableWriteXorExecute=0 DOTNET_ThreadPool_UnfairSemaphoreSpinLimit=0 DOTNET_TC_CallCountThreshold=800
     # With the commit id in each assembly, a resumed run would compile and analyze all projects again after each commit.
     export EnableSourceControlManagerQueries=false EnableSourceLink=false
-    export MOSAIK_BUILT=1 MOSAIK_CONFIGURATION=Release MOSAIK_HANG_SECONDS=900 MOSAIK_PLANTED=$state/planted
+    export MOSAIK_BUILT=1 MOSAIK_CONFIGURATION=Release MOSAIK_HANG_SECONDS=900 MOSAIK_PLANTED=$state/planted MOSAIK_PRECOMPILED=$state/libraries
     export MOSAIK_SIMULATION=$checked/artifacts/bin/Mosaik.Simulation/checked/Mosaik.Simulation
     export MOSAIK_TOOL=$home/tool/Mosaik.Cli MOSAIK_PROGRAMS=$release/artifacts/programs/Mosaik.EndToEnd.Tests/release
     export MOSAIK_MINIUPNPD=$tools/miniupnpd-nftables/usr/sbin/miniupnpd
@@ -156,13 +156,15 @@ large_cases() {
 
 # The CLI, the samples and the replicas of tests start several hundred times, and would spend half of each run in the JIT compiler.
 # They therefore use the ReadyToRun libraries that the release script builds.
-build_release() {
-    local library programs=$PWD/artifacts/programs libraries=$state/libraries rid
+pack_and_precompile() {
+    local library programs=$PWD/artifacts/programs libraries=$MOSAIK_PRECOMPILED rid
     rid=$(dotnet --info | awk '$1 == "RID:" { print $2 }')
     rm -rf "$home/tool" "$programs" "$libraries" && eng/scenarios/release "$home/tool" && mkdir "$programs" "$libraries" || return
     (cd artifacts/bin && cp -r --parents {Mosaik.EndToEnd.{Tests,Service},Mosaik.Web.Replica,Recipes,Shop,StockService}/release "$programs") \
         && cp artifacts/obj/*/release/ReadyToRun/"$rid"/*.dll "$libraries" && cp "$home"/tool/*.dll "$libraries" || return
     for library in "$programs"/*/release/*.dll artifacts/bin/Mosaik.{EndToEnd.{Member,Outbox,Tests},Quic.Peer,Ui.Shop}/release/*.dll; do
-        [ ! -e "$libraries/${library##*/}" ] || cp --remove-destination "$libraries/${library##*/}" "$library" || return
+        # The portable library stays beside it as NAME.dll.portable, for the steps that run on other platforms.
+        [ ! -e "$libraries/${library##*/}" ] || cmp -s "$libraries/${library##*/}" "$library" \
+            || cp --backup=simple --suffix=.portable "$libraries/${library##*/}" "$library" || return
     done
 }

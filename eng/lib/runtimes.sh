@@ -60,6 +60,9 @@ lay_out() {
     [[ $3 != *.exe ]] || ending=.exe
     build "tests/$1"
     rm -rf "$2" && mkdir -p "$2" && cp -al "artifacts/bin/$1/release/." "$2" || give_up "$1 has not been built"
+    for name in "$2"/*.dll.portable; do # .ci/run has replaced these libraries with ReadyToRun code for this machine
+        [ ! -e "$name" ] || mv "$name" "${name%.portable}"
+    done
     for settings in "$2"/*.runtimeconfig.json; do
         name=$(basename "$settings" .runtimeconfig.json)
         rm -f "$2/$name$ending"

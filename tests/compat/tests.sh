@@ -1,5 +1,6 @@
 # The part "tests" of eng/compat: the compiled tests of a release run unedited against today's libraries and CLI. tests/compat/selector
 # chooses the tests that use only the public API. Those in corrected-results.txt are left out, because the release's expectation was wrong.
+# MOSAIK_PRECOMPILED may name a directory with ReadyToRun builds of today's libraries, with which the tests' processes start sooner.
 
 # run_tests COMMIT [fast]: with "fast", it leaves out the tests that the release or this version marks as slow.
 run_tests() {
@@ -12,6 +13,7 @@ run_tests() {
         [ "$project" != src/Mosaik.Templates ] || continue
         [ -e "$library" ] || give_up "$library has not been built."
         libraries+=("$library")
+        [ ! -e "${MOSAIK_PRECOMPILED-}/${library##*/}" ] || library=$MOSAIK_PRECOMPILED/${library##*/}
         find "$copy/artifacts/bin" -name "${library##*/}" -exec cp "$library" {} \;
     done
 
