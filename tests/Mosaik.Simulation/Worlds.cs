@@ -22,6 +22,7 @@ using Mosaik.Simulation.Persistence;
 using Mosaik.Simulation.Quic;
 using Mosaik.Simulation.Raft;
 using Mosaik.Simulation.Raft.Selection;
+using Mosaik.Simulation.Scripts;
 using Mosaik.Simulation.Streams;
 using Mosaik.Simulation.Tables;
 
@@ -45,7 +46,7 @@ internal static class Worlds
         FaultyStoreScenario.World, RestoreScenarios.World, RollbackScenarios.World, BackupIncidentScenarios.World,
         LevelScenarios.World, HistoryScenarios.World, ClusterIdScenarios.World, EvidenceScenarios.World, StartOrderScenarios.World,
         SelectionWorldKind.Choices, SelectionWorldKind.SilentVoter, SelectionWorldKind.CutOffVoter, SelectionWorldKind.PartlyConnectedVoter,
-        new GroupMigrationsWorldKind(), new BestProducersWorldKind(),
+        new GroupMigrationsWorldKind(), new BestProducersWorldKind(), GroupScripts.Compaction, GroupScripts.SlowBond, StreamScripts.Stall,
         .. VariantWorld.Of(
             new DiscoveryWorldKind(null, isMixed: true), new StreamsWorldKind(isMixed: true), new GroupsWorldKind(isMixed: true),
             new CollectionsWorldKind(CollectionsVariant.Plain), new CollectionsWorldKind(CollectionsVariant.Founding), new DisksWorldKind("voters"),
