@@ -34,10 +34,11 @@ await group.ExecuteAsync(new SumCommand.Add(40));
 await group.ExecuteAsync(new SumCommand.Twice());
 var sum = await group.QueryAsync(default, Consistency.Strong);
 
-var basketKey = GroupKey.Generate();
-await using var basket = shop.Groups.Join(basketKey, static () => new BasketMachine());
+var (basketKey, basketOptions) = (GroupKey.Generate(), new GroupOptions { Format = DatumFormat.Json(NativeJson.Default) });
+await using var basket = shop.Groups.Join(basketKey, static () => new BasketMachine(), basketOptions);
+await basket.When.Online();
 await basket.ExecuteAsync(new OrderLine("x", 2));
-await using var lateBasket = store.Groups.Join(basketKey, static () => new BasketMachine());
+await using var lateBasket = store.Groups.Join(basketKey, static () => new BasketMachine(), basketOptions);
 await lateBasket.When.Online();
 var isBasketRight = await lateBasket.QueryAsync("x", Consistency.Strong) == 3;
 

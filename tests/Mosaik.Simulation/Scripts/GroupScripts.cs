@@ -9,18 +9,29 @@ internal static class GroupScripts
     private static readonly GroupKey Key = GroupKey.FromSecret("counter");
 
     public static IWorld Compaction { get; } = new ScriptWorld.Kind(
-        "groups/compaction", "1-3 voters compact each entry when it commits, and a late member repeats a call", CompactAtOnceAsync);
+        "groups/compaction", "three voters compact each entry when it commits, and a late member repeats a call", CompactAtOnceAsync);
 
     public static IWorld SlowBond { get; } = new ScriptWorld.Kind("groups/slow-bond", "a node joins a known group whose member answers nothing for a second", JoinSlowlyAsync);
 
-    /// <summary>The step that commits the bootstrap entry also compacts it, and a late member receives the call ids only in a snapshot.</summary>
+    /// <summary>
+    /// The first leader is cut off before its first commit, so its successor commits and compacts the bootstrap entry in one step. A late
+    /// member then receives the call ids only in a snapshot.
+    /// </summary>
     private static async Task CompactAtOnceAsync(ScriptWorld world)
     {
-        var (options, id) = (GroupOptions.Replicas(1 + (int)(world.Seed % 3)) with { RepeatableCalls = true }, UniqueId.From("call"));
-        List<Group<uint, Unit, int>> groups = [];
-        while (groups.Count < options.Safety.VoterCount)
-            groups.Add(Join(await world.StartAsync(), options));
-        await world.IntroduceAsync();
+        var (options, id) = (GroupOptions.Replicas(3) with { RepeatableCalls = true }, UniqueId.From("call"));
+        List<Network> nodes = [await world.StartAsync(), await world.StartAsync(), await world.StartAsync()];
+        var groups = nodes.ConvertAll(node => Join(node, options));
+        var introduction = world.IntroduceAsync();
+        await world.UntilAsync(() => groups.Exists(IsLeading), 30, "progress", "a voter is elected", TimeSpan.FromMilliseconds(1));
+        var leader = nodes[groups.FindIndex(IsLeading)];
+        nodes.Remove(leader);
+        nodes.ForEach(node => world.Block(node, leader));
+        await world.DelayAsync(TimeSpan.FromMilliseconds(50));
+        nodes.ForEach(node => world.Block(leader, node));
+        await world.DelayAsync(TimeSpan.FromSeconds(10));
+        world.Transports.Links.Heal();
+        await introduction;
         await world.ExpectAsync(groups[0].ExecuteOnceAsync(1, id).AsTask(), 30, "progress", "the first call completes");
         groups.Add(Join(await world.StartAsync(), options with { Role = GroupRole.Learner }));
         await world.IntroduceAsync();
@@ -45,6 +56,8 @@ internal static class GroupScripts
                 world.Fail("call-outcome", "a member has applied the call twice");
         }
 
+        static bool IsLeading(Group<uint, Unit, int> group) => group.Driver.Status.Current.Core.IsLeader;
+
         bool HaveSameLog() => groups.TrueForAll(group => group.IsOnline && group.Committed == groups[0].Committed);
     }
 
@@ -53,15 +66,15 @@ internal static class GroupScripts
     {
         Network[] nodes = [await world.StartAsync(), await world.StartAsync(), await world.StartAsync()];
         await world.IntroduceAsync();
-        await world.ExpectAsync(Join(nodes[0], new()).ExecuteAsync(1).AsTask(), 30, "progress", "the first member writes");
+        await world.ExpectAsync(Join(nodes[0], new()).When.Online().WaitAsync().AsTask(), 30, "progress", "the first member leads");
         await world.DelayAsync(TimeSpan.FromSeconds(10));
-        world.Transports.Links.Block(nodes[0].Local.Endpoint.LocalAddresses[0].Address, nodes[1].Local.Endpoint.LocalAddresses[0].Address);
+        world.Block(nodes[0], nodes[1]);
         var newcomer = Join(nodes[1], new());
         await world.DelayAsync(TimeSpan.FromSeconds(1));
         if (newcomer.IsLeader)
             world.Fail("new-group", "the newcomer has bootstrapped the group again");
         world.Transports.Links.Heal();
-        await world.ExpectAsync(newcomer.When.Online().WaitAsync(), 30, "progress", "the newcomer joins");
+        await world.ExpectAsync(newcomer.When.Online().WaitAsync().AsTask(), 30, "progress", "the newcomer joins");
     }
 
     private static Group<uint, Unit, int> Join(Network node, GroupOptions options) => node.Groups.Join(Key, static () => new Counter(), options);

@@ -5,13 +5,13 @@ internal sealed class ScriptWorld(ulong seed, RunOptions options, Func<ScriptWor
 {
     private readonly List<Network> _nodes = [];
 
-    public ulong Seed { get; } = seed;
-
     public async Task<Network> StartAsync()
     {
         _nodes.Add(await StartNodeAsync($"n{_nodes.Count}", new(), []));
         return _nodes[^1];
     }
+
+    public void Block(Network from, Network to) => Transports.Links.Block(from.Local.Endpoint.LocalAddresses[0].Address, to.Local.Endpoint.LocalAddresses[0].Address);
 
     public Task IntroduceAsync() => IntroduceAllAsync(_nodes.Count, index => _nodes[index]);
 
