@@ -1,3 +1,4 @@
+using Mosaik.Backups.Protocol;
 using Mosaik.Collections;
 using Mosaik.Jobs;
 using Mosaik.Simulation.Deployments;
@@ -13,7 +14,7 @@ internal static class RestoreCommitScenarios
 
     public static IWorld World { get; } = new BackupWorldKind(
         "restore-commits", "a restore of a database and a queue crashes twice, after each number of uploaded objects",
-        [CommitWithoutDatabaseAsync, .. Enumerable.Range(0, Steps).Select(CrashAfter), OpenLate("main"), OpenLate("mails")]);
+        [CommitWithoutDatabaseAsync, .. Enumerable.Range(0, Steps).Select(CrashAfter), OpenLate("main"), OpenLate("mails"), CommitElsewhereAsync]);
 
     private static Func<BackupWorld, Task> CrashAfter(int objects)
     {
@@ -88,15 +89,31 @@ internal static class RestoreCommitScenarios
             world.Require(!restored.Contains(FirstNewOrder) && world.Events.Contains(RestoreRepeatedEvent), Whole, $"the orders are {string.Join(' ', restored)}");
             world.Require(restored.Contains(FirstNewOrder + 1), Kept, "the order of the second attempt is lost");
         }
+    }
 
-        static async Task OrderAndCrashAsync(BackupWorld world, Shop shop, int number)
-        {
-            await world.ExpectReadyAsync(shop.Pods);
-            await shop.OrderAsync(number);
-            await world.PassAsync(5);
-            await world.StopAsync(shop.Pods, crashes: true);
-            await world.PassAsync(1);
-        }
+    /// <summary>A node that has other groups open commits the restore first, so its commit lists neither the database nor the queue.</summary>
+    private static async Task CommitElsewhereAsync(BackupWorld world)
+    {
+        var store = await PrepareAsync(world);
+        var epochs = CountEpochs();
+        var shop = await Shop.StartAsync(world);
+        await world.UntilAsync(() => CountEpochs() == epochs + 2, 60, Late, "both groups start an epoch");
+        world.Require(!IsCommitted(store), Late, "the commit precedes the snapshots");
+        if (shop.Pods[0].Backup is { Destination: { } destination, Committer.Digest: { } digest })
+            await destination.Client.UnencryptedClient.CreateIfAbsentAsync(BackupNames.GetCommitName(RestoreCommit.GetId(digest)), new RestoreCommit(1, [2]).Encode(), default);
+        await OrderAndCrashAsync(world, shop, FirstNewOrder);
+        world.Require((await VerifyAsync(world)).Contains(FirstNewOrder), Kept, "the order after the commit is lost");
+
+        int CountEpochs() => store.Objects.Keys.Count(static name => name.EndsWith("/history", StringComparison.Ordinal));
+    }
+
+    private static async Task OrderAndCrashAsync(BackupWorld world, Shop shop, int number)
+    {
+        await world.ExpectReadyAsync(shop.Pods);
+        await shop.OrderAsync(number);
+        await world.PassAsync(5);
+        await world.StopAsync(shop.Pods, crashes: true);
+        await world.PassAsync(1);
     }
 
     // Listings must keep working, because the restore of the queue lists the database's log.

@@ -37,8 +37,9 @@ internal sealed class EpochWriter(GroupBackup group, BackupReader reader)
             var record = new EpochRecord(history, group.UnixTimeMs, group.Name, group.Context.Definition.Description, restoreDigest)
             {
                 AwaitsCommit = group.NodeBackup.Committer.Digest is not null && !group.IsStateless, // terms must never repeat
-                MustBeListed = true,
             };
+            if (record.AwaitsCommit) // an epoch that starts after the commit cannot belong to a lost attempt
+                record = record with { MustBeListed = await group.NodeBackup.Committer.ReadCommitAsync(reader, record, stopToken).ConfigureAwait(false) is null };
             if (record.AwaitsCommit && history.IsUnconfirmedRestore && await group.NodeBackup.Committer.HasLostAttemptAsync(index, reader, stopToken).ConfigureAwait(false))
                 BackupLog.RestoreRepeated(group.Context.Logger, group.Context.GroupId);
             var epochNumber = index.EpochNumbers.LastOrDefault(0UL) + 1;

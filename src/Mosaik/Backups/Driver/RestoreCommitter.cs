@@ -1,3 +1,4 @@
+using System.Collections.Concurrent;
 using Mosaik.Backups.Protocol;
 using Mosaik.Groups;
 using Mosaik.Groups.Protocol.Histories;
@@ -19,8 +20,10 @@ internal sealed class RestoreCommitter(NetworkGroups groups, NodeBackup node)
     // Only the caller that has set _isChecking uses these two fields.
     private readonly HashSet<UniqueId> _uploadedHistories = [];
     private TimeSpan _commitAt;
-    private volatile KnownCommit? _known;
     private bool _isChecking;
+
+    // A commit never changes, so all groups share one read. There is one entry for the restore, and at most one for each local history.
+    private readonly ConcurrentDictionary<ulong, RestoreCommit> _commits = [];
 
     /// <summary>The digest of <c>RestoreFrom</c>, or null if repeating the setting discards nothing, because it names the end of <c>Backup</c>.</summary>
     public UniqueId? Digest { get; } = node.Settings is { RestoreFrom: { } from, Backup: { } to } && from.Digest != to.Digest ? from.Digest : default(UniqueId?);
@@ -54,20 +57,28 @@ internal sealed class RestoreCommitter(NetworkGroups groups, NodeBackup node)
     {
         for (; ; await reader.Client.DelayAsync(PollInterval, stopToken).ConfigureAwait(false))
         {
-            if (!hasSnapshot() || Interlocked.Exchange(ref _isChecking, true))
-                continue;
             try
             {
-                if (await ReadCommitAsync(reader, epoch, stopToken).ConfigureAwait(false) is not null
-                    || group.UnixTimeMs > epoch.CreatedAt + MaxDelayMs || await AreAllUploadedAsync(reader, stopToken).ConfigureAwait(false))
-                {
-                    await CommitAsync(reader, epoch, stopToken).ConfigureAwait(false);
-                    return;
-                }
+                if (!hasSnapshot() || !(_commits.ContainsKey(RestoreCommit.GetId(epoch.AppliedRestoreDigest)) || await IsDueAsync().ConfigureAwait(false)))
+                    continue;
+                await CommitAsync(reader, epoch, stopToken).ConfigureAwait(false);
+                return;
             }
             catch (BackupException error)
             {
                 group.LogFailure(error);
+            }
+        }
+
+        // One group checks at a time, so that the requests do not grow with the number of groups.
+        async Task<bool> IsDueAsync()
+        {
+            if (Interlocked.Exchange(ref _isChecking, true))
+                return false;
+            try
+            {
+                return await ReadCommitAsync(reader, epoch, stopToken).ConfigureAwait(false) is not null
+                    || group.UnixTimeMs > epoch.CreatedAt + MaxDelayMs || await AreAllUploadedAsync(reader, stopToken).ConfigureAwait(false);
             }
             finally
             {
@@ -86,27 +97,31 @@ internal sealed class RestoreCommitter(NetworkGroups groups, NodeBackup node)
             await CreateAsync(epoch.AppliedRestoreDigest, [.. running.Distinct().Take(RestoreCommit.MaxHistories)]).ConfigureAwait(false);
         }
 
-        // The epoch is running, so it belongs to the committed attempt, although its group was opened later or on other nodes.
+        // The epoch is running, so it belongs to the committed attempt, although the committing node did not have its group open.
         if (!await IsCommittedAsync(reader, epoch, stopToken).ConfigureAwait(false))
             await CreateAsync(epoch.History.Id, []).ConfigureAwait(false);
 
-        Task CreateAsync(UniqueId id, ulong[] histories) => reader.Client.UnencryptedClient.CreateIfAbsentAsync(
-            BackupNames.GetCommitName(RestoreCommit.GetId(id)), new RestoreCommit(node.UnixTimeMs, histories).Encode(), stopToken);
+        // Another node may have won, so the object is read back.
+        async Task CreateAsync(UniqueId id, ulong[] histories)
+        {
+            var body = new RestoreCommit(node.UnixTimeMs, histories).Encode();
+            await reader.Client.UnencryptedClient.CreateIfAbsentAsync(BackupNames.GetCommitName(RestoreCommit.GetId(id)), body, stopToken).ConfigureAwait(false);
+            await ReadAsync(reader, id, stopToken).ConfigureAwait(false);
+        }
     }
+
+    /// <summary>Returns the commit of the restore that an epoch has recorded, or null.</summary>
+    public Task<RestoreCommit?> ReadCommitAsync(BackupReader reader, EpochRecord epoch, CancellationToken stopToken) => ReadAsync(reader, epoch.AppliedRestoreDigest, stopToken);
 
     private async Task<bool> IsCommittedAsync(BackupReader reader, EpochRecord epoch, CancellationToken stopToken) =>
         await ReadCommitAsync(reader, epoch, stopToken).ConfigureAwait(false) is { } commit
-        && (commit.Covers(epoch) || await reader.ReadCommitAsync(RestoreCommit.GetId(epoch.History.Id), stopToken).ConfigureAwait(false) is not null);
+        && (commit.Covers(epoch) || await ReadAsync(reader, epoch.History.Id, stopToken).ConfigureAwait(false) is not null);
 
-    // A commit never changes, so all groups share one read.
-    private async Task<RestoreCommit?> ReadCommitAsync(BackupReader reader, EpochRecord epoch, CancellationToken stopToken)
+    private async Task<RestoreCommit?> ReadAsync(BackupReader reader, UniqueId owner, CancellationToken stopToken)
     {
-        var (id, known) = (RestoreCommit.GetId(epoch.AppliedRestoreDigest), _known);
-        if (known?.Id == id)
-            return known.Commit;
-        var commit = await reader.ReadCommitAsync(id, stopToken).ConfigureAwait(false);
-        if (commit is not null)
-            _known = new(id, commit);
+        var id = RestoreCommit.GetId(owner);
+        if (!_commits.TryGetValue(id, out var commit) && (commit = await reader.ReadCommitAsync(id, stopToken).ConfigureAwait(false)) is not null)
+            _commits[id] = commit;
         return commit;
     }
 
@@ -131,6 +146,4 @@ internal sealed class RestoreCommitter(NetworkGroups groups, NodeBackup node)
 
         return groups.Context.Now >= _commitAt;
     }
-
-    private sealed record KnownCommit(ulong Id, RestoreCommit Commit);
 }
