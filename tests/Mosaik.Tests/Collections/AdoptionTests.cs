@@ -150,6 +150,7 @@ public sealed class AdoptionTests : IDisposable
         var consumer = hosts[1].Node.Streams.Consume<Sale>("sales");
         await producers[0].WriteAsync(Apples);
         Assert.Equal(Apples, await consumer.ReadAsync());
+        Assert.Equal(1, Count(hosts[1], 3061));
     });
 
     [Fact]

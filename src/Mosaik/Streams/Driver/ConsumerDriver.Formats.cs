@@ -13,7 +13,7 @@ namespace Mosaik.Streams.Driver;
 internal sealed partial class ConsumerDriver<T>
 {
     private readonly HashSet<PeerId> _mismatchedProducers = [];
-    private bool _hasAdopted, _hasReportedBothFormats, _hasSeenOwnFormat;
+    private bool _hasAdopted, _hasReportedBothFormats, _hasReportedEcho, _hasSeenOwnFormat;
     private volatile bool _isRepublished;
 
     private StreamId? AdoptableId => Options.OtherCodec is null ? null : Options.Mismatch?.Id;
@@ -86,6 +86,14 @@ internal sealed partial class ConsumerDriver<T>
     {
         if (!_hasAdopted || _isRepublished || _hasReportedBothFormats || _mismatchedProducers.Count == 0)
             return;
+
+        // Until their source is online, two gateways look like the members of a chat.
+        if (!_hasReportedEcho && !Options.IncludeOwnNode && AdoptableId is { } id && Context.Discovery.Driver.Local.Entry.HasStream(id))
+        {
+            _hasReportedEcho = true;
+            StreamsLog.AdoptedFormatIsProduced(Context.Logger, Name);
+        }
+
         _hasReportedBothFormats = HasPeerWithOwnFormat();
         if (_hasReportedBothFormats)
             StreamsLog.BothFormatsReceived(Context.Logger, Name);

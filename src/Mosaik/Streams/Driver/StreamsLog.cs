@@ -130,6 +130,11 @@ internal static partial class StreamsLog
         + "stream in the other format, each message arrives twice. Set Format on the consumer or its node to receive only one format.")]
     public static partial void BothFormatsReceived(ILogger logger, string stream);
 
+    [LoggerMessage(3061, LogLevel.Warning,
+        "Stream {Stream}: this consumer has no Format, and has adopted the format in which its own node produces the stream. If several nodes "
+        + "republish what they receive, they repeat each other's messages forever. Set Format on the consumer.")]
+    public static partial void AdoptedFormatIsProduced(ILogger logger, string stream);
+
     [LoggerMessage(3200, LogLevel.Error, "Stream {Stream}: this node receives nothing from {Peer:N}, whose release has an incompatible type. {Conflict}")]
     public static partial void ProducerIncompatible(ILogger logger, string stream, PeerId peer, string conflict);
 
