@@ -261,6 +261,11 @@ internal static partial class GroupsLog
         + "results can be wrong. Test Load with StateMachineAssert, or set StrictnessLevel to 1, which loads into a new instance from the factory.")]
     public static partial void LoadsIntoUsedMachine(ILogger logger, GroupId group);
 
+    [LoggerMessage(9274, LogLevel.Warning,
+        "Group {Group:N}: the state machine is replaced with a new instance from the factory, because Load has failed or has left a state of "
+        + "another size than the snapshot. A reference to the earlier instance sees no further changes. Subscribe to the instance inside the factory.")]
+    public static partial void ReplacesUsedMachine(ILogger logger, GroupId group);
+
     [LoggerMessage(9272, LogLevel.Warning,
         "Group {Group:N}: a snapshot exceeds {Bytes} bytes, so the group pauses to copy it to a temporary file, or into memory if that file fails. "
         + "Return chunks that later commands cannot change, and set HasImmutablePieces.")]

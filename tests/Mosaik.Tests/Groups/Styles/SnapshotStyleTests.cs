@@ -55,6 +55,7 @@ public sealed class SnapshotStyleTests : IDisposable
             await returned.When.Online();
             Assert.Equal(59, (await returned.QueryAsync(default, Consistency.Strong)).Result);
             Assert.Equal(5, _instanceCount);
+            Assert.Single(hosts[2].Log.Lines, static line => line.Id == 9274);
 
             async Task AddAsync(int first)
             {

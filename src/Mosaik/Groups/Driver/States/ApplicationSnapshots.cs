@@ -45,11 +45,16 @@ internal sealed class ApplicationSnapshots(Func<ISnapshotable> getMachine, Actio
         RecordSize(pieces);
 
         // Load may only add to the state that it finds, which needs a new instance. But the application may hold the current instance.
-        if (renew is not null && context.NodeContext.Policy.StrictnessLevel < 1 && TryLoadIntoUsedMachine(pieces))
+        if (renew is not null && context.NodeContext.Policy.StrictnessLevel < 1)
         {
-            if (!Interlocked.Exchange(ref _hasReportedLoad, true))
-                GroupsLog.LoadsIntoUsedMachine(context.Logger, context.GroupId);
-            return;
+            if (TryLoadIntoUsedMachine(pieces))
+            {
+                if (!Interlocked.Exchange(ref _hasReportedLoad, true))
+                    GroupsLog.LoadsIntoUsedMachine(context.Logger, context.GroupId);
+                return;
+            }
+
+            GroupsLog.ReplacesUsedMachine(context.Logger, context.GroupId);
         }
 
         renew?.Invoke();
