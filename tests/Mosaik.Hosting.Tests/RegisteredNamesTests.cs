@@ -47,6 +47,16 @@ public sealed class RegisteredNamesTests : ClusterHosts
     }
 
     [Theory, InlineData(false), InlineData(true)]
+    public async Task Every_dropped_name_is_remembered(bool isInDatabase)
+    {
+        await RunAsync(isInDatabase, level: 0, ["stock", "users"], WriteAsync);
+        await RunAsync(isInDatabase, level: 0, ["users", "stock"], WriteAsync);
+        await RunAsync(isInDatabase, level: 0, ["inventory"], WriteAsync);
+        var lines = await File.ReadAllLinesAsync(Path.Combine(Root.FullName, "data", "replaced-names"));
+        Assert.Equal(["stock", "users"], lines.Select(static line => line.Split(' ')[^1]));
+    }
+
+    [Theory, InlineData(false), InlineData(true)]
     public async Task The_strictness_level_refuses_a_rename_also_after_a_restart(bool isInDatabase)
     {
         await RunAsync(isInDatabase, level: 1, ["stock"], WriteAsync);

@@ -203,6 +203,7 @@ internal sealed class LocalMemberManager(
                 disk.LogEmptyStart(relatedGroup);
             var isEmpty = context.UnopenedData.HasNewDirectory |= journal.IsNew && conversionSourceId is null;
             var unopened = (_definitions.Scan?.UnopenedGroups ?? []).Where(record => isEmpty || record.Relation != NameRelation.DroppedName);
+            context.NodeContext.Storage?.RememberRenames(unopened);
             context.UnopenedData.Track(
                 DataPlace.Disk, () => NameCore.Decide(context.Definition.Declaration, unopened.Where(record => record.Group is { } id && !registration.WasOpen(id))));
             return journal;

@@ -15,7 +15,7 @@ internal sealed class NodeStorage(GroupsContext context, NodeDataDirectory dataD
 
     public IClusterIdStore ClusterIds { get; } = new ClusterFile(context, dataDirectory);
 
-    public void Remember(NameReplacement replacement) => RegisteredNames?.Remember(replacement);
+    public void RememberRenames(IEnumerable<NameRecord> records) => RegisteredNames?.Remember(records);
 
     public bool TryAnnounceStoredGroups() => _announcer.TryAnnounceStoredGroups();
 

@@ -15,7 +15,7 @@ internal sealed class RegisteredNames(GroupsContext context, NodeDataDirectory d
 {
     public const string FileName = "names", ReplacementsFileName = "replaced-names";
 
-    private const int MaxReplacements = 16;
+    private const int MaxReplacements = 256;
 
     private static readonly TimeSpan PollInterval = TimeSpan.FromMilliseconds(100);
 
@@ -27,7 +27,11 @@ internal sealed class RegisteredNames(GroupsContext context, NodeDataDirectory d
 
     public void Load() => _ = (_previousLines.Value, _previousReplacements.Value);
 
-    public void Remember(NameReplacement replacement) => _replacements[Format(replacement)] = true;
+    public void Remember(IEnumerable<NameRecord> records)
+    {
+        foreach (var replacement in records.Select(static record => record.Replacement).OfType<NameReplacement>())
+            _replacements[Format(replacement)] = true;
+    }
 
     public bool WasReplaced(NameReplacement replacement) => HasReplacements && _previousReplacements.Value.Contains(Format(replacement), StringComparer.Ordinal);
 

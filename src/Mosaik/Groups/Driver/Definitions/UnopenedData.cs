@@ -18,10 +18,8 @@ internal sealed class UnopenedData(GroupContext context)
     /// <summary>Tracks a place if it has such data, and logs the place's first record.</summary>
     public void Track(DataPlace place, Func<NameVerdict> decide)
     {
-        if (decide() is not { UnopenedData: { } record } verdict)
+        if (decide().UnopenedData is not { } record)
             return;
-        if (verdict is { Answer: NameAnswer.LeftBehind, Cause.Replacement: { } replacement })
-            context.NodeContext.Storage?.Remember(replacement);
         var hasOwnEvent = record is { Group: not null, Relation: not NameRelation.DroppedName }; // event 4104 names the directory
         if (!_places.TryAdd(place, decide))
             _places[place] = decide;

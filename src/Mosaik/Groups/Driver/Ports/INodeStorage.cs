@@ -13,8 +13,8 @@ internal interface INodeStorage
     /// <summary>Waits for the application to open its groups, and then announces the remaining stored groups as closed.</summary>
     Task AnnounceClosedGroupsAsync(CancellationToken cancellationToken);
 
-    /// <summary>Keeps the suspicion of a rename beyond this process, because the next one no longer sees the name as added.</summary>
-    void Remember(NameReplacement replacement);
+    /// <summary>Keeps suspected renames beyond this process, because the next process no longer sees their names as added.</summary>
+    void RememberRenames(IEnumerable<NameRecord> records);
 
     /// <summary>Gives a starting member access to the disk. Once <paramref name="isLeaving"/> returns true, waits for the disk time out.</summary>
     IMemberStorage CreateMemberStorage(GroupContext group, Func<bool> isLeaving);

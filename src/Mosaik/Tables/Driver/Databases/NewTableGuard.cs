@@ -108,6 +108,7 @@ internal sealed class NewTableGuard
             select (old.Id, Record: record with { Replacement = new(table.Name, old.Name, DatabaseName) })).ToList();
         if (Refuse(suspects.Select(static suspect => suspect.Record)) is { } refusal)
             return refusal;
+        names?.Remember(suspects.Select(static suspect => suspect.Record));
         _database.Group.Driver.Context.UnopenedData.Track(DataPlace.Database, () =>
         {
             var remaining = RenameDetector.FindAbandoned(DatabaseState.From(_database.PublishedState), getDeclaredIds());
