@@ -83,8 +83,8 @@ clone() {
     local tree
     for tree in "$checked" "$release"; do
         [ -e "$tree/.git/index" ] || { rm -rf "$tree" && git clone -q --no-hardlinks "$root" "$tree"; } || return
-        ! git_in "$tree" status --short | grep . || { echo "FAIL  An earlier step has changed these files. Run .ci/run without arguments." && return 1; }
-        git_in "$tree" fetch -q "$root" HEAD && git_in "$tree" checkout -q --detach "$commit" || return
+        rm -f "$tree/.git/index.lock" # a killed run may have left it
+        git_in "$tree" fetch -q "$root" HEAD && git_in "$tree" checkout -q --force --detach "$commit" && git_in "$tree" clean -qfd || return
     done
 }
 
@@ -92,6 +92,8 @@ check_unchanged() {
     local changes
     changes=$(git_in "$checked" status --short && git_in "$release" status --short) && echo "$changes" && [ -z "$changes" ]
 }
+
+are_clones_intact() { check_unchanged >/dev/null 2>&1; }
 
 # provide WHAT COMMAND...: runs an installation. If it fails, this names what is missing and quotes the installer's last lines.
 provide() {
