@@ -218,10 +218,10 @@ public sealed class FaultDrillTests
         await shop.SendAsync(3, "clock-ahead");
         await shop.DiagnoseAsync("clock-skew", "The clock of web-3 is skewed", "Synchronize the clocks", () => shop.SendAsync(3, "clock-correct"));
 
-        // The agreed time returns by itself unless a voter is absent.
+        // The agreed time returns by itself, also while a voter that supports the correction is absent.
         await shop.StopAsync(3);
         await Task.WhenAll(shop.SendAsync(1, "clock-month-ahead", "write-in-future"), shop.SendAsync(2, "clock-month-ahead", "write-in-future"));
         await Task.WhenAll(shop.SendAsync(1, "clock-correct"), shop.SendAsync(2, "clock-correct"));
-        await shop.DiagnoseAsync("time-ahead", "is in the future", "Start and upgrade all members", () => shop.StartAsync(3));
+        await shop.DiagnoseAsync("voters-missing", "missing voters", "Start the missing replica", () => shop.StartAsync(3));
     }
 }
