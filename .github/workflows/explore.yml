@@ -15,7 +15,7 @@ jobs:
     container:
       image: debian:12
       options: --privileged # for network namespaces
-    timeout-minutes: 240
+    timeout-minutes: 350
     steps:
       # .ci/run installs the programs that it tests against, with apt-get, npm and micromamba.
       - run: apt-get update && apt-get install -y build-essential bzip2 curl git libicu72 procps python3 unzip xz-utils zlib1g-dev
