@@ -93,8 +93,6 @@ check_unchanged() {
     changes=$(git_in "$checked" status --short && git_in "$release" status --short) && echo "$changes" && [ -z "$changes" ]
 }
 
-are_clones_intact() { check_unchanged >/dev/null 2>&1; }
-
 # provide WHAT COMMAND...: runs an installation. If it fails, this names what is missing and quotes the installer's last lines.
 provide() {
     local output
