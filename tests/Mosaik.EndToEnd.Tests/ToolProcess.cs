@@ -127,7 +127,8 @@ internal sealed class ToolProcess : IAsyncDisposable
                 return Task.CompletedTask;
             var reached = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
             _waits.Add((count, reached));
-            return Within(reached.Task, $"{count} lines");
+            var what = $"{count} lines";
+            return Within(UnlessOutputEndsAsync(reached.Task, what), what);
         }
     }
 
