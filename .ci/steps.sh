@@ -1,7 +1,7 @@
 # The steps of .ci/run.
 #
 # LANE    A lane runs one step at a time, in this order. Clusters under load cost more in total when they slow each other down, so they share a
-#         lane, and the slow tests take two. "background" has a low priority.
+#         lane, and the slow tests take two. "background" has the lowest priority, so it uses the cores while other steps wait.
 #         A step in "alone" measures time or needs the end of the run, so nothing runs beside it.
 # INPUTS  The committed files whose change makes --resume repeat the step: "tree" is all of them, and "code" is all but docs/ and the pages in the root.
 #         A step with "none" is always repeated.
@@ -25,21 +25,21 @@ step      counts             background  code    clone,checked-build      eng/co
 step      simulation         background  code    clone,checked-build      eng/simulate
 step      compat             clusters    code    clone,release,released-builds  'eng/compat nodes'
 step      deployments        clusters    code    clone,release            'eng/scenarios/deployments --short'
-step      object-stores      clusters    code    clone,release            eng/scenarios/backup-stores
+step      object-stores      clusters    code    clone,release            'eng/scenarios/backup-stores 0'
 step      tutorials          clusters    tree    clone,demo,release       'eng/scenarios/tutorials "$home"'
 step      interop            mixed       code    clone,release            eng/interop/run
-step      kill-forwarders    mixed       code    clone,release            eng/scenarios/kill-forwarders
-step      dashboard          mixed       code    clone,release            eng/scenarios/dashboard-application
 step      alerts             mixed       tree    clone,tools              eng/scenarios/alerts
 step      released-programs  mixed       code    clone,release            'eng/compat programs'
 step      released-tests     mixed       code    clone,release,released-builds  'eng/lib/isolate-network eng/compat tests'
-step      slow-tests         clusters,mixed  tree    clone,checked-build,release  slow_tests
+step      slow-tests         clusters,mixed  tree    clone,checked-build,release  'slow_tests --filter-not-method'
 long_step mutants            background  code    clone,mutant-build       eng/mutation/run
 long_step soak               background  code    clone,checked-build      eng/soak
 long_step large-cases        background  code    clone,analyzers          large_cases
 long_step native             build       code    clone,restore            'nice eng/platforms/native-aot'
 long_step packages           build       tree    clone,release            'nice eng/scenarios/install-packages'
 long_step site               build       tree    clone,release            'nice eng/docs/site'
+long_step slowest-tests      clusters    code    clone,checked-build,release  'slow_tests --filter-method'
+long_step store-drills       clusters    code    clone,release            eng/scenarios/backup-stores
 long_step released-slow-tests clusters   code    clone,release,released-builds  'eng/lib/isolate-network eng/compat tests --slow'
 long_step older-releases     clusters    code    clone,release,released-builds  'eng/compat nodes --older'
 long_step kill-replicas      clusters    code    clone,release            'eng/scenarios/kill-replicas 1'
@@ -47,6 +47,8 @@ long_step kill-workers       clusters    code    clone,release            eng/sc
 long_step lose-volumes       clusters    code    clone,release            'eng/scenarios/lose-volumes "" 3'
 long_step fill-memory        clusters    code    clone,release            eng/scenarios/fill-memory
 long_step drill              clusters    code    clone,release            eng/scenarios/drill
+long_step kill-forwarders    mixed       code    clone,release            eng/scenarios/kill-forwarders
+long_step dashboard          mixed       code    clone,release            eng/scenarios/dashboard-application
 long_step hosts              mixed       code    clone,release            eng/scenarios/multiple-hosts
 long_step containers         mixed       tree    clone,release            eng/scenarios/containers
 long_step windows            mixed       tree    clone,release            eng/platforms/windows
@@ -62,7 +64,7 @@ checked=$home/mosaik
 # enter_step NAME: sets the directory, the environment and the priority of a step.
 enter_step() {
     [ "$1" = clone ] || cd "$release" || return
-    [ "${lane_of[$1]}" != background ] || renice -n 10 -p $BASHPID >/dev/null
+    [ "${lane_of[$1]}" != background ] || renice -n 19 -p $BASHPID >/dev/null
     unset CI
     export DOTNET_CLI_TELEMETRY_OPTOUT=1 DOTNET_NOLOGO=1 DOTNET_SKIP_FIRST_TIME_EXPERIENCE=1 NUGET_XMLDOC_MODE=skip
     # Hundreds of processes live for seconds on cores that are never idle: it does not pay to profile their code, to map it twice, or to spin.
@@ -142,10 +144,13 @@ readme_command() {
     as_user sh -c "${lines[$1 - 1]}"
 }
 
-# Together with the README's command, this runs every test. A project without slow tests exits with code 8.
+# Each of these tests takes over a minute, and a shorter check in the usual run covers the same feature.
+slowest=('*.WebServiceTests.*' '*.StockServiceTests.Replicas_are_replaced_*' '*.CaptureTests.*' '*.SlowLinkOverloadTests.*')
+
+# slow_tests FILTER: runs the slowest tests, or all other slow tests. A project without such tests exits with code 8.
 slow_tests() {
     eng/lib/isolate-network env -C "$checked" dotnet test --test-modules 'artifacts/bin/*.Tests/checked/*.Tests.dll' \
-        --filter-trait Category=Slow --ignore-exit-code 8
+        --filter-trait Category=Slow "$1" "${slowest[@]}" --ignore-exit-code 8
 }
 
 # The cases of unit tests that need minutes: a week of backups, and a member that joins a million entries.
