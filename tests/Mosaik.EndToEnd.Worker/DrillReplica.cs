@@ -80,7 +80,6 @@ internal sealed class DrillReplica(string release)
             ["verify"] = VerifyAsync,
             ["write"] = async () => await orders.SetAsync("written", "", TimeSpan.FromMinutes(10)),
             ["write-in-future"] = WriteInFutureAsync,
-            ["time-returns"] = WaitForTimeToReturnAsync,
             ["enqueue"] = async () => await mail.EnqueueAsync("job"),
             ["fill-queue"] = () => Task.WhenAll(Enumerable.Range(0, 20).Select(_ => mail.EnqueueAsync("job".PadRight(49_000)).AsTask())),
             ["fill-table"] = () => FillAsync(orders),
@@ -125,16 +124,6 @@ internal sealed class DrillReplica(string release)
                 await orders.SetAsync("future", "", TimeSpan.FromDays(40));
             }
             while (orders.Find("future")?.ExpiresAt < DateTimeOffset.UtcNow.AddDays(60));
-        }
-
-        async Task WaitForTimeToReturnAsync()
-        {
-            do
-            {
-                await Task.Delay(100);
-                await orders.SetAsync("present", "", RowLifetime.Until(DateTimeOffset.UtcNow.AddHours(1)));
-            }
-            while (await orders.GetAsync("present") is null);
         }
 
         static async Task UntilAsync(Func<bool> condition)

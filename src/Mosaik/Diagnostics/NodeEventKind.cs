@@ -72,7 +72,10 @@ internal enum NodeEventKind : byte
     /// </summary>
     ClockIgnored = 19,
 
-    /// <summary>The group's replicated clock is ahead of real time and cannot be set back. <c>Text</c> has the reason.</summary>
+    /// <summary>
+    /// The group's replicated clock is ahead of real time and cannot be set back yet. <c>Text</c> has the reason, and <c>Number</c> is 1 if
+    /// the clock will return without help.
+    /// </summary>
     TimeAhead = 20,
 
     /// <summary>Resolves <see cref="TimeAhead"/> if the event has a <c>Subject</c>, and otherwise <see cref="ClockIgnored"/>.</summary>

@@ -222,7 +222,6 @@ public sealed class FaultDrillTests
         await shop.StopAsync(3);
         await Task.WhenAll(shop.SendAsync(1, "clock-month-ahead", "write-in-future"), shop.SendAsync(2, "clock-month-ahead", "write-in-future"));
         await Task.WhenAll(shop.SendAsync(1, "clock-correct"), shop.SendAsync(2, "clock-correct"));
-        await shop.SendAsync(1, "time-returns");
-        await shop.DiagnoseAsync("voters-missing", "missing voters", "Start the missing replica", () => shop.StartAsync(3));
+        await shop.DiagnoseAsync("time-ahead", "is in the future", "Wait for a minute", () => shop.StartAsync(3));
     }
 }

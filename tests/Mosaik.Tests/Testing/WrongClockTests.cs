@@ -1,3 +1,4 @@
+using Mosaik.Diagnostics;
 using Mosaik.Groups;
 using Mosaik.Testing;
 using Mosaik.Tests.Groups;
@@ -50,6 +51,24 @@ public sealed class WrongClockTests : IDisposable
         clock.Days = 1;
         await _world.DelayAsync(TimeSpan.FromMinutes(5));
         Assert.Equal((4, false), (leader.Bonds.Count, leadership.IsCancellationRequested));
+    });
+
+    [Fact]
+    public void A_table_reports_its_time_in_the_future_while_it_waits_to_set_it_back() => _world.Run(async () =>
+    {
+        var clock = new OffsetClock(_world.Time) { Days = 30 };
+        var node = await _world.StartAsync("n", new NetworkOptions { TimeProvider = clock, Replicas = 1 });
+        var table = node.Collections.Table<string, string>("orders");
+        await table.SetAsync("future", "", TimeSpan.FromDays(1));
+
+        clock.Days = 0;
+        await _world.DelayAsync(TimeSpan.FromSeconds(20));
+        Assert.Equal([NodeEventKind.TimeAhead], GetClockEvents());
+        await _world.DelayAsync(TimeSpan.FromSeconds(40));
+        Assert.Equal([NodeEventKind.TimeAhead, NodeEventKind.ClockCorrected], GetClockEvents());
+
+        IEnumerable<NodeEventKind> GetClockEvents() =>
+            node.Local.Events.GetEventsAfter(0).Select(static item => item.Kind).Where(static kind => kind is NodeEventKind.TimeAhead or NodeEventKind.ClockCorrected);
     });
 
     private async Task<CounterGroup> JoinAsync(TimeProvider? clock, GroupOptions? options) =>

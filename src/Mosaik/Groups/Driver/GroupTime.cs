@@ -60,15 +60,16 @@ internal sealed class GroupTime(GroupsContext context, bool followsWallClock)
     /// <summary>Whether an entry's timestamp changes <see cref="Current"/>.</summary>
     public bool IsChangedBy(ReadOnlySpan<byte> entry, out long timestamp) => AgreedClock.TryRead(ref entry, out timestamp) && timestamp > _agreedClock.Time;
 
-    // Takes new clock samples. Returns whether they cover a quorum, and whether the replicated clock is ahead and must be set back.
-    public (bool HasQuorum, bool NeedsRewind) Update(long localOffset, bool isVoter, ClockSample[] peerSamples, int voterCount, int featureLevel)
+    // Takes new clock samples. Returns whether they cover a quorum, whether the replicated clock is far ahead, and whether it must be set back now.
+    public (bool HasQuorum, bool IsFarAhead, bool NeedsRewind) Update(
+        long localOffset, bool isVoter, ClockSample[] peerSamples, int voterCount, int featureLevel)
     {
         lock (_lock)
         {
             _quorumClock.Update(localOffset, isVoter, peerSamples, voterCount);
             _agreedClock.MayRewind = featureLevel >= AgreedClock.RewindLevel; // older state machine versions cannot set the clock back
             _agreedClock.TrackSkew(_quorumClock.UpperBound, context.Now);
-            return (_quorumClock.UpperBound is not null, _agreedClock.NeedsRewind(context.Now));
+            return (_quorumClock.UpperBound is not null, _agreedClock.IsFarAhead(context.Now), _agreedClock.NeedsRewind(context.Now));
         }
     }
 

@@ -119,6 +119,9 @@ internal sealed class AgreedClock
         _farAheadSince = isFarAhead ? _farAheadSince ?? now : null;
     }
 
+    /// <summary>Whether this clock has been far ahead for longer than the voters' wall clocks take to be sampled again after a jump.</summary>
+    public bool IsFarAhead(TimeSpan now) => now - _farAheadSince >= PauseDelay;
+
     public bool NeedsRewind(TimeSpan now) => now - _farAheadSince >= RewindDelay;
 
     /// <summary>

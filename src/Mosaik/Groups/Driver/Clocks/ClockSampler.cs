@@ -91,10 +91,14 @@ internal sealed partial class ClockSampler(GroupContext context, Action? onRewin
         _lastVoters = status.Voters;
         if (context.NodeContext.Policy.ApplicationTime is not null)
             return; // a test's clock differs from the voters' wall clocks on purpose
-        var (hasQuorum, needsRewind) = SampleVoterClocks(status, bonds);
+        var (hasQuorum, isFarAhead, needsRewind) = SampleVoterClocks(status, bonds);
         ReportSkew(hasQuorum);
-        if (hasQuorum && !needsRewind)
+        if (hasQuorum && !isFarAhead)
             ReportCorrection(ref _isTimeAheadReported, (UniqueId)context.GroupId);
+
+        // Rows already expire early while the leader waits, so the status must not be healthy.
+        if (isFarAhead && status.IsLeader && !_isTimeAheadReported)
+            ReportTimeAhead("the leader first waits 30 s, in case the clocks change again", returnsByItself: true);
         if (!needsRewind || !status.IsLeader)
             return;
 
@@ -130,8 +134,13 @@ internal sealed partial class ClockSampler(GroupContext context, Action? onRewin
         if (activationBlocker is not { } blocker || !context.NodeContext.ClockWarningLimiter.ShouldLog(nameof(TimeIsAhead), out _))
             return;
         TimeIsAhead(context.Logger, context.GroupId, Time.Current, blocker.Reason);
+        ReportTimeAhead(blocker.Reason, returnsByItself: false);
+    }
+
+    private void ReportTimeAhead(string reason, bool returnsByItself)
+    {
         context.NodeContext.RecordEvent(
-            new NodeEvent(NodeEventKind.TimeAhead, context.LocalId) { Subject = (UniqueId)context.GroupId, Text = blocker.Reason });
+            new NodeEvent(NodeEventKind.TimeAhead, context.LocalId) { Subject = (UniqueId)context.GroupId, Text = reason, Number = returnsByItself ? 1 : 0 });
         _isTimeAheadReported = true;
     }
 
@@ -159,7 +168,7 @@ internal sealed partial class ClockSampler(GroupContext context, Action? onRewin
         + "because {Reason}. Start and upgrade all members.")]
     private static partial void TimeIsAhead(ILogger logger, GroupId group, DateTimeOffset time, string reason);
 
-    private (bool HasQuorum, bool NeedsRewind) SampleVoterClocks(in RaftStatus status, ReadOnlySpan<BondConnection> bonds)
+    private (bool HasQuorum, bool IsFarAhead, bool NeedsRewind) SampleVoterClocks(in RaftStatus status, ReadOnlySpan<BondConnection> bonds)
     {
         // If the group has no voter set, treat every member that is not a learner as a voter.
         var voters = status.Voters is { Count: > 0 } knownVoters ? knownVoters : null;

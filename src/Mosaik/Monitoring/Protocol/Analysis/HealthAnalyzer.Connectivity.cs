@@ -294,7 +294,8 @@ internal sealed partial class HealthAnalyzer
                     "Expiration and schedules ignore this clock, but times that the application reads from it are wrong.", ClockSkewFix)
                 : new Problem(
                     Level.Degraded, $"The agreed time of '{EventFormatter.GetSubjectName(_overview, item.Data)}' is in the future.",
-                    $"It cannot be set back, because {item.Data.Text}.", "Rows with an absolute lifetime expire early.", "Start and upgrade all members.")
+                    $"It cannot be set back, because {item.Data.Text}.", "Rows with an absolute lifetime expire early.",
+                    item.Data.Number == 1 ? "Wait for a minute, and write the rows that have expired again." : "Start and upgrade all members.")
                 { Code = "time-ahead" };
             _problems.Add(problem with { Since = item.At });
         }
