@@ -51,6 +51,12 @@ public sealed class QuicConnection : IAsyncDisposable
     /// <summary>The shortest round-trip time of the current path, or null before the first sample.</summary>
     internal TimeSpan? MinRtt => _driver.MinRtt;
 
+    /// <summary>The number of packets that the peer has acknowledged, and the number of stream bytes that it has sent.</summary>
+    internal (long Acknowledgements, long ReceivedBytes) Counters => _driver.Counters;
+
+    /// <summary>Sends a PING frame, which the peer acknowledges.</summary>
+    internal void Ping() => _driver.Ping();
+
     /// <summary>The reason why the connection closed, or null while it is open.</summary>
     public QuicCloseInfo? CloseInfo => _driver.CloseInfo;
 

@@ -15,7 +15,7 @@ internal sealed class InMemoryConnection(
     long id,
     string alpn,
     bool isDialler,
-    byte[] exporterSecret) : ITransportConnection
+    byte[] exporterSecret) : IProbedConnection
 {
     private const int InitialStreamLimit = 100;
 
@@ -33,6 +33,8 @@ internal sealed class InMemoryConnection(
     private bool _isIdleTimerRunning;
     private int _idleTimerGeneration; // incremented to cancel the running timer
     private long _closedAt;
+    private long _acknowledgementCount, _receivedBytes;
+    private Action? _onPortClosed;
 
     public long Id { get; } = id;
 
@@ -54,6 +56,8 @@ internal sealed class InMemoryConnection(
     }
 
     public TransportCloseInfo? CloseInfo { get; private set; }
+
+    public (long Acknowledgements, long ReceivedBytes) Counters => (Volatile.Read(ref _acknowledgementCount), Volatile.Read(ref _receivedBytes));
 
     internal InMemoryTransportNetwork Network { get; } = network;
 
@@ -202,6 +206,28 @@ internal sealed class InMemoryConnection(
         HKDF.Expand(HashAlgorithmName.SHA256, exporterSecret, output, info);
     }
 
+    public void Probe()
+    {
+        lock (Network.Lock)
+        {
+            if (CloseInfo is null)
+                Network.Send(this, RemoteSide.OnProbeArrived);
+        }
+    }
+
+    public void SetPortClosedHandler(Action onClosed) => _onPortClosed = onClosed;
+
+    internal void OnAcknowledged() => _acknowledgementCount++;
+
+    internal void OnDataArrived(int byteCount) => _receivedBytes += byteCount;
+
+    /// <summary>Delivers an ICMP "port unreachable" message.</summary>
+    internal void ReportClosedPort()
+    {
+        if (CloseInfo is null)
+            _onPortClosed?.Invoke();
+    }
+
     /// <summary>Simulates a crash: closes this side without notifying the peer.</summary>
     internal void CloseSilently()
     {
@@ -239,12 +265,15 @@ internal sealed class InMemoryConnection(
 
     /// <summary>
     /// Responds to data that arrives after this side has closed, provided that the node is running or has restarted. The response repeats
-    /// the close during <see cref="ClosingPeriod"/>, and is a stateless reset afterwards. The caller must hold the network's lock.
+    /// the close during <see cref="ClosingPeriod"/>, and is a stateless reset afterwards. The host of a killed node reports the closed
+    /// port instead. The caller must hold the network's lock.
     /// </summary>
     internal void RespondAfterClose()
     {
         var (local, remote) = (Transport.EndPoint.Address, RemoteTransport.EndPoint.Address);
         var boundTransport = Network.FindTransport(Transport.EndPoint); // null after a crash, and a new instance after a restart
+        if (boundTransport is null && Transport.IsKilled)
+            Network.Send(this, RemoteSide.ReportClosedPort);
         if (RemoteSide.CloseInfo is not null || boundTransport is null || boundTransport.LocalId != Transport.LocalId)
             return;
         if (!Network.TrySampleLatency(local, remote, out var latency))
@@ -277,6 +306,14 @@ internal sealed class InMemoryConnection(
         CloseInfo is { Kind: TransportCloseKind.Local } ? TransportErrorKind.TransportClosed : TransportErrorKind.ConnectionClosed,
         $"The connection to {RemoteId:S} was {CloseInfo}.",
         CloseInfo);
+
+    private void OnProbeArrived()
+    {
+        if (CloseInfo is null)
+            Network.Send(this, RemoteSide.OnAcknowledged);
+        else
+            RespondAfterClose();
+    }
 
     private void MarkClosed(TransportCloseInfo info)
     {

@@ -281,6 +281,7 @@ internal sealed class InMemoryStream(
         }
 
         EnsureKnownToConnection();
+        _connection.OnDataArrived(chunk.Length);
         _readableSignal?.Set();
         chunk.ConvertToAcknowledgement(_connection);
         network.Send(chunk);
@@ -289,6 +290,7 @@ internal sealed class InMemoryStream(
     private void OnAcknowledged(StreamChunk chunk)
     {
         _acknowledgedBytes += chunk.Length;
+        _connection.OnAcknowledged();
         if (_ackWaiters.Count > 0)
             CompleteAcknowledgedWaiters();
         // Acknowledgements can be reordered, so the FIN may be acknowledged before earlier data.

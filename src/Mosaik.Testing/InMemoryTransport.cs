@@ -40,6 +40,9 @@ internal sealed class InMemoryTransport(InMemoryTransportNetwork network, Transp
 
     internal IPEndPoint EndPoint { get; } = endPoint;
 
+    /// <summary>Whether the node's process was killed while its host keeps running.</summary>
+    internal bool IsKilled { get; set; }
+
     /// <summary>This transport's connections in creation order. The list avoids scanning all connections of the network.</summary>
     internal LinkedList<InMemoryConnection> Connections { get; } = [];
 

@@ -166,6 +166,23 @@ public sealed class SimulatedWorld : IDisposable
         node.Abort();
     }
 
+    /// <summary>Kills a node's process. Unlike after <see cref="Crash"/>, its host keeps running and reports the closed port.</summary>
+    internal void Kill(Network node)
+    {
+        ((InMemoryTransport)node.Local.Endpoint).IsKilled = true;
+        Crash(node);
+    }
+
+    /// <summary>Delivers a false ICMP "port unreachable" message about <paramref name="peer"/> on each connection of <paramref name="node"/>.</summary>
+    internal void ReportClosedPort(Network node, Network peer)
+    {
+        lock (_transportNetwork.Lock)
+        {
+            foreach (var connection in ((InMemoryTransport)node.Local.Endpoint).Connections.Where(c => c.RemoteId == peer.Local.Id))
+                connection.ReportClosedPort();
+        }
+    }
+
     /// <summary>Stops all nodes.</summary>
     public void Dispose()
     {

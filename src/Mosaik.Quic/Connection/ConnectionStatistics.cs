@@ -12,6 +12,9 @@ internal sealed class ConnectionStatistics
 
     public ulong PacketsSent;
 
+    /// <summary>Sent packets that the peer has acknowledged.</summary>
+    public ulong PacketsAcknowledged;
+
     public ulong DuplicatePackets;
 
     public ulong DecryptionFailures;

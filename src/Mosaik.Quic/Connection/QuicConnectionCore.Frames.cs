@@ -169,6 +169,7 @@ internal sealed partial class QuicConnectionCore
 
     void ISentFrameHandler.OnFramesAcknowledged(PacketSpaceId space, ReadOnlySpan<SentFrame> frames)
     {
+        Statistics.PacketsAcknowledged++;
         var state = _levels.All[(int)space];
         foreach (ref readonly var frame in frames)
         {

@@ -12,6 +12,9 @@ internal sealed partial class QuicConnectionCore
     /// <summary>True while streams may be opened and written.</summary>
     public bool IsOpen => State == ConnectionState.Open;
 
+    /// <inheritdoc cref="StreamSet.ReceivedBytes"/>
+    public ulong ReceivedStreamBytes => _streams.ReceivedBytes;
+
     /// <summary>Bytes received and not yet read.</summary>
     public ulong BufferedReceiveBytes => _streams.BufferedReceiveBytes;
 
@@ -112,6 +115,15 @@ internal sealed partial class QuicConnectionCore
     /// </summary>
     public bool ExportKeyingMaterial(ReadOnlySpan<byte> label, ReadOnlySpan<byte> context, Span<byte> output) =>
         _handshake.ExportKeyingMaterial(label, context, output);
+
+    /// <summary>Sends a packet that the peer must acknowledge.</summary>
+    public void Ping()
+    {
+        if (!IsOpen)
+            return;
+        _idleTimer.RequestPing();
+        SignalWork();
+    }
 
     /// <summary>Stops or resumes granting flow control credit to the peer.</summary>
     public void SetWithholdingCredit(bool isWithholding) => _streams.IsWithholdingCredit = isWithholding;

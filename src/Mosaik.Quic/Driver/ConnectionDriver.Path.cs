@@ -14,6 +14,11 @@ internal sealed partial class ConnectionDriver
     /// <summary>The number of consecutive probe timeouts (PTOs, RFC 9002 §6.2) without an acknowledgement.</summary>
     public int ProbeTimeoutCount => Volatile.Read(ref _probeTimeoutCount);
 
+    /// <summary>Reads two counters of the core without the lock. A stale result is only an earlier count.</summary>
+    public (long Acknowledgements, long ReceivedBytes) Counters => ((long)Core.Statistics.PacketsAcknowledged, (long)Core.ReceivedStreamBytes);
+
+    public void Ping() => Driver.EventLoop.Run(static core => core.Ping(), Core);
+
     public ValueTask<bool> TryMigrateAsync(IPEndPoint remote, CancellationToken cancellationToken)
     {
         if (!IsClient)

@@ -71,6 +71,9 @@ internal sealed partial class StreamSet : IDisposable
         _remoteStreamCounters = [new(local.InitialMaxStreamsBidi), new(local.InitialMaxStreamsUni)];
     }
 
+    /// <summary>The sum of the highest received offsets of all streams. A retransmission does not increase it.</summary>
+    public ulong ReceivedBytes => _receiveCredit.ReceivedBytes;
+
     /// <summary>The total of received, unread bytes in all streams. Gaps before out-of-order data are included.</summary>
     public ulong BufferedReceiveBytes => _receiveCredit.ReceivedBytes - _receiveCredit.ConsumedBytes;
 

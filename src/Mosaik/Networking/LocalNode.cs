@@ -393,6 +393,7 @@ public sealed partial class LocalNode
             book.OnConnected(connection.RemoteId, remoteAddress, isOutbound, now);
             _connections.Add(connection);
         });
+        _context.Peers.OnOpened(connection);
         RecordOpened(connection); // for monitoring
         if (!isOutbound)
             _dialThrottle.OnInboundConnection(connection.RemoteId); // after the update, so that woken attempts see the new address
@@ -408,6 +409,7 @@ public sealed partial class LocalNode
             book.OnDisconnected(connection.RemoteId, remoteAddress, isOutbound, now);
             _connections.Remove(connection);
         });
+        _context.Peers.OnClosed(connection);
         RecordClosed(connection);
         if (connection.CloseInfo?.Kind is TransportCloseKind.Reset or TransportCloseKind.TimedOut)
             ConnectionLost?.Invoke(connection.RemoteId);

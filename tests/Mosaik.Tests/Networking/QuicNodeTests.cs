@@ -215,6 +215,31 @@ public sealed class QuicNodeTests
         Assert.Equal(taken, error.EndPoint);
     }
 
+    [Fact]
+    public void Pings_tell_a_quiet_peer_from_a_silent_peer() => InWorld(1, default, async world =>
+    {
+        await using var server = await world.StartServerAsync();
+        await using var client = await world.StartAsync();
+        var link = await client.Local.OpenLinkAsync(WireProtocol.Ping, server.Local.Address, default, default);
+        await link.SendRawAsync("hello"u8.ToArray());
+        var watch = client.Local.Links.Peers.Watch(link.Connection);
+        Assert.NotNull(watch);
+        for (var i = 0; i < 40; i++)
+        {
+            Assert.Equal(PeerState.Answering, watch.Check());
+            await world.DelayAsync(0.25);
+        }
+
+        world.Partition();
+        for (var i = 0; i < 9; i++)
+        {
+            watch.Check();
+            await world.DelayAsync(0.25);
+        }
+
+        Assert.Equal(PeerState.Silent, watch.Check());
+    });
+
     private static void InWorld(
         ulong seed, LinkConditions? conditions, Func<World, Task> body, Action<World>? after = null)
     {

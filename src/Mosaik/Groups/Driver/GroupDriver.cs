@@ -346,7 +346,7 @@ internal sealed partial class GroupDriver : IBondObserver
                 Receive(bond, message);
             if (bond.ReadAndResetProgress()) // part of a large message was transferred
                 _core.OnLargeMessageProgress(bond.PeerId, _context.Now, _effects.Current);
-            if (bond.SharedHeartbeat is { Connection.IsPortClosed: true }) // ICMP "port unreachable" suggests a crash
+            if (bond.SharedHeartbeat is { Connection.Peer.IsPortReportedClosed: true }) // ICMP "port unreachable" suggests a crash
                 _core.OnPortClosed(bond.PeerId, _context.Now, _effects.Current);
         }
     }

@@ -1,5 +1,6 @@
 using Microsoft.Extensions.Logging;
 using Mosaik.Diagnostics;
+using Mosaik.Networking.Driver.Peers;
 using Mosaik.Networking.Protocol;
 using Mosaik.Primitives;
 
@@ -31,6 +32,9 @@ internal sealed class LinkContext(
     public NetworkMetrics Metrics { get; } = metrics;
 
     public ILogger Logger { get; } = logger;
+
+    /// <summary>The node's failure detector.</summary>
+    public PeerMonitor Peers { get; } = new(timeProvider);
 
     /// <summary>Cancelled when the node stops.</summary>
     public CancellationToken Termination { get; } = termination;

@@ -6,7 +6,7 @@ using Mosaik.Quic;
 namespace Mosaik.Networking.Transport;
 
 /// <summary>Adapts a QUIC connection to <see cref="ITransportConnection"/>.</summary>
-internal sealed class QuicTransportConnection(QuicConnection connection) : ITransportConnection
+internal sealed class QuicTransportConnection(QuicConnection connection) : IProbedConnection
 {
     public long Id => connection.Id;
 
@@ -27,7 +27,10 @@ internal sealed class QuicTransportConnection(QuicConnection connection) : ITran
     public TransportCloseInfo? CloseInfo =>
         connection.CloseInfo is { } info ? QuicErrors.Translate(info) : null;
 
-    /// <summary>Sets the handler for reports that the peer's port is closed. The handler must not block.</summary>
+    public (long Acknowledgements, long ReceivedBytes) Counters => connection.Counters;
+
+    public void Probe() => connection.Ping();
+
     public void SetPortClosedHandler(Action onClosed) => connection.PortUnreachableCallback = onClosed;
 
     public ValueTask<ITransportStream> OpenStreamAsync(TransportStreamDirection direction, CancellationToken cancellationToken = default) =>

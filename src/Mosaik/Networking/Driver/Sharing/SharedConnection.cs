@@ -1,3 +1,4 @@
+using Mosaik.Networking.Driver.Peers;
 using Mosaik.Networking.Protocol;
 using Mosaik.Networking.Transport;
 using Mosaik.Primitives;
@@ -30,10 +31,6 @@ internal sealed class SharedConnection
 
     private static readonly TimeSpan OpenTimeout = TimeSpan.FromSeconds(10);
 
-    // Data that the peer sent before it exited may be read up to this long after its port is reported closed. Such data does not prove that
-    // the peer is alive.
-    private static readonly TimeSpan MaxReadLag = TimeSpan.FromMilliseconds(100);
-
     private readonly Lock _lock = new();
     private readonly SortedDictionary<long, StreamConnection> _links = []; // sorted, so that links close in a deterministic order
     private readonly HashSet<StreamConnection> _admittedLinks = []; // the inbound links that the handler has accepted
@@ -42,7 +39,6 @@ internal sealed class SharedConnection
     private int _pendingOpenCount;
     private int _streamLimit = InitialStreamLimit;
     private long _lastReceivedAt;
-    private long _portClosedAt; // a timestamp, or 0 if the port was never reported closed
     private bool _isClosing;
 
     /// <summary>Takes ownership of a connection. Call <see cref="RunAsync"/> to serve it.</summary>
@@ -54,15 +50,14 @@ internal sealed class SharedConnection
         _idleTimeout = idleTimeout;
         CreatedAt = _lastReceivedAt = context.TimeProvider.GetTimestamp();
         _idleTimer = context.TimeProvider.StartTimer(static self => ((SharedConnection)self!).OnIdle(), this, idleTimeout, Timeout.InfiniteTimeSpan);
-        (connection as QuicTransportConnection)?.SetPortClosedHandler(OnPortClosed);
+        Peer = context.Peers.Watch(connection);
     }
 
-    /// <summary>Raised when <see cref="IsPortClosed"/> becomes true. Handlers must not block.</summary>
-    public event EventHandler? PortClosed;
+    /// <summary>The failure detector's view of the peer, or null if the transport supplies no evidence.</summary>
+    public IPeerWatch? Peer { get; }
 
-    /// <summary>Whether the peer's host has reported that the peer's UDP port is closed, and no data has been received since.</summary>
-    public bool IsPortClosed => Volatile.Read(ref _portClosedAt) is not 0 and var closedAt
-        && Context.TimeProvider.GetElapsedTime(closedAt, LastReceivedAt) < MaxReadLag; // negative if the last data came before the report
+    /// <summary>Whether the peer's process has exited. A peer that is only quiet is not probed, because the links have their own heartbeats.</summary>
+    public bool HasPeerExited => Peer is { IsPortReportedClosed: true } peer && peer.Check() == PeerState.Exited;
 
     public LinkContext Context { get; }
 
@@ -171,14 +166,6 @@ internal sealed class SharedConnection
 
         if (isPeerUnresponsive)
             Abort(info.Code);
-    }
-
-    private void OnPortClosed()
-    {
-        if (IsPortClosed)
-            return;
-        Volatile.Write(ref _portClosedAt, Context.TimeProvider.GetTimestamp());
-        PortClosed?.Invoke(this, EventArgs.Empty);
     }
 
     private StreamConnection AddLink(ITransportStream stream, bool isDialler)

@@ -29,7 +29,7 @@ internal sealed class SharedHeartbeatScheduler(GroupsContext context)
             {
                 var heartbeat = new SharedHeartbeat(context, connection, timing);
                 _entries[key] = entry = new Entry(heartbeat) { DueAt = GetNextTickTime(context.Now, timing.HeartbeatInterval) };
-                connection.PortClosed += entry.Heartbeat.OnPortClosed;
+                connection.Peer?.PortClosed += entry.Heartbeat.OnPortClosed;
                 _timer ??= context.TimeProvider.StartTimer(
                     static self => ((SharedHeartbeatScheduler)self!).Tick(), this, Timeout.InfiniteTimeSpan, Timeout.InfiniteTimeSpan);
                 SetTimer();
@@ -48,7 +48,7 @@ internal sealed class SharedHeartbeatScheduler(GroupsContext context)
             if (--_entries[key].ReferenceCount == 0)
             {
                 _entries.Remove(key);
-                heartbeat.Connection.PortClosed -= heartbeat.OnPortClosed;
+                heartbeat.Connection.Peer?.PortClosed -= heartbeat.OnPortClosed;
             }
 
             if (_entries.Count > 0)
