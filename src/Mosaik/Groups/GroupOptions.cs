@@ -33,7 +33,8 @@ public sealed record GroupOptions : ReplicationOptions
 
     /// <summary>
     /// How long a voter may be disconnected from the leader before a standby voter replaces it, under
-    /// <see cref="Safety.Majority(int)"/>. The default is 30 s, and the minimum is the election timeout. With an
+    /// <see cref="Safety.Majority(int)"/>. The default is 30 s, and the minimum is the election timeout. A voter
+    /// without a data directory is replaced immediately if its host reports that its process has exited. With an
     /// infinite value, only voters that have left or restarted are replaced.
     /// </summary>
     public TimeSpan VoterReplacementDelay { get; init; } = TimeSpan.FromSeconds(30);

@@ -117,6 +117,9 @@ internal sealed class BondView(long number, GroupMember member, bool supportsExt
     /// <summary>Whether the bond closed with a leave notification.</summary>
     public bool HasDeparted { get; set; }
 
+    /// <summary>Whether the peer's process appeared to have exited when the bond closed.</summary>
+    public bool HasExited { get; set; }
+
     /// <summary>For a closed bond, when data was last received. If null, the time of closing is used.</summary>
     public TimeSpan? LastReceivedAt { get; set; }
 

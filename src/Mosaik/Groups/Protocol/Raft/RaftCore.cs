@@ -274,12 +274,14 @@ internal sealed partial class RaftCore
 
     /// <summary>
     /// Reports that a bond has closed. <paramref name="hasDeparted"/> is true if the peer sent a leave notification.
-    /// <paramref name="lastContactAt"/> is when the peer's last bytes arrived; null means now.
+    /// <paramref name="lastContactAt"/> is when the peer's last bytes arrived; null means now. <paramref name="hasExited"/> is true if the
+    /// node's failure detector considers the peer's process to have exited.
     /// </summary>
-    public void OnBondDown(PeerId peer, bool hasDeparted, TimeSpan now, RaftEffects effects, TimeSpan? lastContactAt = null)
+    public void OnBondDown(PeerId peer, bool hasDeparted, TimeSpan now, RaftEffects effects, TimeSpan? lastContactAt = null, bool hasExited = false)
     {
         BeginInput(now, effects);
         _bonds.Find(peer)?.LastReceivedAt = lastContactAt;
+        _bonds.Find(peer)?.HasExited = hasExited;
         if (State != RaftState.Terminated)
             RemoveBond(peer, hasDeparted);
         EndInput();

@@ -72,6 +72,9 @@ internal enum VoterRemoval
     /// <summary>The voter sent a leave notification.</summary>
     Departed,
 
+    /// <summary>The voter had no disk, and its process has exited.</summary>
+    Exited,
+
     /// <summary>The voter has been disconnected for too long.</summary>
     Absent,
 

@@ -36,7 +36,7 @@ internal sealed class SharedHeartbeatMonitor(GroupContext context, BondConnectio
         // Shared heartbeats are sent regardless of other traffic.
     }
 
-    /// <summary>Closes the bond if the peer has timed out. It is called once per interval, never concurrently.</summary>
+    /// <summary>Closes the bond if the peer has timed out or exited. It is called once per interval, never concurrently.</summary>
     /// <param name="now">The current time.</param>
     /// <param name="lastReceivedAt">When the connection last received any data.</param>
     public void Tick(TimeSpan now, TimeSpan lastReceivedAt)
@@ -51,7 +51,7 @@ internal sealed class SharedHeartbeatMonitor(GroupContext context, BondConnectio
         // An idle group pauses its Raft timers and relies on this heartbeat. Wake the group if the peer has not confirmed receiving this
         // node's messages for an election timeout. That timeout is extended while many groups overload the node.
         var timing = context.Options.Consensus;
-        if (hasTimedOut)
+        if (hasTimedOut || connection.HasPeerExited)
             Bond.Close(CloseCode.Timeout);
         else if (_heartbeat.AcknowledgedAt + timing.ElectionTimeout + context.TimeoutExtension <= now)
             WakeGroup();

@@ -10,7 +10,8 @@ namespace Mosaik.Groups.Protocol.Raft.Leading;
 /// </summary>
 /// <remarks>
 /// <para>A voter is <i>present</i> while the leader has a connection (a bond) to it, and <i>absent</i> otherwise. An absent voter is
-/// <i>lost</i> if it has restarted without its state or as a learner, has left gracefully (departed), or has been absent for too long.</para>
+/// <i>lost</i> if it has restarted without its state or as a learner, has left gracefully (departed), has exited without a disk, or has been
+/// absent for too long.</para>
 /// <para><c>departure.GetPhase</c> returns None (staying), Announced (leaving), Final (leaving at any moment) or null (absent).</para>
 /// <para>A voter with a disk may be replaced only by a standby with a disk (see <see cref="VoterSelection"/>).</para>
 /// </remarks>
@@ -292,8 +293,8 @@ internal sealed class VoterReplacement(
         return _selection.IsBetterVoter(addedVoter, worst, voterSet) ? (worst, VoterRemoval.Rebalanced) : (addedVoter, VoterRemoval.Surplus);
     }
 
-    // VoterRemoval is declared in removal order: restarted (Superseded), departed, absent. Among absent voters, the one that has been absent
-    // longest goes first. On a tie, the caller keeps the voter that it saw first, which has the smaller id.
+    // VoterRemoval is declared in removal order: restarted (Superseded), departed, exited, absent. Among absent voters, the one that has been
+    // absent longest goes first. On a tie, the caller keeps the voter that it saw first, which has the smaller id.
     private bool IsRemovedBefore(GroupMember member, VoterRemoval reason, GroupMember other, VoterRemoval otherReason)
     {
         if (reason != otherReason)
@@ -311,6 +312,8 @@ internal sealed class VoterReplacement(
         if (lostVoters.HasDeparted(member))
             return VoterRemoval.Departed;
         var isInfinite = settings.VoterReplacementDelay < TimeSpan.Zero;
+        if (!isInfinite && _selection.HasExitedWithoutDisk(member))
+            return VoterRemoval.Exited; // only a hint, so an infinite delay disables it; a wrong hint turns a voter into a standby
         return !isInfinite && step.Now - GetAbsenceStart(member) >= settings.VoterReplacementDelay ? VoterRemoval.Absent : null;
     }
 

@@ -65,6 +65,9 @@ internal sealed class KnownMembers(RaftSettings settings, StepContext step, Bond
     /// <summary>Whether a voter <see cref="MayVoteAgain"/> and has not announced its departure.</summary>
     public bool MayReturnAndStay(GroupMember voter) => MayVoteAgain(voter) && FindEntry(voter) is not { IsLeaving: true };
 
+    /// <summary>Whether a disconnected member had no disk and appears to have exited. Such a member cannot return.</summary>
+    public bool HasExitedWithoutDisk(GroupMember member) => FindEntry(member) is { HasExited: true, Record.HasDisk: false };
+
     public void OnBondUp(BondView bond)
     {
         _cachedVoters.Source = null; // invalidates the cache
@@ -85,7 +88,8 @@ internal sealed class KnownMembers(RaftSettings settings, StepContext step, Bond
         var record = new VoterRecord(bond.Member, bond.Profile.Name ?? FindAbsent(bond.Member)?.Name, bond.IsDurable) { MaxLevel = bond.Profile.MaxLevel };
         _absentMembers.RemoveAll(entry => entry.Record.Member == bond.Member);
         var hasLeft = bond.HasDeparted || bond.Departure == DeparturePhase.Final;
-        _absentMembers.Add(new(record, hasLeft ? NotExpected : step.Now + ReconnectTimeout, bond.Departure != DeparturePhase.None, bond.IsPortClosed));
+        var expectedUntil = hasLeft ? NotExpected : step.Now + ReconnectTimeout;
+        _absentMembers.Add(new(record, expectedUntil, bond.Departure != DeparturePhase.None, bond.IsPortClosed || bond.HasExited, bond.HasExited));
 
         // If the list is full, evict the oldest member that is not a voter.
         if (_absentMembers.Count > MaxAbsentMembers + (configs.Current?.Count ?? 0))
@@ -108,5 +112,5 @@ internal sealed class KnownMembers(RaftSettings settings, StepContext step, Bond
     };
 
     /// <summary>A disconnected member, until when it is expected to reconnect, and what its bond showed last.</summary>
-    private sealed record AbsentMember(VoterRecord Record, TimeSpan ExpectedUntil, bool IsLeaving = false, bool IsPortClosed = false);
+    private sealed record AbsentMember(VoterRecord Record, TimeSpan ExpectedUntil, bool IsLeaving = false, bool IsPortClosed = false, bool HasExited = false);
 }

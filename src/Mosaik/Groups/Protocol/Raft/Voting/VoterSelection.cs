@@ -37,6 +37,9 @@ internal sealed class VoterSelection(RaftSettings settings, BondTable bonds, Con
     /// <summary>Whether a member has a disk. If that is unknown, a disk is assumed when any other voter has a disk.</summary>
     public bool HasDisk(GroupMember member) => knownMembers.HasDisk(member) ?? UsesDisks;
 
+    /// <inheritdoc cref="KnownMembers.HasExitedWithoutDisk"/>
+    public bool HasExitedWithoutDisk(GroupMember member) => knownMembers.HasExitedWithoutDisk(member);
+
     /// <summary>A voter with a disk may be replaced only by a standby with a disk, so that the group can still restart.</summary>
     public bool MayReplace(BondView standby, GroupMember voter) => standby.IsDurable || !HasDisk(voter);
 
