@@ -2,6 +2,7 @@ using Microsoft.Extensions.Logging;
 using Mosaik.Diagnostics;
 using Mosaik.Networking;
 using Mosaik.Networking.Driver;
+using Mosaik.Networking.Driver.Peers;
 using Mosaik.Networking.Protocol;
 using Mosaik.Primitives;
 using Mosaik.Quic;
@@ -28,6 +29,9 @@ internal abstract class ModuleContext(NetworkDiscovery discovery, WireProtocol p
     public TimeProvider TimeProvider { get; } = discovery.Driver.Node.Links.TimeProvider;
 
     public TaskScheduler Scheduler { get; } = discovery.Driver.Node.Links.Scheduler;
+
+    /// <inheritdoc cref="LinkContext.Peers"/>
+    public PeerMonitor Peers => _node.Links.Peers;
 
     public RandomSource Random => discovery.Driver.Random;
 

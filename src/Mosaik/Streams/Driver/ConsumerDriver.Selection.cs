@@ -10,6 +10,8 @@ namespace Mosaik.Streams.Driver;
 /// <content>Drives the <see cref="BestProducersCore"/> of a consumer with <see cref="ConsumerOptions{T}.MaxProducers"/>, on the consumer's loop.</content>
 internal sealed partial class ConsumerDriver<T>
 {
+    private static readonly TimeSpan ProducerCheckInterval = TimeSpan.FromMilliseconds(250);
+
     private readonly BestProducersCore? _selection; // null if the consumer subscribes to all eligible producers
     private readonly ConcurrentQueue<(PeerId Id, TimeSpan? Rtt)> _probeResults = [];
     private readonly List<Task> _probes = [];
@@ -35,8 +37,13 @@ internal sealed partial class ConsumerDriver<T>
 
         var effects = new SelectionEffects();
         foreach (var subscription in _candidates.Values.OfType<IncomingSubscription<T>>().OrderBy(static s => s.ProducerId))
-            _selection.OnStatus(subscription.ProducerId, subscription.Status, Context.Now, effects);
-        var dueAt = _selection.Plan(Context.Now, effects);
+        {
+            // The subscription stays open until a standby has connected, so a producer that answers again in time is kept.
+            var status = _selection.HasAlternatives && subscription.HasProducerFailed() ? SubscriptionStatus.Failed : subscription.Status;
+            _selection.OnStatus(subscription.ProducerId, status, Context.Now, effects);
+        }
+
+        var dueAt = TimeMath.Earliest(_selection.Plan(Context.Now, effects), _selection.HasAlternatives ? Context.Now + ProducerCheckInterval : null);
         foreach (var id in effects.Released)
             Unsubscribe(id, TimeSpan.Zero);
         foreach (var id in effects.Replaced)

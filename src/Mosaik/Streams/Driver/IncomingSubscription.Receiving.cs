@@ -44,11 +44,8 @@ internal sealed partial class IncomingSubscription<T>
     /// </summary>
     public void ReportProgress()
     {
-        var waitSequence = Volatile.Read(ref _waitSequence);
-        var hasWaitedSinceLastReport = waitSequence != _reportedWaitSequence || waitSequence % 2 != 0;
-        if (!_producerAcceptsProgressReports || !hasWaitedSinceLastReport)
+        if (!_producerAcceptsProgressReports || !HasWaitedForQueueSpace(ref _reportedWaitSequence))
             return;
-        _reportedWaitSequence = waitSequence;
         Volatile.Write(ref _isProgressReportPending, 1);
         _sendSignal.Set();
     }
@@ -66,6 +63,15 @@ internal sealed partial class IncomingSubscription<T>
         return true;
     }
 
+    /// <summary>Whether delivery is waiting for queue space, or has waited since the previous call with the same variable.</summary>
+    private bool HasWaitedForQueueSpace(ref int lastWaitSequence)
+    {
+        var waitSequence = Volatile.Read(ref _waitSequence);
+        var hasWaited = waitSequence != lastWaitSequence || waitSequence % 2 != 0;
+        lastWaitSequence = waitSequence;
+        return hasWaited;
+    }
+
     /// <summary>Receives until the link closes, and sends control messages concurrently.</summary>
     private async ValueTask ReceiveAsync(Link link, ChannelInfo channel)
     {
@@ -75,12 +81,14 @@ internal sealed partial class IncomingSubscription<T>
         var backChannel = _consumer.Options.ReceiveHooks?.OnConnected(link, _sendSignal);
         var controlTask = _context.Scheduler.Start(() => SendControlAsync(link, backChannel, receiveCancellation.Token));
         var tooSlowWatcher = WatchForTooSlowAsync(link, channel, receiveCancellation.Token);
+        _producerWatch = _context.Peers.Watch(link.Connection);
         try
         {
             await DeliverMessagesAsync(link.Receiver, channel).ConfigureAwait(false);
         }
         finally
         {
+            _producerWatch = null;
             backChannel?.OnClosed();
             receiveCancellation.Cancel();
             await controlTask.ConfigureAwait(false);

@@ -38,6 +38,9 @@ internal sealed class BestProducersCore(int count, TimeSpan probeInterval)
         Active,
     }
 
+    /// <summary>Whether there are more eligible producers than the consumer selects, so that a failed producer can be replaced.</summary>
+    public bool HasAlternatives => _candidates.Count > count;
+
     private IEnumerable<Candidate> Active => WithRole(Role.Active);
 
     public bool Contains(PeerId id) => _candidates.ContainsKey(id);
@@ -108,7 +111,7 @@ internal sealed class BestProducersCore(int count, TimeSpan probeInterval)
             Challenge(now, contested, effects);
         }
 
-        var probeAt = _candidates.Count > count ? Probe(now, contested, effects) : null;
+        var probeAt = HasAlternatives ? Probe(now, contested, effects) : null;
         return TimeMath.Earliest(dueAt, probeAt);
     }
 
