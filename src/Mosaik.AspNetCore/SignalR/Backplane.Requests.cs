@@ -1,5 +1,5 @@
+using Mosaik.Networking.Protocol;
 using Mosaik.Primitives;
-using Mosaik.Streams.Protocol.Broadcasting;
 
 namespace Mosaik.AspNetCore.SignalR;
 
@@ -111,7 +111,7 @@ internal sealed partial class Backplane
         var owners = Requests.GetPendingResultOwners();
         foreach (var owner in owners)
         {
-            if (_detector.Check(owner) is PeerHealth.Suspected or PeerHealth.Disconnected)
+            if (_peers.Check(owner).State != PeerState.Answering)
                 Requests.OnOwnerLost(owner);
         }
 
@@ -137,11 +137,11 @@ internal sealed partial class Backplane
         var isTransferring = false;
         foreach (var server in Requests.GetPendingServers(request).Except(connectingPeers))
         {
-            var health = connectedPeers.Contains(server) ? _detector.Check(server) : PeerHealth.Disconnected;
-            isTransferring |= health == PeerHealth.Transferring;
-            if (health is PeerHealth.Suspected or PeerHealth.Disconnected)
+            var (state, hasTransfer) = connectedPeers.Contains(server) ? _peers.Check(server) : default;
+            isTransferring |= hasTransfer;
+            if (state != PeerState.Answering)
             {
-                var hasLeftGracefully = health == PeerHealth.Disconnected && !_broadcast.UnreachablePeers.Contains(server);
+                var hasLeftGracefully = state is null && !_broadcast.UnreachablePeers.Contains(server);
                 Requests.StopWaiting(request, server, hasLeftGracefully);
             }
         }

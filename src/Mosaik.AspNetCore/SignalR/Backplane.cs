@@ -27,7 +27,7 @@ internal sealed partial class Backplane : IAsyncDisposable
 
     private readonly Broadcast<HubDatum> _broadcast;
     private readonly PeerId _localId;
-    private readonly FailureDetector _detector;
+    private readonly BroadcastPeers _peers;
     private readonly LogLimiter _logLimiter = new(TimeProvider.System, TimeSpan.FromMinutes(1));
     private readonly PendingInvocations _invocations; // await a result from a local client
     private readonly ILogger _logger;
@@ -39,7 +39,7 @@ internal sealed partial class Backplane : IAsyncDisposable
     public Backplane(Network network, string hub, PendingInvocations invocations, MosaikSignalROptions options, ILogger logger)
     {
         _localId = network.Local.Id;
-        _detector = network.Streams.FailureDetector;
+        _peers = network.Streams.BroadcastPeers;
         _invocations = invocations;
         _logger = logger;
         _responseTimeout = options.ResponseTimeout;

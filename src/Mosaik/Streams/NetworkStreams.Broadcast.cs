@@ -12,8 +12,8 @@ public sealed partial class NetworkStreams
 
     internal StreamsOptions Options => _context.Options;
 
-    /// <summary>The failure detector that all users of broadcasts on this node share.</summary>
-    internal FailureDetector FailureDetector => _context.FailureDetector;
+    /// <inheritdoc cref="StreamContext.BroadcastPeers"/>
+    internal BroadcastPeers BroadcastPeers => _context.BroadcastPeers;
 
     /// <summary>
     /// Joins a broadcast, in which each node's messages are delivered to all other nodes that have joined under the

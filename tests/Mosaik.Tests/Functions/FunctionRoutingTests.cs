@@ -86,6 +86,23 @@ public sealed class FunctionRoutingTests
         Assert.InRange(await w.MeasureAsync(CallManyAsync(caller, 10, 0)), 0, 0.01);
     });
 
+    [Theory]
+    [InlineData("killed", 1.5), InlineData("silent", 3), InlineData("deaf", 3)]
+    public void New_calls_avoid_a_failed_handler(string failure, double seconds) => Run(async w =>
+    {
+        w.Serve(w.A);
+        w.Serve(w.B);
+        var caller = await w.ConnectAsync(2);
+        if (failure == "killed")
+            w.World.Kill(w.A);
+        else if (failure == "silent")
+            w.World.Crash(w.A);
+        else
+            w.World.Links.Set(w.Client.Local.Endpoint.LocalAddresses[0].Address, w.A.Local.Endpoint.LocalAddresses[0].Address, new() { Loss = 1 });
+        await w.DelayAsync(seconds);
+        Assert.Equal(["b"], (await CallManyAsync(caller, 10, 0)).Distinct(StringComparer.Ordinal));
+    });
+
     [Fact]
     public void A_call_survives_a_short_partition() => Run(async w =>
     {

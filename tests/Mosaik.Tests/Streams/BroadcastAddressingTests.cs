@@ -1,4 +1,5 @@
 using System.Buffers;
+using Mosaik.Networking.Protocol;
 using Mosaik.Primitives;
 using Mosaik.Streams;
 using Mosaik.Streams.Protocol.Broadcasting;
@@ -112,27 +113,27 @@ public sealed class BroadcastAddressingTests : IDisposable
     public void The_failure_detector_tells_idle_busy_silent_and_disconnected_peers_apart() => _world.Run(async () =>
     {
         var all = await StartMembersAsync(2);
-        async Task<List<PeerHealth>> WatchAsync(int seconds)
+        async Task<List<(PeerState? State, bool IsTransferring)>> WatchAsync(int seconds)
         {
-            List<PeerHealth> seen = [];
+            List<(PeerState?, bool)> seen = [];
             for (var i = 0; i < 4 * seconds; i++)
             {
-                seen.Add(all[0].Node.Streams.FailureDetector.Check(all[1].Id));
+                seen.Add(all[0].Node.Streams.BroadcastPeers.Check(all[1].Id));
                 await WaitAsync(0.25);
             }
 
             return seen;
         }
 
-        Assert.Equal([PeerHealth.Responsive], (await WatchAsync(10)).Distinct());
+        Assert.Equal([(PeerState.Answering, false)], (await WatchAsync(10)).Distinct());
         _world.Links.Default = new LinkConditions { Bandwidth = 1_000_000 };
         await all[0].Channel.SendAsync(Bytes(1, 8_000_000));
-        Assert.Equal([PeerHealth.Transferring], (await WatchAsync(5)).Skip(4).Distinct());
+        Assert.Equal([(PeerState.Answering, true)], (await WatchAsync(5)).Skip(4).Distinct());
         await WaitAsync(100);
         _world.Crash(all[1].Node);
-        Assert.Equal([PeerHealth.Responsive, PeerHealth.Suspected], (await WatchAsync(3)).Distinct());
+        Assert.Equal([(PeerState.Answering, false), (PeerState.Silent, false)], (await WatchAsync(3)).Distinct());
         await WaitAsync(40);
-        Assert.Equal([PeerHealth.Disconnected], (await WatchAsync(1)).Distinct());
+        Assert.Equal([(null, false)], (await WatchAsync(1)).Distinct());
     });
 
     [Theory, InlineData(false), InlineData(true)]

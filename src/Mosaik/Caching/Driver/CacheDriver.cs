@@ -6,13 +6,13 @@ using Mosaik.Collections;
 using Mosaik.Discovery.Driver.Readiness;
 using Mosaik.Groups.Driver;
 using Mosaik.Networking.Driver;
+using Mosaik.Networking.Protocol;
 using Mosaik.Postcard;
 using Mosaik.Primitives;
 using Mosaik.Quotas.Driver;
 using Mosaik.Streams;
 using Mosaik.Streams.Driver;
 using Mosaik.Streams.Driver.Broadcasting;
-using Mosaik.Streams.Protocol.Broadcasting;
 using Mosaik.Waiting;
 
 namespace Mosaik.Caching.Driver;
@@ -38,7 +38,7 @@ internal sealed partial class CacheDriver : IAsyncDisposable
     private readonly TaskSet _loops;
     private readonly LogLimiter _logLimiter;
     private readonly JoiningComponent _readiness; // reports this cache to the node's readiness check
-    private readonly FailureDetector _failureDetector;
+    private readonly BroadcastPeers _peers;
     private readonly ChunkAssembler _chunkAssembler;
     private readonly int _chunkBytes;
     private readonly string _displayName;
@@ -55,7 +55,7 @@ internal sealed partial class CacheDriver : IAsyncDisposable
         Codec = valueCodec;
         _context = context;
         _logger = logger;
-        _failureDetector = streams.FailureDetector;
+        _peers = streams.BroadcastPeers;
 
         var settings = options.ToSettings();
         MaxEntryBytes = settings.MaxEntryBytes;
@@ -333,18 +333,24 @@ internal sealed partial class CacheDriver : IAsyncDisposable
     }
 
     /// <summary>
-    /// Prevents a member that seems silent from timing out while a large message is in transit. For example, an older node does not split
-    /// large values into chunks. The core sees only complete messages, but the node's failure detector also sees partial transfers.
+    /// Stops waiting for members that have exited. Silent members get the application's response timeout, which does not run while a large
+    /// message is in transit. For example, an older node does not split large values into chunks, and the core sees only complete messages.
     /// </summary>
     private void CheckQuietMembers()
     {
         PeerId[] quietMembers;
         lock (_lock)
             quietMembers = [.. _core.QuietMembers];
-        foreach (var peer in quietMembers.Where(peer => _failureDetector.Check(peer) == PeerHealth.Transferring))
+        foreach (var peer in quietMembers)
         {
+            var (state, isTransferring) = _peers.Check(peer);
             lock (_lock)
-                _core.OnTransferring(peer);
+            {
+                if (state == PeerState.Exited)
+                    Disconnect(peer);
+                else if (isTransferring)
+                    _core.OnTransferring(peer);
+            }
         }
     }
 

@@ -8,7 +8,6 @@ using Mosaik.Networking.Transport;
 using Mosaik.Postcard;
 using Mosaik.Primitives;
 using Mosaik.Streams.Driver;
-using Mosaik.Streams.Protocol.Broadcasting;
 
 namespace Mosaik.Functions.Driver;
 
@@ -20,11 +19,9 @@ internal sealed class OutboundSession(FunctionClient client, PeerEntry peer) : F
 
     private readonly Dictionary<ulong, CallerRoute> _routes = [];
     private readonly Dictionary<ulong, OutgoingCall> _calls = [];
-    private readonly PeerHealthCore _health = new();
     private PeerEntry? _sentEntry;
     private TimeSpan _usedAt;
     private TimeSpan? _suspectedAt;
-    private long _progress;
     private ulong _lastId;
     private int _peakCalls, _previousPeakCalls;
 
@@ -134,13 +131,9 @@ internal sealed class OutboundSession(FunctionClient client, PeerEntry peer) : F
             _usedAt = now;
         IsRetired |= now - _usedAt > GracePeriod;
         CloseIfFinished();
-        if (Progress is not { } progress || Peer == Context.LocalId)
+        if (Context.Peers.Watch(transport) is not { } watch)
             return;
-        var health = _health.OnSample(progress - _progress, transport.Rtt ?? TimeSpan.Zero, now, out var shouldProbe);
-        _progress = progress;
-        _suspectedAt = health == PeerHealth.Suspected ? _suspectedAt ?? now : null;
-        if (shouldProbe)
-            Send(FunctionFrameKind.Probe, 0);
+        _suspectedAt = watch.Check() == PeerState.Answering ? null : _suspectedAt ?? now;
         foreach (var route in _routes.Values)
             route.IsSuspected = _suspectedAt is not null;
         if (_suspectedAt is null)

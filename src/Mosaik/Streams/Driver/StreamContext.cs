@@ -37,8 +37,8 @@ internal sealed class StreamContext(NetworkDiscovery discovery, ILogger logger) 
 
     public FramePool Frames { get; } = new();
 
-    /// <summary>Detects unresponsive peers for the node's broadcasts.</summary>
-    public FailureDetector FailureDetector => LazyInitializer.EnsureInitialized(ref field, () => new FailureDetector(this));
+    /// <summary>The peers of all broadcasts of the node.</summary>
+    public BroadcastPeers BroadcastPeers => LazyInitializer.EnsureInitialized(ref field, () => new BroadcastPeers(this));
 
     /// <summary>Returns the error that stopped the node, or null.</summary>
     public required Func<Exception?> GetFailure { get; init; }

@@ -7,7 +7,7 @@ using Mosaik.Waiting;
 namespace Mosaik.Streams.Driver.Broadcasting;
 
 /// <summary>
-/// Selects the recipients of each message of one broadcast, and registers its connections (links) with the failure detector. Thread-safe.
+/// Selects the recipients of each message of one broadcast, and registers its connections (links) with <see cref="BroadcastPeers"/>. Thread-safe.
 /// </summary>
 /// <remarks>
 /// <para>A sender may skip a peer that does not subscribe to a topic, but its copy of the peer's subscriptions (the <i>route</i>) may be
@@ -104,7 +104,7 @@ internal sealed class BroadcastRouter
         var sendingLink = new SendingLink(link, backlog, isAddressable, new RouteCore());
         lock (_lock)
             _sendingLinks.Add(sendingLink);
-        _context.FailureDetector.Add(link, probe: null); // a probe is a control message, so only a receiving link can send one
+        _context.BroadcastPeers.Add(link);
         return sendingLink;
     }
 
@@ -112,7 +112,7 @@ internal sealed class BroadcastRouter
     {
         lock (_lock)
             _sendingLinks.Remove(sendingLink);
-        _context.FailureDetector.Remove(sendingLink.Link);
+        _context.BroadcastPeers.Remove(sendingLink.Link);
     }
 
     /// <summary>Registers a link from a sender. <paramref name="wake"/> is set when the returned channel has a control message to write.</summary>
@@ -126,7 +126,7 @@ internal sealed class BroadcastRouter
             ApplyEffects();
         }
 
-        _context.FailureDetector.Add(link, receivingLink.Probe);
+        _context.BroadcastPeers.Add(link);
         return receivingLink;
     }
 
@@ -136,7 +136,7 @@ internal sealed class BroadcastRouter
         if (_subscriber is null || !sendingLink.SupportsAddressedMessages)
             return;
         if (ControlMessage.Decode(bytes) is not { } message || message.Kind == ControlKind.Probe)
-            return; // the transport acknowledges a failure detector's probe
+            return; // the transport acknowledges an earlier release's probe
         lock (_lock)
         {
             var now = _context.Now;
@@ -244,7 +244,7 @@ internal sealed class BroadcastRouter
 
     private void Remove(ReceivingLink receivingLink)
     {
-        _context.FailureDetector.Remove(receivingLink.Link);
+        _context.BroadcastPeers.Remove(receivingLink.Link);
         lock (_lock)
         {
             _receivingLinks.Remove(receivingLink);
@@ -260,26 +260,13 @@ internal sealed class BroadcastRouter
     /// <summary>A connection on which this node listens. Its reverse direction carries the control messages for that peer.</summary>
     private sealed class ReceivingLink(BroadcastRouter router, Link link, Signal wake, SubscriberCore.SenderSession? session) : IBackChannel
     {
-        private int _isProbePending;
-
         public Link Link => link;
 
         public Signal Wake => wake;
 
         public SubscriberCore.SenderSession? SenderSession => session;
 
-        public void Probe()
-        {
-            Volatile.Write(ref _isProbePending, 1);
-            wake.Set();
-        }
-
-        public byte[]? TakeMessage()
-        {
-            var mustProbe = Interlocked.Exchange(ref _isProbePending, 0) != 0;
-            var message = mustProbe ? new ControlMessage(ControlKind.Probe, Epoch: 0, Value: 0) : router.TakeMessage(this);
-            return message?.Encode();
-        }
+        public byte[]? TakeMessage() => router.TakeMessage(this)?.Encode();
 
         public void OnClosed() => router.Remove(this);
     }
