@@ -94,6 +94,7 @@ public sealed class TestCluster : ITestCluster
             Key = _key,
             Name = options.Name,
             Zone = options.Zone,
+            Host = options.Host,
             Format = options.Format,
             IsFormatChosen = options.IsFormatChosen,
             StrictnessLevel = options.StrictnessLevel,

@@ -262,6 +262,8 @@ public sealed partial class Network
                 _dataDirectory is null ? null : QuotaSetting.Parse(_options.DiskQuota),
                 _options.ResourceProbe ?? (isSimulated ? null : new SystemProbe())),
             Zone = _options.Zone,
+            Host = _options.Host ?? (_options.SharesStatus && !isSimulated && RecentNames.IsValidName(Environment.MachineName) ? Environment.MachineName : null),
+            IsHostConfigured = _options.Host is not null,
             SharedName = _options.SharesStatus ? Local.Name : null,
             ClusterId = _options.ClusterId is { } cluster ? Guid.Parse(cluster) : null,
             VoteHandoverTimeout = _options.ShutdownTimeout * VoteHandoverFraction, // how long a stopping voter waits to be replaced

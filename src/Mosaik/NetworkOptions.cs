@@ -62,6 +62,12 @@ public sealed partial record NetworkOptions
     public string? Zone { get; init; }
 
     /// <summary>
+    /// The physical or virtual machine on which this node runs. Within a <see cref="Zone"/>, a group distributes its voters across its
+    /// members' hosts. Set it in a container, whose own name does not identify the machine. Null (the default) uses the machine's name.
+    /// </summary>
+    public string? Host { get; init; }
+
+    /// <summary>
     /// The id of the existing cluster that this node belongs to, as shown by <c>mosaik status</c> and in the log. Set it after the first
     /// deployment. The node then reports ready only as part of that cluster, and bootstraps a new group only if it already holds the data
     /// of an existing group. With null (the default), nodes that find no cluster create a new, empty cluster.
@@ -363,6 +369,7 @@ public sealed partial record NetworkOptions
         if (Replicas < 1)
             throw CreateOptionException(nameof(Replicas), "must be at least 1");
         OptionCheck.RequireValidName(Zone, $"{nameof(NetworkOptions)}.{nameof(Zone)}");
+        OptionCheck.RequireValidName(Host, $"{nameof(NetworkOptions)}.{nameof(Host)}");
         if (MemoryQuota is not null && QuotaSetting.Parse(MemoryQuota) is null)
             throw CreateOptionException(nameof(MemoryQuota), QuotaSetting.FormatRequirement);
         if (DiskQuota is not null && QuotaSetting.Parse(DiskQuota) is null)

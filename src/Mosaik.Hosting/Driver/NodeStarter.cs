@@ -171,6 +171,7 @@ internal sealed class NodeStarter(IServiceProvider provider, NodeRegistration re
             Format = registration.Format ?? settings.Format ?? (registration.IsCluster ? DatumFormat.Json() : DatumFormat.Postcard),
             IsFormatChosen = (registration.Format ?? settings.Format) is not null,
             Zone = settings.Zone,
+            Host = settings.Host,
             ClusterId = settings.ClusterId,
             Backup = settings.Backup,
             RestoreFrom = settings.RestoreFrom,

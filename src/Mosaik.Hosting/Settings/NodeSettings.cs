@@ -13,7 +13,7 @@ internal sealed class NodeSettings(SettingsSection section)
 {
     public static readonly string[] Names =
     [
-        "Network", "Secret", "Listen", "Peers", "Key", "PreviousKey", "Replicas", "Zone", "Format", "Reach", "Mdns", "DhtNodes",
+        "Network", "Secret", "Listen", "Peers", "Key", "PreviousKey", "Replicas", "Zone", "Host", "Format", "Reach", "Mdns", "DhtNodes",
         "Relays", "RelayToken", "RelayOnly", "ClusterId", "MemoryQuota", "DiskQuota",
         "Backup", "RestoreFrom", "BackupRetention", "BackupInterval", "BackupKey", "PreviousBackupKey",
         "PortMapping", "PortGuessing", "Tags", "ShutdownTimeout", "ElectionTimeout", "MaxDatagramSize", "CongestionControl", "DataDirectory", "Name",
@@ -60,6 +60,9 @@ internal sealed class NodeSettings(SettingsSection section)
 
     /// <summary>The availability zone or rack of this replica. See docs/operations/deployments.md#zones.</summary>
     public string? Zone { get; } = section.GetValue<string?>(nameof(Zone), ReadName, null);
+
+    /// <summary>The machine on which this replica runs. Set it in a container. See docs/operations/deployments.md#zones. Default: the host name.</summary>
+    public string? Host { get; } = section.GetValue<string?>(nameof(Host), ReadHost, null);
 
     /// <summary>The id of the existing cluster. The replica never starts empty or becomes ready outside that cluster.</summary>
     public string? ClusterId { get; } = section.GetValue<string?>(nameof(ClusterId), ReadClusterId, null);
@@ -186,6 +189,9 @@ internal sealed class NodeSettings(SettingsSection section)
     private static string ReadName(string text) => SettingText.Read(text) is var name && RecentNames.IsValidName(name)
         ? name
         : throw new FormatException($"the value must have at most {RecentNames.MaxLength} characters, none of them invisible");
+
+    // The name of a Kubernetes node can have 253 characters, of which the first distinguish it.
+    private static string ReadHost(string text) => ReadName(text[..Math.Min(text.Length, RecentNames.MaxLength)]);
 
     private static string ReadQuota(string text) => SettingText.Read(text) is var quota && QuotaSetting.Parse(quota) is not null
         ? quota

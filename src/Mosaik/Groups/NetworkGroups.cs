@@ -479,6 +479,7 @@ public sealed partial class NetworkGroups
             InitialVoterCount = options.Safety.VoterCount,
             DesiredVoters = options.Safety.VoterCount,
             Zone = context.NodeContext.Zone,
+            Host = context.NodeContext.Host,
             Name = context.NodeContext.SharedName,
             PreservesQuorumOnShutdown = options.QuorumHoldTime is not null,
             RejoinTimeout = options.RejoinTimeout,

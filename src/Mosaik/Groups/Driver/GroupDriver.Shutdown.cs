@@ -43,9 +43,12 @@ internal sealed partial class GroupDriver
     }
 
     /// <summary>Transfers leadership and stays in the group. Returns whether this node is not the leader afterwards.</summary>
-    public async Task<bool> StepDownAsync()
+    public Task<bool> StepDownAsync() => StepDownAsync(successor: null);
+
+    /// <summary>Transfers leadership to <paramref name="successor"/>, or to any member if that is null or not eligible.</summary>
+    public async Task<bool> StepDownAsync(PeerId? successor)
     {
-        await TransferLeadershipAsync(StepDownTimeout, awaitsTakeover: _context.RequiresQuorum).ConfigureAwait(false);
+        await TransferLeadershipAsync(StepDownTimeout, awaitsTakeover: _context.RequiresQuorum, successor).ConfigureAwait(false);
         return !await _loop.InvokeAsync(() =>
         {
             _core.CancelTransfer();
@@ -152,9 +155,9 @@ internal sealed partial class GroupDriver
     private Task TransferLeadershipAsync() => TransferLeadershipAsync(_context.RequiresQuorum ? StepDownTimeout : AvailableModeTransferTimeout);
 
     // With awaitsTakeover, this also waits for the successor's first commit, with which its application learns that it leads.
-    private async Task TransferLeadershipAsync(TimeSpan timeout, bool awaitsTakeover = false)
+    private async Task TransferLeadershipAsync(TimeSpan timeout, bool awaitsTakeover = false, PeerId? successor = null)
     {
-        if (!await _loop.InvokeAsync(() => _core.TransferLeadership(_context.Now, _effects.Current)).ConfigureAwait(false))
+        if (!await _loop.InvokeAsync(() => _core.TransferLeadership(successor, _context.Now, _effects.Current)).ConfigureAwait(false))
             return;
         using var deadline = new Deadline(_context.TimeProvider, timeout, "Transferring leadership");
         try

@@ -259,6 +259,18 @@ internal sealed partial class GroupDriver : IBondObserver
         var mayElectEarly = _core.MayStartEarly && _localMember.MayBootstrapEarly && _bonds.AreAllMembersBonded();
         _core.SetAllMembersBonded(mayElectEarly, _context.Now, _effects.Current);
         _core.Advance(_context.Now, _effects.Current);
+        if (_context.Now >= _core.PlacementDeadline)
+            ReviewPlacement();
+    }
+
+    private void ReviewPlacement()
+    {
+        var pacer = _context.NodeContext.PlacementPacer;
+        var isServing = Status.Current.Core.Suspension is null && BackupPort is not ({ IsRollingBack: true } or { IsLoading: true });
+        if (_core.ReviewPlacement(isServing, pacer.MayMove(_context.Now), EstimateRoundTrip, _context.Now, _effects.Current))
+            pacer.OnMoved(_context.Now);
+
+        TimeSpan? EstimateRoundTrip(PeerId peer) => _bonds.TryGet(peer, out var bond) ? bond.Rtt : null;
     }
 
     /// <summary>Applies the effects of a step. Returns whether more work is ready.</summary>
@@ -384,6 +396,7 @@ internal sealed partial class GroupDriver : IBondObserver
         if (IsWaitingForDisk)
             return GetTimeUntil(next);
         next = TimeMath.Min(next, _core.NextDeadline);
+        next = TimeMath.Min(next, _core.PlacementDeadline);
         next = TimeMath.Min(next, _localMember.NextDeadline);
         next = TimeMath.Min(next, Traces.NextDeadline);
         next = TimeMath.Min(next, _context.ClockSampler?.NextDeadline ?? TimeSpan.MaxValue);

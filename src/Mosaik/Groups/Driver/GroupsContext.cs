@@ -45,6 +45,14 @@ internal sealed class GroupsContext(NetworkDiscovery discovery, ILogger logger) 
     /// <inheritdoc cref="NetworkOptions.Zone"/>
     public string? Zone { get; init; }
 
+    /// <summary>The configured host, or else the machine's name; null if it is unknown or not shared.</summary>
+    public string? Host { get; init; }
+
+    /// <summary>Whether <see cref="Host"/> comes from the options. In a container, the machine's name does not identify the host.</summary>
+    public bool IsHostConfigured { get; init; }
+
+    public PlacementPacer PlacementPacer { get; } = new();
+
     /// <summary>The name that this node announces to other members; null if it is unknown or not shared.</summary>
     public string? SharedName { get; init; }
 

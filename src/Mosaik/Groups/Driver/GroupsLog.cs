@@ -142,6 +142,11 @@ internal static partial class GroupsLog
     public static partial void VoterRemoved(
         ILogger logger, GroupId group, GroupMember member, string reason, LogIndex index, int members);
 
+    [LoggerMessage(4240, LogLevel.Information,
+        "Group {Group:N}: this leader needs {Milliseconds} ms to reach a quorum or to flush its disk, so it transfers leadership to {Successor:N}, "
+        + "which is at least twice as fast.", EventName = "LeaderIsSlow")]
+    public static partial void LeaderIsSlow(ILogger logger, GroupId group, long milliseconds, PeerId successor);
+
     [LoggerMessage(4230, LogLevel.Information, "Group {Group:N}: the voter count was changed to {Voters} at {Index}.", EventName = "Resized")]
     public static partial void VoterCountChanged(ILogger logger, GroupId group, int voters, LogIndex index);
 

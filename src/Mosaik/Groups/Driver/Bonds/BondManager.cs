@@ -310,7 +310,7 @@ internal sealed partial class BondManager
         var capabilities = BondExtension.TrailingTlvs | BondExtension.SharedHeartbeats | BondExtension.AnnouncesDeparture
             | BondExtension.PreVote | BondExtension.ReducedVoterSets | BondExtension.VerifiesState | BondExtension.ToCapabilities(_observer.Traits);
         if (_context.RequiresQuorum)
-            capabilities |= BondExtension.SupportsBootstrapQuorum;
+            capabilities |= BondExtension.SupportsBootstrapQuorum | BondExtension.ReportsLatency;
         if (_context.ClockSampler is not null)
             capabilities |= BondExtension.ReportsClock;
         return FilterExtension(new BondExtension(capabilities, _role, _context.Incarnation)

@@ -33,6 +33,9 @@ internal sealed class RaftEventLog(GroupContext context)
                 if (context.RequiresQuorum && !e.IsTransfer && context.NodeContext.Definitions.Pacing.OnLeaderLost(group))
                     GroupsLog.ElectionStorm(logger);
                 break;
+            case RaftEvent.LeaderIsSlow e:
+                GroupsLog.LeaderIsSlow(logger, group, (long)e.WriteLatency.TotalMilliseconds, e.Successor);
+                break;
             case RaftEvent.RivalLeader e:
                 GroupsLog.RivalLeader(logger, group, e.Rival, e.Term);
                 break;

@@ -61,6 +61,9 @@ internal sealed record BondExtension(ulong Capabilities, GroupRole? Role, Incarn
     /// <summary>The sender understands the messages that compare the members' states.</summary>
     public const ulong VerifiesState = 512;
 
+    /// <summary>The sender answers latency probes.</summary>
+    public const ulong ReportsLatency = 1024;
+
     private const uint Version = 1;
     private const uint RoleTlv = 1;
     private const uint IncarnationTlv = 2;
@@ -71,6 +74,7 @@ internal sealed record BondExtension(ulong Capabilities, GroupRole? Role, Incarn
     private const uint HistoryTlv = 7;
     private const uint FeatureLevelsTlv = 8;
     private const uint NameTlv = 9;
+    private const uint HostTlv = 10;
     private const int MaxZoneBytes = 256;
     private const int InitialTlvBytes = (2 * (16 + Groups.Incarnation.Length)) + 16 + MaxZoneBytes; // two ids, a zone and some slack
 
@@ -99,7 +103,7 @@ internal sealed record BondExtension(ulong Capabilities, GroupRole? Role, Incarn
         | MapCapability(SupportsBootstrapQuorum, BondTraits.SupportsBootstrapQuorum) | MapCapability(IsNew, BondTraits.New)
         | MapCapability(BootstrapsEarly, BondTraits.BootstrapsEarly) | MapCapability(AnnouncesDeparture, BondTraits.AnnouncesDeparture)
         | MapCapability(PreVote, BondTraits.PreVote) | MapCapability(ReducedVoterSets, BondTraits.ReducedVoterSets)
-        | MapCapability(VerifiesState, BondTraits.VerifiesState);
+        | MapCapability(VerifiesState, BondTraits.VerifiesState) | MapCapability(ReportsLatency, BondTraits.ReportsLatency);
 
     private static ReadOnlySpan<byte> Magic => "MNX1"u8;
 
@@ -173,6 +177,9 @@ internal sealed record BondExtension(ulong Capabilities, GroupRole? Role, Incarn
 
         if (profile.Name is { } name)
             tlvs.WriteTlv(NameTlv, Encoding.UTF8.GetBytes(name));
+
+        if (profile.Host is { } host)
+            tlvs.WriteTlv(HostTlv, Encoding.UTF8.GetBytes(host));
     }
 
     private static BondExtension? ReadTlvs(ReadOnlySpan<byte> bytes, ulong capabilities)
@@ -200,6 +207,8 @@ internal sealed record BondExtension(ulong Capabilities, GroupRole? Role, Incarn
             this with { Profile = Profile with { DesiredVoters = voters } },
         NameTlv when Encoding.UTF8.GetString(value) is var name && RecentNames.IsValidName(name) =>
             this with { Profile = Profile with { Name = name } },
+        HostTlv when Encoding.UTF8.GetString(value) is var host && RecentNames.IsValidName(host) =>
+            this with { Profile = Profile with { Host = host } },
         FeatureLevelsTlv when value is [var max, > 0 and var active, ..] && active <= max =>
             this with { Profile = Profile with { Levels = (max, active) } },
         ZoneTlv when value.Length <= MaxZoneBytes && Utf8.IsValid(value) =>
@@ -207,7 +216,7 @@ internal sealed record BondExtension(ulong Capabilities, GroupRole? Role, Incarn
         LayoutsTlv => this with { Layouts = LayoutClaim.Decode(value) },
         HistoryTlv when HistoryClaim.Decode(value) is { } claim => this with { History = claim },
 
-        // The value failed its check above. An invalid name or start id is only ignored.
+        // The value failed its check above. An invalid name, host or start id is only ignored.
         RoleTlv or IncarnationTlv or DesiredVotersTlv or ZoneTlv or HistoryTlv or FeatureLevelsTlv => null,
         _ => this,
     };

@@ -1,5 +1,6 @@
 using Mosaik.Groups.Protocol.Raft.Leaving;
 using Mosaik.Groups.Protocol.Raft.Messages;
+using Mosaik.Groups.Protocol.Raft.Placing;
 using Mosaik.Groups.Protocol.Raft.Voting;
 using Mosaik.Primitives;
 
@@ -52,6 +53,11 @@ internal sealed class BondView(long number, GroupMember member, bool supportsExt
 
     /// <inheritdoc cref="BondTraits.VerifiesState"/>
     public bool VerifiesState => (traits & BondTraits.VerifiesState) != BondTraits.None;
+
+    /// <inheritdoc cref="BondTraits.ReportsLatency"/>
+    public bool ReportsLatency => (traits & BondTraits.ReportsLatency) != BondTraits.None;
+
+    public PeerLatency Latency => field ??= new();
 
     /// <summary>The peer's last pre-vote request, if this node ignored it because the leader still appeared to be alive.</summary>
     public (PreVote Request, TimeSpan At)? IgnoredPreVote { get; set; }
@@ -163,4 +169,7 @@ internal enum BondTraits
 
     /// <summary>The peer understands the messages that compare the members' states (<see cref="Verifying.StateVerifier"/>).</summary>
     VerifiesState = 256,
+
+    /// <summary>The peer answers latency probes (<see cref="LatencySurvey"/>).</summary>
+    ReportsLatency = 512,
 }

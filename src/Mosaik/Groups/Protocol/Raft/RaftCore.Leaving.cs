@@ -1,5 +1,6 @@
 using Mosaik.Groups.Protocol.Raft.Leaving;
 using Mosaik.Groups.Protocol.Raft.Voting;
+using Mosaik.Primitives;
 
 namespace Mosaik.Groups.Protocol.Raft;
 
@@ -21,7 +22,7 @@ internal sealed partial class RaftCore
 
     /// <summary>The voter count, zone, name and feature levels (state machine versions) that this node announces in a handshake.</summary>
     public MemberProfile Profile => _settings.IsMajorityMode
-        ? new(_settings.DesiredVoters, _settings.Zone, _settings.Name) { Levels = (_settings.MaxLevel, _log.ActiveLevel) }
+        ? new(_settings.DesiredVoters, _settings.Zone, _settings.Name) { Host = _settings.Host, Levels = (_settings.MaxLevel, _log.ActiveLevel) }
         : default;
 
     /// <summary>
@@ -41,7 +42,7 @@ internal sealed partial class RaftCore
 
     /// <summary>
     /// Announces that this node is leaving. The driver waits, for a limited time, until <see cref="Departure"/> is final, and then calls
-    /// <see cref="FinishLeaving"/> and <see cref="TransferLeadership"/>.
+    /// <see cref="FinishLeaving"/> and <see cref="TransferLeadership(TimeSpan, RaftEffects)"/>.
     /// </summary>
     public void BeginLeaving(TimeSpan now, RaftEffects effects)
     {
@@ -73,19 +74,30 @@ internal sealed partial class RaftCore
     /// for this node to step down.
     /// </summary>
     /// <returns>Whether this node leads and has a possible successor.</returns>
-    public bool TransferLeadership(TimeSpan now, RaftEffects effects)
+    public bool TransferLeadership(TimeSpan now, RaftEffects effects) => TransferLeadership(successor: null, now, effects);
+
+    /// <summary>Starts a leadership transfer to <paramref name="successor"/>, or to any member if that is null or not eligible.</summary>
+    public bool TransferLeadership(PeerId? successor, TimeSpan now, RaftEffects effects)
     {
         BeginInput(now, effects);
-        _leadership?.Quiescence.End();
-        var hasSuccessor = _leadership?.BeginTransfer() ?? false;
+        var hasSuccessor = BeginTransfer(successor, deadline: null);
         if (hasSuccessor)
-            _callsAcrossLeaderTransfer.OnHandoverAnnounced(_term, leaderBond: null, lastIndex: null);
+            _latencySurvey.OnSteppingDown();
         EndInput();
         return hasSuccessor;
     }
 
-    /// <summary>Cancels a <see cref="TransferLeadership"/> that found no successor, on a node that is not leaving.</summary>
+    /// <summary>Cancels a leadership transfer that found no successor, on a node that is not leaving.</summary>
     public void CancelTransfer() => _leadership?.CancelTransfer();
+
+    private bool BeginTransfer(PeerId? successor, TimeSpan? deadline)
+    {
+        _leadership?.Quiescence.End();
+        var hasSuccessor = _leadership?.BeginTransfer(successor, deadline) ?? false;
+        if (hasSuccessor)
+            _callsAcrossLeaderTransfer.OnHandoverAnnounced(_term, leaderBond: null, lastIndex: null);
+        return hasSuccessor;
+    }
 
     private void AdvanceTransferAndDeparture()
     {

@@ -66,10 +66,12 @@ internal sealed partial class RaftCore
             EndQuiescence();
     }
 
-    // These messages do not wake the leader: responses, which Quiescence.OnResponse handles, and reports of disk progress or state hashes.
+    // These messages do not wake the leader: responses, which Quiescence.OnResponse handles, reports of disk progress or state hashes,
+    // and latency probes.
     private void EndLeaderQuiescence(RaftMessageKind kind)
     {
-        if (kind is not (RaftMessageKind.AppendEntriesResponse or RaftMessageKind.DurableWatermark or RaftMessageKind.Verify))
+        if (kind is not (RaftMessageKind.AppendEntriesResponse or RaftMessageKind.DurableWatermark or RaftMessageKind.Verify
+            or RaftMessageKind.LatencyProbe or RaftMessageKind.LatencyReport))
             _leadership?.Quiescence.End();
     }
 

@@ -3,6 +3,7 @@ using Mosaik.Groups.Protocol.Raft.Durability;
 using Mosaik.Groups.Protocol.Raft.Leading;
 using Mosaik.Groups.Protocol.Raft.Leaving;
 using Mosaik.Groups.Protocol.Raft.Messages;
+using Mosaik.Groups.Protocol.Raft.Placing;
 using Mosaik.Groups.Protocol.Raft.Voting;
 using Mosaik.Groups.Protocol.Rust;
 using Mosaik.Groups.Protocol.Sync;
@@ -65,6 +66,7 @@ internal sealed partial class RaftCore
     private readonly KnownMembers _knownMembers; // remembers the names of disconnected members, and whether they have a disk
     private readonly DepartureTracker _departure; // tracks which members are leaving gracefully, including this node
     private readonly CarriedCalls _callsAcrossLeaderTransfer;
+    private readonly LatencySurvey _latencySurvey;
 
     private Term _term;
     private GroupMember? _votedFor;
@@ -100,6 +102,7 @@ internal sealed partial class RaftCore
         _knownMembers = new KnownMembers(settings, _step, _bonds, _log.Configs, _staleCopyDetector);
         _departure = new DepartureTracker(settings, _step, _bonds, _log.Configs, _knownMembers);
         _callsAcrossLeaderTransfer = new CarriedCalls(settings, _step, _pendingCalls);
+        _latencySurvey = new LatencySurvey(settings, _step, _bonds, _log.Configs, machine);
         _quorum = settings.IsMajorityMode
             ? new MajorityQuorumPolicy(settings, _step, _bonds, _log.Configs, machine, _departure)
             : new AvailableQuorumPolicy(settings, _bonds, machine, random, _restartBarrier);
@@ -328,8 +331,10 @@ internal sealed partial class RaftCore
             // TryFlush fails if the leader is no longer a voter.
             if (_leadership is { } leadership && !leadership.TryFlush(hasMoreCommands))
                 StepDownAsNonVoter();
+            TransferAfterOwnRemoval();
             FlushResponse();
             AdvanceTransferAndDeparture();
+            _latencySurvey.Flushes.Update(_log.Last.Index, _log.DurableIndex, now);
         }
 
         CheckSafety();
@@ -389,6 +394,8 @@ internal sealed partial class RaftCore
             RaftMessageKind.Wake => bond.HasSharedHeartbeat, // EndLeaderQuiescence has handled it; valid only if the peer can quiesce
             RaftMessageKind.Leaving => _departure.TryReceive(bond, message.Span),
             RaftMessageKind.Verify => _verifier.TryReceive(bond, message.Span),
+            RaftMessageKind.LatencyProbe => _latencySurvey.TryReceiveProbe(bond, message.Span),
+            RaftMessageKind.LatencyReport => _latencySurvey.TryReceiveReport(bond, message.Span),
             RaftMessageKind.PreVote or RaftMessageKind.PreVoteGranted => TryHandlePreVote(bond, kind, message.Span),
             _ => false,
         };

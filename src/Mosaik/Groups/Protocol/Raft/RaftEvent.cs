@@ -17,6 +17,9 @@ internal abstract record RaftEvent
 
     public sealed record LeaderLost(PeerId Leader, Term Term, bool IsTransfer) : RaftEvent;
 
+    /// <summary>This leader transfers leadership, because another voter has been much faster for a while.</summary>
+    public sealed record LeaderIsSlow(TimeSpan WriteLatency, PeerId Successor) : RaftEvent;
+
     /// <summary>A second leader has appeared in the same term.</summary>
     public sealed record RivalLeader(PeerId Rival, Term Term) : RaftEvent;
 
@@ -88,8 +91,7 @@ internal enum VoterRemoval
     Leaving,
 
     /// <summary>
-    /// The voter was replaced by a standby that has a disk or is in a zone with fewer voters. Also used when the set shrinks to only the
-    /// voters with disks.
+    /// The voter was replaced by a standby that improves the placement. Also used when the set shrinks to only the voters with disks.
     /// </summary>
     Rebalanced,
 }

@@ -31,6 +31,9 @@ internal sealed record RaftSettings
     /// <summary>In Majority mode, this node's failure domain, or null if it is unknown.</summary>
     public string? Zone { get; init; }
 
+    /// <summary>In Majority mode, the machine on which this node runs, or null if it is unknown.</summary>
+    public string? Host { get; init; }
+
     /// <summary>
     /// In Majority mode, the node name that peers show in reports of missing voters, or null if the node does not share its name.
     /// </summary>

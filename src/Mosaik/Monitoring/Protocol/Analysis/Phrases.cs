@@ -9,7 +9,7 @@ namespace Mosaik.Monitoring.Protocol.Analysis;
 internal static class Phrases
 {
     /// <summary>Natural sort order: <c>web-2</c> before <c>web-10</c>.</summary>
-    public static IComparer<string> NaturalOrder { get; } = Comparer<string>.Create(static (first, second) => Compare(first, second));
+    public static IComparer<string> NaturalOrder { get; } = Comparer<string>.Create(static (first, second) => Primitives.NaturalOrder.Compare(first, second));
 
     /// <summary>Formats up to three names as <c>a, b and c</c>, and a longer list as <c>a, b and 5 more</c>.</summary>
     public static string FormatList(IEnumerable<string> names) => names.Distinct(StringComparer.Ordinal).Order(NaturalOrder).ToList() switch
@@ -85,20 +85,5 @@ internal static class Phrases
             StorageProblem.NewerFormat => ("a later version of Mosaik has written its data", $"Run that version on {node}."),
             _ => ("its disk has failed", $"Repair or replace the disk of {node}, then restart it."),
         };
-    }
-
-    /// <summary>Compares in natural order, independently of the culture, so that every process sorts names identically.</summary>
-    private static int Compare(ReadOnlySpan<char> first, ReadOnlySpan<char> second)
-    {
-        var prefixLength = first.CommonPrefixLength(second);
-        var firstDigits = CountLeadingDigits(first[prefixLength..]);
-        var secondDigits = CountLeadingDigits(second[prefixLength..]);
-        var prefixEndsInDigit = prefixLength > 0 && char.IsAsciiDigit(first[prefixLength - 1]);
-
-        // If the strings first differ within a number, the shorter number is smaller. Otherwise, the ordinal order is correct.
-        var differInNumber = prefixEndsInDigit || (firstDigits > 0 && secondDigits > 0);
-        return differInNumber && firstDigits != secondDigits ? firstDigits.CompareTo(secondDigits) : first.SequenceCompareTo(second);
-
-        static int CountLeadingDigits(ReadOnlySpan<char> text) => text.IndexOfAnyExceptInRange('0', '9') is >= 0 and var end ? end : text.Length;
     }
 }

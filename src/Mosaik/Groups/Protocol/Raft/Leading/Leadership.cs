@@ -1,6 +1,7 @@
 using Mosaik.Groups.Protocol.Raft.Available;
 using Mosaik.Groups.Protocol.Raft.Leaving;
 using Mosaik.Groups.Protocol.Raft.Messages;
+using Mosaik.Groups.Protocol.Raft.Placing;
 using Mosaik.Groups.Protocol.Raft.Voting;
 using Mosaik.Primitives;
 
@@ -30,6 +31,8 @@ internal sealed class Leadership
     private readonly DepartureTracker _departure;
     private bool _isTransferringLeadership;
     private GroupMember? _successor;
+    private PeerId? _preferredSuccessor;
+    private TimeSpan? _transferDeadline; // null if the driver cancels the transfer
     private TimeSpan? _removedFromVoterSetAt;
 
     // The last entry of the log when the term started. In Majority mode, that is the term's first entry, which commits the earlier ones.
@@ -64,6 +67,15 @@ internal sealed class Leadership
     public Quiescence Quiescence { get; }
 
     public ProgressTracker ProgressTracker => _progress;
+
+    /// <summary>Moves votes and leadership toward the desired placement. Null in Available mode.</summary>
+    public PlacementReview? PlacementReview { get; init; }
+
+    public bool IsTransferring => _isTransferringLeadership;
+
+    /// <summary>The voter set, or null while it is changing, a member is leaving, or a migration has sealed the group.</summary>
+    public VoterSet? SettledVoters => _log.Configs is { IsSealed: false, Current: { } voterSet } && voterSet.Count == _settings.GetTargetSize(voterSet)
+        && IsConfigCommitted && _progress.IncludesLeader && !IsTransferOrReleasePending && _departure.Phase == DeparturePhase.None ? voterSet : null;
 
     /// <summary>
     /// Whether the state machine may still lack commands that an earlier leader has committed. This leader has them in its log, but learns
@@ -202,6 +214,8 @@ internal sealed class Leadership
         if (_step.Now >= _progress.StepDownDeadline)
             return false;
         _reads.FailExpired();
+        if (_step.Now >= _transferDeadline)
+            CancelTransfer();
 
         // A member that is connected but stuck would delay the takeover indefinitely, so it is treated like one whose bond has closed.
         if (IsTakingOver && _step.Now >= _electedAt + _settings.ElectionTimeout)
@@ -262,8 +276,11 @@ internal sealed class Leadership
     }
 
     /// <summary>Stops appending, and transfers leadership once a member has the whole log. Returns false if no member could take over.</summary>
-    public bool BeginTransfer()
+    /// <param name="preferredSuccessor">The member to wait for as long as it is eligible, or null for the first member.</param>
+    /// <param name="deadline">When the leader cancels the transfer, or null if the caller does.</param>
+    public bool BeginTransfer(PeerId? preferredSuccessor, TimeSpan? deadline)
     {
+        (_preferredSuccessor, _transferDeadline) = (preferredSuccessor, deadline);
         _isTransferringLeadership |= _bonds.Any(_progress.CanBeSuccessor);
         return _isTransferringLeadership;
     }
@@ -271,7 +288,7 @@ internal sealed class Leadership
     /// <summary>
     /// Cancels the transfer and resumes appending. If the successor still starts an election, it is treated like any other candidate.
     /// </summary>
-    public void CancelTransfer() => (_isTransferringLeadership, _successor) = (false, null);
+    public void CancelTransfer() => (_isTransferringLeadership, _successor, _transferDeadline) = (false, null, null);
 
     /// <summary>Fails the queued calls and queries when leadership ends, or redirects them to the successor after a transfer.</summary>
     public void StepDown()
@@ -315,8 +332,8 @@ internal sealed class Leadership
             return true;
         if (!_progress.IncludesLeader)
         {
-            // A departing leader stays until it has named a successor, so that the followers do not have to wait for an election timeout.
-            if (_departure.Phase != DeparturePhase.None || TryYieldToDurableVoter())
+            // A departing or displaced leader stays until it has named a successor, so that the followers need not wait for an election timeout.
+            if (_departure.Phase != DeparturePhase.None || _transferDeadline is not null || TryYieldToDurableVoter())
                 return true;
             _replicator.BroadcastHeartbeat();
             return false;
@@ -340,7 +357,7 @@ internal sealed class Leadership
         if (_settings.IsDurable || !_departure.Selection.UsesDisks)
             return false;
         _removedFromVoterSetAt ??= _step.Now;
-        return _step.Now < _removedFromVoterSetAt.Value + _settings.ElectionTimeout && BeginTransfer();
+        return _step.Now < _removedFromVoterSetAt.Value + _settings.ElectionTimeout && BeginTransfer(preferredSuccessor: null, deadline: null);
     }
 
     // Tells departing members that they may stop. The successor is excluded, because as the next leader it decides when it can leave.
@@ -375,8 +392,12 @@ internal sealed class Leadership
         var isStayingMemberEligible = _bonds.Any(bond => bond is { SupportsExtensions: true, Departure: DeparturePhase.None }
             && _progress.CanBeSuccessor(bond) && _progress.GetMatchIndex(bond) is not null);
         var requiredDeparturePhase = isStayingMemberEligible ? DeparturePhase.None : DeparturePhase.Announced;
+        var preferred = _preferredSuccessor is { } peer && _bonds.Find(peer) is { Departure: DeparturePhase.None } candidate
+            && _progress.CanBeSuccessor(candidate) ? candidate : null;
         foreach (var bond in _bonds)
         {
+            if (preferred is not null && bond != preferred)
+                continue;
             if (bond.Departure != requiredDeparturePhase || !_progress.CanBeSuccessor(bond))
                 continue;
             if (!bond.SupportsExtensions || _progress.GetMatchIndex(bond) is not { } matchIndex || matchIndex < _log.Last.Index.Value)

@@ -117,9 +117,15 @@ internal sealed class MajorityProgressTracker : ProgressTracker
 
     public override bool MayRelease(GroupMember member, bool isConfigCommitted) => _leavingVoterHandover.MayRelease(member, isConfigCommitted);
 
-    public override ConfigEntry? GetNextConfigChange(ulong commitIndex) => _voterReplacement.GetNextConfigChange(commitIndex);
+    public override ConfigEntry? GetNextConfigChange(ulong commitIndex) => _voterReplacement.GetNextConfigChange(commitIndex, PlannedSwap);
 
-    public override VoterRemoval? OnVoterRemoved(GroupMember member) => _voterReplacement.OnVoterRemoved(member);
+    public override bool IsKeepingUp(BondView bond, ulong index) => _voterReplacement.IsResponsive(bond.Member) && _progress.GetMatchIndex(bond.Member) >= index;
+
+    public override VoterRemoval? OnVoterRemoved(GroupMember member)
+    {
+        PlannedSwap = null;
+        return _voterReplacement.OnVoterRemoved(member);
+    }
 
     /// <summary>The highest value that a quorum of the voter set has reached. All of the leader's quorums are computed here.</summary>
     /// <param name="leaderValue">The leader's value, which counts only if the leader is in the set.</param>

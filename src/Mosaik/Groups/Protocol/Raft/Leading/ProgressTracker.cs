@@ -1,5 +1,6 @@
 using Mosaik.Groups.Protocol.Raft.Leaving;
 using Mosaik.Groups.Protocol.Raft.Messages;
+using Mosaik.Groups.Protocol.Raft.Placing;
 
 namespace Mosaik.Groups.Protocol.Raft.Leading;
 
@@ -49,6 +50,12 @@ internal abstract class ProgressTracker
 
     /// <summary>When the leader steps down unless a quorum responds (check-quorum).</summary>
     public virtual TimeSpan StepDownDeadline => TimeSpan.MaxValue;
+
+    /// <summary>The swap that the placement has chosen, until a voter is removed.</summary>
+    public PlacementStep.Swap? PlannedSwap { get; set; }
+
+    /// <summary>Whether a voter or standby responds, and has acknowledged an index.</summary>
+    public virtual bool IsKeepingUp(BondView bond, ulong index) => false;
 
     /// <summary>The highest index that a quorum has acknowledged, given the leader's own durable index.</summary>
     public abstract ulong GetQuorumIndex(ulong leaderIndex);

@@ -1,4 +1,5 @@
 using Mosaik.Groups.Protocol.Raft.Leaving;
+using Mosaik.Groups.Protocol.Raft.Placing;
 using Mosaik.Groups.Protocol.Raft.Voting;
 
 namespace Mosaik.Groups.Protocol.Raft.Leading;
@@ -23,6 +24,7 @@ internal sealed class VoterReplacement(
     private readonly VoterCountAgreement _targetSizeAgreement = new(settings, bonds);
 
     private (GroupMember Member, VoterRemoval Reason)? _lastProposedRemoval;
+    private PlacementStep.Swap? _plannedSwap;
 
     // The commit indices at the last two heartbeats. A standby is caught up if it has reached the older index. Until two heartbeats have
     // been sent, it must reach the current commit index.
@@ -36,8 +38,9 @@ internal sealed class VoterReplacement(
     }
 
     /// <summary>The membership change that is due and can be committed, or null.</summary>
-    public ConfigEntry? GetNextConfigChange(ulong commitIndex)
+    public ConfigEntry? GetNextConfigChange(ulong commitIndex, PlacementStep.Swap? plannedSwap)
     {
+        _plannedSwap = plannedSwap;
         if (configs.Current is not { } voterSet)
             return null;
         var size = settings.GetTargetSize(voterSet);
@@ -63,6 +66,9 @@ internal sealed class VoterReplacement(
             progress.Remove(member);
         return _lastProposedRemoval is { } removal && removal.Member == member ? removal.Reason : null;
     }
+
+    public bool IsResponsive(GroupMember member) => member == settings.Member || (bonds.HasVoter(member)
+        && progress.GetLastContactTime(member) is { } lastContactAt && step.Now - lastContactAt <= settings.BaseElectionTimeout);
 
     private bool IsPresent(GroupMember member) => member == settings.Member || bonds.HasVoter(member);
 
@@ -176,6 +182,11 @@ internal sealed class VoterReplacement(
                 return null;
         }
 
+        if (_plannedSwap is { } swap && voterSet.Contains(swap.Removed) && !voterSet.Contains(swap.Added)
+            && bonds.Find(swap.Added) is { IsStayingVoterOrStandby: true } planned)
+            return planned;
+
+        // A missing disk and a crowded zone are corrected without the delays and measurements of the placement.
         BondView? choice = null;
         foreach (var bond in bonds)
         {
@@ -286,10 +297,13 @@ internal sealed class VoterReplacement(
         return (first, VoterRemoval.Leaving);
     }
 
-    // A voter was added although none is absent or leaving. Removes the worst voter if the added voter is better, or else the added voter.
+    // A voter was added although none is absent or leaving. Removes the voter that the placement has chosen, or else the
+    // worst voter if the added voter is better, or else the added voter.
     private (GroupMember, VoterRemoval) ChooseVoterToDisplace(GroupMember worst, VoterSet voterSet)
     {
         var addedVoter = configs.Last?.Subject ?? default;
+        if (_plannedSwap is { } swap && swap.Added == addedVoter && voterSet.Contains(swap.Removed))
+            return (swap.Removed, VoterRemoval.Rebalanced);
         return _selection.IsBetterVoter(addedVoter, worst, voterSet) ? (worst, VoterRemoval.Rebalanced) : (addedVoter, VoterRemoval.Surplus);
     }
 
@@ -327,7 +341,4 @@ internal sealed class VoterReplacement(
             responsiveCount += IsResponsive(member) && departure.GetPhase(member) != DeparturePhase.Final ? 1 : 0;
         return responsiveCount >= proposal.GetQuorumSize();
     }
-
-    private bool IsResponsive(GroupMember member) => member == settings.Member || (bonds.HasVoter(member)
-        && progress.GetLastContactTime(member) is { } lastContactAt && step.Now - lastContactAt <= settings.BaseElectionTimeout);
 }

@@ -150,4 +150,10 @@ internal enum RaftMessageKind : byte
 
     /// <summary>Compares the hashes of the members' states. Sent only to members that support it.</summary>
     Verify = 72,
+
+    /// <summary>Asks for a <see cref="LatencyReport"/>. Sent only to members that support it.</summary>
+    LatencyProbe = 73,
+
+    /// <summary>The sender's leadership preference, and how fast its disk is and its writes would be.</summary>
+    LatencyReport = 74,
 }

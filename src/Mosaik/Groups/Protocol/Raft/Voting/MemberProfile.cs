@@ -17,6 +17,9 @@ internal readonly record struct MemberProfile(int? DesiredVoters, string? Zone, 
     /// </summary>
     public (int Max, int Active)? Levels { get; init; }
 
+    /// <summary>The machine on which the member runs, or null if it is unknown.</summary>
+    public string? Host { get; init; }
+
     public int MaxLevel => Levels?.Max ?? 1;
 
     public int ActiveLevel => Levels?.Active ?? 1;

@@ -1,0 +1,76 @@
+using Mosaik.Groups.Protocol.Raft.Messages;
+using Mosaik.Primitives;
+
+namespace Mosaik.Groups.Protocol.Raft.Placing;
+
+/// <summary>
+/// Sends and answers the probes from which the leader learns how fast each voter would be as the leader
+/// (docs/protocol/groups.md#measuring-latency). The transport's own estimate cannot replace them: on an idle connection it includes delayed
+/// acknowledgements, and it misses a peer that is short of CPU time.
+/// </summary>
+internal sealed class LatencySurvey(RaftSettings settings, StepContext step, BondTable bonds, ConfigLog configs, IRaftMachine machine)
+{
+    private const byte FromLeaderFlag = 1, SuccessorFlag = 2;
+
+    private static readonly TimeSpan StepDownMemory = TimeSpan.FromMinutes(10);
+
+    private TimeSpan? _steppedDownAt;
+
+    public FlushTimer Flushes { get; } = new();
+
+    /// <summary>When a slow leader last announced that this member is likely to succeed it.</summary>
+    public TimeSpan? ChosenAt { get; private set; }
+
+    /// <summary>Records that the application, an operator or a wrong clock has asked this member to give up leadership.</summary>
+    public void OnSteppingDown() => _steppedDownAt = step.Now;
+
+    public LatencyReport CreateReport()
+    {
+        var flushLatency = Flushes.GetLatency(step.Now);
+        var quorumLatency = configs.Current is { Count: > 0 } voterSet
+            ? Placement.GetQuorumLatency(voterSet.Members.Select(voter =>
+                voter == settings.Member ? flushLatency : bonds.Find(voter)?.Latency.GetAckLatency(step.Now) ?? LatencyReport.MaxLatency))
+            : LatencyReport.MaxLatency;
+
+        // The followers can commit without the leader's disk, but the leader stops reading its input while that disk is backlogged.
+        return new LatencyReport(
+            machine.Preference.IsObserver ? LatencyReport.NeverLeads : machine.Preference.Factor - 1,
+            HasSteppedDown: step.Now - _steppedDownAt < StepDownMemory, flushLatency, TimeMath.Max(flushLatency, quorumLatency));
+    }
+
+    /// <summary>As the leader, probes all voters and standbys. <paramref name="successor"/> is the target of a pending transfer.</summary>
+    public void ProbeMembers(GroupMember? successor)
+    {
+        foreach (var bond in bonds.Where(static bond => bond.IsStayingVoterOrStandby))
+            Probe(bond, (byte)(FromLeaderFlag | (bond.Member == successor ? SuccessorFlag : 0)));
+    }
+
+    /// <summary>Answers a probe. A voter then measures its own round trips for the leader's next probe. Returns false if it is malformed.</summary>
+    public bool TryReceiveProbe(BondView sender, ReadOnlySpan<byte> message)
+    {
+        if (!sender.ReportsLatency || message is not [_, var flags, ..])
+            return false;
+        step.Send(sender, CreateReport().Encode());
+        if ((flags & FromLeaderFlag) == 0 || configs.Current is not { } voterSet || !voterSet.Contains(settings.Member))
+            return true;
+        if ((flags & SuccessorFlag) != 0)
+            ChosenAt = step.Now;
+        foreach (var bond in bonds.Where(bond => voterSet.Contains(bond.Member)))
+            Probe(bond, flags: 0);
+        return true;
+    }
+
+    public bool TryReceiveReport(BondView sender, ReadOnlySpan<byte> message)
+    {
+        if (!sender.ReportsLatency || LatencyReport.Read(message[1..]) is not { } report)
+            return false;
+        sender.Latency.OnReport(report, step.Now);
+        return true;
+    }
+
+    private void Probe(BondView bond, byte flags)
+    {
+        if (bond.ReportsLatency && bond.Latency.TryStartProbe(step.Now))
+            step.Send(bond, RaftFrames.Encode(RaftMessageKind.LatencyProbe, [flags]));
+    }
+}

@@ -1,0 +1,165 @@
+using System.Net;
+using Mosaik.Groups;
+using Mosaik.Simulation.Disks;
+using Mosaik.Testing;
+using CounterGroup = Mosaik.Groups.Group<Mosaik.Tests.Groups.CounterCommand, Mosaik.Groups.Unit, long>;
+
+namespace Mosaik.Tests.Groups;
+
+/// <summary>Complete nodes move their votes and their leader toward the desired placement.</summary>
+[Slow]
+public sealed class PlacementTests : IDisposable
+{
+    private readonly GroupWorld _world = new();
+    private readonly List<Replica> _replicas = [];
+
+    private Replica Leader => _replicas.Single(static replica => replica.Group.IsLeader);
+
+    private string Voters => string.Join(' ', _replicas.Where(static r => r.Group.Driver.Status.Current.IsVoter).Select(static r => r.Number).Order());
+
+    private Term Term => Leader.Group.Driver.Status.Current.Core.Term;
+
+    public void Dispose() => _world.Dispose();
+
+    [Theory, InlineData(true), InlineData(false)]
+    public void Votes_return_to_the_first_names_without_a_failed_write(bool hasDisks) => _world.Run(async () =>
+    {
+        await StartAsync([10, 11, 12], hasDisks);
+        var term = Term;
+        await StartAsync([7, 8, 9], hasDisks);
+        await WriteAsync(seconds: 15);
+        Assert.Equal("10 11 12", Voters);
+        await WriteAsync(seconds: 35);
+        Assert.Equal(("7 8 9", term.Next), (Voters, Term));
+    });
+
+    [Fact]
+    public void Votes_spread_over_hosts_in_an_idle_group() => _world.Run(async () =>
+    {
+        await StartAsync([0, 1, 2], host: "a");
+        await StartAsync([3, 4], host: "b");
+        await StartAsync([5], host: "c");
+        await _world.DelayAsync(50);
+        Assert.Equal("0 3 5", Voters);
+    });
+
+    [Theory, InlineData(false, "3 4 5"), InlineData(true, "0 3 4")]
+    public void A_far_region_gets_no_vote_for_its_names_and_no_quorum_for_its_hosts(bool hasOwnHosts, string voters) => _world.Run(async () =>
+    {
+        await StartAsync([3, 4, 5]);
+        foreach (var far in (int[])[0, 1, 2])
+        {
+            SetRoundTrip(far, [3, 4, 5], milliseconds: 70);
+            await StartAsync([far], host: hasOwnHosts ? $"far-{far}" : null);
+        }
+
+        await _world.DelayAsync(90);
+        Assert.Equal(voters, Voters);
+        Assert.InRange(Leader.Number, 3, 5);
+    });
+
+    [Theory, InlineData(true), InlineData(false)]
+    public void Leadership_leaves_a_slow_link_or_disk_once(bool isLink) => _world.Run(async () =>
+    {
+        await StartAsync([0, 1, 2]);
+        var (slow, term) = (Leader, Term);
+        if (isLink)
+            SetRoundTrip(slow.Number, [0, 1, 2], milliseconds: 140);
+        else
+            slow.IsDiskSlow = static () => true;
+        await WriteAsync(seconds: 30);
+        Assert.Same(slow, Leader);
+        await WriteAsync(seconds: 35);
+        Assert.NotSame(slow, Leader);
+        await WriteAsync(seconds: 45);
+        Assert.Equal(term.Next, Term);
+    });
+
+    [Fact]
+    public void Slowness_that_follows_the_leader_moves_it_only_once() => _world.Run(async () =>
+    {
+        await StartAsync([0, 1, 2]);
+        var term = Term;
+        foreach (var replica in _replicas)
+            replica.IsDiskSlow = () => replica.Group.IsLeader;
+        await WriteAsync(seconds: 150);
+        Assert.Equal(term.Next, Term);
+    });
+
+    [Fact]
+    public void A_slow_leader_keeps_leading_if_the_other_voters_are_reluctant_or_have_stepped_down() => _world.Run(async () =>
+    {
+        await StartAsync([0, 1, 2]);
+        var former = Leader;
+        var (slow, reluctant) = (_replicas.First(replica => replica != former), _replicas.Last(replica => replica != former));
+        reluctant.Machine.Preference = LeadershipPreference.Reluctant();
+        SetRoundTrip(slow.Number, [0, 1, 2], milliseconds: 140);
+        Assert.True(await former.Group.Driver.StepDownAsync(slow.Node.Local.Id));
+        await _world.DelayAsync(60);
+        Assert.Same(slow, Leader);
+
+        reluctant.Machine.Preference = LeadershipPreference.Normal;
+        await _world.DelayAsync(90);
+        Assert.Same(reluctant, Leader);
+    });
+
+    private static IPAddress AddressOf(int number) => IPAddress.Parse($"10.1.0.{number + 1}");
+
+    private void SetRoundTrip(int number, int[] others, int milliseconds)
+    {
+        var link = new LinkConditions { MinLatency = TimeSpan.FromMilliseconds(milliseconds / 2), MaxLatency = TimeSpan.FromMilliseconds(milliseconds / 2) };
+        foreach (var other in others.Except([number]))
+        {
+            _world.Transports.Links.Set(AddressOf(number), AddressOf(other), link);
+            _world.Transports.Links.Set(AddressOf(other), AddressOf(number), link);
+        }
+    }
+
+    private async Task WriteAsync(int seconds)
+    {
+        var end = _world.Now + TimeSpan.FromSeconds(seconds);
+        for (var i = 0; _world.Now < end; i++)
+        {
+            await _replicas[i % _replicas.Count].Group.ExecuteAsync(GroupWorld.Increment(1));
+            await _world.DelayAsync(0.73);
+        }
+    }
+
+    private async Task StartAsync(int[] numbers, bool hasDisks = true, string? host = null)
+    {
+        foreach (var number in numbers)
+        {
+            var replica = new Replica(number);
+            replica.Node = await _world.Discovery.StartAsync(new(), configure: options => options with
+            {
+                Name = $"shop-{number}",
+                Host = host,
+                Replicas = 3,
+                BindAddresses = [new(AddressOf(number), 7001)],
+                Peers = [.. _replicas.Take(1).Select(static first => first.Node.Local.Address.ToString())],
+                Disk = new()
+                {
+                    Disk = hasDisks ? new FakeDisk(new SimulationRandom(1)).Root : null,
+                    Latency = () => replica.IsDiskSlow() ? _world.DelayAsync(0.05) : Task.CompletedTask,
+                },
+            });
+            replica.Group = GroupWorld.Join(replica.Node, replica.Machine);
+            _replicas.Add(replica);
+        }
+
+        await _world.UntilAsync(() => _replicas.TrueForAll(static replica => replica.Group.IsOnline), 30, "all replicas are online");
+    }
+
+    private sealed class Replica(int number)
+    {
+        public int Number => number;
+
+        public Counter Machine { get; } = new();
+
+        public Network Node { get; set; } = null!; // set when it starts
+
+        public CounterGroup Group { get; set; } = null!; // set when it starts
+
+        public Func<bool> IsDiskSlow { get; set; } = static () => false;
+    }
+}
