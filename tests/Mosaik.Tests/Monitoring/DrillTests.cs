@@ -254,6 +254,38 @@ public sealed class DrillTests
         Assert.All(verdict.Problems.Concat(verdict.Notices), static found => Assert.Equal("Zone a holds a quorum of the voters of 'stock'.", found.Summary));
     }
 
+    [Theory]
+    [InlineData("abc", true, "", "Every group keeps its quorum if any one host fails.")]
+    [InlineData("aab", false, "single-host", "The failure of host a would cost a quorum, which affects 'stock'. Hosts are identified by their machine names")]
+    [InlineData("aaa", true, "single-host", "The failure of host a would cost a quorum")]
+    [InlineData("aaa", false, "", "The failure of host a would cost a quorum")]
+    [InlineData("abcd", true, "zones-unknown", "Every group keeps its quorum if any one host fails.")]
+    public void Shared_hosts_and_unknown_zones_are_only_notices(string hosts, bool isConfigured, string notice, string tolerance)
+    {
+        var overview = Shop with
+        {
+            Nodes = [.. hosts.Select((host, i) => Node(i + 1) with { Host = new($"{host}", isConfigured) })],
+            Groups = [Stock with { Members = [.. Enumerable.Range(1, hosts.Length).Select(Member)] }],
+        };
+        var verdict = HealthAnalyzer.Analyze(overview);
+        Assert.Equal((Level.Healthy, notice), (verdict.Level, string.Concat(verdict.Notices.Select(static found => found.Code))));
+        Assert.Collection(
+            FaultTolerance.Describe(overview),
+            line => Assert.StartsWith(tolerance, line, StringComparison.Ordinal),
+            static line => Assert.StartsWith("The zone is unknown for web-1, web-2 and web-3", line, StringComparison.Ordinal));
+    }
+
+    [Fact]
+    public void A_group_that_lacks_a_voter_survives_no_failure_of_the_remaining_zones()
+    {
+        var overview = Shop with
+        {
+            Nodes = [.. "ab".Select(static (zone, i) => Node(i + 1) with { Configuration = new() { Zone = $"{zone}" } })],
+            Groups = [WithoutThird],
+        };
+        Assert.Equal("The failure of any of the zones a and b would cost a quorum, which affects 'stock'.", FaultTolerance.Describe(overview).Last());
+    }
+
     [Theory, InlineData(true, Healthy), InlineData(false, "'stock' changes its leader frequently.")]
     public void The_leader_changes_of_a_rolling_update_are_no_problem(bool hasLeft, string headline)
     {

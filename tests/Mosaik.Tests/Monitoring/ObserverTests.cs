@@ -95,6 +95,16 @@ public sealed class ObserverTests : IDisposable
         await UntilAsync(watcher, static overview => overview.Health is { Problems: [], Notices: [{ Summary: "Zone west holds a quorum of the voters of 'stock'." }] });
     });
 
+    [Fact]
+    public void A_shared_host_and_unknown_zones_are_reported() => _world.Run(async () =>
+    {
+        for (var i = 1; i <= 4; i++)
+            (await StartAsync(i, "dns:10.1.0.1:7001", static options => options with { Host = "worker" })).Collections.Map<string, int>("stock");
+        await SecondsAsync(10);
+        await using var watcher = await WatchAsync(1);
+        await UntilAsync(watcher, static overview => overview.Health is { Problems: [], Notices: [{ Code: "single-host" }, { Code: "zones-unknown" }] });
+    });
+
     [Theory, Slow, InlineData(0), InlineData(1), InlineData(2)]
     public void A_quorum_without_disks_is_reported_if_another_voter_has_one(int disks) => _world.Run(async () =>
     {

@@ -81,6 +81,7 @@ internal sealed class StatusSource(
                 Findings = _node.Findings.GetFindings(),
                 Functions = FunctionDetails.FromSnapshot(readFunctions()),
                 Databases = [.. ReadDatabases()],
+                Host = groups.Context.Host is { } host ? new NodeHost(host, groups.Context.IsHostConfigured) : null,
                 Tags = [.. discovery.Driver.Local.Entry.Tags.Select(static tag => (tag, Name: tag.Name ?? "")).Where(static tag => tag.Name.Length > 0)],
                 Streams = [.. report.Streams.Take(StatusCodec.MaxListLength).Select(GetDetails)],
                 Groups = [.. report.Groups.Take(StatusCodec.MaxListLength).Select(GetDetails)],

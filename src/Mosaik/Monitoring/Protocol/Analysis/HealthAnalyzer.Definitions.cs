@@ -4,7 +4,7 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Monitoring.Protocol.Analysis;
 
-// Health rules for nodes that disagree on a Raft group's definition (its types and options), and for voters that lack disks or share a zone.
+// Health rules for nodes that disagree on a Raft group's definition (its types and options), and for voters that lack disks.
 //
 // Example: two nodes open "stock" as Map<string, int> (the baseline), and a third opens it as Map<string, long> (an outlier). The third node
 // normally suspends its group: the group stays offline there, instead of starting a second, empty copy.
@@ -13,11 +13,6 @@ namespace Mosaik.Monitoring.Protocol.Analysis;
 internal sealed partial class HealthAnalyzer
 {
     private const string SafetyOptionHint = "If the code sets a Safety option for the group, correct that instead.";
-
-    /// <summary>
-    /// The minimum number of zones needed to survive the loss of any zone. With fewer zones, no placement of the voters achieves that.
-    /// </summary>
-    private const int MinZonesForRedundancy = 3;
 
     private static string DescribeSafety(int voters) => voters == 0 ? "no Replicas setting (Safety.Available)" : $"Replicas={voters}";
 
@@ -204,33 +199,6 @@ internal sealed partial class HealthAnalyzer
                 "If they crash together, acknowledged writes can be lost, and the quorum must be recovered manually.",
                 $"Set Mosaik:DataDirectory on {grouping.Key}, or start more replicas that have one.")
             { Subjects = ToSubjects(groups, Level.Degraded) });
-        }
-    }
-
-    private void FindQuorumsInOneZone()
-    {
-        var zoneCount = RunningNodes.Select(node => _nodes[node].Zone).OfType<string>().Distinct(StringComparer.Ordinal).Count();
-        var singleZoneQuorums =
-            from @group in UnexplainedGroups
-            where @group.Voters.Count > 1
-            from zone in @group.Voters.GroupBy(voter => _nodes.GetValueOrDefault(voter)?.Zone, StringComparer.Ordinal)
-            where zone.Key is not null && zone.Count() >= @group.Quorum
-            select (Zone: zone.Key, Group: @group, Voters: zone.ToList());
-        foreach (var zone in singleZoneQuorums.ToLookup(static entry => entry.Zone, StringComparer.Ordinal))
-        {
-            var groups = zone.Select(static entry => entry.Group).ToList();
-            var (_, example, voters) = zone.MinBy(static entry => entry.Group.Name, Phrases.NaturalOrder);
-            var level = zoneCount >= MinZonesForRedundancy ? Level.Degraded : Level.Healthy; // Healthy makes the problem a mere notice
-            _problems.Add(new Problem(
-                level,
-                $"Zone {zone.Key} holds a quorum of the voters of {FormatNames(groups)}.",
-                $"{voters.Count} of the {example.Voters.Count} voters of '{example.Name}' run in {zone.Key}: {FormatNames(voters)}.",
-                $"If zone {zone.Key} fails, {FormatGroupSentence(groups, "cannot accept writes.", "cannot accept writes.")}",
-                zoneCount >= MinZonesForRedundancy
-                    ? "Run a member of the group in at least three zones, and check Mosaik:Zone on each. The leader then spreads the voters."
-                    : $"The nodes run in {Phrases.FormatCount(zoneCount, "zone")}. "
-                        + "To survive the loss of a zone, run replicas in at least three and set Mosaik:Zone on each.")
-            { Subjects = ToSubjects(groups, level) });
         }
     }
 

@@ -58,6 +58,8 @@ internal sealed partial class HealthAnalyzer(NetworkOverview overview)
             analyzer.RunRule("clock-skew", analyzer.FindClockSkew);
             analyzer.RunRule("single-zone", analyzer.FindQuorumsInOneZone);
             analyzer.RunRule("no-disks", analyzer.FindQuorumsWithoutDisks);
+            analyzer.RunRule("single-host", analyzer.FindQuorumsOnOneHost);
+            analyzer.RunRule("zones-unknown", analyzer.FindUnknownZones);
             analyzer.FindFullNodes(); // rules that are called without RunRule assign their own codes
             analyzer.AddRemainingFindings();
             analyzer.FindQueueProblems();

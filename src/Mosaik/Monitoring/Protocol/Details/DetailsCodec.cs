@@ -26,6 +26,7 @@ internal static class DetailsCodec
     private const byte NameTag = 0xb2, DetailsTag = 0xb3, ConfigurationTag = 0xb4;
     private const byte AbsentVotersTag = 0xb7, ConflictsTag = 0xb8, MissingVotersTextsTag = 0xb9, QuotasTag = 0xba, FindingsTag = 0xbb;
     private const byte FunctionsTag = 0xbc, DatabasesTag = 0xbd;
+    private const byte HostTag = 0xc0;
     private const int MaxEventTextLength = 120, MaxLongTextLength = 600;
     private const int HasPeerFlag = 1, HasOtherPeerFlag = 2, HasSubjectFlag = 4; // an event's subject is the affected group or stream
 
@@ -80,6 +81,13 @@ internal static class DetailsCodec
             foreach (var item in BeginList(ref writer, objects, SchemaObject.MaxCount))
                 item.Write(ref writer);
         }
+
+        if (details.Host is { } host)
+        {
+            writer.WriteByte(HostTag);
+            WriteText(ref writer, host.Name);
+            writer.WriteBool(host.IsConfigured);
+        }
     }
 
     public static NodeFigures Read(ref PostcardReader reader, NodeFigures report) => report with
@@ -109,6 +117,7 @@ internal static class DetailsCodec
         Functions = reader.TryReadSectionTag(FunctionsTag) ? reader.ReadList(FunctionDetails.MaxCount, FunctionDetails.Read) : [],
         Databases = reader.TryReadSectionTag(DatabasesTag)
             ? reader.ReadList(MaxListLength, static (ref r) => ((GroupId)r.ReadId(), r.ReadList(SchemaObject.MaxCount, SchemaObject.Read))) : [],
+        Host = reader.TryReadSectionTag(HostTag) ? new NodeHost(reader.ReadText(), reader.ReadBool()) : null,
     };
 
     private static void Write(ref PostcardWriter writer, StreamDetails stream)

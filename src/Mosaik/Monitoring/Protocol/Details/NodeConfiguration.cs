@@ -24,6 +24,9 @@ internal sealed record NodeConfiguration
     public IReadOnlyList<SuspendedGroup> SuspendedGroups { get; init; } = [];
 }
 
+/// <summary>The machine on which a node runs. Unless it is configured, its name may be that of a container.</summary>
+internal sealed record NodeHost(string Name, bool IsConfigured);
+
 /// <summary>One member's configuration of a group. Both voter counts are 0 for a group without a quorum (<c>Safety.Available</c>).</summary>
 /// <param name="ConfiguredVoterCount">The voter count in this member's configuration.</param>
 /// <param name="TargetVoterCount">The voter count that the group currently aims to maintain.</param>

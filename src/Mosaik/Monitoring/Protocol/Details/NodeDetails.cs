@@ -49,6 +49,9 @@ internal sealed record NodeDetails
     /// <summary>The node's configuration, or null if the node's Mosaik version does not report it.</summary>
     public NodeConfiguration? Configuration { get; init; }
 
+    /// <summary>The node's host, or null if it is not reported.</summary>
+    public NodeHost? Host { get; init; }
+
     /// <summary>The functions that the node serves or has recently called.</summary>
     public IReadOnlyList<FunctionDetails> Functions { get; init; } = [];
 

@@ -126,6 +126,9 @@ internal sealed record NodeView(PeerId Id, string Name, NodeState State)
     /// <summary>The node's zone, or null if it has none or does not report it.</summary>
     public string? Zone => Configuration?.Zone is { Length: > 0 } zone ? zone : null;
 
+    /// <summary>The node's host, or null if it does not report it.</summary>
+    public NodeHost? Host { get; init; }
+
     /// <summary>The node's tags, sorted by name.</summary>
     public IReadOnlyList<(Tag Id, string Name)> Tags { get; init; } = [];
 
