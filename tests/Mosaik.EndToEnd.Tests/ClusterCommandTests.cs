@@ -176,6 +176,27 @@ public sealed class ClusterCommandTests : IAsyncDisposable
         await RunAsync(0, "equal", "cluster", "verify");
     }
 
+    [Fact]
+    public async Task An_operator_moves_a_leader_to_a_voter_and_away_from_it()
+    {
+        List<Group<int, Unit, int>> groups = [];
+        foreach (var name in (string[])["a", "b", "c"])
+        {
+            var node = await StartAsync(name, 3, hasDisk: false, [.. _nodes.Take(1).Select(static first => first.Local.Address.ToString())]);
+            groups.Add(node.Groups.Join(GroupKey.FromSecret("g"), static () => new Sum(static () => 0), new GroupOptions { Name = "sum" }));
+        }
+
+        await UntilAsync(() => groups.TrueForAll(static group => group.IsOnline));
+        var target = groups.FindIndex(static group => !group.IsLeader);
+        var targetName = _nodes[target].Local.Name;
+        await RunAsync(0, "The zone is unknown for a, b and c", "status");
+        await RunAsync(1, "--to must name exactly one of the nodes a b c", "cluster", "move-leader", "--to", "d");
+        await RunAsync(1, "group key is missing or wrong", "cluster", "move-leader", "sum");
+        await RunAsync(0, $"\"leader\":\"{targetName}\"", "cluster", "move-leader", "sum", "--to", targetName, "--group-key", "g", "--json");
+        await RunAsync(0, $"\"previous\":\"{targetName}\"", "cluster", "move-leader", "--from", targetName, "--group-key", "g", "--json");
+        Assert.False(groups[target].IsLeader);
+    }
+
     private static async Task UntilAsync(Func<bool> condition)
     {
         using var limit = new CancellationTokenSource(BusyMachine.Timeout);

@@ -83,6 +83,10 @@ internal sealed class ClusterClient(LocalNode node, Func<MemberReport, GroupKey?
     public Task<string?> RepairAsync(MemberReport member, PeerId source, CancellationToken cancellationToken) =>
         SendAsync(member.Node, ClusterOperation.Repair, member, [], static reply => reply is ClusterReply.Progress, cancellationToken, source: source);
 
+    /// <summary>Asks a leader to transfer leadership to <paramref name="successor"/>, or to any voter if that is null.</summary>
+    public Task<string?> MoveLeaderAsync(MemberReport leader, PeerId? successor, CancellationToken cancellationToken) =>
+        SendAsync(leader.Node, ClusterOperation.MoveLeader, leader, [], static _ => false, cancellationToken, successor: successor);
+
     /// <summary>Reads a member's copy of a collection. <c>Content</c> is the export's header, or null if the request was rejected.</summary>
     public async Task<(ClusterReply.ExportHeader? Content, List<ExportedItem> Items, string? Refusal)> ExportAsync(
         MemberReport member, CancellationToken cancellationToken, string table = "")
@@ -176,7 +180,8 @@ internal sealed class ClusterClient(LocalNode node, Func<MemberReport, GroupKey?
     // That callback returns false for an unexpected reply, which aborts the connection.
     private async Task<string?> SendAsync(
         EndpointAddress peer, ClusterOperation operation, MemberReport? member, UniqueId[] historiesToDiscard, Func<ClusterReply, bool> tryHandleReply,
-        CancellationToken cancellationToken, DateTimeOffset time = default, PeerId source = default, ulong restoreId = 0, string table = "", bool checksOutbox = false)
+        CancellationToken cancellationToken, DateTimeOffset time = default, PeerId source = default, ulong restoreId = 0, string table = "", bool checksOutbox = false,
+        PeerId? successor = null)
     {
         var link = await Deadline.RunAsync(
             node.Links.TimeProvider, ConnectTimeout, "Connecting", peer.Id,
@@ -189,6 +194,7 @@ internal sealed class ClusterClient(LocalNode node, Func<MemberReport, GroupKey?
         {
             RestoreTime = Math.Max(0, time.ToUnixTimeMilliseconds()),
             RepairSource = source,
+            Successor = successor,
             RestoreId = restoreId,
             ChecksOutbox = checksOutbox,
             Table = table,

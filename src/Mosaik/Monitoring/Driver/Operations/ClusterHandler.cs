@@ -91,6 +91,26 @@ internal sealed partial class ClusterHandler(NetworkGroups groups) : IProtocolHa
         return historyId == request.ExpectedHistoryId ? null : "its history has changed in the meantime";
     }
 
+    private static async Task<string?> MoveLeaderAsync(GroupDriver group, PeerId? successor)
+    {
+        var status = group.Status.Current.Core;
+        if (!status.IsLeader)
+            return "its leader has changed; try again";
+        if (successor == group.Context.LocalId)
+            return null;
+        if (status.Suspension is not null)
+            return "it is suspended, or is being restored";
+        if (successor is not null && !status.VoterRecords.Any(voter => voter.IsPresent && voter.Member.PeerId == successor))
+        {
+            var voters = status.VoterRecords.Where(static voter => voter.IsPresent).Select(static voter => voter.Name ?? $"{voter.Member.PeerId:S}");
+            return $"the new leader must be one of its connected voters ({string.Join(", ", voters.Order(StringComparer.Ordinal))})";
+        }
+
+        return await group.StepDownAsync(successor).ConfigureAwait(false)
+            ? null
+            : "no successor has taken over; it must be a voter that has caught up and is no observer";
+    }
+
     private static IEnumerable<ClusterReply> Export(GroupContext group, ExportedState state)
     {
         var (description, layout) = state.Schema ?? (GroupDefinition.RemoveCollectionId(group.Label), group.Layouts?.Record.Text ?? "");
@@ -156,6 +176,8 @@ internal sealed partial class ClusterHandler(NetworkGroups groups) : IProtocolHa
                 return await RestoreRequestHandler.HandleAsync(link, request, group).ConfigureAwait(false);
             case ClusterOperation.GetUndoTime: // restoring to this time (Unix milliseconds, or 0 for none) undoes this node's last rollback
                 return ([new ClusterReply.RestorePlan(group.Backup?.Rollback.UndoTime ?? 0, ExclusionReason: null)], RejectionReason: null);
+            case ClusterOperation.MoveLeader:
+                return ([], await MoveLeaderAsync(group, request.Successor).ConfigureAwait(false));
             case ClusterOperation.Repair:
                 var repairTask = group.RepairAsync(request.RepairSource);
                 return ([], await AwaitWithProgressAsync(link, repairTask, groups.Context.TimeProvider, CancellationToken.None).ConfigureAwait(false));

@@ -38,6 +38,9 @@ internal sealed record ClusterRequest(
     /// <summary>The member whose state is copied. Only <see cref="ClusterOperation.Repair"/> has this field.</summary>
     public PeerId RepairSource { get; init; }
 
+    /// <summary>The voter that takes over, or null for any voter. Only <see cref="ClusterOperation.MoveLeader"/> has this field.</summary>
+    public PeerId? Successor { get; init; }
+
     /// <summary>The table to export from a database, or an empty string. Only <see cref="ClusterOperation.Export"/> has this field.</summary>
     public string Table { get; init; } = "";
 
@@ -57,6 +60,8 @@ internal sealed record ClusterRequest(
             request = request with { ChecksOutbox = reader.ReadBool() };
         if (request.Operation == ClusterOperation.Repair)
             request = request with { RepairSource = reader.ReadPeerUnchecked() };
+        if (request.Operation == ClusterOperation.MoveLeader && reader.ReadBool())
+            request = request with { Successor = reader.ReadPeerUnchecked() };
         if (request.Operation == ClusterOperation.Export && !reader.IsAtEnd)
             request = request with { Table = reader.ReadString(MaxBytes) };
         return reader.IsValid() ? request : null;
@@ -79,6 +84,10 @@ internal sealed record ClusterRequest(
             writer.WriteBool(true);
         if (Operation == ClusterOperation.Repair)
             writer.WriteRaw(RepairSource.AsSpan());
+        if (Operation == ClusterOperation.MoveLeader)
+            writer.WriteBool(Successor is not null);
+        if (Successor is { } successor)
+            writer.WriteRaw(successor.AsSpan());
         if (Table.Length > 0)
             writer.WriteString(Table);
         return writer.ToArrayAndDispose();
@@ -137,4 +146,7 @@ internal enum ClusterOperation : byte
 
     /// <summary>Asks the leader of a held group to upload its restored state. The restore can then only be completed.</summary>
     Commit,
+
+    /// <summary>Asks a leader to transfer leadership.</summary>
+    MoveLeader,
 }
