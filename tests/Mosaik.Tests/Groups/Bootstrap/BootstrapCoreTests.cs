@@ -51,6 +51,8 @@ public sealed class BootstrapCoreTests
 
     private static readonly ClusterView SixVoters = View with { ConnectedMembers = Peers[2..], ConnectedVoters = Peers[2..] };
 
+    private static readonly ClusterView FiveVoters = View with { ConnectedMembers = Peers[2..6], ConnectedVoters = Peers[2..6] };
+
     private static readonly (string Name, BootstrapFacts Facts, BootstrapCause Expected)[] Cases =
     [
         ("three new voters", Ready, BootstrapCause.Allowed),
@@ -85,6 +87,12 @@ public sealed class BootstrapCoreTests
         ("three of five voters", With(Adding(View, Announce(D), Announce(Smaller))), BootstrapCause.Allowed),
         ("three of six voters", With(Adding(View, Announce(D), Announce(Smaller), Announce(Peers[5]))), BootstrapCause.VotersUnreachable),
         ("six of six voters", With(SixVoters), BootstrapCause.AllowedWithAllVoters),
+        ("five of six voters, before the limit", With(Adding(FiveVoters, Silenced(Smaller, 59))), BootstrapCause.VotersUnreachable),
+        ("five of six voters, after the limit", With(Adding(FiveVoters, Silenced(Smaller, 60))), BootstrapCause.AllowedWithAllVoters),
+        ("five of six voters, and the silent one runs the group", With(Adding(FiveVoters, Silenced(Smaller, 60, Running))), BootstrapCause.VotersUnreachable),
+        ("half of the voters, after the limit",
+            With(Adding(View, Silenced(D, 60), Silenced(Smaller, 60), Silenced(Peers[5], 60))), BootstrapCause.VotersUnreachable),
+        ("a peer died while reading its directory", With(Adding(View, Silenced(D, 60, Voter | GroupStateFlags.Opening))), BootstrapCause.Allowed),
         ("a minority of the anchor", With(View with { Anchor = Anchor }), BootstrapCause.AwaitsAnchorQuorum),
         ("an offline anchor", With(View with { Anchor = Anchor with { IsOnline = false, SyncedVoters = [D] } }), BootstrapCause.AwaitsAnchorQuorum),
         ("a quorum of the anchor replaces the configured peers",
@@ -171,6 +179,9 @@ public sealed class BootstrapCoreTests
 
     private static AnnouncedGroup Announce(PeerId peer, GroupStateFlags flags = Voter, PeerEntryAge age = PeerEntryAge.Current) =>
         new(new DiscoveredGroup(Definition.Id, Definition.Safety, flags) { Peer = peer }, age);
+
+    private static AnnouncedGroup Silenced(PeerId peer, int seconds, GroupStateFlags flags = Voter) =>
+        Announce(peer, flags) with { Silence = TimeSpan.FromSeconds(seconds) };
 
     private static LogCursor At(ulong index) => new(new Term(1), new LogIndex(index));
 }

@@ -1,3 +1,4 @@
+using Mosaik.Discovery;
 using Mosaik.Discovery.Protocol.Readiness;
 using Mosaik.Groups.Driver.Bonds;
 using Mosaik.Groups.Driver.Ports;
@@ -102,7 +103,7 @@ internal sealed class BootstrapDriver(GroupContext context, DefinitionDriver def
             LocalId = context.LocalId,
             Definition = context.Definition,
             Group = definitions.Resolution,
-            Announcements = definitions.PeerGroups.ConvertAll(group => new AnnouncedGroup(group, GetEntryAge(group.Peer))),
+            Announcements = ObserveAnnouncements(attempt),
             ConnectedMembers = Array.ConvertAll(members, static bond => bond.PeerId),
             ConnectedVoters = [.. voters.Select(static bond => bond.PeerId)],
             AreAllMembersConnected = definitions.Resolution.ConversionSource is not null && bonds.AreAllMembersBonded(), // only a conversion asks
@@ -133,12 +134,22 @@ internal sealed class BootstrapDriver(GroupContext context, DefinitionDriver def
             context.Definition.Declaration, guard.FindRecords().Concat(containers.Select(family => guard.DescribeContainer(DataPlace.Disk, family))));
     }
 
-    // Version.Update is the time of the last update of the peer entry, in Unix milliseconds.
-    private PeerEntryAge GetEntryAge(PeerId? peer)
+    // Silence is measured on this node's monotonic clock, so that a peer with a wrong clock is not mistaken for a dead one.
+    private List<AnnouncedGroup> ObserveAnnouncements(Attempt attempt)
     {
-        if (peer is not { } id || !context.Discovery.Driver.State.SignedEntries.TryGetValue(id, out var entry))
-            return PeerEntryAge.Removed;
-        return entry.Version.Update < context.Discovery.Driver.Local.ProcessStartMs ? PeerEntryAge.OlderThanProcess : PeerEntryAge.Current;
+        var previousRenewals = attempt.Renewals;
+        attempt.Renewals = [];
+        return definitions.PeerGroups.ConvertAll(group =>
+        {
+            if (group.Peer is not { } peer || !context.Discovery.Driver.State.SignedEntries.TryGetValue(peer, out var entry))
+                return new AnnouncedGroup(group, PeerEntryAge.Removed);
+            var renewedAt = previousRenewals.TryGetValue(peer, out var previous) && previous.Version == entry.Version ? previous.At : context.Now;
+            attempt.Renewals[peer] = (entry.Version, renewedAt);
+
+            // Version.Update is the time of the last update of the peer entry, in Unix milliseconds.
+            var age = entry.Version.Update < context.Discovery.Driver.Local.ProcessStartMs ? PeerEntryAge.OlderThanProcess : PeerEntryAge.Current;
+            return new AnnouncedGroup(group, age) { Silence = context.Now - renewedAt };
+        });
     }
 
     // Only groups that are sized by the Replicas setting are known to run on the same nodes as the anchor.
@@ -231,6 +242,9 @@ internal sealed class BootstrapDriver(GroupContext context, DefinitionDriver def
 
         /// <summary>When the exchange with a voter may be repeated. <see cref="TimeSpan.MaxValue"/> while it runs, and after it has succeeded.</summary>
         public Dictionary<PeerId, TimeSpan> NextSyncTimes { get; } = [];
+
+        /// <summary>The entry version of each peer that announces the group, and when this member first saw that version.</summary>
+        public Dictionary<PeerId, (PeerVersion Version, TimeSpan At)> Renewals { get; set; } = [];
 
         public TimeSpan? WaitingSince { get; set; }
 

@@ -1,3 +1,4 @@
+using Mosaik.Discovery.Protocol.Readiness;
 using Mosaik.Groups.Protocol.Definitions;
 using Mosaik.Groups.Protocol.Raft.Voting;
 using Mosaik.Primitives;
@@ -103,18 +104,28 @@ internal sealed class BootstrapCore
     {
         if (_view.ConnectedVoters.Count + 1 < RequiredVoters) // plus this node
             return new(BootstrapCause.TooFewVoters);
-        if (DescribeBusyPeer() is { } busyPeer)
+
+        // A dead peer stays in the catalog for minutes. A partitioned peer looks the same, so only a majority of the known voters stops waiting.
+        var expectedVoters = GetExpectedVoters(members);
+        var hasMajority = 2 * (_view.ConnectedVoters.Count + 1) > expectedVoters.Count + 1;
+        var silentPeers = hasMajority ? FindSilentNewPeers() : [];
+        if (DescribeBusyPeer(silentPeers) is { } busyPeer)
             return new(BootstrapCause.PeerIsBusy, busyPeer);
 
         // With at most 2n - 1 voters, any n = RequiredVoters of them may bootstrap the group. With more, two disjoint sets of n could each
         // do so, so all voters must agree.
-        var expectedVoters = GetExpectedVoters(members);
         var needsAllVoters = expectedVoters.Count + 1 > (2 * RequiredVoters) - 1;
-        if (needsAllVoters && DescribeMissingVoters(expectedVoters, needsConversion: false) is { } missingVoters)
-            return new(BootstrapCause.VotersUnreachable, missingVoters);
+        if (needsAllVoters && DescribeMissingVoters(expectedVoters, needsConversion: false, silentPeers) is { } missingVoters)
+        {
+            var postponesTimeouts = hasMajority && _view.Elapsed < ReadinessContext.IsolationTimeout;
+            return new(BootstrapCause.VotersUnreachable, missingVoters) { PostponesTimeouts = postponesTimeouts };
+        }
+
         var decision = CheckWitnesses();
         if (decision.Cause != BootstrapCause.Allowed)
             return decision;
+        if (silentPeers.Count > 0)
+            decision = decision with { IgnoredPeers = decision.IgnoredPeers ?? FormatPeers(silentPeers) };
         if (_facts.IsAwaitingTurn)
             return decision with { Cause = BootstrapCause.AwaitsTurn, Reason = "many groups are being created, and this group waits for its turn" };
         return needsAllVoters ? decision with { Cause = BootstrapCause.AllowedWithAllVoters } : decision;
@@ -197,6 +208,13 @@ internal sealed class BootstrapCore
     private bool IsPresumedDead(PeerId peer) =>
         !_view.ConnectedMembers.Contains(peer) && _view.Announcements.Any(a => a.Group.Peer == peer && !MayBeAlive(a));
 
+    // Returns the peers that have been silent for as long as the node waits for a configured peer, and have never announced a running group.
+    private List<PeerId> FindSilentNewPeers() =>
+    [
+        .. _view.Announcements.Where(static a => a.Silence >= ReadinessContext.IsolationTimeout && !a.Group.HasFlags(GroupStateFlags.Bootstrapped))
+            .Select(static a => a.Group.Peer).OfType<PeerId>().Except(_view.ConnectedMembers),
+    ];
+
     private List<PeerId> GetExpectedVoters(List<DiscoveredGroup> members)
     {
         var awaitsFormerMembers = _view.RejoinTimeout < TimeSpan.Zero || _view.Elapsed < _view.RejoinTimeout;
@@ -242,9 +260,9 @@ internal sealed class BootstrapCore
         || (s.HasFlags(GroupStateFlags.Voter | GroupStateFlags.Bootstrapped) && (_view.IsClusterIdConfigured || s.HasFlags(GroupStateFlags.Stored)));
 
     // A peer is busy if it may yet find the group's data on its disk, or if it is bootstrapping a variant that takes precedence.
-    private string? DescribeBusyPeer()
+    private string? DescribeBusyPeer(List<PeerId>? ignoredPeers = null)
     {
-        if (_liveGroups.FirstOrDefault(static group => group.HasFlags(GroupStateFlags.Opening)) is { } opening)
+        if (_liveGroups.Find(group => group.HasFlags(GroupStateFlags.Opening) && ignoredPeers?.Exists(peer => peer == group.Peer) != true) is { } opening)
             return $"{opening.Peer:N} is still reading its data directory";
         return FindSmallerVariant() is { } smaller ? $"{smaller.Peer:N} is bootstrapping it with {smaller.Safety?.SettingValue}" : null;
     }
@@ -260,9 +278,9 @@ internal sealed class BootstrapCore
         .GroupBy(static group => group.Id)
         .FirstOrDefault(static voters => voters.Count() >= voters.First().Safety?.VoterCount)?.First(); // the variant has all its voters
 
-    private string? DescribeMissingVoters(List<PeerId> expectedVoters, bool needsConversion)
+    private string? DescribeMissingVoters(List<PeerId> expectedVoters, bool needsConversion, List<PeerId>? ignoredPeers = null)
     {
-        var missing = expectedVoters.Except(_view.ConnectedVoters).ToList();
+        var missing = expectedVoters.Except(_view.ConnectedVoters).Except(ignoredPeers ?? []).ToList();
         if (missing.Count == 0)
             return null;
         if (needsConversion)

@@ -61,7 +61,11 @@ internal sealed record ClusterView
 }
 
 /// <summary>A peer's announcement of a group, with the age of the peer entry that carried it.</summary>
-internal readonly record struct AnnouncedGroup(DiscoveredGroup Group, PeerEntryAge Age = PeerEntryAge.Current);
+internal readonly record struct AnnouncedGroup(DiscoveredGroup Group, PeerEntryAge Age = PeerEntryAge.Current)
+{
+    /// <summary>For how long this member has seen no renewal of the peer entry.</summary>
+    public TimeSpan Silence { get; init; }
+}
 
 internal enum PeerEntryAge
 {
