@@ -16,4 +16,10 @@ public enum CongestionControl
     /// links with large buffers. On a shared link with a small buffer, it takes more than its fair share of bandwidth from CUBIC senders.
     /// </summary>
     Bbr,
+
+    /// <summary>
+    /// Chooses for each path. A path starts with <see cref="Cubic"/>, and switches to <see cref="Bbr"/> if its round trip takes at least
+    /// 10 ms and it loses packets frequently.
+    /// </summary>
+    Auto = -1,
 }

@@ -104,8 +104,8 @@ public sealed record QuicOptions
     }
 
     /// <summary>
-    /// The congestion control algorithm. The default is CUBIC. Use <see cref="CongestionControl.Bbr"/> on high-latency
-    /// links with packet loss.
+    /// The congestion control algorithm. The default is CUBIC. Use <see cref="CongestionControl.Auto"/> if some paths
+    /// have a high latency and packet loss.
     /// </summary>
     public CongestionControl CongestionControl { get; init; }
 
@@ -297,7 +297,7 @@ public sealed record QuicOptions
         ThrowIfOutOfRange(MaxStreamReceiveWindow, StreamReceiveWindow, MaxVarInt, nameof(MaxStreamReceiveWindow));
         ThrowIfOutOfRange(MaxConnectionReceiveWindow, ConnectionReceiveWindow, MaxVarInt, nameof(MaxConnectionReceiveWindow));
         if (!Enum.IsDefined(CongestionControl))
-            throw CreateInvalidOptionException(nameof(CongestionControl), $"is {CongestionControl}, but must be Cubic or Bbr");
+            throw CreateInvalidOptionException(nameof(CongestionControl), $"is {CongestionControl}, but must be Cubic, Bbr or Auto");
         ThrowIfOutOfRange(SendWindow, 1, MaxVarInt, nameof(SendWindow));
         ThrowIfOutOfRange(StreamSendBuffer, 1, int.MaxValue, nameof(StreamSendBuffer));
         ThrowIfOutOfRange(MaxDatagramSize, SmallestMaxDatagramSize, LargestMaxDatagramSize, nameof(MaxDatagramSize));

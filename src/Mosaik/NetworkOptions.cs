@@ -279,10 +279,10 @@ public sealed partial record NetworkOptions
     public int MaxDatagramSize { get; init; } = 1452;
 
     /// <summary>
-    /// The congestion control algorithm. The default is CUBIC. <see cref="CongestionControl.Bbr"/> sustains throughput
-    /// better on high-latency links with packet loss. Peers can use different algorithms.
+    /// The congestion control algorithm. The default is <see cref="CongestionControl.Auto"/>, which uses BBR on high-latency
+    /// paths with packet loss, and CUBIC on all other paths. Peers can use different algorithms.
     /// </summary>
-    public CongestionControl CongestionControl { get; init; }
+    public CongestionControl CongestionControl { get; init; } = CongestionControl.Auto;
 
     /// <summary>Options that apply to all streams of the node.</summary>
     public StreamsOptions Streams { get; init; } = new();
@@ -438,7 +438,7 @@ public sealed partial record NetworkOptions
         if (BusyPolling < TimeSpan.Zero || BusyPolling > QuicOptions.LongestBusyPolling)
             throw CreateOptionException(nameof(BusyPolling), $"must be between zero and {QuicOptions.LongestBusyPolling.TotalSeconds} s");
         if (!Enum.IsDefined(CongestionControl))
-            throw CreateOptionException(nameof(CongestionControl), $"must be Cubic or Bbr, but is {CongestionControl}");
+            throw CreateOptionException(nameof(CongestionControl), $"must be Cubic, Bbr or Auto, but is {CongestionControl}");
         if (MaxDatagramSize is < QuicOptions.SmallestMaxDatagramSize or > QuicOptions.LargestMaxDatagramSize)
         {
             throw CreateOptionException(

@@ -155,7 +155,7 @@ internal sealed class NodeSettings(SettingsSection section)
     /// </summary>
     public string? DataDirectory { get; } = section.GetValue<string?>(nameof(DataDirectory), PathText.Read, null);
 
-    /// <summary><c>Cubic</c>, or <c>Bbr</c> for high-latency and lossy links. Default: <c>Cubic</c>.</summary>
+    /// <summary><c>Cubic</c>, <c>Bbr</c>, or <c>Auto</c>, which uses BBR only on high-latency paths with packet loss. Default: <c>Auto</c>.</summary>
     public CongestionControl? CongestionControl { get; } = section.GetValue(nameof(CongestionControl), ReadCongestionControl, null);
 
     /// <summary>The size of the largest datagram, in bytes. Default: 1452.</summary>
@@ -174,7 +174,8 @@ internal sealed class NodeSettings(SettingsSection section)
     {
         "CUBIC" => Quic.CongestionControl.Cubic,
         "BBR" => Quic.CongestionControl.Bbr,
-        _ => throw new FormatException("the value must be Cubic or Bbr"),
+        "AUTO" => Quic.CongestionControl.Auto,
+        _ => throw new FormatException("the value must be Cubic or Bbr, or Auto to choose for each path"),
     };
 
     private static Reach ReadReach(string text) => text.All(char.IsAsciiLetter) && Enum.TryParse<Reach>(text, ignoreCase: true, out var reach)

@@ -48,7 +48,7 @@ internal abstract class CongestionController(int maxDatagramSize = 1200)
     public double PacingRate { get; protected set; }
 
     /// <summary>The delivery rate estimator of a rate-based controller; null for a loss-based controller.</summary>
-    public DeliveryRateEstimator? RateEstimator { get; protected init; }
+    public DeliveryRateEstimator? RateEstimator { get; protected set; }
 
     /// <summary>When the window was last reduced.</summary>
     protected TimeSpan? RecoveryStart { get; set; }
@@ -109,6 +109,10 @@ internal abstract class CongestionController(int maxDatagramSize = 1200)
 
     /// <summary>Resets the window to its minimum after all packets sent during three probe timeouts were lost (RFC 9002 §7.6.2).</summary>
     public abstract void OnPersistentCongestion();
+
+    /// <summary>Copies the state of a path to a controller that decides for it, but is not told about individual packets.</summary>
+    protected void CopyPathStateTo(CongestionController other) =>
+        (other.MaxDatagramSize, other.BytesInFlight, other.Window) = (MaxDatagramSize, BytesInFlight, Window);
 
     /// <summary>Called when the application sends too little data to fill the window.</summary>
     protected virtual void OnUnusedWindow(TimeSpan now)

@@ -11,7 +11,7 @@ namespace Mosaik.Quic.Congestion;
 /// because lost packets have already been subtracted from them. Using the window is safe, because it never grows while it is unused.</para>
 /// <para>After persistent congestion, congestion avoidance restarts with K = 0 and W_max = window (§4.8).</para>
 /// </remarks>
-internal sealed class Cubic(int maxDatagramSize = 1200) : LossBasedController(maxDatagramSize)
+internal class Cubic(int maxDatagramSize = 1200) : LossBasedController(maxDatagramSize)
 {
     /// <summary>The multiplicative decrease factor (§4.6).</summary>
     public const double Beta = 0.7;

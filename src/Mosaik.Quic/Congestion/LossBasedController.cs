@@ -16,7 +16,7 @@ internal abstract class LossBasedController(int maxDatagramSize) : CongestionCon
     private TimeSpan _roundStart;
     private bool _wasFullyUsedLastRound;
 
-    public sealed override void OnAcknowledged(
+    public override void OnAcknowledged(
         TimeSpan now, TimeSpan newestTimeSent, long bytes, TimeSpan smoothedRtt, TimeSpan? sample = null)
     {
         if (newestTimeSent > _roundStart)
@@ -52,7 +52,7 @@ internal abstract class LossBasedController(int maxDatagramSize) : CongestionCon
             Grow(now, bytes, smoothedRtt);
     }
 
-    public sealed override bool OnLost(TimeSpan now, TimeSpan newestTimeSent, long bytes)
+    public override bool OnLost(TimeSpan now, TimeSpan newestTimeSent, long bytes)
     {
         if (!IsSentAfterReduction(newestTimeSent))
             return false;
@@ -78,7 +78,7 @@ internal abstract class LossBasedController(int maxDatagramSize) : CongestionCon
 
     public sealed override void ConfirmReduction() => _beforeReduction = null;
 
-    public sealed override void OnPersistentCongestion()
+    public override void OnPersistentCongestion()
     {
         Window = MinimumWindow;
         RecoveryStart = null;

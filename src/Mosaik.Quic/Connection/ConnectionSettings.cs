@@ -122,9 +122,12 @@ internal sealed record ConnectionSettings
             StreamReceiveWindow = (ulong)options.StreamReceiveWindow,
             MaxConnectionReceiveWindow = (ulong)options.MaxConnectionReceiveWindow,
             MaxStreamReceiveWindow = (ulong)options.MaxStreamReceiveWindow,
-            CongestionControllerFactory = options.CongestionControl == CongestionControl.Bbr
-                ? static size => new Bbr(size)
-                : static size => new Cubic(size),
+            CongestionControllerFactory = options.CongestionControl switch
+            {
+                CongestionControl.Auto => static size => new AutoController(size),
+                CongestionControl.Bbr => static size => new Bbr(size),
+                _ => static size => new Cubic(size),
+            },
             SendWindow = options.SendWindow,
             StreamSendBuffer = options.StreamSendBuffer,
             MaxBidirectionalStreams = (ulong)options.MaxBidirectionalStreams,

@@ -181,6 +181,35 @@ public sealed class HighLatencyLinkTests
         world.RunUntil(() => receiver.BytesRead == expected, 0.2, "a burst at the rate of the line");
     }
 
+    [Theory]
+    [InlineData(CongestionControl.Auto, 140, 0.005, true, 0.85, 1.1)]
+    [InlineData(CongestionControl.Cubic, 140, 0.005, false, 0, 0.6)]
+    [InlineData(CongestionControl.Auto, 140, 0, false, 0.85, 1.1)]
+    [InlineData(CongestionControl.Auto, 2, 0.005, false, 0.85, 1.1)]
+    public void Only_a_long_and_lossy_path_switches_to_Bbr(CongestionControl control, int milliseconds, double loss, bool usesBbr, double minShare, double maxShare)
+    {
+        (var world, _, var server, var receiver, var sender) = Connected(milliseconds, 10, new() { IdentitySeed = Seed, CongestionControl = control });
+        world.Profile = world.Profile with { Loss = loss, QueueBytes = Math.Max(world.Profile.QueueBytes, 8000) };
+        _ = new Flow(server, sender, sender.Open(bidirectional: false));
+        world.RunFor(8);
+        Assert.InRange(MegabitsPerSecond(world, receiver, 3) / 10, minShare, maxShare);
+        Assert.Equal(usesBbr, sender.Core.Recovery.Congestion.RateEstimator is not null);
+    }
+
+    [Fact]
+    public void The_automatic_choice_follows_a_route_that_changes_its_length()
+    {
+        (var world, _, var server, var receiver, var sender) = Connected(2, 10, new() { IdentitySeed = Seed, CongestionControl = CongestionControl.Auto });
+        _ = new Flow(server, sender, sender.Open(bidirectional: false));
+        foreach (var (oneWay, usesBbr) in ((int, bool)[])[(1, false), (50, true), (1, false)])
+        {
+            world.Profile = world.Profile with { Latency = TimeSpan.FromMilliseconds(oneWay), Loss = 0.01, BytesPerSecond = 1_250_000, QueueBytes = usesBbr ? 125_000 : 3000 };
+            world.RunFor(6);
+            Assert.Equal(usesBbr, sender.Core.Recovery.Congestion.RateEstimator is not null);
+            Assert.InRange(MegabitsPerSecond(world, receiver, 1), 5, 11);
+        }
+    }
+
     private static double MegabitsPerSecond(World world, Peer receiver, double seconds)
     {
         var before = receiver.BytesRead;

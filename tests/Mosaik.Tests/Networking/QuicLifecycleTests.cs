@@ -125,6 +125,25 @@ public sealed class QuicLifecycleTests : IDisposable
     });
 
     [Theory, Slow]
+    [InlineData(null, 0, 12), InlineData(CongestionControl.Cubic, 20, 120)]
+    public void A_long_and_lossy_path_is_fast_unless_CUBIC_was_chosen(CongestionControl? control, int minSeconds, int maxSeconds) => Run(async () =>
+    {
+        var oneWay = TimeSpan.FromMilliseconds(70);
+        _net.Links.Default = new LinkConditions { MinLatency = oneWay, MaxLatency = oneWay, Loss = 0.01 };
+        await using var publisher = await StartAsync(adjust: options => control is { } chosen ? options with { CongestionControl = chosen } : options);
+        await using var subscriber = await StartAsync(publisher);
+        await using var producer = publisher.Streams.Produce<byte[]>();
+        await using var consumer = subscriber.Streams.Consume<byte[]>();
+        await producer.When.Subscribed();
+        var start = _scheduler.Now;
+        for (var i = 0; i < 10; i++)
+            await producer.WriteAsync(new byte[500_000]);
+        for (var i = 0; i < 10; i++)
+            await consumer.ReadAsync();
+        Assert.InRange((_scheduler.Now - start).TotalSeconds, minSeconds, maxSeconds);
+    });
+
+    [Theory, Slow]
     [InlineData(false)]
     [InlineData(true)]
     public void Connections_of_departed_peers_are_not_retained(bool crashes) => Run(async () =>
