@@ -47,6 +47,7 @@ internal sealed partial class GroupDriver : IBondObserver
     private readonly VoterPromotion _promotion = new();
     private readonly StatusPublisher _publisher;
     private readonly RaftEventLog _eventLog;
+    private readonly LagMonitor _lagMonitor;
     private readonly GroupShutdown _shutdown;
     private readonly Action<GroupDriver> _onFailed;
     private readonly GroupMemory.TailShare _retainedLogBudget; // this group's share of the node's memory for old log entries
@@ -79,6 +80,7 @@ internal sealed partial class GroupDriver : IBondObserver
             : null;
         _publisher = new StatusPublisher(context, logGauge);
         _eventLog = new RaftEventLog(context);
+        _lagMonitor = new LagMonitor(context);
         Traces = new GroupTraces(context, _bonds.PublicView, () => _core.Role == RaftRole.Leader);
     }
 
@@ -204,6 +206,7 @@ internal sealed partial class GroupDriver : IBondObserver
             _bonds.Advance(); // only maintain the connections; messages and calls stay queued until the disk has caught up
         else
             ProcessInputs();
+        _lagMonitor.Advance(_core, _bonds, _effects.Current, IsWaitingForDisk);
 
         // 2. Let the core append and replicate the new commands as one batch.
         var previousLastIndex = _core.LogPosition.Index;

@@ -73,11 +73,12 @@ internal sealed partial class BondConnection
                     Send(BondMessage.PongFrame, FrameKind.Message);
                 return true;
             case BondMessage.Pong:
-                // Three .NET extensions are encoded as variants of Pong: ProgressAck, the heartbeat that groups share, and clock samples.
+                // Four .NET extensions are encoded as variants of Pong: ProgressAck, the heartbeat that groups share, clock samples and lag probes.
                 if (SupportsExtensions && payload.Span.SequenceEqual(BondMessage.ProgressAck))
                     _progress.OnProgress();
                 SharedHeartbeat?.OnPong(payload.Span);
                 _context.ClockSampler?.OnPong(this, payload.Span[1..]);
+                HandleLagMessage(payload.Span);
                 return true;
             case BondMessage.Departure:
                 HasDeparted = true;
@@ -89,6 +90,7 @@ internal sealed partial class BondConnection
                 _owner.OnPeerEntry(this, entry.Bytes.ToArray(), isUpdate: payload.Span[0] == BondMessage.PeerEntryUpdate);
                 return true;
             case BondMessage.Raft:
+                _receivedMessageCount++;
                 message = InboundMessage.Copy(payload.Span[1..], _context.RetainsSyncMessages);
                 return true;
             default:

@@ -140,7 +140,13 @@ internal sealed partial class BondConnection
     public bool HasMessages => _inbox.HasMessages;
 
     /// <summary>Dequeues a Raft message, which the caller must release.</summary>
-    public bool TryDequeue([MaybeNullWhen(false)] out InboundMessage message) => _inbox.TryDequeue(out message);
+    public bool TryDequeue([MaybeNullWhen(false)] out InboundMessage message)
+    {
+        if (!_inbox.TryDequeue(out message))
+            return false;
+        _dequeuedMessageCount++;
+        return true;
+    }
 
     /// <summary>Returns whether a large message has made progress in either direction since the last call.</summary>
     public bool ReadAndResetProgress() => _progress.ReadAndReset();

@@ -309,6 +309,7 @@ internal sealed partial class BondManager
     {
         var capabilities = BondExtension.TrailingTlvs | BondExtension.SharedHeartbeats | BondExtension.AnnouncesDeparture
             | BondExtension.PreVote | BondExtension.ReducedVoterSets | BondExtension.VerifiesState | BondExtension.ToCapabilities(_observer.Traits);
+        capabilities |= BondExtension.AnswersLagProbes;
         if (_context.RequiresQuorum)
             capabilities |= BondExtension.SupportsBootstrapQuorum | BondExtension.ReportsLatency;
         if (_context.ClockSampler is not null)

@@ -55,6 +55,15 @@ internal static class GroupFindings
                 "Check the disks, the CPU and the bandwidth of the voters, and restart a voter that hangs.");
         }
 
+        if (group.Statistics.LastingLag is { } lag)
+        {
+            return Create(
+                "member-lagging", $"'{name}' is replicated too slowly.",
+                FormattableString.Invariant($"A member is at least {lag.TotalSeconds:0.#} s behind the leader."),
+                "Check the bandwidth and the packet loss between the reporting nodes and the leader, and their CPU and disks.") with
+            { Level = FindingLevel.Degraded, Impact = "On the reporting nodes, local reads return stale data, and current reads and writes wait or fail." };
+        }
+
         if (group.Context.HasFailedSnapshot)
         {
             return Create(

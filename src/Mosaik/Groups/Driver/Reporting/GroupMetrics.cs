@@ -23,6 +23,8 @@ internal sealed class GroupMetrics(Meter meter, NetworkId network, GroupId group
         + "arrived too late.");
     private readonly GuardedGauge _commitIndex = meter.CreateGauge<long>(
         "mosaik.groups.raft.committed", null, "Highest log index committed and applied on this node.");
+    private readonly GuardedGauge _lag = meter.CreateGauge<long>(
+        "mosaik.groups.raft.lag", "s", "Time by which this follower trails the entries that its leader has committed. 0 on a leader or an offline member.");
     private readonly GuardedGauge _voters = meter.CreateGauge<long>(
         "mosaik.groups.raft.voters", null, "Number of voting members, reported by the leader.");
     private readonly GuardedGauge _nonVoters = meter.CreateGauge<long>(
@@ -89,6 +91,8 @@ internal sealed class GroupMetrics(Meter meter, NetworkId network, GroupId group
     }
 
     public void RecordCommitIndex(LogIndex index) => _commitIndex.Record((long)index.Value, _labels);
+
+    public void RecordLag(long seconds) => _lag.Record(seconds, _labels);
 
     public void RecordLogSize(long bytes, ulong entries)
     {

@@ -10,6 +10,8 @@ internal sealed class GroupStatistics(GroupsContext context, GroupId group, stri
 {
     private const long NotStalled = -1;
 
+    private static readonly TimeSpan MinLagDuration = TimeSpan.FromSeconds(1); // a follower catches up within this time after a mere pause
+
     private readonly Lock _lock = new();
     private (long Count, TimeSpan Time) _writes;
     private TimeSpan _leaderChangedAt = context.Now;
@@ -17,6 +19,7 @@ internal sealed class GroupStatistics(GroupsContext context, GroupId group, stri
     private object? _sampledCall;
     private TimeSpan _sampleStartedAt;
     private long _commitStalledSinceTicks = NotStalled;
+    private (TimeSpan Amount, TimeSpan Since)? _highLag;
 
     public string? Name => name; // null if the name is private, which means that status reports must not reveal it
 
@@ -29,6 +32,19 @@ internal sealed class GroupStatistics(GroupsContext context, GroupId group, stri
         NotStalled => TimeSpan.Zero,
         var since => context.Now - new TimeSpan(since),
     };
+
+    /// <summary>By how much this follower trails its leader, if that has endangered its current reads for a second; otherwise null.</summary>
+    public TimeSpan? LastingLag
+    {
+        get
+        {
+            lock (_lock)
+                return _highLag is { } lag && context.Now - lag.Since >= MinLagDuration ? lag.Amount : null;
+        }
+    }
+
+    /// <summary>Whether the lag is high, however briefly. Only the group's loop may read it.</summary>
+    public bool IsLagging => _highLag is not null;
 
     /// <summary>Whether a disk flush (fsync) has been pending for several seconds.</summary>
     public bool IsFlushStalled { get => Volatile.Read(ref field); set => Volatile.Write(ref field, value); }
@@ -78,6 +94,14 @@ internal sealed class GroupStatistics(GroupsContext context, GroupId group, stri
         var elapsed = context.Now - _sampleStartedAt;
         lock (_lock)
             _writes = (_writes.Count + 1, _writes.Time + elapsed);
+    }
+
+    public void SetLag(TimeSpan lag, TimeSpan? laggingSince)
+    {
+        if (laggingSince is null && !IsLagging)
+            return;
+        lock (_lock)
+            _highLag = laggingSince is { } since ? (lag, since) : null;
     }
 
     public void OnStatusChanged(GroupStatus before, GroupStatus after)

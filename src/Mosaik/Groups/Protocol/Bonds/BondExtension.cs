@@ -64,6 +64,9 @@ internal sealed record BondExtension(ulong Capabilities, GroupRole? Role, Incarn
     /// <summary>The sender answers latency probes.</summary>
     public const ulong ReportsLatency = 1024;
 
+    /// <summary>The sender answers the probes with which a follower measures its replication lag.</summary>
+    public const ulong AnswersLagProbes = 4096;
+
     private const uint Version = 1;
     private const uint RoleTlv = 1;
     private const uint IncarnationTlv = 2;

@@ -29,6 +29,11 @@ internal static class BondMessage
     /// <summary>The variant of <see cref="SharedHeartbeat"/> that a node sends if it has not received the peer's last heartbeat.</summary>
     public static ReadOnlySpan<byte> SharedHeartbeatWithoutAck => [Pong, 3];
 
+    /// <summary>Asks for a <see cref="LagResponse"/>, which queues behind the receiver's earlier messages. ClockProbe uses 4 and 5.</summary>
+    public static ReadOnlySpan<byte> LagProbe => [Pong, 6];
+
+    public static ReadOnlySpan<byte> LagResponse => [Pong, 7];
+
     // These frames are reference-counted. Their initial reference is never released, so they are never returned to the pool.
     public static SharedFrame PingFrame { get; } = CreateFrame(Ping, default);
 
@@ -39,6 +44,10 @@ internal static class BondMessage
     public static SharedFrame SharedHeartbeatFrame { get; } = CreateFrame(Pong, SharedHeartbeat[1..].ToArray());
 
     public static SharedFrame SharedHeartbeatWithoutAckFrame { get; } = CreateFrame(Pong, SharedHeartbeatWithoutAck[1..].ToArray());
+
+    public static SharedFrame LagProbeFrame { get; } = CreateFrame(Pong, LagProbe[1..].ToArray());
+
+    public static SharedFrame LagResponseFrame { get; } = CreateFrame(Pong, LagResponse[1..].ToArray());
 
     public static SharedFrame DepartureFrame { get; } = CreateFrame(Departure, default);
 
