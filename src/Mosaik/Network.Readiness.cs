@@ -13,7 +13,8 @@ public sealed partial class Network
     /// <summary>Checks whether every open group, collection, cache and broadcast of this node can serve calls. Does not block.</summary>
     /// <remarks>
     /// A node is not ready until it has loaded its data and any pending promotion to voter has completed. It is also not ready while a
-    /// group has lost its quorum. A new group that is still waiting for enough replicas to bootstrap does not affect readiness, so that a
+    /// group has lost its quorum, or while this replica lags too far behind to answer current reads, unless most replicas do.
+    /// A new group that is still waiting for enough replicas to bootstrap does not affect readiness, so that a
     /// rolling deployment can complete. To exclude a component from the check, set <c>AffectsReadiness</c> to false in its options. The
     /// health checks that <c>AddMosaik</c> registers call this method.
     /// </remarks>

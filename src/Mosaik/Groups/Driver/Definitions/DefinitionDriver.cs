@@ -83,6 +83,7 @@ internal sealed class DefinitionDriver(GroupContext context, OpenGroupRegistrati
         var isBootstrapped = context.RequiresQuorum ? core.Voters.Count > 0 : hasEntries || !core.Term.IsZero;
         var flags = FlagIf(isBootstrapped, GroupStateFlags.Bootstrapped)
             | FlagIf(isStored && hasEntries, GroupStateFlags.Stored)
+            | FlagIf(context.Statistics.IsLagging, GroupStateFlags.Lagging)
             | FlagIf(!context.RequiresQuorum || core.CanVote, GroupStateFlags.Voter);
         if (!hasEntries && context.Options.Follower is not null)
             flags = GroupStateFlags.None; // the guess of a reader that started first must not suspend writers with other settings

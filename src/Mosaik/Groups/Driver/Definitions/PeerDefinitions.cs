@@ -100,6 +100,16 @@ internal sealed class PeerDefinitions
             return _peers.TryGetValue(peer, out var announcement) && announcement.Lists(group);
     }
 
+    /// <summary>Whether a peer announces that it lags in any of its groups.</summary>
+    public bool IsLagging(PeerId peer)
+    {
+        lock (_lock)
+        {
+            return _peers.TryGetValue(peer, out var announcement)
+                && announcement.GroupsByFamily.SelectMany(static family => family).Any(static group => group.HasFlags(GroupStateFlags.Lagging));
+        }
+    }
+
     /// <summary>Whether a peer has read its directory, takes part in a definition's group, and also announces a group of another family.</summary>
     public bool HasPeerWithBoth(GroupDefinition definition, UniqueId otherFamily)
     {

@@ -119,6 +119,16 @@ internal sealed class GroupReadiness(GroupsContext context, GroupInstance group)
         return status.History?.FirstWriteAt < (long)context.Discovery.Driver.Local.ProcessStartMs ? null : stored.Group;
     }
 
+    // Learners usually belong to another service than the voters, and say nothing about the capacity of this one.
+    private (int Count, int LaggingCount) CountOtherReplicas(bool canVote)
+    {
+        var peers = context.Definitions.PeerDefinitionCache;
+        var replicas = peers.Find(group.Driver.Context.Definition, includeInferred: false)
+            .Where(member => member.Id == group.Id && member.HasFlags(GroupStateFlags.Voter) == canVote)
+            .Select(static member => member.Peer).OfType<PeerId>().Where(group.Driver.Bonds.Contains).ToList();
+        return (replicas.Count, replicas.Count(peers.IsLagging));
+    }
+
     private GroupReadinessInputs CollectInputs()
     {
         var driver = group.Driver;
@@ -133,8 +143,11 @@ internal sealed class GroupReadiness(GroupsContext context, GroupInstance group)
             : context.Definitions.PeerDefinitionCache.Find(driver.Context.Definition, includeInferred: false).FindAll(s => s.Id == group.Id);
         var existsNowhere = status.Core is { LastLogEntry.Index.IsZero: true, HasPeerWithLog: false }
             && !announcements.Exists(static s => s.HasFlags(GroupStateFlags.Bootstrapped | GroupStateFlags.Voter));
+        var lag = driver.Statistics.LastingLag;
         return new GroupReadinessInputs(status.Core, context.Now - _openedAt)
         {
+            Lag = lag,
+            OtherReplicas = lag is null ? default : CountOtherReplicas(status.Core.CanVote),
             RequiresQuorum = group.Options.Safety.Digest is not null, // only Safety.Available has no digest
             IsNew = existsNowhere && group.Options.AllowBootstrap && context.Cluster.AllowsBootstrap(requiresQuorum: true),
             HasSettled = status.HasSettled,

@@ -41,7 +41,7 @@ internal sealed record DiscoveredGroup(GroupId Id, Safety? Safety, GroupStateFla
     public bool HasFlags(GroupStateFlags flags) => (Flags & flags) == flags;
 }
 
-/// <summary>The state of a group on the node that holds it. The values up to <see cref="Closed"/> are announced to peers.</summary>
+/// <summary>The state of a group on the node that holds it. The values up to <see cref="Closed"/>, and <see cref="Lagging"/>, are announced to peers.</summary>
 [Flags]
 internal enum GroupStateFlags
 {
@@ -82,4 +82,7 @@ internal enum GroupStateFlags
 
     /// <summary>The local data was copied from the log that the group had before it was configured to require a quorum.</summary>
     Converted = 1024,
+
+    /// <summary>The holder trails the leader by so much that its current reads may fail.</summary>
+    Lagging = 2048,
 }

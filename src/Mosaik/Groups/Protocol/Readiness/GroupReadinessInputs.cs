@@ -35,6 +35,12 @@ internal sealed record GroupReadinessInputs(RaftStatus Status, TimeSpan Age)
     /// <summary>Whether a peer has the group's data on its disk and does not have the group open.</summary>
     public bool IsClosedOnPeer { get; init; }
 
+    /// <summary>The replication lag, if it endangers this member's current reads; otherwise null.</summary>
+    public TimeSpan? Lag { get; init; }
+
+    /// <summary>The number of connected members with this member's role, and how many of them lag in any group. Set only with <see cref="Lag"/>.</summary>
+    public (int Count, int LaggingCount) OtherReplicas { get; init; }
+
     /// <summary>Whether the group has ever been ready on this node.</summary>
     public bool WasReady { get; init; }
 

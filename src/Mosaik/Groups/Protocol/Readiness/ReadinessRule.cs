@@ -57,10 +57,19 @@ internal static class ReadinessRule
         if (!group.HasSettled)
             return ComponentReadiness.NotReady(
                 $"has not yet made this node a voter in place of one that is gone{VoterRecord.DescribeMissing(status.VoterRecords)}");
+        if (group.Lag is { } lag && !IsOverloadGeneral(group))
+            return ComponentReadiness.NotReady(FormattableString.Invariant($"is at least {lag.TotalSeconds:0.#} s behind its leader, so current reads fail"));
 
         // A group that needs no quorum is online even on a lone node, so at startup the node must also have found its peers.
         return group.RequiresQuorum || group.WasReady ? ComponentReadiness.Ready : node.EvaluateJoining(group.Age, group.HasUnreachedMembers);
     }
+
+    /// <summary>
+    /// Whether most replicas lag, so that taking them out of service would only overload the rest. Under general overload, each group may leave
+    /// another replica behind, so lag in any group counts.
+    /// </summary>
+    private static bool IsOverloadGeneral(GroupReadinessInputs group) =>
+        group.OtherReplicas is (var count, > 0 and var laggingCount) && 2 * (laggingCount + 1) > count + 1;
 
     /// <summary>
     /// Whether the other members have no leader either, so that taking this replica out of service would not help.
