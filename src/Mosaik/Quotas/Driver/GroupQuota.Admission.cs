@@ -7,7 +7,8 @@ namespace Mosaik.Quotas.Driver;
 
 // Admission control: checks the quotas on the caller's thread before a write is submitted. Quotas are never checked when a command is
 // applied, because replicas could then reach different results and diverge. Every member stores the write, so it must fit the tightest
-// memory or disk quota among this node (Budget) and the other voters, which gossip reports of their usage (_members).
+// memory or disk quota among this node (Budget) and the other voters, which gossip reports of their usage (_members). Another member's disk is
+// exempt if a quorum has more room.
 internal sealed partial class GroupQuota
 {
     // Other members may write concurrently, so this node's in-flight writes may use only 1/n of the free capacity, where n is the number of
@@ -92,6 +93,10 @@ internal sealed partial class GroupQuota
         return false;
     }
 
+    // The member's report may be outdated. The member applies the same writes as this node, so assume that its state has since grown to the
+    // size of the local state.
+    private long GetGrowth(MemberUsage member) => member.Size is { } reportedSize ? Math.Max(0, Volatile.Read(ref _stateBytes) - reportedSize.Memory) : 0;
+
     // Member is null if the tightest quota is this node's.
     private (long FreeBytes, MemberUsage? Member, bool IsDisk) FindTightestQuota(QuotaReserve reserve, bool isAlone = false)
     {
@@ -101,10 +106,10 @@ internal sealed partial class GroupQuota
             if (member is not { CanVote: true, Report: { } report })
                 continue;
 
-            // The member's report may be outdated. The member applies the same writes as this node, so assume that its state has since
-            // grown to the size of the local state.
-            var growth = member.Size is { } reportedSize ? Math.Max(0, Volatile.Read(ref _stateBytes) - reportedSize.Memory) : 0;
+            var growth = GetGrowth(member);
             var memberQuota = GetFreeCapacity(member, report.Memory, report.Disk, growth);
+            if (memberQuota.IsDisk && memberQuota.FreeBytes < tightestQuota.FreeBytes && HasQuorumWithMoreDisk(GetFreeDiskBytes(member)))
+                memberQuota = GetFreeCapacity(member, report.Memory, new Usage(UsedBytes: 0, Usage.Unlimited), growth);
             if (memberQuota.FreeBytes < tightestQuota.FreeBytes)
                 tightestQuota = memberQuota;
         }

@@ -38,7 +38,7 @@ internal sealed partial class GroupQuota(GroupContext context, NodeBudget budget
     private volatile bool _isLoading = true;
     private MemberUsage? _leaderUsage;
     private PeerId? _leader;
-    private bool _isOnline, _isLearner, _hasSettled;
+    private bool _isOnline, _isLearner, _hasSettled, _haveVotersChanged;
     private bool _hasFreedStateForSnapshot; // the state machine has discarded its data to free memory for an incoming snapshot
 
     public GroupSize Size => new(GroupSize.GetKey(context.GroupId), Volatile.Read(ref _stateBytes), Volatile.Read(ref _snapshotBytes));
@@ -58,6 +58,9 @@ internal sealed partial class GroupQuota(GroupContext context, NodeBudget budget
         _isLoading = core.IsCatchingUp;
         _isLearner = context.RequiresQuorum && !core.CanVote;
         _leader = core.Leader;
+        _haveVotersChanged |= !ReferenceEquals(_voters, core.Voters);
+        _voters = core.Voters;
+        _isDurableVoter = context.RequiresQuorum && core.IsCommittedVoter && context.StartId is not null;
         _hasFreedStateForSnapshot = core.IsUnloaded;
         var stateBytes = (machine.StateBytes ?? 0) + (isCompactionEnabled ? 0 : logBytes); // a log that is never compacted counts as state
         if (stateBytes != _stateBytes)
@@ -96,11 +99,11 @@ internal sealed partial class GroupQuota(GroupContext context, NodeBudget budget
         // receive a snapshot is not suspended: it already held the state, and only appears to be far behind.
         var maySuspend = (mustFetch && !_hasFreedStateForSnapshot) || _isLearner;
         var shortage = maySuspend ? DescribeShortage(leaderSize) : null;
-        Budget.IncomingState.Set(ref _incomingBytes, mustFetch && shortage is null ? leaderSize.Memory - _stateBytes : 0);
         if (shortage is null)
-            _suspension = null;
+            _suspension = IsOverDiskQuota ? OverDiskQuota : null;
         else
             _suspension ??= new(SuspensionKind.Rejoining, shortage) { LacksState = true };
+        Budget.IncomingState.Set(ref _incomingBytes, mustFetch && _suspension is null ? leaderSize.Memory - _stateBytes : 0);
         return _suspension;
     }
 
@@ -127,11 +130,13 @@ internal sealed partial class GroupQuota(GroupContext context, NodeBudget budget
     private void RefreshMembers(ReadOnlySpan<BondConnection> bonds)
     {
         var knownMembers = _members;
-        var isSame = bonds.Length == knownMembers.Length;
+        var isSame = bonds.Length == knownMembers.Length && !_haveVotersChanged;
         for (var i = 0; isSame && i < bonds.Length; i++)
             isSame = ReferenceEquals(bonds[i].Peer, knownMembers[i].Entry) && CanVote(bonds[i]) == knownMembers[i].CanVote;
-        if (!isSame)
-            _members = Array.ConvertAll(bonds.ToArray(), ReadUsage);
+        if (ReferenceEquals(_suspension, OverDiskQuota))
+            _members = ReadVotersFromCatalog();
+        else if (!isSame)
+            (_members, _haveVotersChanged) = (Array.ConvertAll(bonds.ToArray(), ReadUsage), false);
 
         // Use only the size that the leader reports, because a stale member may still hold removed data. A suspended replica has no
         // connections to members, so it reads the last known leader's reports from the discovery catalog.
@@ -143,8 +148,12 @@ internal sealed partial class GroupQuota(GroupContext context, NodeBudget budget
             _leaderUsage = MemberUsage.FromPeerEntry(entry, context.GroupId);
     }
 
-    private MemberUsage ReadUsage(BondConnection bond) =>
-        MemberUsage.FromPeerEntry(bond.Peer, context.GroupId) with { CanVote = CanVote(bond), Name = bond.Extension?.Profile.Name };
+    private MemberUsage ReadUsage(BondConnection bond) => MemberUsage.FromPeerEntry(bond.Peer, context.GroupId) with
+    {
+        CanVote = CanVote(bond),
+        IsDurableVoter = bond.Extension?.StartId is not null && _voters.Contains(bond.Member), // only a member with a disk has a start id
+        Name = bond.Extension?.Profile.Name,
+    };
 
     private MemberUsage? FindLeaderUsage()
     {

@@ -14,6 +14,9 @@ internal sealed record MemberUsage(SignedPeerEntry Entry, UsageReport? Report, G
     /// <summary>False for a learner. Writes are checked only against the quotas of members that can vote.</summary>
     public bool CanVote { get; init; }
 
+    /// <summary>Whether the member is in the committed voter set and stores the group on a disk.</summary>
+    public bool IsDurableVoter { get; init; }
+
     /// <summary>The member's node name, if it is known.</summary>
     public string? Name { get; init; }
 

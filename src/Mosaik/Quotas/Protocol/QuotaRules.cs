@@ -97,6 +97,12 @@ internal static class QuotaRules
     public static long GetMaxSnapshotBytes(long diskQuota, long otherGroupsBytes) => Math.Max(diskQuota / 64, (diskQuota / 2) - otherGroupsBytes);
 
     /// <summary>
+    /// Returns how many free bytes a quorum needs for a member with this disk usage to count as the only full one, or null if its disk is not
+    /// full. The margin keeps all replicas ready when equal disks fill up together.
+    /// </summary>
+    public static long? GetRoomToLeaveBehind(Usage disk) => disk.FreeBytes < disk.Limit / 64 ? Math.Max(0, disk.FreeBytes) + (disk.Limit / 8) : null;
+
+    /// <summary>
     /// Returns whether the local state is much smaller than the state size that another member announced. Small differences are ignored,
     /// because members announce only significant size changes (<see cref="UsageReport.DiffersSignificantlyFrom"/>).
     /// </summary>

@@ -7,6 +7,9 @@ namespace Mosaik.Groups.Driver.Ports;
 /// <summary>One group's share of the node's memory and disk quotas. Only the group's event loop calls these methods.</summary>
 internal interface IGroupQuota
 {
+    /// <summary>Whether this node's disk has no room for writes, while a quorum of other voters has. Thread-safe.</summary>
+    bool IsDiskFullAlone { get; }
+
     /// <summary>
     /// Records the current sizes at the end of each loop iteration. A write reserves space in the budget while it is in flight. This method
     /// runs before completed writes release that space, so their data is counted at all times.
@@ -15,7 +18,8 @@ internal interface IGroupQuota
 
     /// <summary>Returns the reason why this replica must not fetch the group's state, or null if the state fits.</summary>
     /// <remarks>
-    /// A voter that already has the state is never suspended, even if it exceeds its quota, because the quorum may depend on that voter.
+    /// The quorum may depend on a voter that already has the state. Such a voter is suspended only if its files exceed its disk quota, and
+    /// a quorum of other voters has room.
     /// </remarks>
     GroupSuspension? CheckCapacity(ReadOnlySpan<BondConnection> bonds);
 

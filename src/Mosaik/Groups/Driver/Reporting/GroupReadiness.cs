@@ -146,6 +146,7 @@ internal sealed class GroupReadiness(GroupsContext context, GroupInstance group)
         var lag = driver.Statistics.LastingLag;
         return new GroupReadinessInputs(status.Core, context.Now - _openedAt)
         {
+            IsDiskFullAlone = driver.QuotaPort.IsDiskFullAlone,
             Lag = lag,
             OtherReplicas = lag is null ? default : CountOtherReplicas(status.Core.CanVote),
             RequiresQuorum = group.Options.Safety.Digest is not null, // only Safety.Available has no digest

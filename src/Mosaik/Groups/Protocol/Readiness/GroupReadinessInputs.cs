@@ -41,6 +41,9 @@ internal sealed record GroupReadinessInputs(RaftStatus Status, TimeSpan Age)
     /// <summary>The number of connected members with this member's role, and how many of them lag in any group. Set only with <see cref="Lag"/>.</summary>
     public (int Count, int LaggingCount) OtherReplicas { get; init; }
 
+    /// <summary>Whether this node's disk has no room for writes, while a quorum of other voters has.</summary>
+    public bool IsDiskFullAlone { get; init; }
+
     /// <summary>Whether the group has ever been ready on this node.</summary>
     public bool WasReady { get; init; }
 

@@ -57,6 +57,8 @@ internal static class ReadinessRule
         if (!group.HasSettled)
             return ComponentReadiness.NotReady(
                 $"has not yet made this node a voter in place of one that is gone{VoterRecord.DescribeMissing(status.VoterRecords)}");
+        if (group.IsDiskFullAlone)
+            return ComponentReadiness.NotReady("has no room on this node's disk, unlike on the other voters. Enlarge the volume and any Mosaik:DiskQuota");
         if (group.Lag is { } lag && !IsOverloadGeneral(group))
             return ComponentReadiness.NotReady(FormattableString.Invariant($"is at least {lag.TotalSeconds:0.#} s behind its leader, so current reads fail"));
 

@@ -26,6 +26,7 @@ internal sealed partial class HealthAnalyzer
             .Select(static node => node.Id)
             .Where(id => IsUp(id) && groups.Exists(group => IsMember(group, id))).ToList();
         var olderReleasesText = olderReleaseNodes.Count > 0 ? $"Writes from older releases ignore quotas: {FormatNames(olderReleaseNodes)}." : "";
+        var quorumText = resource == "disk" ? "If a quorum of voters has more room, only the full nodes refuse writes, and they become unready." : "";
         var largestGroup = groups.MaxBy(static group => group.StateBytes);
         var largestGroupText = largestGroup is { StateBytes: > 0 and var bytes }
             ? $"Its largest group is '{largestGroup.Name}', with {Usage.FormatBytes(bytes)}."
@@ -34,7 +35,7 @@ internal sealed partial class HealthAnalyzer
             Level.Degraded,
             $"The {resource} quota of {FormatNames(fullNodes.Select(static node => node.Id))} is full or nearly full.",
             Phrases.JoinSentences($"{_overview.GetNodeName(fullestNode)} uses {usage.Percent}% ({usage}).", largestGroupText),
-            Phrases.JoinSentences("At the quota, writes that add data are refused. Reads and removals continue.", olderReleasesText),
+            Phrases.JoinSentences("At the quota, writes that add data are refused. Reads and removals continue.", quorumText, olderReleasesText),
             fix)
         { Code = $"{resource}-quota", Nodes = [.. fullNodes.Select(static node => node.Id)] });
     }
