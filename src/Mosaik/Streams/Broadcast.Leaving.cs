@@ -1,4 +1,5 @@
 using Mosaik.Primitives;
+using Mosaik.Streams.Driver;
 using Mosaik.Streams.Driver.Broadcasting;
 using Mosaik.Waiting;
 
@@ -10,8 +11,6 @@ namespace Mosaik.Streams;
 /// </content>
 public sealed partial class Broadcast<T> : ILingeringBroadcast
 {
-    private static readonly TimeSpan MaxLingerTime = TimeSpan.FromSeconds(2), PollInterval = TimeSpan.FromMilliseconds(20);
-
     private int _hasStoppedLingering;
 
     /// <summary>
@@ -20,13 +19,13 @@ public sealed partial class Broadcast<T> : ILingeringBroadcast
     /// </summary>
     internal Func<bool>? HasDataToDeliver { get; set; }
 
-    /// <inheritdoc cref="BroadcastParticipants.GetExpectedPeers"/>
+    /// <inheritdoc cref="StreamParticipants.GetExpectedPeers"/>
     internal List<PeerId> ExpectedPeers => _participants.GetExpectedPeers();
 
-    /// <inheritdoc cref="BroadcastParticipants.GetUnreachablePeers"/>
+    /// <inheritdoc cref="StreamParticipants.GetUnreachablePeers"/>
     internal List<PeerId> UnreachablePeers => _participants.GetUnreachablePeers();
 
-    /// <inheritdoc cref="BroadcastParticipants.IsIsolated"/>
+    /// <inheritdoc cref="StreamParticipants.IsIsolated"/>
     internal bool IsIsolated => _participants.IsIsolated;
 
     bool ILingeringBroadcast.IsDisposed => _isDisposed;
@@ -35,8 +34,7 @@ public sealed partial class Broadcast<T> : ILingeringBroadcast
 
     private bool HasStoppedLingering => Volatile.Read(ref _hasStoppedLingering) != 0;
 
-    // Until the first catalog (peer list) arrives, the peers are unknown. Expected peers advertise the broadcast, but have not connected yet.
-    private bool IsWaitingForPeers => !HasStoppedLingering && (_participants.IsAwaitingFirstCatalog || _participants.GetExpectedPeers().Count > 0);
+    private bool IsWaitingForPeers => !HasStoppedLingering && _participants.IsExpectingPeers;
 
     private bool HasRecentData => _sender.HasRecentMessages && (HasDataToDeliver?.Invoke() ?? true);
 
@@ -58,18 +56,17 @@ public sealed partial class Broadcast<T> : ILingeringBroadcast
 
     private ValueTask LingerAsync(TimeSpan limit)
     {
-        var deadline = _context.Now + TimeMath.Min(limit, MaxLingerTime);
+        var deadline = _context.Now + TimeMath.Min(limit, StreamParticipants.MaxWaitTime);
         return WaitWhileAsync(() => _context.Now < deadline && MustLinger, CancellationToken.None);
     }
 
-    /// <summary>Polls a condition, because the wait is short and depends on the catalog, the connections and several deadlines.</summary>
     private async ValueTask WaitWhileAsync(Func<bool> condition, CancellationToken cancellationToken)
     {
         Signal? delaySignal = null; // never set; only its timeout is used
         while (condition())
         {
             delaySignal ??= new Signal(_context.Scheduler, _context.TimeProvider);
-            await delaySignal.WaitAsync(PollInterval, cancellationToken).ConfigureAwait(false);
+            await delaySignal.WaitAsync(StreamParticipants.PollInterval, cancellationToken).ConfigureAwait(false);
         }
     }
 

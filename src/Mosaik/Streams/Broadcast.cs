@@ -26,7 +26,7 @@ public sealed partial class Broadcast<T> : IAsyncEnumerable<BroadcastMessage<T>>
     private readonly JoiningComponent _readiness;
     private readonly NetworkStreams _streams;
     private readonly BroadcastRouter _router;
-    private readonly BroadcastParticipants _participants;
+    private readonly StreamParticipants _participants;
     private volatile bool _isDisposed;
 
     internal Broadcast(
@@ -38,7 +38,9 @@ public sealed partial class Broadcast<T> : IAsyncEnumerable<BroadcastMessage<T>>
         _streams = streams;
         streams.CloseDisposedBroadcast(stream); // an earlier broadcast with this name may still be waiting in DisposeAsync
         _router = new BroadcastRouter(context, options.HasTopics);
-        _participants = new BroadcastParticipants(context, stream, new PeerRules(context, stream.Describe(), options.AcceptIf, options.Tickets));
+        _participants = new StreamParticipants(
+            context, () => context.Discovery.Catalog.PeersOf(stream).Select(static peer => peer.Id).Where(peer => peer != context.LocalId),
+            new PeerRules(context, stream.Describe(), options.AcceptIf, options.Tickets));
         _sender = new BroadcastSender<T>(streams, context, stream, codec, options, _router, _participants);
         try
         {
@@ -123,7 +125,7 @@ public sealed partial class Broadcast<T> : IAsyncEnumerable<BroadcastMessage<T>>
     {
         _context.Discovery.Driver.Readiness.Remove(_readiness);
         _isDisposed = true;
-        await LingerAsync(MaxLingerTime).ConfigureAwait(false); // waits for the nodes that are still connecting
+        await LingerAsync(StreamParticipants.MaxWaitTime).ConfigureAwait(false); // waits for the nodes that are still connecting
         ((ILingeringBroadcast)this).CloseProducer();
         _streams.RemoveBroadcast(StreamId, this);
         await _receiver.DisposeAsync().ConfigureAwait(false);

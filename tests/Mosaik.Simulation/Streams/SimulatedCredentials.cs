@@ -30,7 +30,7 @@ internal sealed class SimulatedCredentials(TimeProvider time) : ITicketValidator
     /// <summary>Whether a peer entry currently has the credentials that the plan requires.</summary>
     public bool Authorizes(PeerEntry entry, StreamsPlan plan) =>
         (!plan.RequiresTag || entry.Tags.Contains(Tag))
-        && (!plan.RequiresTicket || entry.Tickets.Values.Any(ticket => TryValidate(ticket.Data.Span, entry, out _)));
+        && (!plan.RequiresTicket || entry.TicketsOf(Pass).Any(ticket => TryValidate(ticket.Data.Span, entry, out _)));
 
     public bool TryValidate(ReadOnlySpan<byte> ticket, PeerEntry peer, out Expiration expiration)
     {

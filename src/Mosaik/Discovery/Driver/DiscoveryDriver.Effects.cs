@@ -151,8 +151,12 @@ internal sealed partial class DiscoveryDriver
         if (!signedEntry.Version.IsNewerThan(_publishedEntry.Version))
             return; // a concurrent task has already published a later version
         var contentChanged = !signedEntry.Entry.ContentEquals(_publishedEntry.Entry);
+        var affectsAccess = contentChanged && !WithoutConsumers(signedEntry).ContentEquals(WithoutConsumers(_publishedEntry));
         Volatile.Write(ref _publishedEntry, signedEntry);
-        Hub.PostLocalEntryChanged(signedEntry.Entry, contentChanged);
+        Hub.PostLocalEntryChanged(signedEntry.Entry, contentChanged, affectsAccess);
         ReportPublishedEntry(contentChanged, now); // notifies the core, and warns if the entry is too large for gossip
+
+        // Opening a consumer must not reset the backoff of the subscriptions that producers have refused.
+        static PeerEntry WithoutConsumers(SignedPeerEntry signed) => signed.Entry.RemoveTicketsOf(DateTimeOffset.UnixEpoch, Descriptions.ConsumersClass);
     }
 }

@@ -56,7 +56,7 @@ internal sealed class DiscoveryHub(TaskScheduler scheduler, int eventsBacklog)
     }
 
     /// <summary>Notifies subscribers of a new version of the local entry.</summary>
-    public void PostLocalEntryChanged(PeerEntry entry, bool contentChanged)
+    public void PostLocalEntryChanged(PeerEntry entry, bool contentChanged, bool affectsAccess)
     {
         lock (_lock)
         {
@@ -65,6 +65,8 @@ internal sealed class DiscoveryHub(TaskScheduler scheduler, int eventsBacklog)
             if (!contentChanged)
                 return; // a keep-alive, in which only the version and the signature are new
             PostToPeerSubscriptions(new SubscribedPeerUpdate(entry.Id, entry, RttChanged: false));
+            if (!affectsAccess)
+                return;
             foreach (var subscription in _streamSubscriptions.Values.SelectMany(static list => list).Distinct())
                 subscription.PostOwnEntryChanged();
         }

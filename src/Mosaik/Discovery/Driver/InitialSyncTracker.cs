@@ -62,6 +62,16 @@ internal sealed class InitialSyncTracker(TimeProvider time)
         }
     }
 
+    /// <summary>Whether the node searches for peers or was given one, as opposed to only accepting connections.</summary>
+    public bool IsSeekingPeers
+    {
+        get
+        {
+            lock (_lock)
+                return IsPeerSearchEnabled || _firstSyncDeadline == NoDeadline;
+        }
+    }
+
     private TimeSpan Now => time.GetElapsedTime(_startTimestamp);
 
     /// <summary>

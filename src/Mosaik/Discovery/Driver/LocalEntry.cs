@@ -23,7 +23,7 @@ internal sealed class LocalEntry
 
     /// <summary>
     /// The maximum total size of the tickets (credentials), in bytes. The ticket limits exclude the library's own metadata tickets: group
-    /// definitions, quota usage and functions.
+    /// definitions, quota usage, functions and consumers.
     /// </summary>
     public const int MaxTicketBytes = 64 * 1024;
 

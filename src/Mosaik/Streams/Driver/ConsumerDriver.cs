@@ -63,6 +63,8 @@ internal sealed partial class ConsumerDriver<T> : IConsumerWorker, IAsyncDisposa
         When = new StreamWhen(Channels, _onlineSource);
         Channels.Observe(_onlineCounter, OnChannelsChanged);
         context.Metrics.OnConsumerOpened(streamId, Labels); // after everything that can throw
+        if (IsAdvertised)
+            context.Consumers.Add(streamId, options.IncludeOwnNode);
         _loop = context.Scheduler.Start(RunAsync);
     }
 
@@ -118,6 +120,9 @@ internal sealed partial class ConsumerDriver<T> : IConsumerWorker, IAsyncDisposa
             return since == NotConnected ? null : Context.TimeProvider.GetElapsedTime(since);
         }
     }
+
+    // A broadcast is advertised through its producer, and a consumer with MaxProducers would keep most producers waiting in vain.
+    private bool IsAdvertised => Options is { ReceiveHooks: null, MaxProducers: null };
 
     public IBackoff CreateBackoff()
     {
@@ -312,6 +317,8 @@ internal sealed partial class ConsumerDriver<T> : IConsumerWorker, IAsyncDisposa
     private void Close()
     {
         _isClosed = true;
+        if (IsAdvertised)
+            Context.Consumers.Remove(StreamId, Options.IncludeOwnNode);
         Channels.Close(CloseCode.Cancelled, CreateClosedException);
         _isOnline = false; // even if the condition holds without channels
         _onlineSource.Set(false);

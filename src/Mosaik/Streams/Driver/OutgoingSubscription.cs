@@ -210,6 +210,7 @@ internal sealed class OutgoingSubscription<T> : IBacklogOwner
 
     private async Task RunWriteLoopAsync(Queue<byte[]> preamble)
     {
+        await _producer.WaitForOtherConsumersAsync(ConsumerId).ConfigureAwait(false);
         var handshakeResponse = EncodeHandshakeResponse();
         _preambleBytes = SharedFrame.HeaderLength + handshakeResponse.Length;
         await _link.SendRawAsync(handshakeResponse, CancellationToken.None).ConfigureAwait(false);

@@ -30,9 +30,12 @@ internal sealed partial class ProducerDriver<T>
     private IEnumerable<string> DescribeMissingConsumers()
     {
         (PeerId Consumer, CloseCode Code)? refusal;
+        bool isHoldingSubscriptions;
         lock (_lock)
-            refusal = _lastRefusal;
-        if (refusal is var (consumer, code))
+            (refusal, isHoldingSubscriptions) = (_lastRefusal, _participants is not null && _releaseDeadline is not null);
+        if (isHoldingSubscriptions)
+            yield return "The producer is new, and waits briefly for more consumers to connect.";
+        else if (refusal is var (consumer, code))
             yield return $"The producer has rejected consumer {consumer:N}: {code}.";
         else if (_context.Discovery.Catalog.PeersCount > 0)
             yield return "Check that a consumer uses the same stream name and format, and that its access rules allow this node.";

@@ -65,6 +65,8 @@ internal sealed partial class ProducerDriver<T> : ProducerDriver
         var defaultCondition = new ChannelCondition(Channels);
         _onlineCounter = (options.OnlineWhen?.Invoke(defaultCondition) ?? defaultCondition).CreateCounter();
         When = new StreamWhen(Channels, _onlineSource);
+        _participants = CreateParticipants();
+        _consumersArrived = new Completion(context.Scheduler);
         Channels.Observe(_onlineCounter, OnChannelsChanged);
         var rules = new PeerRules(context, Name, options.AcceptIf, options.Tickets);
         _authorizationGate = rules.IsEmpty ? null : new ConsumerGate(context, rules, Revoke);
@@ -140,6 +142,7 @@ internal sealed partial class ProducerDriver<T> : ProducerDriver
             return;
         lock (_lock)
             _lastRefusal = (link.RemoteId, code);
+        _participants?.OnAnswered(link.RemoteId);
         _context.Metrics.OnSubscriptionRejected(Labels);
         if (_context.LogLimiter.ShouldLog(code.Name, out var suppressed))
             StreamsLog.ConsumerRefused(_context.Logger, Name, link.RemoteId, code, suppressed);
@@ -210,6 +213,7 @@ internal sealed partial class ProducerDriver<T> : ProducerDriver
                 pendingSends.Add(Withdraw(first.Value));
         }
 
+        ReleaseSubscriptions();
         foreach (var pending in pendingSends)
             pending.Completion.TrySetException(CreateClosedException());
     }
@@ -460,13 +464,14 @@ internal sealed partial class ProducerDriver<T> : ProducerDriver
         {
             EntryTracker.ApplyUpdates();
             ReportLongWaits();
+            var pollDelay = PollExpectedConsumers();
             PublishEffects effects = default; // work to do after the lock is released, such as disconnecting a stalled consumer
             TimeSpan? delay;
             lock (_lock)
             {
                 _core.OnStallCheck(_context.Now, ref effects);
                 _nextCheckAt = GetNextCheckTime();
-                delay = _nextCheckAt - _context.Now;
+                delay = TimeMath.Earliest(_nextCheckAt - _context.Now, pollDelay);
             }
 
             effects.Apply();

@@ -40,6 +40,8 @@ internal sealed class StreamContext(NetworkDiscovery discovery, ILogger logger) 
     /// <summary>The peers of all broadcasts of the node.</summary>
     public BroadcastPeers BroadcastPeers => LazyInitializer.EnsureInitialized(ref field, () => new BroadcastPeers(this));
 
+    public ConsumerAdvertisements Consumers => LazyInitializer.EnsureInitialized(ref field, () => new ConsumerAdvertisements(this));
+
     /// <summary>Returns the error that stopped the node, or null.</summary>
     public required Func<Exception?> GetFailure { get; init; }
 

@@ -156,4 +156,8 @@ internal static partial class StreamsLog
 
     [LoggerMessage(3903, LogLevel.Warning, "Stream {Stream}: writes have been waiting for {Seconds} s. {Reason}")]
     public static partial void WriteWaits(ILogger logger, string stream, double seconds, string reason);
+
+    [LoggerMessage(3904, LogLevel.Information,
+        "This node's peer entry is too large to list a new consumer, so that consumer may miss the first messages of a new producer.")]
+    public static partial void ConsumersNotAdvertised(ILogger logger, Exception error);
 }

@@ -30,8 +30,11 @@ internal static class Descriptions
     /// <summary>The ticket class under which an entry of layout 0.3 lists its functions. That ticket is exempt from the ticket limits.</summary>
     public static TicketClass FunctionsClass { get; } = (TicketClass)UniqueId.Hash("mosaik.net/functions/1"u8);
 
+    /// <summary>The ticket class under which a node lists its consumers of streams. That ticket is exempt from the ticket limits.</summary>
+    public static TicketClass ConsumersClass { get; } = (TicketClass)UniqueId.Hash("mosaik.net/streams/consumers/1"u8);
+
     public static bool IsExemptFromLimits(TicketClass ticketClass) =>
-        ticketClass == GroupDefinitionsClass || ticketClass == QuotaUsageClass || ticketClass == FunctionsClass;
+        ticketClass == GroupDefinitionsClass || ticketClass == QuotaUsageClass || ticketClass == FunctionsClass || ticketClass == ConsumersClass;
 
     public static TicketClass GetTicketClass(string name)
     {

@@ -25,12 +25,12 @@ internal sealed class BroadcastListener<T> : IReceiveHooks<BroadcastEnvelope<T>>
     private readonly ListenerCore _core = new();
     private readonly Consumer<BroadcastEnvelope<T>> _consumer;
     private readonly BroadcastRouter _router;
-    private readonly BroadcastParticipants _participants;
+    private readonly StreamParticipants _participants;
     private volatile bool _isDisposed;
 
     public BroadcastListener(
         NetworkStreams streams, StreamContext context, StreamId stream, IDatumCodec<T> codec, BroadcastOptions options, FormatMismatch? mismatch,
-        BroadcastRouter router, BroadcastParticipants participants)
+        BroadcastRouter router, StreamParticipants participants)
     {
         (_context, _codec, _router, _participants) = (context, codec, router, participants);
         _name = stream.Describe();

@@ -29,12 +29,12 @@ internal sealed class BroadcastSender<T> : IConnectionFraming, IDatumCodec<Array
     private readonly IDatumCodec<T> _codec;
     private readonly BroadcastSenderCore _core;
     private readonly BroadcastRouter _router;
-    private readonly BroadcastParticipants _participants;
+    private readonly StreamParticipants _participants;
     private readonly ITimer _joinTimer;
 
     public BroadcastSender(
         NetworkStreams streams, StreamContext context, StreamId stream, IDatumCodec<T> codec, BroadcastOptions options,
-        BroadcastRouter router, BroadcastParticipants participants)
+        BroadcastRouter router, StreamParticipants participants)
     {
         (_context, _codec, _router, _participants) = (context, codec, router, participants);
         _core = new BroadcastSenderCore(session: context.Random.NextUInt64())

@@ -1,15 +1,24 @@
 using Mosaik.Discovery.Driver;
 using Mosaik.Primitives;
 
-namespace Mosaik.Streams.Driver.Broadcasting;
+namespace Mosaik.Streams.Driver;
 
 /// <summary>
-/// Tracks which of the peers that advertise a broadcast in the catalog have connected to this node
-/// (docs/protocol/streams.md#joining-and-leaving). A sender to which no peer is connected can then tell whether it is alone or its peers are
-/// still connecting. Thread-safe.
+/// Tracks which of the peers that advertise a broadcast or a consumer in the catalog have connected to this node
+/// (docs/protocol/streams.md#joining-and-leaving). A sender can then tell whether it has all its receivers or some are still connecting.
+/// Thread-safe.
 /// </summary>
-internal sealed class BroadcastParticipants(StreamContext context, StreamId stream, PeerRules rules)
+/// <param name="context">The node's stream context.</param>
+/// <param name="getAdvertisingPeers">Lists each advertising peer once for every connection that it opens.</param>
+/// <param name="rules">The access rules, if the peers that they reject must not be reported.</param>
+internal sealed class StreamParticipants(StreamContext context, Func<IEnumerable<PeerId>> getAdvertisingPeers, PeerRules? rules)
 {
+    /// <summary>The longest time that a sender waits while <see cref="IsExpectingPeers"/> is true.</summary>
+    public static readonly TimeSpan MaxWaitTime = TimeSpan.FromSeconds(2);
+
+    /// <summary>That wait polls, because it is short and depends on the catalog, the connections and several deadlines.</summary>
+    public static readonly TimeSpan PollInterval = TimeSpan.FromMilliseconds(20);
+
     private readonly Lock _lock = new();
     private readonly Dictionary<PeerId, Participant> _participants = [];
 
@@ -22,12 +31,15 @@ internal sealed class BroadcastParticipants(StreamContext context, StreamId stre
     /// <summary>Whether the node has received no catalog and still waits for one. With seed nodes, that wait has no time limit.</summary>
     public bool IsIsolated => InitialSync.TimeSinceFirstSync is null && InitialSync.GetRemainingTime() != TimeSpan.Zero;
 
+    /// <summary>Whether a peer may be about to connect. Until the first catalog arrives, the peers are unknown.</summary>
+    public bool IsExpectingPeers => IsAwaitingFirstCatalog || GetExpectedPeers().Count > 0;
+
     private InitialSyncTracker InitialSync => context.Discovery.Driver.InitialSync;
 
     /// <summary>Called when a peer starts to advertise the broadcast, or restarts.</summary>
     public void OnAdvertised(PeerId peer)
     {
-        var advertisingPeers = GetAdvertisingPeers().ToHashSet();
+        var advertisingPeers = getAdvertisingPeers().ToHashSet();
         lock (_lock)
         {
             foreach (var (id, participant) in _participants)
@@ -38,7 +50,7 @@ internal sealed class BroadcastParticipants(StreamContext context, StreamId stre
 
             var advertiser = GetOrAddParticipant(peer);
             advertiser.ConnectDeadline = context.Now + InitialSyncTracker.ResponseTimeout;
-            advertiser.HasConnected = advertiser.ConnectionCount > 0;
+            advertiser.ArrivalCount = advertiser.ConnectionCount;
             advertiser.HasLeft = false;
         }
     }
@@ -49,8 +61,20 @@ internal sealed class BroadcastParticipants(StreamContext context, StreamId stre
         {
             var participant = GetOrAddParticipant(peer);
             participant.ConnectionCount++;
-            participant.HasConnected = true;
+            participant.ArrivalCount++;
             participant.HasLeft = false;
+        }
+    }
+
+    /// <summary>Records that a peer's subscription was accepted or refused, for an owner that does not track open connections.</summary>
+    public void OnAnswered(PeerId peer)
+    {
+        lock (_lock)
+        {
+            // A subscription can overtake its advertisement, so only the peers that have left the catalog are forgotten.
+            foreach (var id in _participants.Keys.Where(id => context.FindPeer(id) is null).ToList())
+                _participants.Remove(id);
+            GetOrAddParticipant(peer).ArrivalCount++;
         }
     }
 
@@ -64,7 +88,7 @@ internal sealed class BroadcastParticipants(StreamContext context, StreamId stre
         }
     }
 
-    /// <summary>Returns the peers that have only recently advertised the broadcast and are still expected to connect.</summary>
+    /// <summary>Returns the peers that have only recently advertised themselves and are still expected to connect.</summary>
     public List<PeerId> GetExpectedPeers() => FindDisconnected(participant => !participant.HasConnected && context.Now < participant.ConnectDeadline);
 
     /// <summary>Returns the peers that advertise the broadcast and have never connected.</summary>
@@ -74,17 +98,23 @@ internal sealed class BroadcastParticipants(StreamContext context, StreamId stre
     public List<PeerId> GetUnreachablePeers() =>
         FindDisconnected(participant => !participant.HasLeft && (participant.HasConnected || context.Now >= participant.ConnectDeadline));
 
-    private IEnumerable<PeerId> GetAdvertisingPeers() => context.Discovery.Catalog.PeersOf(stream).Select(static peer => peer.Id);
-
     private List<PeerId> FindDisconnected(Func<Participant, bool> predicate)
     {
-        List<PeerId> disconnectedPeers = [.. GetAdvertisingPeers()];
-        bool IsMatch(Participant participant) => participant.ConnectionCount == 0 && predicate(participant);
+        var advertisements = getAdvertisingPeers().CountBy(static peer => peer).ToList();
+        List<PeerId> disconnectedPeers = [];
         lock (_lock)
-            disconnectedPeers.RemoveAll(peer => peer == context.LocalId || !IsMatch(GetOrAddParticipant(peer)));
+        {
+            foreach (var (peer, count) in advertisements)
+            {
+                var participant = GetOrAddParticipant(peer);
+                participant.AdvertisedCount = count;
+                if (participant.ConnectionCount == 0 && predicate(participant))
+                    disconnectedPeers.Add(peer);
+            }
+        }
 
         // The rules are user code, so they run outside the lock.
-        disconnectedPeers.RemoveAll(id => context.FindPeer(id) is not { } peer || !rules.Evaluate(peer.Entry, peer.Rtt).IsAllowed);
+        disconnectedPeers.RemoveAll(id => context.FindPeer(id) is not { } peer || rules?.Evaluate(peer.Entry, peer.Rtt).IsAllowed == false);
         return disconnectedPeers;
     }
 
@@ -101,7 +131,11 @@ internal sealed class BroadcastParticipants(StreamContext context, StreamId stre
 
         public int ConnectionCount { get; set; }
 
-        public bool HasConnected { get; set; }
+        public int AdvertisedCount { get; set; }
+
+        public int ArrivalCount { get; set; }
+
+        public bool HasConnected => ArrivalCount >= AdvertisedCount;
 
         public bool HasLeft { get; set; }
     }

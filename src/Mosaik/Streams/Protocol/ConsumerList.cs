@@ -1,0 +1,29 @@
+using Mosaik.Primitives;
+
+namespace Mosaik.Streams.Protocol;
+
+/// <summary>Encodes the list of a node's open consumers (docs/protocol/streams.md#the-first-message).</summary>
+/// <remarks>
+/// A consumer is listed by a prefix of its stream id. The prefix keeps the peer entry small enough for gossip, and is the same in all
+/// formats. A collision only makes a new producer wait.
+/// </remarks>
+internal static class ConsumerList
+{
+    public const int MaxCount = 128;
+
+    private const int PrefixBytes = 4;
+
+    public static byte[] Encode(IEnumerable<StreamId> streams) =>
+        [.. streams.Take(MaxCount).Order().SelectMany(static stream => stream.AsSpan()[..PrefixBytes].ToArray())];
+
+    /// <summary>Returns how many listed consumers read a stream. A malformed list has none.</summary>
+    public static int Count(ReadOnlySpan<byte> list, StreamId stream)
+    {
+        if (list.Length > MaxCount * PrefixBytes || list.Length % PrefixBytes != 0)
+            return 0;
+        var count = 0;
+        for (; !list.IsEmpty; list = list[PrefixBytes..])
+            count += list.StartsWith(stream.AsSpan()[..PrefixBytes]) ? 1 : 0;
+        return count;
+    }
+}

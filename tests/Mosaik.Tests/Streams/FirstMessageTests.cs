@@ -1,0 +1,122 @@
+using Mosaik.Primitives;
+using Mosaik.Streams;
+using Mosaik.Streams.Protocol;
+using Mosaik.Testing;
+
+namespace Mosaik.Tests.Streams;
+
+/// <summary>A new producer waits briefly for the consumers that were waiting before it started.</summary>
+public sealed class FirstMessageTests : IDisposable
+{
+    private const string Stream = "readings";
+
+    private static readonly TimeSpan MaxWait = TimeSpan.FromSeconds(2);
+
+    private readonly SimulatedWorld _world = new(1);
+
+    public void Dispose() => _world.Dispose();
+
+    [Theory]
+    [InlineData(false), InlineData(true)]
+    public void Near_and_far_consumers_get_the_only_message_of_a_new_node(bool usesTrySend) => _world.Run(async () =>
+    {
+        var (near, far) = (await StartAsync(), await StartAsync());
+        Consumer<int>[] consumers = [near.Streams.Consume<int>(Stream), far.Streams.Consume<int>(Stream), far.Streams.Consume<int>(Stream)];
+        await SettleAsync();
+        var sensor = await StartAsync();
+        SlowDown(sensor, far);
+        var startedAt = _world.Time.GetTimestamp();
+        await using (var producer = sensor.Streams.Produce<int>(Stream))
+        {
+            if (usesTrySend)
+            {
+                while (!producer.TryWrite(21))
+                    await _world.DelayAsync(TimeSpan.FromMilliseconds(1));
+            }
+            else
+            {
+                await producer.WriteAsync(21);
+            }
+
+            Assert.True(_world.Time.GetElapsedTime(startedAt) < MaxWait);
+        }
+
+        await SettleAsync();
+        Assert.All(consumers, static consumer => Assert.True(consumer.TryRead(out var reading) && reading == 21));
+    });
+
+    [Fact]
+    public void A_consumer_on_the_same_node_does_not_take_the_first_message_alone() => _world.Run(async () =>
+    {
+        var remote = (await StartAsync()).Streams.Consume<int>(Stream);
+        await SettleAsync();
+        var node = await StartAsync();
+        var local = node.Streams.Consume(Stream, new ConsumerOptions<int> { IncludeOwnNode = true });
+        await node.Streams.Produce<int>(Stream).WriteAsync(21);
+        await SettleAsync();
+        Assert.True(local.TryRead(out _));
+        Assert.True(remote.TryRead(out _));
+    });
+
+    [Theory]
+    [InlineData("crashed", true), InlineData("unwilling", true), InlineData("refused", false), InlineData("disposed", false), InlineData("other", false)]
+    public void Only_a_consumer_that_never_answers_costs_the_whole_wait(string kind, bool isAwaited) => _world.Run(async () =>
+    {
+        var (node, willing, odd) = (await StartAsync(), await StartAsync(), await StartAsync());
+        willing.Streams.Consume<int>(Stream);
+        var consumer = odd.Streams.Consume(kind == "other" ? "prices" : Stream, new ConsumerOptions<int> { SubscribeIf = _ => kind != "unwilling" });
+        await SettleAsync();
+        if (kind == "disposed")
+            await consumer.DisposeAsync();
+        if (kind == "crashed")
+            odd.Abort();
+        await SettleAsync();
+
+        var producer = node.Streams.Produce(Stream, new ProducerOptions<int> { AcceptIf = peer => kind != "refused" || peer.Id != odd.Local.Id });
+        var startedAt = _world.Time.GetTimestamp();
+        await producer.WriteAsync(21);
+        var expected = isAwaited ? MaxWait : TimeSpan.Zero;
+        Assert.InRange(_world.Time.GetElapsedTime(startedAt), expected, expected + TimeSpan.FromMilliseconds(100));
+    });
+
+    [Fact]
+    public void An_old_producer_does_not_wait_and_a_closed_one_stops_waiting() => _world.Run(async () =>
+    {
+        var (node, other) = (await StartAsync(), await StartAsync());
+        other.Streams.Consume(Stream, new ConsumerOptions<int> { SubscribeIf = static _ => false });
+        var producer = node.Streams.Produce<int>(Stream);
+        await SettleAsync();
+        await SettleAsync();
+        other.Streams.Consume<int>(Stream);
+        await producer.When.Online().WaitAsync(MaxWait / 2);
+        await producer.DisposeAsync();
+        await SettleAsync();
+
+        producer = node.Streams.Produce<int>(Stream);
+        await _world.DelayAsync(MaxWait / 2);
+        Assert.Contains("waits briefly for more consumers", producer.WaitReason, StringComparison.Ordinal);
+        await producer.DisposeAsync().AsTask().WaitAsync(TimeSpan.FromMilliseconds(100), _world.Time);
+    });
+
+    [Fact]
+    public void A_list_counts_each_consumer_and_is_bounded()
+    {
+        var stream = StreamId.From(Stream);
+        var list = ConsumerList.Encode([stream, StreamId.From("prices"), stream]);
+        Assert.Equal(2, ConsumerList.Count(list, stream));
+        Assert.Equal(0, ConsumerList.Count([.. list, 0], stream));
+        var fullList = ConsumerList.Encode(Enumerable.Repeat(stream, 1000));
+        Assert.Equal(ConsumerList.MaxCount, ConsumerList.Count(fullList, stream));
+        Assert.Equal(0, ConsumerList.Count([.. fullList, .. list], stream));
+    }
+
+    private async Task<Network> StartAsync() => await _world.StartAsync("house");
+
+    private async Task SettleAsync() => await _world.DelayAsync(TimeSpan.FromSeconds(3));
+
+    private void SlowDown(Network from, Network to)
+    {
+        var latency = TimeSpan.FromMilliseconds(80);
+        _world.Links.Set(StreamWorld.HostOf(from), StreamWorld.HostOf(to), new LinkConditions { MinLatency = latency, MaxLatency = latency });
+    }
+}
