@@ -15,5 +15,5 @@ public sealed class CacheWhen
     /// <summary>Waits until <see cref="Cache{TKey, TValue}.IsWarm"/> is true. A cache never goes offline afterwards.</summary>
     /// <returns>A task that fails if the cache is closed first.</returns>
     [System.Diagnostics.CodeAnalysis.SuppressMessage("Style", "VSTHRD200", Justification = "All data types have When.Online().")]
-    public Task Online() => _driver.WarmupCompletion.WaitAsync().AsTask();
+    public Task Online() => _driver.WaitUntilWarmAsync();
 }

@@ -19,7 +19,7 @@ public sealed class GroupBonds : IReadOnlyCollection<Bond>
         _snapshot = new ObservedValue<Snapshot>(new Snapshot([], 0), scheduler) { Clock = time };
 
     /// <summary>Sets the function that describes the group to waits on these conditions.</summary>
-    internal void DescribeWaitsWith(Func<string> describe) => _snapshot.Describe = describe;
+    internal void DescribeWaitsWith(Func<string> describe, GroupWaits waits) => (_snapshot.Describe, _snapshot.Waits) = (describe, waits);
 
     /// <inheritdoc/>
     public int Count => _snapshot.Current.Bonds.Length;

@@ -269,7 +269,8 @@ public sealed partial class NetworkGroups
                 instance.Readiness = new GroupReadiness(Context, instance); // the group's part of the node's readiness probe
                 Context.Discovery.Driver.Readiness.Add(instance.Readiness);
                 instance.Driver.Status.Describe = instance.Readiness.DescribeState;
-                instance.Driver.Bonds.DescribeWaitsWith(instance.Driver.Status.Describe);
+                instance.Driver.Status.Waits = new GroupWaits(Context, instance.Driver.Status);
+                instance.Driver.Bonds.DescribeWaitsWith(instance.Driver.Status.Describe, instance.Driver.Status.Waits);
                 instance.Driver.Start();
                 Context.QuotaPort.OnGroupStarted();
                 FirstJoined.TrySetResult();

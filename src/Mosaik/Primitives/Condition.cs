@@ -137,6 +137,7 @@ public sealed class Condition
     private async ValueTask WaitForTransitionAsync(
         ConditionSource.Snapshot state, long reportedCount, CancellationToken cancellationToken)
     {
+        using var watch = _source.WatchWait?.Invoke();
         do
         {
             try

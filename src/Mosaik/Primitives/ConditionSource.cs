@@ -29,6 +29,9 @@ internal sealed class ConditionSource(bool isMet = false, TaskScheduler? schedul
     /// <summary>Describes the current state in sentences, as the reason why a condition is not met. It is called without a lock.</summary>
     public Func<string> Describe { get; set; } = static () => "The state has not changed.";
 
+    /// <summary>Is called when a wait cannot complete immediately, so that a long wait is logged. The result is disposed after the wait.</summary>
+    public Func<IDisposable?>? WatchWait { get; init; }
+
     public bool IsMet => Volatile.Read(ref _isMet);
 
     /// <summary>Creates an edge-triggered condition with no history of waits.</summary>

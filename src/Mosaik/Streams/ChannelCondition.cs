@@ -183,7 +183,11 @@ public sealed class ChannelCondition
         {
             Counter = CreateCounter();
             _channels.InitializeCounter(Counter);
-            _source = new ConditionSource(Counter.IsMet, _channels.Scheduler) { Describe = () => _channels.Describe(Counter) };
+            _source = new ConditionSource(Counter.IsMet, _channels.Scheduler)
+            {
+                Describe = () => _channels.Describe(Counter),
+                WatchWait = () => _channels.WatchWait(Counter),
+            };
             _condition = _source.Condition;
             if (Counter.Error is { } predicateError)
                 _source.Fail(predicateError);

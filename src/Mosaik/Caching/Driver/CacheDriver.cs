@@ -32,6 +32,7 @@ internal sealed partial class CacheDriver : IAsyncDisposable
     private readonly Lock _lock = new(), _sendLock = new();
     private readonly GroupsContext _context;
     private readonly ILogger _logger;
+    private readonly WaitLog _waits;
     private readonly CacheCore _core;
     private readonly Broadcast<CacheMessage> _broadcast;
     private readonly Signal _sendSignal, _closedSignal;
@@ -55,6 +56,7 @@ internal sealed partial class CacheDriver : IAsyncDisposable
         Codec = valueCodec;
         _context = context;
         _logger = logger;
+        _waits = new WaitLog(context.TimeProvider, logger);
         _peers = streams.BroadcastPeers;
 
         var settings = options.ToSettings();
@@ -128,6 +130,13 @@ internal sealed partial class CacheDriver : IAsyncDisposable
 
     /// <summary>Whether a peer has this cache open, according to the discovery catalog.</summary>
     public bool IsOpenOn(PeerId peer) => _context.Discovery.Catalog.PeersOf(_broadcast.StreamId).Any(p => p.Id == peer);
+
+    public async Task WaitUntilWarmAsync()
+    {
+        var level = _context.Discovery.Driver.Node.WaitingLogLevel;
+        using var watch = WarmupCompletion.IsCompleted ? null : _waits.Watch(() => _waits.Report(level, () => WaitReason));
+        await WarmupCompletion.WaitAsync().ConfigureAwait(false);
+    }
 
     /// <summary>
     /// Sends as many pending writes as the broadcast can buffer, and closes the cache. The broadcast channel is released synchronously, so

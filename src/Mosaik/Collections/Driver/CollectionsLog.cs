@@ -32,8 +32,8 @@ internal static partial class CollectionsLog
     [LoggerMessage(EventId = 5004,
         Message = "Collection {Store:N} is still offline, and has not connected to another replica so far. This is expected while a release that adds "
         + "it is rolled out, or while the hosts are overloaded. Otherwise, other nodes may have opened it with different types or options: compare the "
-        + "group id in their log event 5000 with {Group}.", EventName = "Alone")]
-    public static partial void OfflineWithoutPeers(ILogger logger, LogLevel level, StoreId store, GroupId group);
+        + "group id in their log event 5000 with {Group}. {Reason}", EventName = "Alone")]
+    public static partial void OfflineWithoutPeers(ILogger logger, LogLevel level, StoreId store, GroupId group, string reason);
 
     [LoggerMessage(5014, LogLevel.Warning,
         "Collection {Store:N} is still offline while this node starts {Count} groups and collections, of which {Backlog} wait for the "
@@ -43,8 +43,8 @@ internal static partial class CollectionsLog
     [LoggerMessage(EventId = 5005,
         Message = "Collection {Store:N} is still offline: none of its {Members} members is the leader. If only readers are "
         + "running, start a writer. A new collection with Replicas=n or Safety.Majority(n) elects its first leader "
-        + "when n replicas have opened it for writing.", EventName = "Leaderless")]
-    public static partial void NoLeader(ILogger logger, LogLevel level, StoreId store, int members);
+        + "when n replicas have opened it for writing. {Reason}", EventName = "Leaderless")]
+    public static partial void NoLeader(ILogger logger, LogLevel level, StoreId store, int members, string reason);
 
     [LoggerMessage(5006, LogLevel.Warning,
         "The key property {Type}.{Member} is mutable. All readers on a node share the same key objects, so "

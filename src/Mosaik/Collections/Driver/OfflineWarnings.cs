@@ -1,22 +1,17 @@
 using Microsoft.Extensions.Logging;
 using Mosaik.Groups.Driver;
 using Mosaik.Groups.Driver.Definitions;
+using Mosaik.Networking.Driver;
 using Mosaik.Storage.Driver;
 
 namespace Mosaik.Collections.Driver;
 
 /// <summary>
-/// Logs warnings about a collection that has no state yet: it is read too early, or no member can provide the state. Each warning is logged
-/// once.
+/// Logs warnings about a collection that has no state yet: it is read too early, or no member can provide the state. An open collection counts
+/// as a wait for that state, even if the application awaits nothing.
 /// </summary>
 internal sealed class OfflineWarnings : IDisposable
 {
-    /// <summary>
-    /// The time before an offline collection is reported. It exceeds both the election time and the time that the first member waits for
-    /// other members.
-    /// </summary>
-    private static readonly TimeSpan WarningDelay = TimeSpan.FromSeconds(15);
-
     /// <summary>
     /// The additional delay per group when many groups start together. They compete for the disk and the CPU, so a slow start does not
     /// indicate a problem with other nodes.
@@ -27,16 +22,21 @@ internal sealed class OfflineWarnings : IDisposable
     private readonly ILogger _logger;
     private readonly GroupsContext _context;
     private readonly ITimer _timer;
-    private int _hasWarnedOfRead;
-    private bool _isDelayExtended;
+    private readonly WaitLog _waits;
+    private readonly TimeSpan _openedAt;
+    private int _hasWarnedOfRead, _hasReportedManyGroups;
+    private volatile bool _isDisposed;
 
     public OfflineWarnings(CollectionInstance instance, ILogger logger, GroupsContext context)
     {
         _instance = instance;
         _logger = logger;
         _context = context;
-        _timer = context.TimeProvider.CreateTimer(
-            static state => ((OfflineWarnings)state!).OnTimer(), this, WarningDelay, Timeout.InfiniteTimeSpan); // the state is this instance
+        _openedAt = context.Now;
+        var groupWaits = instance.Group.When.Status.Waits!; // set when the group was joined
+        _waits = groupWaits.Log;
+        _timer = _waits.Watch(() => TryReport());
+        groupWaits.TryReportAsOwner = TryReport;
     }
 
     /// <summary>Called when a read sees the initial, empty state.</summary>
@@ -46,28 +46,42 @@ internal sealed class OfflineWarnings : IDisposable
             CollectionsLog.ReadTooEarly(_logger, _instance.StoreId);
     }
 
-    public void Dispose() => _timer.Dispose();
-
-    private void OnTimer()
+    public void Dispose()
     {
+        _isDisposed = true;
+        _timer.Dispose();
+    }
+
+    /// <summary>Reports a long wait for the first state. Returns false if the group's own report describes the wait better.</summary>
+    private bool TryReport()
+    {
+        if (_isDisposed)
+            return true;
         var group = _instance.Group;
         if (group.HasBeenOnline || !group.When.Authorized().IsMet || group.When.Status.Current.Suspension is not null)
-            return; // the group came online, has stopped, or logs its own warning
-        if (!_isDelayExtended && _context.Definitions.Count is > DefinitionRegistry.MaxUnbatchedGroups and var groupCount)
+            return false; // the group came online, has stopped, or logs its own warning
+        var (level, describe) = (_context.WaitingLogLevel, group.When.Status.Describe);
+        if (_context.Definitions.Count is > DefinitionRegistry.MaxUnbatchedGroups and var groupCount
+            && _openedAt + WaitLog.Delay + (groupCount * DelayPerGroup) - _context.Now is { Ticks: > 0 } remainingDelay)
         {
             // This node has opened many groups, so wait longer before reporting a problem with other nodes.
-            _isDelayExtended = true;
-            if (_context.LogLimiter.ShouldLog(nameof(CollectionsLog.ManyStarting), out _))
+            if (Interlocked.Exchange(ref _hasReportedManyGroups, 1) == 0 && _context.LogLimiter.ShouldLog(nameof(CollectionsLog.ManyStarting), out _))
                 CollectionsLog.ManyStarting(_logger, _instance.StoreId, groupCount, _context.DataDirectory?.Workers.QueuedOpenCount ?? 0);
-            _timer.Change(groupCount * DelayPerGroup, Timeout.InfiniteTimeSpan);
+            _timer.Change(remainingDelay + DelayPerGroup, Timeout.InfiniteTimeSpan);
         }
         else if (group.Bonds.Count == 0) // a bond is the connection to another member
         {
-            CollectionsLog.OfflineWithoutPeers(_logger, _context.WaitingLogLevel, _instance.StoreId, group.Id);
+            _waits.Report(level, describe, reason => CollectionsLog.OfflineWithoutPeers(_logger, level, _instance.StoreId, group.Id, reason));
         }
         else if (group.Leader is null)
         {
-            CollectionsLog.NoLeader(_logger, _context.WaitingLogLevel, _instance.StoreId, group.Bonds.Count + 1);
+            _waits.Report(level, describe, reason => CollectionsLog.NoLeader(_logger, level, _instance.StoreId, group.Bonds.Count + 1, reason));
         }
+        else
+        {
+            return false;
+        }
+
+        return true;
     }
 }

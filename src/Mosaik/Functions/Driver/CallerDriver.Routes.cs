@@ -34,6 +34,7 @@ internal sealed partial class CallerDriver
         {
             Time = Context.TimeProvider,
             Subject = $"function '{name}'",
+            Waits = _waits,
             PeerRole = "handler",
             DescribeMissingPeers = () =>
             {

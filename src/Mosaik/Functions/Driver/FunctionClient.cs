@@ -99,6 +99,7 @@ internal sealed class FunctionClient(FunctionsContext context, FunctionServer lo
         }
 
         Array.ForEach(callers, static caller => caller.UpdateConditions());
+        Array.ForEach(callers, static caller => caller.ReportLongWaits());
         return next;
     }
 

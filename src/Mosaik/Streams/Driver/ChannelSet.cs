@@ -1,6 +1,8 @@
 using System.Collections.Immutable;
+using Microsoft.Extensions.Logging;
 using Mosaik.Discovery;
 using Mosaik.Networking;
+using Mosaik.Networking.Driver;
 using Mosaik.Primitives;
 using Mosaik.Streams.Protocol;
 
@@ -35,6 +37,9 @@ internal sealed class ChannelSet(TaskScheduler scheduler)
 
     /// <inheritdoc cref="ConditionSource.Subject"/>
     public string Subject { get; init; } = "a stream";
+
+    /// <summary>Logs the owner's long waits, or is null if they are not logged.</summary>
+    public WaitLog? Waits { get; init; }
 
     /// <summary>What the peers are: "consumer" or "producer".</summary>
     public string PeerRole { get; init; } = "peer";
@@ -159,6 +164,11 @@ internal sealed class ChannelSet(TaskScheduler scheduler)
 
         return lacksChannels ? WaitReasons.Join([count, .. DescribeMissingPeers()]) : count;
     }
+
+    /// <summary>Watches a wait on a counter. Null selects the counter that decides whether the owner is online.</summary>
+    public IDisposable? WatchWait(ChannelCounter? counter = null) => Waits?.Watch(() => Waits.Report(
+        RunLocked(() => (counter ?? _onlineCounter) is { IsMet: false, LacksChannels: true }) ? LogLevel.Warning : LogLevel.Debug,
+        () => Describe(counter)));
 
     /// <summary>Runs <paramref name="action"/> while no channel can change.</summary>
     public T RunLocked<T>(Func<T> action)

@@ -1,4 +1,6 @@
 using System.Collections.Concurrent;
+using Microsoft.Extensions.Logging;
+using Mosaik.Networking.Driver;
 using Mosaik.Primitives;
 
 namespace Mosaik.Streams.Driver;
@@ -6,6 +8,8 @@ namespace Mosaik.Streams.Driver;
 /// <content>Explains why reads and conditions wait.</content>
 internal sealed partial class ConsumerDriver<T>
 {
+    private readonly WaitLog _waits;
+    private IDisposable? _readWatch;
     private volatile string? _lastDecodingProblem;
 
     private const int MaxDescribedProducers = 3;
@@ -36,6 +40,22 @@ internal sealed partial class ConsumerDriver<T>
             _failedProducers.TryRemove(producer, out _);
         else
             _failedProducers[producer] = problem;
+    }
+
+    /// <summary>
+    /// Watches the time without a producer instead of each read, which would be too costly. A consumer that starts before its producer is
+    /// normal, and so is a broadcast on a single node. Calls must not overlap.
+    /// </summary>
+    private void WatchReads(bool isWaiting)
+    {
+        if (isWaiting && Options.ReceiveHooks is null)
+        {
+            _readWatch ??= _waits.Watch(() => _waits.Report(_failedProducers.IsEmpty ? LogLevel.Information : LogLevel.Warning, () => WaitReason));
+            return;
+        }
+
+        _readWatch?.Dispose();
+        _readWatch = null;
     }
 
     private IEnumerable<(PeerId Id, string Text)> FindOtherFormats() => Options.Mismatch is not { } mismatch

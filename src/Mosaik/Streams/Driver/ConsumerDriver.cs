@@ -4,6 +4,7 @@ using System.Runtime.CompilerServices;
 using System.Threading.Channels;
 using Mosaik.Diagnostics;
 using Mosaik.Networking;
+using Mosaik.Networking.Driver;
 using Mosaik.Primitives;
 using Mosaik.Streams.Protocol;
 using Mosaik.Waiting;
@@ -50,7 +51,8 @@ internal sealed partial class ConsumerDriver<T> : IConsumerWorker, IAsyncDisposa
         {
             CreateCanceledReadError = token => WaitReasons.CreateCanceled(WaitReason, token),
         };
-        (Channels, _onlineSource) = context.CreateConditions(Name, "producer", DescribeMissingProducers);
+        _waits = new WaitLog(context.TimeProvider, context.Logger);
+        (Channels, _onlineSource) = context.CreateConditions(Name, "producer", _waits, DescribeMissingProducers);
         _labels = context.Metrics.CreateLabels(streamId);
         Rules = new PeerRules(context, Name, options.SubscribeIf, options.Tickets);
         _selection = options.MaxProducers is { } count ? new BestProducersCore(count, context.Discovery.Driver.RttProbeInterval) : null;
@@ -308,6 +310,7 @@ internal sealed partial class ConsumerDriver<T> : IConsumerWorker, IAsyncDisposa
         _isOnline = !_isClosed && Context.IsMet(_onlineCounter, Name);
         _onlineSource.Set(_isOnline);
         var isConnected = Channels.ConnectedCount > 0;
+        WatchReads(isWaiting: !isConnected && !_isClosed);
         var wasConnected = _connectedSince != NotConnected;
         if (isConnected != wasConnected)
             Volatile.Write(ref _connectedSince, isConnected ? Context.TimeProvider.GetTimestamp() : NotConnected);
@@ -320,6 +323,7 @@ internal sealed partial class ConsumerDriver<T> : IConsumerWorker, IAsyncDisposa
         if (IsAdvertised)
             Context.Consumers.Remove(StreamId, Options.IncludeOwnNode);
         Channels.Close(CloseCode.Cancelled, CreateClosedException);
+        WatchReads(isWaiting: false);
         _isOnline = false; // even if the condition holds without channels
         _onlineSource.Set(false);
         _onlineSource.Fail(CreateClosedException);

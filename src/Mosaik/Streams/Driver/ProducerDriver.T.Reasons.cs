@@ -1,4 +1,6 @@
+using Microsoft.Extensions.Logging;
 using Mosaik.Networking;
+using Mosaik.Networking.Driver;
 using Mosaik.Primitives;
 using Mosaik.Streams.Protocol;
 
@@ -7,8 +9,9 @@ namespace Mosaik.Streams.Driver;
 /// <content>Explains why writes and conditions wait, and reports writes that wait for long.</content>
 internal sealed partial class ProducerDriver<T>
 {
+    private readonly WaitLog _waits;
     private (PeerId Consumer, CloseCode Code)? _lastRefusal; // until that consumer is accepted
-    private TimeSpan? _offlineReportAt; // set by the first write that waits while the producer is offline
+    private IDisposable? _writeWatch; // started by the first write that waits while the producer is offline
 
     /// <summary>Why a write would wait now, or null if it would not.</summary>
     public string? WaitReason
@@ -55,23 +58,38 @@ internal sealed partial class ProducerDriver<T>
         };
     }
 
-    /// <summary>Logs why writes have been waiting for long. A caller that waits without a token, or bounds only its task, learns it nowhere else.</summary>
-    private void ReportLongWaits()
+    private string DescribeFlush(OutgoingSubscription<T> subscription) =>
+        $"Consumer {subscription.ConsumerId:N} has not acknowledged all messages of stream {Name}.";
+
+    private void ReportWaitingWrites()
     {
-        string? blockingConsumers;
-        bool isOfflineForLong;
         lock (_lock)
         {
-            blockingConsumers = _core.TryReportThrottling(_context.Now) ? DescribeBlockingConsumers() : null;
-            isOfflineForLong = _context.Now >= _offlineReportAt && _sendQueue.Count > 0;
-            if (_context.Now >= _offlineReportAt)
-                _offlineReportAt = _sendQueue.Count > 0 ? TimeSpan.MaxValue : null; // one report until the producer has been online
+            if (_sendQueue.Count == 0)
+            {
+                StopWatchingWrites(); // the writes were canceled
+                return;
+            }
         }
 
-        var seconds = FanOutCore.ThrottlingReportDelay.TotalSeconds;
+        _waits.Report(
+            LogLevel.Warning, () => When.Online().WaitReason, reason => StreamsLog.WriteWaits(_context.Logger, Name, WaitLog.Delay.TotalSeconds, reason));
+    }
+
+    /// <summary>The caller must hold the lock.</summary>
+    private void StopWatchingWrites()
+    {
+        _writeWatch?.Dispose();
+        _writeWatch = null;
+    }
+
+    /// <summary>Reports backpressure, which usually consists of many short waits.</summary>
+    private void ReportThrottling()
+    {
+        string? blockingConsumers;
+        lock (_lock)
+            blockingConsumers = _core.TryReportThrottling(_context.Now) ? DescribeBlockingConsumers() : null;
         if (blockingConsumers is not null && _logLimiter.ShouldLog("throttled", out _))
-            StreamsLog.Throttled(_context.Logger, Name, blockingConsumers, seconds);
-        if (isOfflineForLong && When.Online().WaitReason is { } reason && _logLimiter.ShouldLog("offline", out _))
-            StreamsLog.WriteWaits(_context.Logger, Name, seconds, reason);
+            StreamsLog.Throttled(_context.Logger, Name, blockingConsumers, FanOutCore.ThrottlingReportDelay.TotalSeconds);
     }
 }

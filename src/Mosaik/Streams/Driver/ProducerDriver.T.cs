@@ -1,5 +1,6 @@
 using System.Diagnostics;
 using System.Threading.Channels;
+using Microsoft.Extensions.Logging;
 using Mosaik.Discovery;
 using Mosaik.Networking;
 using Mosaik.Networking.Driver;
@@ -59,7 +60,8 @@ internal sealed partial class ProducerDriver<T> : ProducerDriver
         _backgroundLoopSignal = new Signal(context.Scheduler, context.TimeProvider);
         _whenClosed = new Completion(context.Scheduler);
         Labels = context.Metrics.CreateLabels(streamId);
-        (Channels, _onlineSource) = context.CreateConditions(Name, "consumer", DescribeMissingConsumers);
+        _waits = new WaitLog(context.TimeProvider, context.Logger);
+        (Channels, _onlineSource) = context.CreateConditions(Name, "consumer", _waits, DescribeMissingConsumers);
         EntryTracker = new ConsumerEntryTracker(context, Channels, _backgroundLoopSignal);
         _logLimiter = new LogLimiter(context.TimeProvider, TimeSpan.FromMinutes(1));
         var defaultCondition = new ChannelCondition(Channels);
@@ -182,6 +184,7 @@ internal sealed partial class ProducerDriver<T> : ProducerDriver
 
         foreach (var (subscription, written) in waits)
         {
+            using var watch = _waits.Watch(() => _waits.Report(LogLevel.Warning, () => DescribeFlush(subscription)));
             try
             {
                 if (written is not null)
@@ -190,8 +193,7 @@ internal sealed partial class ProducerDriver<T> : ProducerDriver
             }
             catch (OperationCanceledException) when (cancellationToken.IsCancellationRequested)
             {
-                var reason = $"Consumer {subscription.ConsumerId:N} has not acknowledged all messages of stream {Name}.";
-                throw WaitReasons.CreateCanceled(reason, cancellationToken);
+                throw WaitReasons.CreateCanceled(DescribeFlush(subscription), cancellationToken);
             }
         }
     }
@@ -208,6 +210,7 @@ internal sealed partial class ProducerDriver<T> : ProducerDriver
             _isOnline = false;
             _onlineSource.Set(false);
             _onlineSource.Fail(CreateClosedException);
+            StopWatchingWrites();
             HasDiscardedMessages |= _sendQueue.Count > 0;
             while (_sendQueue.First is { } first)
                 pendingSends.Add(Withdraw(first.Value));
@@ -433,7 +436,7 @@ internal sealed partial class ProducerDriver<T> : ProducerDriver
             if (_isClosed || isMet == _isOnline)
                 return;
             _isOnline = isMet;
-            _offlineReportAt = null;
+            StopWatchingWrites();
             _onlineSource.Set(isMet);
         }
 
@@ -448,14 +451,12 @@ internal sealed partial class ProducerDriver<T> : ProducerDriver
         if (_isOnline)
             _core.OnSenderBlocked(_context.Now);
         else
-            _offlineReportAt ??= _context.Now + FanOutCore.ThrottlingReportDelay;
-        if (GetNextCheckTime() is not { } checkAt || checkAt >= _nextCheckAt)
+            _writeWatch ??= _waits.Watch(ReportWaitingWrites);
+        if (_core.NextCheckAt is not { } checkAt || checkAt >= _nextCheckAt)
             return;
         _nextCheckAt = checkAt;
         _backgroundLoopSignal.Set();
     }
-
-    private TimeSpan? GetNextCheckTime() => TimeMath.Earliest(_core.NextCheckAt, _offlineReportAt == TimeSpan.MaxValue ? null : _offlineReportAt);
 
     /// <summary>Processes the send queue when the producer comes online, handles stalls, and applies peer entry updates.</summary>
     private async Task RunBackgroundLoopAsync()
@@ -463,14 +464,14 @@ internal sealed partial class ProducerDriver<T> : ProducerDriver
         while (!_isClosed)
         {
             EntryTracker.ApplyUpdates();
-            ReportLongWaits();
+            ReportThrottling();
             var pollDelay = PollExpectedConsumers();
             PublishEffects effects = default; // work to do after the lock is released, such as disconnecting a stalled consumer
             TimeSpan? delay;
             lock (_lock)
             {
                 _core.OnStallCheck(_context.Now, ref effects);
-                _nextCheckAt = GetNextCheckTime();
+                _nextCheckAt = _core.NextCheckAt;
                 delay = TimeMath.Earliest(_nextCheckAt - _context.Now, pollDelay);
             }
 

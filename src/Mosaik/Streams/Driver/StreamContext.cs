@@ -1,6 +1,7 @@
 using Microsoft.Extensions.Logging;
 using Mosaik.Discovery;
 using Mosaik.Discovery.Driver;
+using Mosaik.Networking.Driver;
 using Mosaik.Networking.Frames;
 using Mosaik.Networking.Protocol;
 using Mosaik.Postcard;
@@ -94,11 +95,25 @@ internal sealed class StreamContext(NetworkDiscovery discovery, ILogger logger) 
         id == LocalId ? new PeerInfo(Discovery.Driver.Local.Entry, TimeSpan.Zero) : Discovery.Catalog.GetKnown(id);
 
     /// <summary>Creates a producer's or consumer's set of channels (subscriptions), and its awaitable "is online" flag.</summary>
-    public (ChannelSet Channels, ConditionSource Online) CreateConditions(string stream, string peerRole, Func<IEnumerable<string>> describeMissingPeers)
+    public (ChannelSet Channels, ConditionSource Online) CreateConditions(
+        string stream, string peerRole, WaitLog waits, Func<IEnumerable<string>> describeMissingPeers)
     {
         var subject = $"stream {stream}";
-        var channels = new ChannelSet(Scheduler) { Time = TimeProvider, Subject = subject, PeerRole = peerRole, DescribeMissingPeers = describeMissingPeers };
-        return (channels, new ConditionSource(isMet: false, Scheduler) { Time = TimeProvider, Subject = subject, Describe = () => channels.Describe() });
+        var channels = new ChannelSet(Scheduler)
+        {
+            Time = TimeProvider,
+            Subject = subject,
+            Waits = waits,
+            PeerRole = peerRole,
+            DescribeMissingPeers = describeMissingPeers,
+        };
+        return (channels, new ConditionSource(isMet: false, Scheduler)
+        {
+            Time = TimeProvider,
+            Subject = subject,
+            Describe = () => channels.Describe(),
+            WatchWait = () => channels.WatchWait(),
+        });
     }
 
     /// <summary>Creates a channel (one subscription). Its generation is a sequential id that is unique within the node.</summary>

@@ -19,6 +19,9 @@ internal sealed class ObservedValue<T>(T initialValue, TaskScheduler scheduler) 
 
     public Func<string> Describe { get; set; } = static () => "The group is starting.";
 
+    /// <summary>Logs the application's long waits. Null until the group is published.</summary>
+    public GroupWaits? Waits { get; set; }
+
     public T Current => Volatile.Read(ref _current);
 
     /// <summary>Publishes a value. A predicate that throws fails only its own waiter.</summary>
@@ -70,6 +73,7 @@ internal sealed class ObservedValue<T>(T initialValue, TaskScheduler scheduler) 
             node = _waiters.AddLast(waiter);
         }
 
+        using var watch = explainsCancellation ? Waits?.Watch() : null;
         try
         {
             return await waiter.Result.WaitAsync(cancellationToken).ConfigureAwait(false);
