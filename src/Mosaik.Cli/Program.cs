@@ -37,15 +37,20 @@ internal static class Program
         }
 
         string[] commandPath = [.. GetCommandPath(parseResult.CommandResult.Command)];
+        var configuration = new ToolConfiguration(parseResult)
+        {
+            EnableDefaultExceptionHandler = false,
+            ProcessTerminationTimeout = null,
+            Output = output,
+            Error = stderr,
+        };
         try
         {
             if (parseResult.Action is not HelpAction)
                 parseResult = EnvironmentOptions.Apply(parseResult, commandPath, args, environmentVariables, extendedArgs => Root.Parse(extendedArgs, ParserSettings));
             if (parseResult.Errors.Count > 0)
                 throw new UsageException(UsageException.FormatFirstError(parseResult));
-            return await parseResult.InvokeAsync(
-                new InvocationConfiguration { EnableDefaultExceptionHandler = false, ProcessTerminationTimeout = null, Output = output, Error = stderr },
-                cancellation);
+            return await parseResult.InvokeAsync(configuration, cancellation);
         }
         catch (UsageException usageError)
         {
@@ -59,7 +64,7 @@ internal static class Program
         }
         catch (Exception error) when (error is ToolException or MosaikException or IOException or UnauthorizedAccessException)
         {
-            await stderr.WriteLineAsync(FormatError(parseResult, $"mosaik: {error.Message}"));
+            await stderr.WriteLineAsync(FormatError(parseResult, $"mosaik: {configuration.Advice.Complete(error.Message)}"));
             return ExitCode.Failure;
         }
     }

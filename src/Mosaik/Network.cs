@@ -67,7 +67,7 @@ public sealed partial class Network : IAsyncDisposable, IDisposable
     {
         (_options, _dataDirectory, _rendezvous) = (options, dataDirectory, rendezvous);
         _metricsEndpoint = metricsEndpoint;
-        _loggers = options.LoggerFactory is { } loggers ? new GuardedLoggerFactory(loggers) : null;
+        _loggers = options.LoggerFactory is { } loggers ? new GuardedLoggerFactory(loggers, CreateCommandAdvice) : null;
         _logger = CreateLogger("Networking");
         _completion = new Completion(options.Scheduler);
         _tasks = new TaskSet(options.Scheduler);

@@ -72,7 +72,8 @@ internal static class NetworkStatusCommand
         var clusterId = context.Network.Groups.Context.Cluster.Id;
         var lines = context.IsJsonOutput
             ? [OverviewJson.Format(overview, isHealthOnly: true, clusterId)]
-            : HealthText.RenderLines(overview, width: int.MaxValue, isCompact: false).Concat(FaultTolerance.Describe(overview)).Concat(FormatCapacity(overview));
+            : HealthText.RenderLines(ToolConfiguration.AddAdvice(context.ParseResult, overview), width: int.MaxValue, isCompact: false)
+                .Concat(FaultTolerance.Describe(overview)).Concat(FormatCapacity(overview));
         foreach (var line in lines)
             await context.ParseResult.InvocationConfiguration.Output.WriteLineAsync(line);
         if (clusterId is not null && !context.IsJsonOutput)

@@ -53,12 +53,14 @@ internal static class TopCommand
             var maxWait = context.ParseResult.GetValue(Wait) ?? DefaultWait;
             var overview = await WatchOptions.WaitForOverviewAsync(context, watcher, maxWait, cancellation).ConfigureAwait(false);
             var width = Console.IsOutputRedirected ? int.MaxValue : GetTerminalSize().Width;
-            Console.WriteLine(context.IsJsonOutput ? OverviewJson.Format(overview) : string.Join('\n', OverviewRenderer.RenderLines(overview, width)));
+            Console.WriteLine(context.IsJsonOutput
+                ? OverviewJson.Format(overview)
+                : string.Join('\n', OverviewRenderer.RenderLines(ToolConfiguration.AddAdvice(context.ParseResult, overview), width)));
             return ExitCode.Success;
         }
 
         if (!context.IsJsonOutput)
-            return await ShowAsync(watcher, cancellation).ConfigureAwait(false);
+            return await ShowAsync(context, watcher, cancellation).ConfigureAwait(false);
         using var timer = new PeriodicTimer(WatchOptions.GetInterval(context.ParseResult));
         while (await timer.WaitForNextTickAsync(cancellation).ConfigureAwait(false))
             Console.WriteLine(OverviewJson.Format(watcher.Overview));
@@ -66,7 +68,7 @@ internal static class TopCommand
     }
 
     /// <summary>Draws on the alternate screen buffer, so that the terminal's content is restored on exit.</summary>
-    private static async Task<int> ShowAsync(Watcher watcher, CancellationToken cancellation)
+    private static async Task<int> ShowAsync(CommandContext context, Watcher watcher, CancellationToken cancellation)
     {
         var isStyled = Environment.GetEnvironmentVariable("NO_COLOR") is null or "";
         Console.Write(EnterScreen);
@@ -83,7 +85,7 @@ internal static class TopCommand
                 if ((overview.At, screen, width, height).Equals(lastRenderedState))
                     continue;
                 lastRenderedState = (overview.At, screen, width, height);
-                var lines = OverviewRenderer.RenderLines(overview, width, Math.Max(1, height - 1), screen);
+                var lines = OverviewRenderer.RenderLines(ToolConfiguration.AddAdvice(context.ParseResult, overview), width, Math.Max(1, height - 1), screen);
                 var frame = RenderFrame(lines, isStyled ? overview.Health.Level : null);
                 var footerOnLastRow = height > 1 ? $"\e[{height};1H{TextWidth.Truncate(screen.Footer, width)}" : "";
                 Console.Write(frame + footerOnLastRow);

@@ -4,10 +4,10 @@ namespace Mosaik.Diagnostics;
 
 /// <summary>
 /// Wraps an application's logger and ignores its exceptions. A provider that is disposed or has a full disk would otherwise throw into the
-/// caller, which may be a group's main loop.
+/// caller, which may be a group's main loop. It also completes the CLI commands that a message recommends.
 /// </summary>
 /// <remarks>The failure is not reported, because logging itself has failed.</remarks>
-internal sealed class GuardedLogger(ILogger inner) : ILogger
+internal sealed class GuardedLogger(ILogger inner, Func<CommandAdvice?>? getAdvice = null) : ILogger
 {
     public IDisposable? BeginScope<TState>(TState state)
         where TState : notnull
@@ -39,13 +39,19 @@ internal sealed class GuardedLogger(ILogger inner) : ILogger
     {
         try
         {
-            inner.Log(logLevel, eventId, state, exception, formatter);
+            inner.Log(logLevel, eventId, state, exception, getAdvice is null || logLevel < LogLevel.Information ? formatter : AddAdvice(formatter));
         }
         catch (Exception)
         {
             // The log message is dropped.
         }
     }
+
+    private Func<TState, Exception?, string> AddAdvice<TState>(Func<TState, Exception?, string> formatter) => (state, exception) =>
+    {
+        var text = formatter(state, exception);
+        return CommandAdvice.MentionsCommand(text) && getAdvice?.Invoke() is { } advice ? advice.Complete(text) : text;
+    };
 
     private sealed class Scope(IDisposable inner) : IDisposable
     {

@@ -246,7 +246,7 @@ internal static partial class GroupsLog
 
     [LoggerMessage(9440, LogLevel.Warning,
         "Group {Group:N}: the members have applied the same commands, but their states differ. {Difference} Results depend on the member "
-        + "that answers. Run 'mosaik cluster repair' before any restart, and then make Apply deterministic.")]
+        + "that answers. Before any restart, run the repair that 'mosaik status' shows, and then make Apply deterministic.")]
     public static partial void StatesDiffer(ILogger logger, GroupId group, string difference);
 
     [LoggerMessage(9441, LogLevel.Information, "Group {Group:N}: no connected member has a different state at log index {Index}.")]

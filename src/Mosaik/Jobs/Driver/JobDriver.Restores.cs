@@ -39,7 +39,7 @@ internal sealed partial class JobDriver
     }
 
     [LoggerMessage(9170, LogLevel.Warning,
-        "Work queue \"{Queue}\" was restored from the backup of another network, so it is paused. To run its jobs and schedules, use 'mosaik jobs resume'.")]
+        "Work queue \"{Queue}\" was restored from the backup of another network, so it is paused. To run its jobs and schedules, use 'mosaik jobs resume {Queue}'.")]
     private static partial void LogCopyPaused(ILogger logger, string queue);
 
     [LoggerMessage(9171, LogLevel.Warning, "Work queue \"{Queue}\" was restored, but may lack jobs or have jobs of lost transactions: {Reason}.")]

@@ -15,7 +15,7 @@ internal static partial class JobsLog
 
     [LoggerMessage(5501, LogLevel.Error,
         "Work queue {Queue}: job {Job} is a dead letter in consumer group {ConsumerGroup} after attempt {Attempt}, and will not run again. "
-        + "Inspect it with 'mosaik jobs dead', then requeue or remove it.")]
+        + "Inspect it with 'mosaik jobs dead {Queue}', then requeue or remove it.")]
     public static partial void DeadLetter(ILogger logger, Exception? error, string queue, long job, string consumerGroup, int attempt);
 
     [LoggerMessage(5502, LogLevel.Warning,

@@ -11,7 +11,7 @@ internal sealed partial class HealthAnalyzer
             _problems.Add(new Problem(
                 Level.Healthy, $"The database '{group.Name}' has unused tables or indexes.", $"No member declares {Phrases.FormatList(titles)}.",
                 "They use memory, and a unique index still rejects duplicates.",
-                "List them with 'mosaik database show'. If no rollback needs them, remove them with 'mosaik database drop'."));
+                $"List them with 'mosaik database show {group.Name}'. If no rollback needs them, remove them with 'mosaik database drop {group.Name}/TABLE'."));
         }
     }
 }

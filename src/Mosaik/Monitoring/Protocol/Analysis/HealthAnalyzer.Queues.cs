@@ -30,7 +30,8 @@ internal sealed partial class HealthAnalyzer
                 yield return new Problem(
                     group.OldestAge >= NoWorkerThreshold ? Level.Degraded : Level.Healthy, $"{subject} has no worker.",
                     group.Waiting > 0 ? backlog : "No running node processes its jobs.",
-                    "Its jobs are kept until the queue is full.", "Start its service, or run 'mosaik jobs remove-group' if the service is retired.")
+                    "Its jobs are kept until the queue is full.",
+                    $"Start its service, or run 'mosaik jobs remove-group {name} {(group.Name.Length == 0 ? "GROUP" : group.Name)}' if the service is retired.")
                 { Code = "no-worker" };
             }
             else if (group.OldestAge >= BacklogThreshold && group.EnqueuedPerSecond > group.CompletedPerSecond && !IsBacklogExplained(subject))
@@ -40,7 +41,7 @@ internal sealed partial class HealthAnalyzer
                     $"{Phrases.FormatRounded(60 * group.EnqueuedPerSecond)} jobs arrive per minute, "
                         + $"and {Phrases.FormatRounded(60 * group.CompletedPerSecond)} are completed.",
                     backlog,
-                    "Raise the concurrency or add replicas. Look for stuck jobs with 'mosaik jobs running', and for failing jobs in the log.")
+                    $"Raise the concurrency or add replicas. Look for stuck jobs with 'mosaik jobs running {name}', and for failing jobs in the log.")
                 { Code = "jobs-backlog" };
             }
 
@@ -48,7 +49,7 @@ internal sealed partial class HealthAnalyzer
             {
                 yield return new Problem(
                     Level.Healthy, $"{subject} has dead letters.", $"{Phrases.FormatCount(group.DeadLetters, "job")} failed permanently.",
-                    "Dead letters do not run again, and count against MaxBytes.", "Inspect them with 'mosaik jobs dead', then requeue or remove them.")
+                    "Dead letters do not run again, and count against MaxBytes.", $"Inspect them with 'mosaik jobs dead {name}', then requeue or remove them.")
                 { Code = "dead-letters" };
             }
         }
