@@ -48,7 +48,7 @@ public sealed partial class Network
 
     private IEnumerable<DnsEndPoint> DnsSeeds => _options.Peers.Select(PeerSetting.ParseDnsHost).OfType<DnsEndPoint>().Distinct();
 
-    private bool UsesSystemSockets => _options is { TransportFactory: null, SocketFactory: null, RelayOnly: false };
+    private bool UsesSystemSockets => _options.UsesSystemSockets;
 
     private static ITransport BindTransport(NetworkOptions options, SecretKey secretKey, ILoggerFactory? loggers)
     {
@@ -92,6 +92,21 @@ public sealed partial class Network
         catch (Exception error) when (error is IOException or UnauthorizedAccessException)
         {
             throw MachineSearch.CreateException(location, error);
+        }
+    }
+
+    /// <summary>Opens the directory for a wider preset, which must also work without it, as in a container that has no home directory.</summary>
+    private RendezvousDirectory? TryOpenRendezvous()
+    {
+        var location = _options.RendezvousLocation ?? RendezvousDirectory.DefaultLocation;
+        try
+        {
+            return new RendezvousDirectory(location);
+        }
+        catch (Exception error) when (error is IOException or UnauthorizedAccessException)
+        {
+            MachineSearch.LogSkipped(Discovery.Driver.Logger, location, error.Message);
+            return null;
         }
     }
 
@@ -177,14 +192,15 @@ public sealed partial class Network
         if (DnsSeeds.Any())
             yield return new DnsPeerSearch(Discovery.Driver, [.. DnsSeeds], _options.HostLookup);
 
-        if (_rendezvous is { } directory)
+        if (_options.RendezvousScope is { } scope && (_rendezvous ?? TryOpenRendezvous()) is { } directory)
         {
-            var keys = new[] { _options.Key, _options.PreviousKey }.OfType<string>();
-            yield return new MachineSearch(Discovery.Driver, directory, [.. keys.Select(key => directory.GetTopic(NetworkId, key))]);
+            string?[] keys = _options.PreviousKey is null ? [_options.Key] : [_options.Key, _options.PreviousKey];
+            string[] topics = [.. keys.Select(key => directory.GetTopic(NetworkId, key, scope))];
+            yield return new MachineSearch(Discovery.Driver, directory, topics, isRequired: _rendezvous is not null);
         }
 
         var interfaces = _options.MdnsInterfaces.Count == 0 ? null : _options.MdnsInterfaces;
-        if (_options.Mdns)
+        if (_options.UsesMdns)
         {
             LogMissingInterfaces(_options.MdnsInterfaces);
             var multicast = new UdpMulticast(interfaces);

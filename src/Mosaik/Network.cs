@@ -46,7 +46,7 @@ public sealed partial class Network : IAsyncDisposable, IDisposable
     private readonly List<string> _runningShutdownSteps = [];
     private readonly ITransport _transport;
     private readonly NodeDataDirectory? _dataDirectory;
-    private readonly RendezvousDirectory? _rendezvous;
+    private readonly RendezvousDirectory? _rendezvous; // only for Reach.ThisMachine, which depends on it
     private readonly long _boundAt;
     private readonly MetricsEndpoint.Registration? _metricsEndpoint;
 

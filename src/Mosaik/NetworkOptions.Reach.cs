@@ -1,4 +1,5 @@
 using System.Net;
+using Mosaik.Discovery.Driver;
 using Mosaik.Mainline;
 using Mosaik.Primitives;
 
@@ -15,7 +16,7 @@ public sealed partial record NetworkOptions
     /// </summary>
     public Reach Reach { get; init; }
 
-    /// <summary>Replaces the user's directory for <see cref="Reach.ThisMachine"/>, for tests.</summary>
+    /// <summary>Replaces the user's rendezvous directory, for tests.</summary>
     internal string? RendezvousLocation { get; init; }
 
     /// <summary>Whether the node finds peers by the network name alone.</summary>
@@ -23,6 +24,27 @@ public sealed partial record NetworkOptions
 
     /// <summary>Whether the options give the node any way to find a peer.</summary>
     internal bool CanFindPeers => SearchesByName || Peers.Count > 0 || Discovery.BootstrapPeers.Length > 0;
+
+    /// <summary>
+    /// Whether the node uses multicast DNS. <see cref="Reach.Internet"/> includes it only with the public DHT, because a private DHT may be
+    /// all that separates two networks with one name.
+    /// </summary>
+    internal bool UsesMdns => Mdns || (Reach == Reach.Internet && UsesSystemSockets && DhtNodes.SequenceEqual(PublicDhtNodes, StringComparer.Ordinal));
+
+    internal bool UsesSystemSockets => this is { TransportFactory: null, SocketFactory: null, RelayOnly: false };
+
+    /// <summary>
+    /// Separates the nodes in the rendezvous directory, so that the directory introduces only nodes that their preset could also connect.
+    /// Null if the node does not use the directory.
+    /// </summary>
+    internal string? RendezvousScope => Reach switch
+    {
+        Reach.ThisMachine => "",
+        Reach.Configured => null,
+        _ when !UsesSystemSockets || (BindAddresses.Count > 0 && !BindAddresses.Any(MachineSearch.ReceivesOnLoopback)) => null,
+        _ when UsesMdns => $"\nmdns {string.Join(' ', MdnsInterfaces.Order(StringComparer.Ordinal))}",
+        _ => $"\ndht {string.Join(' ', DhtNodes.Order(StringComparer.Ordinal))}",
+    };
 
     private bool UsesRelaysOfPreset => Reach == Reach.Internet && !_isRelaySet;
 

@@ -16,14 +16,15 @@ public enum Reach
     ThisMachine,
 
     /// <summary>
-    /// The node finds the nodes on the local network through multicast DNS (<see cref="NetworkOptions.Mdns"/>). Without a
-    /// <see cref="NetworkOptions.Key"/>, anyone on the local network who knows the name can join.
+    /// The node finds the nodes on the local network through multicast DNS (<see cref="NetworkOptions.Mdns"/>), and the same user's nodes on
+    /// this machine even without a network. Without a <see cref="NetworkOptions.Key"/>, anyone on the local network who knows the name can join.
     /// </summary>
     LocalNetwork,
 
     /// <summary>
     /// The node finds nodes anywhere through the public DHT and relays, unless <see cref="NetworkOptions.DhtNodes"/> and
-    /// <see cref="NetworkOptions.Relay"/> name others. Without a <see cref="NetworkOptions.Key"/>, anyone who knows the name can join.
+    /// <see cref="NetworkOptions.Relay"/> name others. It also searches this machine and, with the public DHT, the local network.
+    /// Without a <see cref="NetworkOptions.Key"/>, anyone who knows the name can join.
     /// </summary>
     Internet,
 }

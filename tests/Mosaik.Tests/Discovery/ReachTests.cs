@@ -23,6 +23,15 @@ public sealed class ReachTests : IDisposable
 
     private NetworkOptions Machine => new() { Reach = Reach.ThisMachine, RendezvousLocation = Location };
 
+    // No interface has this name, so multicast DNS sends nothing.
+    private NetworkOptions Offline => Machine with
+    {
+        Reach = Reach.LocalNetwork,
+        MdnsInterfaces = ["missing0"],
+        BindAddresses = [new(IPAddress.Loopback, 0)],
+        LoggerFactory = new ListLogger(),
+    };
+
     private string[] Listings => Directory.GetFiles(Location, "*.node");
 
     public void Dispose() => _home.Delete(recursive: true);
@@ -155,6 +164,44 @@ public sealed class ReachTests : IDisposable
         Assert.Equal(RelayMode.Disabled, new NetworkOptions { Relay = RelayMode.Disabled, Reach = Reach.Internet }.Relay);
         Assert.Null((internet with { RelayToken = "for a private relay" }).RelayToken);
         Assert.True(internet with { Reach = Reach.Configured } is { CanFindPeers: false, Relay.Urls: [], BindAddresses: [] });
+    }
+
+    [Fact]
+    public async Task Nodes_with_the_local_network_preset_meet_without_a_network_but_only_within_their_scope()
+    {
+        await using var first = await Network.StartAsync(Name, Offline);
+        await using var second = await Network.StartAsync(Name, Offline);
+        await ExchangeAsync(first, second);
+
+        await using var otherInterface = await Network.StartAsync(Name, Offline with { MdnsInterfaces = ["missing1"] });
+        await using var withKey = await Network.StartAsync(Name, Offline with { Key = NewKey });
+        await using var machineWithKey = await Network.StartAsync(Name, Machine with { Key = NewKey });
+        Assert.Equal(4, Listings.Select(static file => Path.GetFileName(file).Split('-')[0]).Distinct().Count());
+    }
+
+    [Fact]
+    public async Task A_wider_preset_starts_without_the_directory_and_uses_no_user_key()
+    {
+        var log = new ListLogger();
+        await using var homeless = await Network.StartAsync(Name, Offline with { RendezvousLocation = ".local", LoggerFactory = log });
+        lock (log.Lines)
+            Assert.Contains(log.Lines, static line => line is { Id: 2910, Level: LogLevel.Information });
+        await using var node = await Network.StartAsync(Name, Offline);
+        await node.SyncWithAsync(homeless.Local.Address);
+        Assert.Equal(1, node.Discovery.Catalog.PeersCount);
+    }
+
+    [Fact]
+    public void The_internet_preset_includes_the_narrower_searches_unless_an_option_excludes_them()
+    {
+        NetworkOptions local = Reach.LocalNetwork, internet = Reach.Internet;
+        Assert.True(internet.UsesMdns);
+        Assert.Equal(local.RendezvousScope, internet.RendezvousScope);
+        var withPrivateDht = internet with { DhtNodes = ["127.0.0.1:9"] };
+        Assert.True(withPrivateDht is { UsesMdns: false, RendezvousScope: not null });
+        Assert.NotEqual(internet.RendezvousScope, withPrivateDht.RendezvousScope);
+        Assert.True(internet with { RelayOnly = true } is { UsesMdns: false, RendezvousScope: null });
+        Assert.Null((local with { BindAddresses = [new(IPAddress.Parse("192.0.2.1"), 0)] }).RendezvousScope);
     }
 
     [Fact, Slow]

@@ -12,9 +12,11 @@ namespace Mosaik.Discovery.Driver;
 /// <summary>Discovers the nodes of the same user on this machine (docs/protocol/discovery.md#on-one-machine).</summary>
 /// <remarks>
 /// A node lists itself before it reads the directory, so of two nodes that start at the same instant, at least one sees the other. Later
-/// rounds only repair a deleted listing or a failed connection. During a key rotation, the node has one topic for each key.
+/// rounds only repair a deleted listing or a failed connection. During a key rotation, the node has one topic for each key. The node fails to
+/// start without the directory only if the search is its only one (<paramref name="isRequired"/>).
 /// </remarks>
-internal sealed partial class MachineSearch(DiscoveryDriver discovery, RendezvousDirectory directory, IReadOnlyList<string> topics) : ISubsystem
+internal sealed partial class MachineSearch(DiscoveryDriver discovery, RendezvousDirectory directory, IReadOnlyList<string> topics, bool isRequired)
+    : ISubsystem
 {
     /// <summary>Reaching one peer is enough, because its catalog lists the other peers.</summary>
     private const int MaxDialsPerRound = 16;
@@ -99,10 +101,12 @@ internal sealed partial class MachineSearch(DiscoveryDriver discovery, Rendezvou
         }
         catch (Exception error) when (error is IOException or UnauthorizedAccessException)
         {
-            if (isFirstRound)
+            if (isFirstRound && isRequired)
                 throw CreateException(directory.Location, error);
-            if (!_hasWarned)
+            if (!_hasWarned && isRequired)
                 LogUnavailable(discovery.Logger, directory.Location, error.Message.TrimEnd('.'));
+            else if (!_hasWarned)
+                LogSkipped(discovery.Logger, directory.Location, error.Message);
             _hasWarned = true;
             return [];
         }
@@ -114,6 +118,10 @@ internal sealed partial class MachineSearch(DiscoveryDriver discovery, Rendezvou
         $"is ThisMachine, but the directory '{location}' cannot be used. {error.Message.TrimEnd('.')}. Delete the directory, and check that the "
         + "user has a writable home directory");
 
+    /// <summary>Returns whether a socket receives what other nodes send to its port at 127.0.0.1.</summary>
+    public static bool ReceivesOnLoopback(IPEndPoint socket) =>
+        socket.Address.Equals(IPAddress.Loopback) || socket.Address.Equals(IPAddress.Any) || socket.Address.Equals(IPAddress.IPv6Any);
+
     /// <summary>Creates the listings that are missing. Returns false if the node is leaving.</summary>
     private bool TryPublish()
     {
@@ -121,7 +129,8 @@ internal sealed partial class MachineSearch(DiscoveryDriver discovery, Rendezvou
         {
             if (_hasLeft || discovery.Options.IsObserver) // peers must not contact an observer (a read-only node)
                 return !_hasLeft;
-            foreach (var path in topics.Select(topic => directory.GetPath(topic, _node.Id, _node.Endpoint.LocalEndPoints[0].Port)))
+            var port = _node.Endpoint.LocalEndPoints.Where(ReceivesOnLoopback).OrderBy(static socket => socket.AddressFamily).First().Port;
+            foreach (var path in topics.Select(topic => directory.GetPath(topic, _node.Id, port)))
             {
                 if (_listings.TryGetValue(path, out var handle) && File.Exists(path))
                     continue;
@@ -148,6 +157,10 @@ internal sealed partial class MachineSearch(DiscoveryDriver discovery, Rendezvou
             _listings.Clear();
         }
     }
+
+    [LoggerMessage(2910, LogLevel.Information,
+        "This node needs a network to find the nodes on this machine, because the directory {Directory} cannot be used. {Problem}")]
+    public static partial void LogSkipped(ILogger logger, string directory, string problem);
 
     [LoggerMessage(2900, LogLevel.Warning,
         "New nodes on this machine cannot find this node, because the directory {Directory} cannot be used. {Problem}. This node keeps retrying.")]

@@ -42,10 +42,10 @@ internal sealed class RendezvousDirectory
     /// <summary>A random secret that only this user can read. It is the network key of the nodes that have no other key.</summary>
     public string UserKey { get; }
 
-    /// <summary>Returns the file name prefix that the nodes with this name and key share. The prefix reveals neither.</summary>
-    public string GetTopic(NetworkId network, string networkKey)
+    /// <summary>Returns the file name prefix that the nodes with this name, key and scope share. The prefix reveals none of them.</summary>
+    public string GetTopic(NetworkId network, string? networkKey, string scope = "")
     {
-        byte[] input = [.. network.AsSpan(), .. Encoding.UTF8.GetBytes($"{GetLoopbackId()}\n{NetworkKey.Parse(networkKey)}")];
+        byte[] input = [.. network.AsSpan(), .. Encoding.UTF8.GetBytes($"{GetLoopbackId()}\n{(networkKey is null ? "" : NetworkKey.Parse(networkKey))}{scope}")];
         return Convert.ToHexStringLower(HMACSHA256.HashData(Encoding.UTF8.GetBytes(UserKey), input).AsSpan(0, TopicBytes));
     }
 
