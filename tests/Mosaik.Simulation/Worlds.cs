@@ -6,6 +6,7 @@ using Mosaik.Simulation.Clocks;
 using Mosaik.Simulation.Collections;
 using Mosaik.Simulation.Collections.Releases;
 using Mosaik.Simulation.Collections.Splits;
+using Mosaik.Simulation.Convergence;
 using Mosaik.Simulation.Databases;
 using Mosaik.Simulation.Deployments;
 using Mosaik.Simulation.Deployments.Disasters;
@@ -47,6 +48,7 @@ internal static class Worlds
         LevelScenarios.World, HistoryScenarios.World, ClusterIdScenarios.World, EvidenceScenarios.World, StartOrderScenarios.World,
         SelectionWorldKind.Choices, SelectionWorldKind.SilentVoter, SelectionWorldKind.CutOffVoter, SelectionWorldKind.PartlyConnectedVoter,
         new GroupMigrationsWorldKind(), new BestProducersWorldKind(), GroupScripts.Compaction, GroupScripts.SlowBond, StreamScripts.Stall,
+        new ConvergenceWorld.Kind(),
         .. VariantWorld.Of(
             new DiscoveryWorldKind(null, isMixed: true), new StreamsWorldKind(isMixed: true), new GroupsWorldKind(isMixed: true),
             new CollectionsWorldKind(CollectionsVariant.Plain), new CollectionsWorldKind(CollectionsVariant.Founding), new DisksWorldKind("voters"),
