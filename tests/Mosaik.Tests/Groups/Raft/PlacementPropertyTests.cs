@@ -34,6 +34,18 @@ public sealed class PlacementPropertyTests
         }
     }, iterations: 200);
 
+    [Theory]
+    [InlineData("shop-2", "shop-10", true), InlineData("n0a", "n3a", true), InlineData("shop-10", "shop-2", false)]
+    [InlineData("admin", "server", false), InlineData("admin-0", "shop-1", false), InlineData("admin", null, false)]
+    public void A_name_moves_a_vote_only_to_a_lower_ordinal_of_the_same_set(string standby, string? voter, bool isSwapped)
+    {
+        PlacementMember[] members = [CreateMember(0, isVoter: true) with { Name = voter }, CreateMember(1, isVoter: false) with { Name = standby }];
+        Assert.Equal(isSwapped, Placement.FindNextStep(members, members[0].Id) is PlacementStep.Swap);
+    }
+
+    private static PlacementMember CreateMember(int number, bool isVoter) =>
+        new(new GroupMember(SecretKey.FromText($"{number}").PeerId, default), isVoter) { Name = $"shop-{number}", IsStable = true };
+
     private sealed class Fleet
     {
         private static readonly GroupMember[] Ids = [.. Enumerable.Range(0, 11).Select(static i => new GroupMember(SecretKey.FromText($"{i}").PeerId, default))];

@@ -39,7 +39,7 @@ internal static class Placement
             where standby is { IsVoter: false, IsStable: true }
             from voter in voters
             let cost = GetCostOfSwap(standby, voter, voters)
-            where cost == default ? NameOrder.Compare(standby.Name, voter.Name) < 0 : cost.CompareTo(default) < 0
+            where cost == default ? HasLowerOrdinal(standby.Name, voter.Name) : cost.CompareTo(default) < 0
             select (Standby: standby, Voter: voter, Cost: cost);
         return improvements
             .OrderBy(static swap => swap.Cost).ThenBy(static swap => swap.Standby.Name, NameOrder)
@@ -56,6 +56,11 @@ internal static class Placement
     }
 
     private static bool IsMuchSlower(TimeSpan latency, TimeSpan other) => latency > 2 * other && latency > other + Tolerance;
+
+    // Only ordinals of one set say which member stays longer. Any other name may belong to a tool that is about to exit.
+    private static bool HasLowerOrdinal(string? name, string? other) =>
+        name is not null && other is not null && NaturalOrder.Compare(name, other) < 0
+        && name.Where(static c => !char.IsAsciiDigit(c)).SequenceEqual(other.Where(static c => !char.IsAsciiDigit(c)));
 
     private static bool MaySucceed(PlacementMember member, PlacementMember leader) =>
         member.Id != leader.Id && member is { IsStable: true, HasSteppedDown: false, Reluctance: < LatencyReport.NeverLeads }
