@@ -60,19 +60,16 @@ public sealed class FullDiskTests : IDisposable
 
     [Theory, Slow]
     [InlineData(true), InlineData(false)]
-    public void A_replica_stops_at_its_configured_quota_and_rejoins_for_a_removal_or_for_the_quorum(bool removesData) => _world.Run(async () =>
+    public void A_voter_above_its_configured_quota_is_unready_but_applies_removals_and_keeps_the_quorum(bool removesData) => _world.Run(async () =>
     {
         await StartAsync("64MiB", "64MiB", "1MiB");
-        while (!_nodes[2].CheckReadiness().ToString().Contains("its files exceed its disk quota", StringComparison.Ordinal))
-        {
-            Assert.InRange(_tables[0].Count, 0, 60);
-            Assert.Equal(1, await InsertAsync(_tables[0], 1));
-        }
-
+        Assert.Equal(60, await InsertAsync(_tables[0], 60));
+        await DelayAsync(6);
+        Assert.Equal([true, true, false], GetReadiness());
+        Assert.Equal(60, _tables[2].Count);
+        Assert.Equal(0, await InsertAsync(_tables[2], 1));
         if (removesData)
         {
-            Assert.Equal(30, await InsertAsync(_tables[0], 30));
-            Assert.InRange(_disks[2].Used, MiB, 3 * MiB / 2);
             await _tables[0].ClearAsync();
             await DelayAsync(70);
             Assert.Equal([true, true, true], GetReadiness());
@@ -80,7 +77,7 @@ public sealed class FullDiskTests : IDisposable
             return;
         }
 
-        await _nodes[1].DisposeAsync();
+        _world.Crash(_nodes[1]);
         await DelayAsync(20);
         Assert.True(await _tables[0].RemoveAsync(0));
     });

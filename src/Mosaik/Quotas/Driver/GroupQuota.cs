@@ -99,11 +99,11 @@ internal sealed partial class GroupQuota(GroupContext context, NodeBudget budget
         // receive a snapshot is not suspended: it already held the state, and only appears to be far behind.
         var maySuspend = (mustFetch && !_hasFreedStateForSnapshot) || _isLearner;
         var shortage = maySuspend ? DescribeShortage(leaderSize) : null;
+        Budget.IncomingState.Set(ref _incomingBytes, mustFetch && shortage is null ? leaderSize.Memory - _stateBytes : 0);
         if (shortage is null)
-            _suspension = IsOverDiskQuota ? OverDiskQuota : null;
+            _suspension = null;
         else
             _suspension ??= new(SuspensionKind.Rejoining, shortage) { LacksState = true };
-        Budget.IncomingState.Set(ref _incomingBytes, mustFetch && _suspension is null ? leaderSize.Memory - _stateBytes : 0);
         return _suspension;
     }
 
@@ -133,9 +133,7 @@ internal sealed partial class GroupQuota(GroupContext context, NodeBudget budget
         var isSame = bonds.Length == knownMembers.Length && !_haveVotersChanged;
         for (var i = 0; isSame && i < bonds.Length; i++)
             isSame = ReferenceEquals(bonds[i].Peer, knownMembers[i].Entry) && CanVote(bonds[i]) == knownMembers[i].CanVote;
-        if (ReferenceEquals(_suspension, OverDiskQuota))
-            _members = ReadVotersFromCatalog();
-        else if (!isSame)
+        if (!isSame)
             (_members, _haveVotersChanged) = (Array.ConvertAll(bonds.ToArray(), ReadUsage), false);
 
         // Use only the size that the leader reports, because a stale member may still hold removed data. A suspended replica has no

@@ -18,8 +18,7 @@ internal interface IGroupQuota
 
     /// <summary>Returns the reason why this replica must not fetch the group's state, or null if the state fits.</summary>
     /// <remarks>
-    /// The quorum may depend on a voter that already has the state. Such a voter is suspended only if its files exceed its disk quota, and
-    /// a quorum of other voters has room.
+    /// A voter that already has the state is never suspended, even if it exceeds its quota, because the quorum may depend on that voter.
     /// </remarks>
     GroupSuspension? CheckCapacity(ReadOnlySpan<BondConnection> bonds);
 
