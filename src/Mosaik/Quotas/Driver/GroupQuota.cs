@@ -150,6 +150,7 @@ internal sealed partial class GroupQuota(GroupContext context, NodeBudget budget
     {
         CanVote = CanVote(bond),
         IsDurableVoter = bond.Extension?.StartId is not null && _voters.Contains(bond.Member), // only a member with a disk has a start id
+        HandlesFullDisk = bond.AnswersLagProbes, // every release has both or neither
         Name = bond.Extension?.Profile.Name,
     };
 
