@@ -235,6 +235,7 @@ internal sealed partial class GroupDriver : IBondObserver
     private void ProcessInputs()
     {
         _context.ClockSampler?.Advance(_core, Status.Current.Core, _bonds.All, _effects.Current);
+        _core.SetDiskFull(QuotaPort.IsDiskFullAlone);
         ProcessMessages();
         if (_promotion.CheckIfDue(_core, _context.Now))
         {

@@ -13,6 +13,9 @@ internal sealed partial class RaftCore
     /// <summary>When the driver must call <see cref="ReviewPlacement"/>. <see cref="NextDeadline"/> does not include this time.</summary>
     public TimeSpan PlacementDeadline => _leadership?.PlacementReview?.DueAt ?? TimeSpan.MaxValue;
 
+    /// <summary>Reports whether this member's disk has no room for writes, while a quorum of other voters has.</summary>
+    public void SetDiskFull(bool isFull) => _latencySurvey.IsDiskFull = isFull;
+
     /// <summary>Compares the placement with the desired one. Returns whether a move has started.</summary>
     /// <param name="isServing">False while the member is suspended, or is part of a restore.</param>
     /// <param name="mayMove">False if the node has just moved too many other groups.</param>

@@ -18,6 +18,9 @@ internal sealed class LatencySurvey(RaftSettings settings, StepContext step, Bon
 
     public FlushTimer Flushes { get; } = new();
 
+    /// <summary>Whether this member's disk has no room for writes, while a quorum of other voters has.</summary>
+    public bool IsDiskFull { get; set; }
+
     /// <summary>When a slow leader last announced that this member is likely to succeed it.</summary>
     public TimeSpan? ChosenAt { get; private set; }
 
@@ -34,7 +37,7 @@ internal sealed class LatencySurvey(RaftSettings settings, StepContext step, Bon
 
         // The followers can commit without the leader's disk, but the leader stops reading its input while that disk is backlogged.
         return new LatencyReport(
-            machine.Preference.IsObserver ? LatencyReport.NeverLeads : machine.Preference.Factor - 1,
+            machine.Preference.IsObserver || IsDiskFull ? LatencyReport.NeverLeads : machine.Preference.Factor - 1,
             HasSteppedDown: step.Now - _steppedDownAt < StepDownMemory, flushLatency, TimeMath.Max(flushLatency, quorumLatency));
     }
 
