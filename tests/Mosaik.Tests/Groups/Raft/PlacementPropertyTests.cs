@@ -43,6 +43,16 @@ public sealed class PlacementPropertyTests
         Assert.Equal(isSwapped, Placement.FindNextStep(members, members[0].Id) is PlacementStep.Swap);
     }
 
+    [Fact]
+    public void A_leader_with_a_full_disk_transfers_only_to_a_voter_with_room()
+    {
+        var leader = CreateMember(0, isVoter: true) with { IsDiskFull = true, Reluctance = LatencyReport.NeverLeads };
+        var full = CreateMember(1, isVoter: true) with { Reluctance = LatencyReport.NeverLeads };
+        var other = CreateMember(2, isVoter: true);
+        Assert.Equal(other.Id, Assert.IsType<PlacementStep.Transfer>(Placement.FindNextStep([leader, full, other], leader.Id)).Successor);
+        Assert.Null(Placement.FindNextStep([leader, full, other with { HasSteppedDown = true }], leader.Id));
+    }
+
     private static PlacementMember CreateMember(int number, bool isVoter) =>
         new(new GroupMember(SecretKey.FromText($"{number}").PeerId, default), isVoter) { Name = $"shop-{number}", IsStable = true };
 

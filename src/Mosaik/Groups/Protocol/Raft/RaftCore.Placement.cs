@@ -42,7 +42,11 @@ internal sealed partial class RaftCore
 
         if (next is PlacementStep.Transfer { Successor: var successor })
         {
-            _step.RaiseEvent(new RaftEvent.LeaderIsSlow(_latencySurvey.CreateReport().WriteLatency, successor.PeerId));
+            // Compaction may free the disk briefly, and leadership must not return each time.
+            if (_latencySurvey.IsDiskFull)
+                _latencySurvey.OnSteppingDown();
+            else
+                _step.RaiseEvent(new RaftEvent.LeaderIsSlow(_latencySurvey.CreateReport().WriteLatency, successor.PeerId));
             BeginTransfer(successor.PeerId, _step.Now + PlacementTransferTimeout);
         }
 

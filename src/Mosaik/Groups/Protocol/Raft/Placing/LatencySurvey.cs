@@ -24,7 +24,7 @@ internal sealed class LatencySurvey(RaftSettings settings, StepContext step, Bon
     /// <summary>When a slow leader last announced that this member is likely to succeed it.</summary>
     public TimeSpan? ChosenAt { get; private set; }
 
-    /// <summary>Records that the application, an operator or a wrong clock has asked this member to give up leadership.</summary>
+    /// <summary>Records that the application, an operator, a wrong clock or a full disk has asked this member to give up leadership.</summary>
     public void OnSteppingDown() => _steppedDownAt = step.Now;
 
     public LatencyReport CreateReport()

@@ -5,7 +5,7 @@ namespace Mosaik.Groups.Protocol.Raft.Placing;
 /// <summary>Decides which members should vote and lead, as the next step from the current placement (docs/protocol/groups.md#placement).</summary>
 /// <remarks>
 /// The steps cannot cycle. Each swap improves the voter set in an order that depends neither on the leader nor on any measurement, because
-/// latencies and preferences can only forbid a swap. Each transfer keeps the voters, and at least halves the write latency.
+/// latencies and preferences can only forbid a swap. Each transfer keeps the voters, and at least halves the write latency or leaves a full disk.
 /// </remarks>
 internal static class Placement
 {
@@ -23,6 +23,10 @@ internal static class Placement
     {
         PlacementMember[] voters = [.. members.Where(static member => member.IsVoter)];
         var leader = voters.First(voter => voter.Id == leaderId);
+
+        // A leader with a full disk refuses the writes of its own leader-only services.
+        if (leader.IsDiskFull && Array.FindAll(voters, voter => MaySucceed(voter, leader)) is { Length: > 0 } successors)
+            return new PlacementStep.Transfer(successors.OrderBy(static voter => voter.Reluctance).ThenBy(static voter => voter.WriteLatency).First().Id);
 
         // A slow leader must go first. It would otherwise consider its own neighbors near, and move the votes to them.
         var fasterVoters = voters.Where(voter => MaySucceed(voter, leader) && IsMuchSlower(leader.WriteLatency, voter.WriteLatency)).ToList();

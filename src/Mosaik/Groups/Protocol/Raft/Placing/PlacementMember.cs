@@ -27,4 +27,7 @@ internal sealed record PlacementMember(GroupMember Id, bool IsVoter)
 
     /// <inheritdoc cref="LatencyReport.WriteLatency"/>
     public TimeSpan WriteLatency { get; init; }
+
+    /// <summary>Whether the member's disk has no room for writes, while a quorum of other voters has. Set only for the leader.</summary>
+    public bool IsDiskFull { get; init; }
 }

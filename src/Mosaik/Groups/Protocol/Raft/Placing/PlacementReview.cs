@@ -56,7 +56,7 @@ internal sealed class PlacementReview(RaftSettings settings, StepContext step, B
         var wish = bonds.Count < voterSet.Count ? null : Placement.FindNextStep(DescribeMembers(voterSet, isMeasured: false), settings.Member);
         var roundTrips = voterSet.Members.Select(voter => voter == settings.Member ? TimeSpan.Zero : estimateRoundTrip(voter.PeerId) ?? TimeSpan.Zero);
         var maySpeedUp = voterSet.Count > 1 && Placement.GetQuorumLatency(roundTrips) + survey.Flushes.GetLatency(step.Now) > Placement.Tolerance;
-        var isWorthwhile = wish is not null || maySpeedUp;
+        var isWorthwhile = wish is not null || maySpeedUp || survey.IsDiskFull;
         if (_remainingRounds > 0)
         {
             // A result is not final while a voter is too new to take over, or while this leader may still inherit its predecessor's slowness.
@@ -74,14 +74,15 @@ internal sealed class PlacementReview(RaftSettings settings, StepContext step, B
     private PlacementStep? Confirm(PlacementStep? next, bool mayMove)
     {
         var isTransfer = next is PlacementStep.Transfer;
-        if (next is null || (isTransfer && step.Now < _holdUntil))
+        var isForSlowness = isTransfer && !survey.IsDiskFull;
+        if (next is null || (isForSlowness && step.Now < _holdUntil))
         {
             _pending = null;
             return null;
         }
 
         var since = _pending is { } pending && (isTransfer ? pending.Step is PlacementStep.Transfer : pending.Step == next) ? pending.Since : step.Now;
-        if (isTransfer && FollowsSlowLeader(since) && step.Now - since >= InheritanceDelay)
+        if (isForSlowness && FollowsSlowLeader(since) && step.Now - since >= InheritanceDelay)
         {
             // This member was fast until it replaced a slow leader. The cause is then the leader's load, which every successor would inherit.
             (_pending, _holdUntil) = (null, step.Now + InheritedSlownessHold);
@@ -105,6 +106,7 @@ internal sealed class PlacementReview(RaftSettings settings, StepContext step, B
             Zone = settings.Zone,
             Host = settings.Host,
             Name = settings.Name,
+            IsDiskFull = survey.IsDiskFull,
             IsStable = true,
         };
         List<PlacementMember> members = [isMeasured ? WithReport(self, survey.CreateReport(), survey.Flushes.GetLatency(step.Now)) : self];
