@@ -68,10 +68,15 @@ internal static class ReadinessRule
 
     /// <summary>
     /// Whether most replicas lag, so that taking them out of service would only overload the rest. Under general overload, each group may leave
-    /// another replica behind, so lag in any group counts.
+    /// another replica behind, so lag in any group counts. No write waits for a learner, so overload can leave all learners behind. A learner
+    /// is therefore unready only if other learners exist and all of them keep up.
     /// </summary>
-    private static bool IsOverloadGeneral(GroupReadinessInputs group) =>
-        group.OtherReplicas is (var count, > 0 and var laggingCount) && 2 * (laggingCount + 1) > count + 1;
+    private static bool IsOverloadGeneral(GroupReadinessInputs group)
+    {
+        var (count, laggingCount) = group.OtherReplicas;
+        var isLearner = group.RequiresQuorum && !group.Status.CanVote;
+        return isLearner ? count == 0 || laggingCount > 0 : laggingCount > 0 && 2 * (laggingCount + 1) > count + 1;
+    }
 
     /// <summary>
     /// Whether the other members have no leader either, so that taking this replica out of service would not help.
