@@ -92,7 +92,7 @@ public sealed class BootstrapCoreTests
         ("five of six voters, and the silent one runs the group", With(Adding(FiveVoters, Silenced(Smaller, 60, Running))), BootstrapCause.VotersUnreachable),
         ("half of the voters, after the limit",
             With(Adding(View, Silenced(D, 60), Silenced(Smaller, 60), Silenced(Peers[5], 60))), BootstrapCause.VotersUnreachable),
-        ("a peer died while reading its directory", With(Adding(View, Silenced(D, 60, Voter | GroupStateFlags.Opening))), BootstrapCause.Allowed),
+        ("a peer died while reading its directory", With(Adding(View, Silenced(D, 60, Voter | GroupStateFlags.Opening))), BootstrapCause.PeerIsBusy),
         ("a minority of the anchor", With(View with { Anchor = Anchor }), BootstrapCause.AwaitsAnchorQuorum),
         ("an offline anchor", With(View with { Anchor = Anchor with { IsOnline = false, SyncedVoters = [D] } }), BootstrapCause.AwaitsAnchorQuorum),
         ("a quorum of the anchor replaces the configured peers",

@@ -104,13 +104,13 @@ internal sealed class BootstrapCore
     {
         if (_view.ConnectedVoters.Count + 1 < RequiredVoters) // plus this node
             return new(BootstrapCause.TooFewVoters);
+        if (DescribeBusyPeer() is { } busyPeer)
+            return new(BootstrapCause.PeerIsBusy, busyPeer);
 
         // A dead peer stays in the catalog for minutes. A partitioned peer looks the same, so only a majority of the known voters stops waiting.
         var expectedVoters = GetExpectedVoters(members);
         var hasMajority = 2 * (_view.ConnectedVoters.Count + 1) > expectedVoters.Count + 1;
         var silentPeers = hasMajority ? FindSilentNewPeers() : [];
-        if (DescribeBusyPeer(silentPeers) is { } busyPeer)
-            return new(BootstrapCause.PeerIsBusy, busyPeer);
 
         // With at most 2n - 1 voters, any n = RequiredVoters of them may bootstrap the group. With more, two disjoint sets of n could each
         // do so, so all voters must agree.
@@ -209,9 +209,11 @@ internal sealed class BootstrapCore
         !_view.ConnectedMembers.Contains(peer) && _view.Announcements.Any(a => a.Group.Peer == peer && !MayBeAlive(a));
 
     // Returns the peers that have been silent for as long as the node waits for a configured peer, and have never announced a running group.
+    // A peer that was still reading its directory may have the data.
     private List<PeerId> FindSilentNewPeers() =>
     [
         .. _view.Announcements.Where(static a => a.Silence >= ReadinessContext.IsolationTimeout && !a.Group.HasFlags(GroupStateFlags.Bootstrapped))
+            .Where(static a => !a.Group.HasFlags(GroupStateFlags.Opening))
             .Select(static a => a.Group.Peer).OfType<PeerId>().Except(_view.ConnectedMembers),
     ];
 
@@ -260,9 +262,9 @@ internal sealed class BootstrapCore
         || (s.HasFlags(GroupStateFlags.Voter | GroupStateFlags.Bootstrapped) && (_view.IsClusterIdConfigured || s.HasFlags(GroupStateFlags.Stored)));
 
     // A peer is busy if it may yet find the group's data on its disk, or if it is bootstrapping a variant that takes precedence.
-    private string? DescribeBusyPeer(List<PeerId>? ignoredPeers = null)
+    private string? DescribeBusyPeer()
     {
-        if (_liveGroups.Find(group => group.HasFlags(GroupStateFlags.Opening) && ignoredPeers?.Exists(peer => peer == group.Peer) != true) is { } opening)
+        if (_liveGroups.FirstOrDefault(static group => group.HasFlags(GroupStateFlags.Opening)) is { } opening)
             return $"{opening.Peer:N} is still reading its data directory";
         return FindSmallerVariant() is { } smaller ? $"{smaller.Peer:N} is bootstrapping it with {smaller.Safety?.SettingValue}" : null;
     }
