@@ -75,7 +75,10 @@ internal sealed class PlacementReview(RaftSettings settings, StepContext step, B
     {
         var isTransfer = next is PlacementStep.Transfer;
         var isForSlowness = isTransfer && !survey.IsDiskFull;
-        if (next is null || (isForSlowness && step.Now < _holdUntil))
+        var isHeld = isForSlowness && step.Now < _holdUntil;
+        if (isHeld)
+            _holdUntil = step.Now + InheritedSlownessHold; // steady load would otherwise move the leader whenever the hold expires
+        if (next is null || isHeld)
         {
             _pending = null;
             return null;
