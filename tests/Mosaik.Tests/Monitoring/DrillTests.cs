@@ -276,6 +276,12 @@ public sealed class DrillTests
     }
 
     [Fact]
+    public void Voters_that_are_not_among_the_running_nodes_are_unknown() => Assert.Collection(
+        FaultTolerance.Describe(Shop with { Nodes = [Node(4)], Groups = [Stock] }),
+        static line => Assert.StartsWith("The host is unknown for the voters of 'stock'", line, StringComparison.Ordinal),
+        static line => Assert.StartsWith("The zone is unknown for the voters of 'stock'", line, StringComparison.Ordinal));
+
+    [Fact]
     public void A_group_that_lacks_a_voter_survives_no_failure_of_the_remaining_zones()
     {
         var overview = Shop with

@@ -17,14 +17,17 @@ internal static class FaultTolerance
             from voter in @group.Voters
             where runningNodes.ContainsKey(voter) && !@group.AbsentVoters.Any(absent => absent.Peer == voter)
             select (Group: @group, Node: runningNodes[voter])).ToList();
+        var unseenVoters = groups.ExceptBy(voters.Select(static voter => voter.Group.Id), static group => group.Id)
+            .Select(static group => $"the voters of '{group.Name}'").ToList();
         var isGuessed = voters.Exists(static voter => voter.Node.Host is { IsConfigured: false });
         yield return Phrases.JoinSentences(
-            Describe("host", "Mosaik:Host", static node => node.Host?.Name, voters),
+            Describe("host", "Mosaik:Host", static node => node.Host?.Name, voters, unseenVoters),
             isGuessed ? "Hosts are identified by their machine names, so set Mosaik:Host in containers." : "");
-        yield return Describe("zone", "Mosaik:Zone", static node => node.Zone, voters);
+        yield return Describe("zone", "Mosaik:Zone", static node => node.Zone, voters, unseenVoters);
     }
 
-    private static string Describe(string noun, string setting, Func<NodeView, string?> getDomain, List<(GroupView Group, NodeView Node)> voters)
+    private static string Describe(
+        string noun, string setting, Func<NodeView, string?> getDomain, List<(GroupView Group, NodeView Node)> voters, List<string> unseenVoters)
     {
         var risks = (
             from groupVoters in voters.GroupBy(static voter => voter.Group.Id)
@@ -33,7 +36,7 @@ internal static class FaultTolerance
             where domain.Key is not null && Math.Min(groupVoters.Count(), view.PresentVoterCount) - domain.Count() < view.Quorum
             select (Domain: domain.Key, Group: view.Name)).ToList();
         var domains = risks.Select(static risk => risk.Domain).Distinct(StringComparer.Ordinal).ToList();
-        var unknownNodes = voters.Where(voter => getDomain(voter.Node) is null).Select(static voter => voter.Node.Name).ToList();
+        var unknownNodes = voters.Where(voter => getDomain(voter.Node) is null).Select(static voter => voter.Node.Name).Concat(unseenVoters).ToList();
         if (risks.Count == 0 && unknownNodes.Count == 0)
             return $"Every group keeps its quorum if any one {noun} fails.";
         return Phrases.JoinSentences(
