@@ -3,6 +3,7 @@ using System.Net;
 using Mosaik.Collections;
 using Mosaik.Groups;
 using Mosaik.Groups.Driver.Reporting;
+using Mosaik.Groups.Protocol.Readiness;
 using Mosaik.Primitives;
 using Mosaik.Testing;
 using Mosaik.Tests.Diagnostics;
@@ -128,6 +129,16 @@ public sealed class ReplicationLagTests : IDisposable
         Assert.All([0, 1], node => Assert.NotEmpty(GetLagFindings(node)));
         Assert.Equal([true, true, true], GetReadiness());
     });
+
+    [Theory, InlineData(160, false), InlineData(1000, true)]
+    public void A_short_query_timeout_does_not_lower_the_threshold_below_a_second(int roundTripMilliseconds, bool isLagging)
+    {
+        var meter = new LagMeter(TimeSpan.FromMilliseconds(100));
+        var (sentAt, index) = (TimeSpan.FromSeconds(1), new LogIndex(8));
+        Assert.True(meter.Advance(sentAt, index, index, isStalled: false));
+        meter.OnResponse(sentAt + TimeSpan.FromMilliseconds(roundTripMilliseconds), index, index);
+        Assert.Equal(isLagging, meter.LaggingSince is not null);
+    }
 
     private static IPAddress HostOf(Network node) => node.Local.Endpoint.LocalAddresses[0].Address;
 

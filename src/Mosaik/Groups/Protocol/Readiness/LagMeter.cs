@@ -18,6 +18,9 @@ internal sealed class LagMeter(TimeSpan queryTimeout)
 
     private static readonly TimeSpan ProbeInterval = TimeSpan.FromSeconds(1);
 
+    // With a short query timeout, the round trip of a healthy follower would otherwise count as lag.
+    private static readonly TimeSpan MinThreshold = TimeSpan.FromSeconds(1);
+
     private (TimeSpan SentAt, LogIndex Committed) _probe;
     private (TimeSpan At, LogIndex LogEnd) _mark;
     private TimeSpan _provenLag; // by the probe in flight
@@ -69,7 +72,8 @@ internal sealed class LagMeter(TimeSpan queryTimeout)
     private void SetLag(TimeSpan now, TimeSpan lag)
     {
         Lag = lag;
-        var limitTicks = queryTimeout.Ticks / 4 * (LaggingSince is null ? 3 : 2);
+        var thresholdTicks = Math.Max(queryTimeout.Ticks / 4 * 3, MinThreshold.Ticks);
+        var limitTicks = LaggingSince is null ? thresholdTicks : thresholdTicks / 3 * 2;
         LaggingSince = lag.Ticks >= limitTicks ? LaggingSince ?? now : null;
     }
 }
