@@ -65,7 +65,7 @@ internal sealed record BondExtension(ulong Capabilities, GroupRole? Role, Incarn
     public const ulong ReportsLatency = 1024;
 
     /// <summary>The sender answers the probes with which a follower measures its replication lag.</summary>
-    public const ulong AnswersLagProbes = 4096;
+    public const ulong AnswersLagProbes = 2048;
 
     private const uint Version = 1;
     private const uint RoleTlv = 1;
