@@ -27,6 +27,9 @@ internal sealed class SharedHeartbeatMonitor(GroupContext context, BondConnectio
     /// <summary>The number of consecutive intervals in which the bond has queued no message. The longest-idle bond sends heartbeats.</summary>
     public long IdleIntervalCount { get; private set; }
 
+    // In Safety.Available, the bonds define the quorum. A firewall that briefly rejects traffic looks like an exit, and would split the group.
+    private bool ShouldCloseForExit => context.RequiresQuorum && connection.HasPeerExited;
+
     public void Start() => _heartbeat.Add(this);
 
     public void OnMessageQueued() => Volatile.Write(ref _hasQueuedSinceTick, true);
@@ -51,7 +54,7 @@ internal sealed class SharedHeartbeatMonitor(GroupContext context, BondConnectio
         // An idle group pauses its Raft timers and relies on this heartbeat. Wake the group if the peer has not confirmed receiving this
         // node's messages for an election timeout. That timeout is extended while many groups overload the node.
         var timing = context.Options.Consensus;
-        if (hasTimedOut || connection.HasPeerExited)
+        if (hasTimedOut || ShouldCloseForExit)
             Bond.Close(CloseCode.Timeout);
         else if (_heartbeat.AcknowledgedAt + timing.ElectionTimeout + context.TimeoutExtension <= now)
             WakeGroup();
