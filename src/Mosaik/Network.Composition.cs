@@ -95,7 +95,7 @@ public sealed partial class Network
         }
     }
 
-    /// <summary>Opens the directory for a wider preset, which must also work without it, as in a container that has no home directory.</summary>
+    /// <summary>Opens the directory for the local network preset, which must also work without it, as in a container that has no home directory.</summary>
     private RendezvousDirectory? TryOpenRendezvous()
     {
         var location = _options.RendezvousLocation ?? RendezvousDirectory.DefaultLocation;
@@ -200,7 +200,7 @@ public sealed partial class Network
         }
 
         var interfaces = _options.MdnsInterfaces.Count == 0 ? null : _options.MdnsInterfaces;
-        if (_options.UsesMdns)
+        if (_options.Mdns)
         {
             LogMissingInterfaces(_options.MdnsInterfaces);
             var multicast = new UdpMulticast(interfaces);

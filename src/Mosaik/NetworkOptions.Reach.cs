@@ -25,12 +25,6 @@ public sealed partial record NetworkOptions
     /// <summary>Whether the options give the node any way to find a peer.</summary>
     internal bool CanFindPeers => SearchesByName || Peers.Count > 0 || Discovery.BootstrapPeers.Length > 0;
 
-    /// <summary>
-    /// Whether the node uses multicast DNS. <see cref="Reach.Internet"/> includes it only with the public DHT, because a private DHT may be
-    /// all that separates two networks with one name.
-    /// </summary>
-    internal bool UsesMdns => Mdns || (Reach == Reach.Internet && UsesSystemSockets && DhtNodes.SequenceEqual(PublicDhtNodes, StringComparer.Ordinal));
-
     internal bool UsesSystemSockets => this is { TransportFactory: null, SocketFactory: null, RelayOnly: false };
 
     /// <summary>
@@ -40,10 +34,9 @@ public sealed partial record NetworkOptions
     internal string? RendezvousScope => Reach switch
     {
         Reach.ThisMachine => "",
-        Reach.Configured => null,
-        _ when !UsesSystemSockets || (BindAddresses.Count > 0 && !BindAddresses.Any(MachineSearch.ReceivesOnLoopback)) => null,
-        _ when UsesMdns => $"\nmdns {string.Join(' ', MdnsInterfaces.Order(StringComparer.Ordinal))}",
-        _ => $"\ndht {string.Join(' ', DhtNodes.Order(StringComparer.Ordinal))}",
+        Reach.LocalNetwork when UsesSystemSockets && (BindAddresses.Count == 0 || MachineSearch.FindLoopbackSocket(BindAddresses) is not null) =>
+            $"\nmdns {string.Join(' ', MdnsInterfaces.Order(StringComparer.Ordinal))}",
+        _ => null,
     };
 
     private bool UsesRelaysOfPreset => Reach == Reach.Internet && !_isRelaySet;

@@ -23,8 +23,7 @@ public enum Reach
 
     /// <summary>
     /// The node finds nodes anywhere through the public DHT and relays, unless <see cref="NetworkOptions.DhtNodes"/> and
-    /// <see cref="NetworkOptions.Relay"/> name others. It also searches this machine and, with the public DHT, the local network.
-    /// Without a <see cref="NetworkOptions.Key"/>, anyone who knows the name can join.
+    /// <see cref="NetworkOptions.Relay"/> name others. Without a <see cref="NetworkOptions.Key"/>, anyone who knows the name can join.
     /// </summary>
     Internet,
 }

@@ -166,7 +166,7 @@ public sealed class ReachTests : IDisposable
         Assert.True(internet with { Reach = Reach.Configured } is { CanFindPeers: false, Relay.Urls: [], BindAddresses: [] });
     }
 
-    [Fact]
+    [Fact, Slow]
     public async Task Nodes_with_the_local_network_preset_meet_without_a_network_but_only_within_their_scope()
     {
         await using var first = await Network.StartAsync(Name, Offline);
@@ -192,16 +192,15 @@ public sealed class ReachTests : IDisposable
     }
 
     [Fact]
-    public void The_internet_preset_includes_the_narrower_searches_unless_an_option_excludes_them()
+    public void The_directory_is_a_fallback_only_for_the_local_network_preset_on_loopback()
     {
         NetworkOptions local = Reach.LocalNetwork, internet = Reach.Internet;
-        Assert.True(internet.UsesMdns);
-        Assert.Equal(local.RendezvousScope, internet.RendezvousScope);
-        var withPrivateDht = internet with { DhtNodes = ["127.0.0.1:9"] };
-        Assert.True(withPrivateDht is { UsesMdns: false, RendezvousScope: not null });
-        Assert.NotEqual(internet.RendezvousScope, withPrivateDht.RendezvousScope);
-        Assert.True(internet with { RelayOnly = true } is { UsesMdns: false, RendezvousScope: null });
-        Assert.Null((local with { BindAddresses = [new(IPAddress.Parse("192.0.2.1"), 0)] }).RendezvousScope);
+        IPEndPoint external = new(IPAddress.Parse("192.0.2.1"), 0), anyIpv6 = new(IPAddress.IPv6Any, 0);
+        Assert.True(internet is { Mdns: false, RendezvousScope: null });
+        Assert.NotNull(local.RendezvousScope);
+        Assert.NotNull((local with { BindAddresses = [anyIpv6] }).RendezvousScope);
+        Assert.Null((local with { BindAddresses = [external] }).RendezvousScope);
+        Assert.Null((local with { BindAddresses = [external, anyIpv6] }).RendezvousScope);
     }
 
     [Fact, Slow]

@@ -39,6 +39,16 @@ internal sealed class InitialSyncTracker(TimeProvider time)
         }
     }
 
+    /// <summary>The time that automatic peer discovery still needs, or zero.</summary>
+    public TimeSpan RemainingSearchTime
+    {
+        get
+        {
+            lock (_lock)
+                return TimeMath.Max(_peerSearchDeadline - Now, TimeSpan.Zero);
+        }
+    }
+
     /// <summary>Whether DNS, mDNS or DHT discovery is enabled, which implies that the node expects to have peers.</summary>
     public bool IsPeerSearchEnabled { get; set; }
 

@@ -1,4 +1,5 @@
 using System.Net;
+using System.Net.Sockets;
 using Microsoft.Extensions.Logging;
 using Microsoft.Win32.SafeHandles;
 using Mosaik.Networking;
@@ -13,7 +14,8 @@ namespace Mosaik.Discovery.Driver;
 /// <remarks>
 /// A node lists itself before it reads the directory, so of two nodes that start at the same instant, at least one sees the other. Later
 /// rounds only repair a deleted listing or a failed connection. During a key rotation, the node has one topic for each key. The node fails to
-/// start without the directory only if the search is its only one (<paramref name="isRequired"/>).
+/// start without the directory only if the search is its only one (<paramref name="isRequired"/>). Beside mDNS, the node
+/// contacts the listed nodes only after the search time, so that two new nodes do not mistake each other for the whole network.
 /// </remarks>
 internal sealed partial class MachineSearch(DiscoveryDriver discovery, RendezvousDirectory directory, IReadOnlyList<string> topics, bool isRequired)
     : ISubsystem
@@ -27,6 +29,7 @@ internal sealed partial class MachineSearch(DiscoveryDriver discovery, Rendezvou
     private readonly TaskSet _tasks = new(discovery.Scheduler);
     private readonly Lock _lock = new();
     private readonly Dictionary<string, SafeFileHandle> _listings = new(StringComparer.Ordinal);
+    private List<PeerId> _deferredPeers = [];
     private bool _hasLeft, _hasWarned;
 
     public string Name => "discovery on this machine";
@@ -36,7 +39,10 @@ internal sealed partial class MachineSearch(DiscoveryDriver discovery, Rendezvou
         // The first round runs before the application can open a group, so that the group waits for the catalogs of the listed nodes.
         var peers = Search(isFirstRound: true);
         discovery.InitialSync.ExpectFoundPeers(peers);
-        await DialAsync(peers).ConfigureAwait(false);
+        if (isRequired)
+            await DialAsync(peers).ConfigureAwait(false);
+        else
+            _deferredPeers = peers;
     }
 
     public void OnOnline() => _tasks.Start(PollAsync);
@@ -58,6 +64,10 @@ internal sealed partial class MachineSearch(DiscoveryDriver discovery, Rendezvou
         var timer = new Signal(discovery.Scheduler, discovery.TimeProvider);
         try
         {
+            var searchTime = discovery.InitialSync.RemainingSearchTime;
+            if (searchTime > TimeSpan.Zero)
+                await timer.WaitAsync(searchTime, _node.Termination).ConfigureAwait(false);
+            await DialAsync(_deferredPeers).ConfigureAwait(false);
             while (true)
             {
                 await timer.WaitAsync(Interval, _node.Termination).ConfigureAwait(false);
@@ -118,9 +128,11 @@ internal sealed partial class MachineSearch(DiscoveryDriver discovery, Rendezvou
         $"is ThisMachine, but the directory '{location}' cannot be used. {error.Message.TrimEnd('.')}. Delete the directory, and check that the "
         + "user has a writable home directory");
 
-    /// <summary>Returns whether a socket receives what other nodes send to its port at 127.0.0.1.</summary>
-    public static bool ReceivesOnLoopback(IPEndPoint socket) =>
-        socket.Address.Equals(IPAddress.Loopback) || socket.Address.Equals(IPAddress.Any) || socket.Address.Equals(IPAddress.IPv6Any);
+    /// <summary>Returns the socket that receives at 127.0.0.1, or null. An IPv6 socket is dual-stack only if no IPv4 address is bound.</summary>
+    public static IPEndPoint? FindLoopbackSocket(IReadOnlyList<IPEndPoint> sockets) =>
+        sockets.Any(static socket => socket.AddressFamily == AddressFamily.InterNetwork)
+            ? sockets.FirstOrDefault(static socket => socket.Address.Equals(IPAddress.Loopback) || socket.Address.Equals(IPAddress.Any))
+            : sockets.FirstOrDefault(static socket => socket.Address.Equals(IPAddress.IPv6Any));
 
     /// <summary>Creates the listings that are missing. Returns false if the node is leaving.</summary>
     private bool TryPublish()
@@ -129,7 +141,8 @@ internal sealed partial class MachineSearch(DiscoveryDriver discovery, Rendezvou
         {
             if (_hasLeft || discovery.Options.IsObserver) // peers must not contact an observer (a read-only node)
                 return !_hasLeft;
-            var port = _node.Endpoint.LocalEndPoints.Where(ReceivesOnLoopback).OrderBy(static socket => socket.AddressFamily).First().Port;
+            if (FindLoopbackSocket([.. _node.Endpoint.LocalEndPoints]) is not { Port: var port })
+                return true; // other nodes cannot reach this node at 127.0.0.1
             foreach (var path in topics.Select(topic => directory.GetPath(topic, _node.Id, port)))
             {
                 if (_listings.TryGetValue(path, out var handle) && File.Exists(path))
