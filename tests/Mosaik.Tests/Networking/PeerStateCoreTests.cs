@@ -1,3 +1,4 @@
+using Mosaik.Networking.Driver.Peers;
 using Mosaik.Networking.Protocol;
 
 namespace Mosaik.Tests.Networking;
@@ -72,6 +73,20 @@ public sealed class PeerStateCoreTests
         Assert.Equal([old], _core.OnPortClosed(old, _now));
         Assert.Equal("SE", Watch(old, 2, () => current.Acknowledgements++));
         Assert.Equal("A", Watch(current, 1));
+    }
+
+    [Fact]
+    public void The_byte_counters_of_a_custom_transport_show_silence_and_recovery()
+    {
+        var watch = new ByteCountWatch();
+        var states = "";
+        for (var i = 0; i < 6; i++)
+        {
+            states += watch.Check(i < 5 ? 100 : 101, rtt: null, i * PeerStateCore.ProbeInterval, out var shouldProbe).ToString()[0];
+            _probeCount += shouldProbe ? 1 : 0;
+        }
+
+        Assert.Equal(("AAAASA", 4), (states, _probeCount));
     }
 
     private Wire Open()

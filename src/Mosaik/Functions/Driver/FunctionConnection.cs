@@ -29,7 +29,7 @@ internal abstract class FunctionConnection(FunctionsContext context, PeerId peer
     private Completion? _hasSpace;
     private LinkState? _main;
     private int _queuedCount, _largeSenders, _largeReceivers;
-    private long _largeBytes;
+    private long _largeBytes, _receiveCount;
     private bool _isClosed;
 
     public PeerId Peer => peer;
@@ -40,6 +40,9 @@ internal abstract class FunctionConnection(FunctionsContext context, PeerId peer
 
     /// <summary>The largest message size of the functions that have been bound on this connection.</summary>
     protected int MaxBodyBytes { get; set; }
+
+    /// <summary>A number that grows while the peer is alive. Null if the transport does not count acknowledgements.</summary>
+    protected long? Progress => _main?.Stream.AcknowledgedBytes + Volatile.Read(ref _receiveCount);
 
     // A node's connection to itself has only one stream.
     private bool IsLocal { get; } = peer == context.LocalId;
@@ -220,6 +223,7 @@ internal abstract class FunctionConnection(FunctionsContext context, PeerId peer
         while (true)
         {
             var frame = await receiver.ReceiveAsync().ConfigureAwait(false);
+            Interlocked.Increment(ref _receiveCount);
             do
                 Dispatch(receiver, frame.Span, isLarge: false);
             while (receiver.TryReceive(out frame));
@@ -246,6 +250,7 @@ internal abstract class FunctionConnection(FunctionsContext context, PeerId peer
         {
             var state = new LinkState(context.Node.Links, WireProtocol.SharedFunctions, connection, stream, CancellationToken.None);
             using var receiver = new LinkReceiver(state, FunctionWire.MaxHeaderBytes + MaxBodyBytes);
+            receiver.PartialMessageReceived = () => Interlocked.Increment(ref _receiveCount);
             Dispatch(receiver, (await receiver.ReceiveAsync().ConfigureAwait(false)).Span, isLarge: true);
             if (await stream.ReadAsync(new byte[1]).ConfigureAwait(false) > 0) // reading the end releases the stream
                 throw receiver.AbortUndecodable(new DecodeError("The stream of a large frame has further data.", 0));

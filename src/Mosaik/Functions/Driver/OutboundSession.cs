@@ -3,6 +3,7 @@ using Mosaik.Discovery;
 using Mosaik.Functions.Protocol;
 using Mosaik.Networking;
 using Mosaik.Networking.Driver;
+using Mosaik.Networking.Driver.Peers;
 using Mosaik.Networking.Protocol;
 using Mosaik.Networking.Transport;
 using Mosaik.Postcard;
@@ -19,6 +20,7 @@ internal sealed class OutboundSession(FunctionClient client, PeerEntry peer) : F
 
     private readonly Dictionary<ulong, CallerRoute> _routes = [];
     private readonly Dictionary<ulong, OutgoingCall> _calls = [];
+    private ByteCountWatch? _fallbackWatch;
     private PeerEntry? _sentEntry;
     private TimeSpan _usedAt;
     private TimeSpan? _suspectedAt;
@@ -131,9 +133,9 @@ internal sealed class OutboundSession(FunctionClient client, PeerEntry peer) : F
             _usedAt = now;
         IsRetired |= now - _usedAt > GracePeriod;
         CloseIfFinished();
-        if (Context.Peers.Watch(transport) is not { } watch)
+        if (CheckPeer(transport, now) is not { } state)
             return;
-        _suspectedAt = watch.Check() == PeerState.Answering ? null : _suspectedAt ?? now;
+        _suspectedAt = state == PeerState.Answering ? null : _suspectedAt ?? now;
         foreach (var route in _routes.Values)
             route.IsSuspected = _suspectedAt is not null;
         if (_suspectedAt is null)
@@ -232,5 +234,19 @@ internal sealed class OutboundSession(FunctionClient client, PeerEntry peer) : F
         _calls.Clear();
         foreach (var call in calls)
             call.Caller.OnReply(call, CallReply.Explain(ReplyStatus.Interrupted, problem));
+    }
+
+    /// <summary>Returns the state of the handler's node, or null if the transport supplies no evidence.</summary>
+    private PeerState? CheckPeer(ITransportConnection transport, TimeSpan now)
+    {
+        if (Context.Peers.Watch(transport) is { } watch)
+            return watch.Check();
+        if (Progress is not { } progress || Peer == Context.LocalId)
+            return null;
+        _fallbackWatch ??= new ByteCountWatch();
+        var state = _fallbackWatch.Check(progress, transport.Rtt, now, out var shouldProbe);
+        if (shouldProbe)
+            Send(FunctionFrameKind.Probe, 0);
+        return state;
     }
 }

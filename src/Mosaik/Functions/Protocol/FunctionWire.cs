@@ -36,7 +36,7 @@ internal enum FunctionFrameKind : byte
     Cancel = 4,
     Wait = 5,
     Decline = 6,
-    Probe = 7, // only earlier releases send it
+    Probe = 7, // only for custom transports and earlier releases
     Bound = 32,
     Unbound = 33,
     Reply = 34,

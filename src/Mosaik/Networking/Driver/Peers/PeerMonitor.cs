@@ -48,7 +48,7 @@ internal sealed class PeerMonitor(TimeProvider timeProvider)
 
     /// <summary>
     /// Returns the view of the peer at the other end of a connection. Returns null if the connection has closed, stays within this process,
-    /// or belongs to a custom transport. The peer then counts as answering until the connection's user notices a close.
+    /// or belongs to a custom transport. For a custom transport, <see cref="ByteCountWatch"/> can detect silence.
     /// </summary>
     public IPeerWatch? Watch(ITransportConnection connection)
     {

@@ -13,7 +13,7 @@ namespace Mosaik.Streams.Driver.Broadcasting;
 internal sealed class BroadcastPeers(StreamContext context)
 {
     private readonly Lock _lock = new();
-    private readonly Dictionary<PeerId, (TransferMeter Meter, List<MeteredLink> Links)> _peers = [];
+    private readonly Dictionary<PeerId, PeerLinks> _peers = [];
 
     /// <summary>Asks the node's failure detector about a peer. Call this at least once per second while waiting for the peer.</summary>
     /// <returns>
@@ -24,26 +24,36 @@ internal sealed class BroadcastPeers(StreamContext context)
     {
         MeteredLink[] links;
         bool hasBulkTraffic;
+        PeerState fallbackState;
+        Action? probe;
         lock (_lock)
         {
             if (!_peers.TryGetValue(peer, out var entry))
                 return (null, false);
             links = [.. entry.Links];
-            hasBulkTraffic = entry.Meter.OnSample(links.Sum(static link => link.TakeByteDelta()), context.Now);
+            var now = context.Now;
+            var bytes = links.Sum(static link => link.TakeByteDelta());
+            hasBulkTraffic = entry.Meter.OnSample(bytes, now);
+            fallbackState = entry.CheckUnwatchedLinks(bytes, now, out probe);
         }
 
+        probe?.Invoke();
+
         // The best state applies, because the links to a restarted peer's previous process stay open until they time out.
-        var state = links.Min(static link => link.Watch?.Check() ?? PeerState.Answering);
+        var state = links.Min(link => link.Watch?.Check() ?? fallbackState);
         return (state, hasBulkTraffic && state == PeerState.Answering);
     }
 
-    public void Add(Link link)
+    /// <summary>Tracks a link until <see cref="Remove"/> is called.</summary>
+    /// <param name="link">The link.</param>
+    /// <param name="probe">Sends a probe on the link, for a custom transport. Null if the link cannot carry probes.</param>
+    public void Add(Link link, Action? probe)
     {
-        var meteredLink = new MeteredLink(link, context.Peers.Watch(link.Connection));
+        var meteredLink = new MeteredLink(link, context.Peers.Watch(link.Connection), probe);
         lock (_lock)
         {
             if (!_peers.TryGetValue(link.RemoteId, out var entry))
-                _peers.Add(link.RemoteId, entry = (new TransferMeter(), []));
+                _peers.Add(link.RemoteId, entry = new PeerLinks());
             entry.Links.Add(meteredLink);
         }
     }
@@ -59,13 +69,39 @@ internal sealed class BroadcastPeers(StreamContext context)
         }
     }
 
-    private sealed class MeteredLink(Link link, IPeerWatch? watch)
+    private sealed class PeerLinks
+    {
+        private ByteCountWatch? _fallbackWatch;
+        private long _byteCount;
+
+        public TransferMeter Meter { get; } = new();
+
+        public List<MeteredLink> Links { get; } = [];
+
+        /// <summary>Returns the state for the links of a custom transport. Without counted acknowledgements, the peer counts as answering.</summary>
+        public PeerState CheckUnwatchedLinks(long newBytes, TimeSpan now, out Action? probe)
+        {
+            probe = null;
+            _byteCount += newBytes;
+            if (Links.FindLast(static link => link.Watch is null)?.Link is not { Sender.State.Stream.AcknowledgedBytes: not null } unwatched)
+                return PeerState.Answering;
+            _fallbackWatch ??= new ByteCountWatch();
+            var state = _fallbackWatch.Check(_byteCount, unwatched.Rtt, now, out var shouldProbe);
+            if (shouldProbe)
+                probe = Links.FindLast(static link => link.Probe is not null)?.Probe;
+            return state;
+        }
+    }
+
+    private sealed class MeteredLink(Link link, IPeerWatch? watch, Action? probe)
     {
         private long _lastByteCount;
 
         public Link Link => link;
 
         public IPeerWatch? Watch => watch;
+
+        public Action? Probe => probe;
 
         /// <summary>Returns the number of bytes received or acknowledged since the previous call.</summary>
         public long TakeByteDelta()

@@ -104,7 +104,7 @@ internal sealed class BroadcastRouter
         var sendingLink = new SendingLink(link, backlog, isAddressable, new RouteCore());
         lock (_lock)
             _sendingLinks.Add(sendingLink);
-        _context.BroadcastPeers.Add(link);
+        _context.BroadcastPeers.Add(link, probe: null); // a probe is a control message, so only a receiving link can send one
         return sendingLink;
     }
 
@@ -126,7 +126,7 @@ internal sealed class BroadcastRouter
             ApplyEffects();
         }
 
-        _context.BroadcastPeers.Add(link);
+        _context.BroadcastPeers.Add(link, receivingLink.Probe);
         return receivingLink;
     }
 
@@ -136,7 +136,7 @@ internal sealed class BroadcastRouter
         if (_subscriber is null || !sendingLink.SupportsAddressedMessages)
             return;
         if (ControlMessage.Decode(bytes) is not { } message || message.Kind == ControlKind.Probe)
-            return; // the transport acknowledges an earlier release's probe
+            return; // the transport acknowledges a failure detector's probe
         lock (_lock)
         {
             var now = _context.Now;
@@ -260,13 +260,26 @@ internal sealed class BroadcastRouter
     /// <summary>A connection on which this node listens. Its reverse direction carries the control messages for that peer.</summary>
     private sealed class ReceivingLink(BroadcastRouter router, Link link, Signal wake, SubscriberCore.SenderSession? session) : IBackChannel
     {
+        private int _isProbePending;
+
         public Link Link => link;
 
         public Signal Wake => wake;
 
         public SubscriberCore.SenderSession? SenderSession => session;
 
-        public byte[]? TakeMessage() => router.TakeMessage(this)?.Encode();
+        public void Probe()
+        {
+            Volatile.Write(ref _isProbePending, 1);
+            wake.Set();
+        }
+
+        public byte[]? TakeMessage()
+        {
+            var mustProbe = Interlocked.Exchange(ref _isProbePending, 0) != 0;
+            var message = mustProbe ? new ControlMessage(ControlKind.Probe, Epoch: 0, Value: 0) : router.TakeMessage(this);
+            return message?.Encode();
+        }
 
         public void OnClosed() => router.Remove(this);
     }

@@ -9,7 +9,7 @@ namespace Mosaik.Streams.Protocol.Broadcasting;
 /// </remarks>
 internal enum ControlKind : byte
 {
-    /// <summary>A liveness probe, which only earlier releases send. Its only purpose is to make the peer's transport send an acknowledgement.</summary>
+    /// <summary>A liveness probe for custom transports and earlier releases. It only makes the peer's transport send an acknowledgement.</summary>
     Probe = 0,
 
     /// <summary>
