@@ -12,6 +12,9 @@ namespace Mosaik.Streams.Driver.Broadcasting;
 /// </summary>
 internal sealed class BroadcastPeers(StreamContext context)
 {
+    /// <summary>How long a result is reused. Every cache asks about the same peers, and a check samples all connections to the peer.</summary>
+    private static readonly TimeSpan ResultLifetime = TimeSpan.FromMilliseconds(50);
+
     private readonly Lock _lock = new();
     private readonly Dictionary<PeerId, PeerLinks> _peers = [];
 
@@ -22,16 +25,19 @@ internal sealed class BroadcastPeers(StreamContext context)
     /// </returns>
     public (PeerState? State, bool IsTransferring) Check(PeerId peer)
     {
+        PeerLinks? entry;
         MeteredLink[] links;
         bool hasBulkTraffic;
         PeerState fallbackState;
         Action? probe;
         lock (_lock)
         {
-            if (!_peers.TryGetValue(peer, out var entry))
+            if (!_peers.TryGetValue(peer, out entry))
                 return (null, false);
-            links = [.. entry.Links];
             var now = context.Now;
+            if (now < entry.ResultExpiresAt)
+                return entry.Result;
+            links = [.. entry.Links];
             var bytes = links.Sum(static link => link.TakeByteDelta());
             hasBulkTraffic = entry.Meter.OnSample(bytes, now);
             fallbackState = entry.CheckUnwatchedLinks(bytes, now, out probe);
@@ -39,9 +45,15 @@ internal sealed class BroadcastPeers(StreamContext context)
 
         probe?.Invoke();
 
-        // The best state applies, because the links to a restarted peer's previous process stay open until they time out.
+        // The best state applies, because the links to a restarted peer's previous process stay open until they time out. An
+        // answering link does not end the loop, because a link's silence is measured only while the link is checked.
         var state = links.Min(link => link.Watch?.Check() ?? fallbackState);
-        return (state, hasBulkTraffic && state == PeerState.Answering);
+        lock (_lock)
+        {
+            entry.Result = (state, hasBulkTraffic && state == PeerState.Answering);
+            entry.ResultExpiresAt = context.Now + ResultLifetime;
+            return entry.Result;
+        }
     }
 
     /// <summary>Tracks a link until <see cref="Remove"/> is called.</summary>
@@ -55,6 +67,7 @@ internal sealed class BroadcastPeers(StreamContext context)
             if (!_peers.TryGetValue(link.RemoteId, out var entry))
                 _peers.Add(link.RemoteId, entry = new PeerLinks());
             entry.Links.Add(meteredLink);
+            entry.ResultExpiresAt = TimeSpan.MinValue; // the link may lead to a new process
         }
     }
 
@@ -77,6 +90,10 @@ internal sealed class BroadcastPeers(StreamContext context)
         public TransferMeter Meter { get; } = new();
 
         public List<MeteredLink> Links { get; } = [];
+
+        public (PeerState? State, bool IsTransferring) Result { get; set; }
+
+        public TimeSpan ResultExpiresAt { get; set; }
 
         /// <summary>Returns the state for the links of a custom transport. Without counted acknowledgements, the peer counts as answering.</summary>
         public PeerState CheckUnwatchedLinks(long newBytes, TimeSpan now, out Action? probe)
