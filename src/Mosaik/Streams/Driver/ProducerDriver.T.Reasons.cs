@@ -3,6 +3,7 @@ using Mosaik.Networking;
 using Mosaik.Networking.Driver;
 using Mosaik.Primitives;
 using Mosaik.Streams.Protocol;
+using Mosaik.Waiting;
 
 namespace Mosaik.Streams.Driver;
 
@@ -56,6 +57,20 @@ internal sealed partial class ProducerDriver<T>
             1 => $"consumer {consumers[0]:N}",
             _ => $"consumer {consumers[0]:N} and {consumers.Count - 1} more",
         };
+    }
+
+    private async ValueTask FlushSubscriptionAsync(OutgoingSubscription<T> subscription, Completion? written, CancellationToken cancellationToken)
+    {
+        try
+        {
+            if (written is not null)
+                await written.WaitAsync(cancellationToken).ConfigureAwait(false);
+            await subscription.WaitAllAcknowledgedAsync(cancellationToken).ConfigureAwait(false);
+        }
+        catch (OperationCanceledException) when (cancellationToken.IsCancellationRequested)
+        {
+            throw WaitReasons.CreateCanceled(DescribeFlush(subscription), cancellationToken);
+        }
     }
 
     private string DescribeFlush(OutgoingSubscription<T> subscription) =>

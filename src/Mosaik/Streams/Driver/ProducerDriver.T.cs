@@ -182,19 +182,22 @@ internal sealed partial class ProducerDriver<T> : ProducerDriver
             }
         }
 
-        foreach (var (subscription, written) in waits)
+        IDisposable? watch = null;
+        OutgoingSubscription<T>? awaited = null;
+        try
         {
-            using var watch = _waits.Watch(() => _waits.Report(LogLevel.Warning, () => DescribeFlush(subscription)));
-            try
+            foreach (var (subscription, written) in waits)
             {
-                if (written is not null)
-                    await written.WaitAsync(cancellationToken).ConfigureAwait(false);
-                await subscription.WaitAllAcknowledgedAsync(cancellationToken).ConfigureAwait(false);
+                awaited = subscription;
+                var flush = FlushSubscriptionAsync(subscription, written, cancellationToken);
+                if (!flush.IsCompleted)
+                    watch ??= _waits.Watch(() => _waits.Report(LogLevel.Warning, () => DescribeFlush(awaited)));
+                await flush.ConfigureAwait(false);
             }
-            catch (OperationCanceledException) when (cancellationToken.IsCancellationRequested)
-            {
-                throw WaitReasons.CreateCanceled(DescribeFlush(subscription), cancellationToken);
-            }
+        }
+        finally
+        {
+            watch?.Dispose();
         }
     }
 
