@@ -39,6 +39,15 @@ public sealed class PeerStateCoreTests
         Assert.Equal("AAAAS", Watch(wire, 5));
     }
 
+    [Fact]
+    public void A_pause_of_this_node_does_not_confirm_a_closed_port()
+    {
+        var wire = Open();
+        _core.OnPortClosed(wire, _now);
+        _now += TimeSpan.FromSeconds(1);
+        Assert.Equal("AE", Watch(wire, 2));
+    }
+
     [Theory]
     [InlineData(true, "AAAAAAAAA", 0), InlineData(false, "AAAAAAAAS", 4)]
     public void Only_acknowledgements_count_for_the_other_connections(bool acknowledges, string expected, int probeCount)

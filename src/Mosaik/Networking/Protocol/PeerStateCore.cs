@@ -55,7 +55,7 @@ internal sealed class PeerStateCore(Func<PeerStateCore.Connection, (long Acknowl
         var affected = _connections.FindAll(connection => !connection.IsPortClosed
             && Math.Max(connection.Number, reported.Number) <= Math.Min(connection.NewestAtLastContact, reported.NewestAtLastContact));
         foreach (var connection in affected)
-            (connection.IsPortClosed, connection.PortClosedAt) = (true, now);
+            (connection.IsPortClosed, connection.PortClosedAt, connection.UnrefutedTime) = (true, now, TimeSpan.Zero);
         return affected;
     }
 
@@ -72,13 +72,18 @@ internal sealed class PeerStateCore(Func<PeerStateCore.Connection, (long Acknowl
             (connection.Silence, connection.ProbedAt) = (TimeSpan.Zero, null);
         else
             connection.Silence += TimeMath.Min(now - connection.CheckedAt, MaxSilencePerCheck);
+
+        // One check adds at most half of the timeout, because a pause of this node may have kept it from reading the refutation.
+        var exitTimeout = ExitTimeout + (4 * rtt);
+        if (connection.IsPortClosed)
+            connection.UnrefutedTime += TimeMath.Min(now - TimeMath.Max(connection.CheckedAt, connection.PortClosedAt), exitTimeout / 2);
         (connection.HasAnswered, connection.CheckedAt) = (false, now);
 
         shouldProbe = connection.ProbedAt is { } probedAt ? now - probedAt >= ProbeInterval : connection.Silence >= probeDelay;
         if (shouldProbe)
             connection.ProbedAt = now;
         Invariant.Holds(connection.Number <= connection.NewestAtLastContact);
-        if (connection.IsPortClosed && now - connection.PortClosedAt >= ExitTimeout + (4 * rtt))
+        if (connection.IsPortClosed && connection.UnrefutedTime >= exitTimeout)
             return PeerState.Exited;
         return connection.Silence >= probeDelay + SilenceTimeout + (4 * rtt) ? PeerState.Silent : PeerState.Answering;
     }
@@ -122,6 +127,9 @@ internal sealed class PeerStateCore(Func<PeerStateCore.Connection, (long Acknowl
         public bool IsPortClosed { get; set; }
 
         public TimeSpan PortClosedAt { get; set; }
+
+        /// <summary>How long the peer has had to refute the report of its closed port.</summary>
+        public TimeSpan UnrefutedTime { get; set; }
 
         public TimeSpan CheckedAt { get; set; }
 
