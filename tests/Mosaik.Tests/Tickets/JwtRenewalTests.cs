@@ -51,7 +51,7 @@ public sealed class JwtRenewalTests
         Assert.Same(channel, Assert.Single(producer.Consumers));
         Assert.False(bond.IsTerminated);
         Assert.Equal(2, await AskAsync(link, "in"));
-        Assert.InRange(w.Client.Discovery.Me.Entry.Tickets.Values.Count(static t => !Descriptions.IsExemptFromLimits(t.Class)), 2, 3);
+        Assert.InRange(w.Client.Discovery.Me.Entry.Tickets.Values.Count(static t => t.Class != Descriptions.GroupDefinitionsClass), 2, 3);
         Assert.Contains(foreign, w.Client.Discovery.Me.Entry.Tickets.Values);
 
         await renewal.DisposeAsync();

@@ -80,7 +80,7 @@ internal sealed class LocalEntry
         while (true)
         {
             var state = Volatile.Read(ref _state);
-            var changedEntry = change(state.Entry);
+            var changedEntry = OmitConsumersBesideTickets(change(state.Entry));
             if (ReferenceEquals(changedEntry, state.Entry) || changedEntry.ContentEquals(state.Entry))
                 return false;
             ValidateTicketLimits(changedEntry);
@@ -212,6 +212,13 @@ internal sealed class LocalEntry
     /// only if it increases this size, so address changes and removals always succeed.
     /// </summary>
     private static int GetApplicationDataSize(PeerEntry entry) => entry.Layout.Length - entry.Layout.Tags.CountStart;
+
+    /// <summary>A program that uses tickets may count or parse all tickets of a peer, so the list of consumers must not appear among them.</summary>
+    private static PeerEntry OmitConsumersBesideTickets(PeerEntry entry) =>
+        entry.Layout.TicketCount > 1 && entry.TicketsOf(Descriptions.ConsumersClass).Any()
+        && entry.Tickets.Values.Any(static ticket => !Descriptions.IsExemptFromLimits(ticket.Class))
+            ? entry.RemoveTicketsOf(DateTimeOffset.UnixEpoch, Descriptions.ConsumersClass)
+            : entry;
 
     private static void ValidateTicketLimits(PeerEntry entry)
     {
