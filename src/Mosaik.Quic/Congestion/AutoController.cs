@@ -4,7 +4,7 @@ namespace Mosaik.Quic.Congestion;
 /// <remarks>
 /// <para>CUBIC's rate is inversely proportional to the RTT and to the square root of the loss rate: 1.7 Mbit/s at 140 ms and 0.5%. All other
 /// paths keep CUBIC, because BBR takes more than its fair share in a short queue, and ignores ECN.</para>
-/// <para>CUBIC causes losses itself, but on a long path these are many thousand datagrams apart. Only a run of closer losses counts.</para>
+/// <para>CUBIC causes losses itself when it fills a queue. Only a run of frequent losses without queuing delay counts.</para>
 /// </remarks>
 internal sealed class AutoController(int maxDatagramSize = 1200) : Cubic(maxDatagramSize)
 {
@@ -12,16 +12,19 @@ internal sealed class AutoController(int maxDatagramSize = 1200) : Cubic(maxData
 
     private static readonly TimeSpan LongRtt = TimeSpan.FromMilliseconds(10), ShortRtt = LongRtt / 2;
 
-    // A receiver that stalls on a short path also causes delay and loss, but only briefly.
-    private static readonly TimeSpan MinLongRttDuration = TimeSpan.FromSeconds(2);
+    // The minimum expires, because a route can become longer without a change of addresses.
+    private static readonly TimeSpan MinRttLifetime = TimeSpan.FromSeconds(10);
 
     private Bbr? _bbr;
-    private TimeSpan? _longRttSince;
+    private (TimeSpan Value, TimeSpan ExpiresAt) _minRtt; // of the smoothed RTT, which excludes ACK delay and most jitter
+    private bool _isLongWithoutQueue;
     private (int Length, long BytesSent) _lossRun; // the consecutive window reductions, and the bytes sent before the last one
 
     public override void OnAcknowledged(TimeSpan now, TimeSpan newestTimeSent, long bytes, TimeSpan smoothedRtt, TimeSpan? sample = null)
     {
-        _longRttSince = smoothedRtt >= LongRtt ? _longRttSince ?? now : null;
+        if (smoothedRtt <= _minRtt.Value || now >= _minRtt.ExpiresAt)
+            _minRtt = (smoothedRtt, now + MinRttLifetime);
+        _isLongWithoutQueue = _minRtt.Value >= LongRtt && smoothedRtt.Ticks < _minRtt.Value.Ticks / 4 * 5;
         if (_bbr is not null && smoothedRtt < ShortRtt)
             (_bbr, RateEstimator, PacingRate, SlowStartThreshold, _lossRun) = (null, null, 0, Window, default);
         if (_bbr is null)
@@ -42,9 +45,10 @@ internal sealed class AutoController(int maxDatagramSize = 1200) : Cubic(maxData
             return false;
 
         // An ECN mark has no lost bytes. It proves congestion, to which CUBIC reacts correctly.
+        var isRandomLoss = bytes > 0 && _isLongWithoutQueue;
         var continuesRun = BytesSent - _lossRun.BytesSent <= (long)MaxDatagramsBetweenLosses * MaxDatagramSize;
-        _lossRun = (bytes == 0 ? 0 : 1 + (continuesRun ? _lossRun.Length : 0), BytesSent);
-        if (_lossRun.Length >= MinLossRunLength && now - _longRttSince >= MinLongRttDuration)
+        _lossRun = (isRandomLoss ? 1 + (continuesRun ? _lossRun.Length : 0) : 0, BytesSent);
+        if (_lossRun.Length >= MinLossRunLength)
         {
             // The recovery period that has just begun hides the ACKs of earlier packets, which the new estimator does not know.
             ConfirmReduction();

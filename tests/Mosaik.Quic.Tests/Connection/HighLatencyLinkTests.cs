@@ -204,7 +204,7 @@ public sealed class HighLatencyLinkTests
         foreach (var (oneWay, usesBbr) in ((int, bool)[])[(1, false), (50, true), (1, false)])
         {
             world.Profile = world.Profile with { Latency = TimeSpan.FromMilliseconds(oneWay), Loss = 0.01, BytesPerSecond = 1_250_000, QueueBytes = usesBbr ? 125_000 : 3000 };
-            world.RunFor(6);
+            world.RunFor(usesBbr ? 16 : 2);
             Assert.Equal(usesBbr, sender.Core.Recovery.Congestion.RateEstimator is not null);
             Assert.InRange(MegabitsPerSecond(world, receiver, 1), 5, 11);
         }
