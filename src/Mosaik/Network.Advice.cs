@@ -11,7 +11,7 @@ public sealed partial class Network
     {
         if (Local is null) // the transport logs while the constructor runs
             return null;
-        var network = NetworkId.Name is { } name && CommandAdvice.IsPlain(name) && NetworkId.From(name) == NetworkId ? name : NetworkId.ToString();
+        var network = NetworkId.Name is { } name && CommandAdvice.IsPlain(name) && NetworkId.From(name) == NetworkId ? name : $"{NetworkId}";
         var networkOption = CommandAdvice.FormatOption("--network", network);
 
         // The CLI reads the address and the generated key of a development node from its project's directory.

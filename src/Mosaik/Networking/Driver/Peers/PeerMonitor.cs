@@ -98,7 +98,9 @@ internal sealed class PeerMonitor(TimeProvider timeProvider)
             if (affected.Count > 0)
                 transport.Probe();
             foreach (var connection in affected.Cast<WatchedConnection>())
-                connection.PortClosed?.Invoke(connection, EventArgs.Empty);
+                connection.RaisePortClosed();
         }
+
+        private void RaisePortClosed() => PortClosed?.Invoke(this, EventArgs.Empty);
     }
 }
