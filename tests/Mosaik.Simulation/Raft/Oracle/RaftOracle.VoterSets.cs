@@ -92,7 +92,8 @@ internal sealed partial class RaftOracle
     // Lost voters are removed in rank order. If all voters are present, the most recently added voter is removed.
     private static void CheckRemoval(NodeView view, (VoterSet VoterSet, ulong Index) before, ulong at, GroupMember gone)
     {
-        view.Removals[(at, view.Node.Core.Term)] = RankOf(view, gone) is { } lost ? (VoterRemoval)lost.Rank : VoterRemoval.Surplus;
+        VoterRemoval[] reasonsByRank = [VoterRemoval.Superseded, VoterRemoval.Departed, VoterRemoval.Absent];
+        view.Removals[(at, view.Node.Core.Term)] = RankOf(view, gone) is { } lost ? reasonsByRank[lost.Rank] : VoterRemoval.Surplus;
         var ranks = before.VoterSet.Members.Select(m => RankOf(view, m)).OfType<(int, TimeSpan)>().ToList();
         if (ranks.Count > 0)
         {
