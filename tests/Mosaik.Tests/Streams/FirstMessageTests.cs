@@ -59,12 +59,12 @@ public sealed class FirstMessageTests : IDisposable
     });
 
     [Theory]
-    [InlineData("crashed", true), InlineData("unwilling", true), InlineData("refused", false), InlineData("disposed", false), InlineData("other", false)]
+    [InlineData("crashed", true), InlineData("unwilling", false), InlineData("refused", false), InlineData("disposed", false), InlineData("other", false)]
     public void Only_a_consumer_that_never_answers_costs_the_whole_wait(string kind, bool isAwaited) => _world.Run(async () =>
     {
         var (node, willing, odd) = (await StartAsync(), await StartAsync(), await StartAsync());
         willing.Streams.Consume<int>(Stream);
-        var consumer = odd.Streams.Consume(kind == "other" ? "prices" : Stream, new ConsumerOptions<int> { SubscribeIf = _ => kind != "unwilling" });
+        var consumer = odd.Streams.Consume(kind == "other" ? "prices" : Stream, new ConsumerOptions<int> { SubscribeIf = kind == "unwilling" ? static _ => false : null });
         await SettleAsync();
         if (kind == "disposed")
             await consumer.DisposeAsync();
@@ -82,8 +82,10 @@ public sealed class FirstMessageTests : IDisposable
     [Fact]
     public void An_old_producer_does_not_wait_and_a_closed_one_stops_waiting() => _world.Run(async () =>
     {
-        var (node, other) = (await StartAsync(), await StartAsync());
-        other.Streams.Consume(Stream, new ConsumerOptions<int> { SubscribeIf = static _ => false });
+        var (node, other, crashed) = (await StartAsync(), await StartAsync(), await StartAsync());
+        crashed.Streams.Consume<int>(Stream);
+        await SettleAsync();
+        crashed.Abort();
         var producer = node.Streams.Produce<int>(Stream);
         await SettleAsync();
         await SettleAsync();

@@ -123,8 +123,8 @@ internal sealed partial class ConsumerDriver<T> : IConsumerWorker, IAsyncDisposa
         }
     }
 
-    // A broadcast is advertised through its producer, and a consumer with MaxProducers would keep most producers waiting in vain.
-    private bool IsAdvertised => Options is { ReceiveHooks: null, MaxProducers: null };
+    // A broadcast is advertised through its producer, and a consumer that chooses among producers would keep the others waiting in vain.
+    private bool IsAdvertised => Options is { ReceiveHooks: null, MaxProducers: null, SubscribeIf: null, Tickets.Count: 0 };
 
     public IBackoff CreateBackoff()
     {
