@@ -58,14 +58,19 @@ internal sealed partial class HealthAnalyzer(NetworkOverview overview)
             analyzer.RunRule("clock-skew", analyzer.FindClockSkew);
             analyzer.RunRule("single-zone", analyzer.FindQuorumsInOneZone);
             analyzer.RunRule("no-disks", analyzer.FindQuorumsWithoutDisks);
-            analyzer.RunRule("single-host", analyzer.FindQuorumsOnOneHost);
-            analyzer.RunRule("zones-unknown", analyzer.FindUnknownZones);
             analyzer.FindFullNodes(); // rules that are called without RunRule assign their own codes
             analyzer.AddRemainingFindings();
             analyzer.FindQueueProblems();
             analyzer.RunRule("schema-unused", analyzer.FindUnusedSchemaObjects);
             analyzer.RunRule("node-unreachable", analyzer.FindUnreachableFromWatcher);
             analyzer.RunRule("node-slow", analyzer.FindSlowNodes);
+        }
+
+        // Advice about a possible failure would only distract from a present one.
+        if (analyzer._problems.TrueForAll(static problem => problem.Level == Level.Healthy))
+        {
+            analyzer.RunRule("single-host", analyzer.FindQuorumsOnOneHost);
+            analyzer.RunRule("zones-unknown", analyzer.FindUnknownZones);
         }
 
         // A problem with the level Healthy is only informational.
