@@ -126,6 +126,10 @@ public sealed class ReplicationLagTests : IDisposable
             await DelayAsync(0.05);
         }
 
+        // The flags travel by gossip, which the simulated link queues behind all other data. Node 2 relays them instead.
+        foreach (var node in (int[])[0, 1, 0])
+            await _nodes[2].SyncWithAsync(_nodes[node].Local.Address);
+        await DelayAsync(0.5);
         Assert.All([0, 1], node => Assert.NotEmpty(GetLagFindings(node)));
         Assert.Equal([true, true, true], GetReadiness());
     });
