@@ -166,7 +166,7 @@ internal sealed class ChannelSet(TaskScheduler scheduler)
     }
 
     /// <summary>Watches a wait on a counter. Null selects the counter that decides whether the owner is online.</summary>
-    public IDisposable? WatchWait(ChannelCounter? counter = null) => Waits?.Watch(() => Waits.Report(
+    public IDisposable? WatchWait(ChannelCounter? counter = null) => Waits?.WatchAmongMany(() => Waits.Report(
         RunLocked(() => (counter ?? _onlineCounter) is { IsMet: false, LacksChannels: true }) ? LogLevel.Warning : LogLevel.Debug,
         () => Describe(counter)));
 

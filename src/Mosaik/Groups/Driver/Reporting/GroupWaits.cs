@@ -12,7 +12,7 @@ internal sealed class GroupWaits(GroupsContext context, ObservedValue<GroupStatu
     /// <summary>Lets the group's collection report a wait with its own events. Returns false to leave the report to the group.</summary>
     public Func<bool>? TryReportAsOwner { get; set; }
 
-    public IDisposable Watch() => Log.Watch(() =>
+    public IDisposable Watch() => Log.WatchAmongMany(() =>
     {
         if (TryReportAsOwner?.Invoke() != true)
             Log.Report(ChooseLevel(), status.Describe);
