@@ -76,7 +76,7 @@ public sealed class FirstMessageTests : IDisposable
         var startedAt = _world.Time.GetTimestamp();
         await producer.WriteAsync(21);
         var expected = isAwaited ? MaxWait : TimeSpan.Zero;
-        Assert.InRange(_world.Time.GetElapsedTime(startedAt), expected, expected + TimeSpan.FromMilliseconds(100));
+        Assert.InRange(_world.Time.GetElapsedTime(startedAt), expected, expected + (MaxWait / 4));
     });
 
     [Fact]
