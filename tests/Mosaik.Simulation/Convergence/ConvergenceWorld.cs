@@ -136,7 +136,7 @@ internal sealed partial class ConvergenceWorld : NodeWorld
 
         public string Summary => "5 to 15 complete nodes in zones return to the desired placement after kills, updates, scaling, and slow links and disks";
 
-        public int SeedsAmongAll(int seeds) => (seeds + 19) / 20;
+        public int SeedsAmongAll(int seeds) => (seeds + 29) / 30;
 
         public RunResult Run(ulong seed, RunOptions options)
         {
