@@ -23,6 +23,7 @@ step      scripts            build       tree    clone                    'nice 
 step      mutant-build       build       code    clone,analyzers          'rm -rf "$MOSAIK_PLANTED" && nice eng/mutation/build "$MOSAIK_PLANTED"'
 step      counts             background  code    clone,checked-build      eng/counts
 step      simulation         background  code    clone,checked-build      eng/simulate
+step      slow-tests         clusters,mixed  tree    clone,checked-build,release  'slow_tests --filter-not-method'
 step      compat             clusters    code    clone,release,released-builds  'eng/compat nodes'
 step      deployments        clusters    code    clone,release            'eng/scenarios/deployments --short'
 step      object-stores      clusters    code    clone,release            'eng/scenarios/backup-stores 0'
@@ -31,7 +32,6 @@ step      interop            mixed       code    clone,release            eng/in
 step      alerts             mixed       tree    clone,tools              eng/scenarios/alerts
 step      released-programs  mixed       code    clone,release            'eng/compat programs'
 step      released-tests     mixed       code    clone,release,released-builds  'eng/lib/isolate-network eng/compat tests'
-step      slow-tests         clusters,mixed  tree    clone,checked-build,release  'slow_tests --filter-not-method'
 long_step mutants            background  code    clone,mutant-build       eng/mutation/run
 long_step soak               background  code    clone,checked-build      eng/soak
 long_step large-cases        background  code    clone,analyzers          large_cases
