@@ -109,8 +109,9 @@ public sealed class ReplicationLagTests : IDisposable
     [Fact]
     public void Replicas_stay_ready_while_most_of_them_lag_in_different_groups() => _world.Run(async () =>
     {
-        // Two nodes lead one group each, and the link between them is too narrow for either group.
-        await StartAsync();
+        // Two nodes lead one group each, and the link between them is too narrow for either group. An idle map would lose its leader on that link.
+        for (var i = 0; i < 3; i++)
+            _nodes = [.. _nodes, await _world.StartAsync("shop", new() { Replicas = 3 })];
         var options = GroupOptions.Replicas(3);
         var delayed = options with { Consensus = options.Consensus with { BootstrapDelay = TimeSpan.FromSeconds(5) } };
         var groups = _nodes[..2].Select((leader, index) => _nodes
@@ -126,12 +127,8 @@ public sealed class ReplicationLagTests : IDisposable
             await DelayAsync(0.05);
         }
 
-        // The flags travel by gossip, which the simulated link queues behind all other data. Node 2 relays them instead.
-        foreach (var node in (int[])[0, 1, 0])
-            await _nodes[2].SyncWithAsync(_nodes[node].Local.Address);
-        await DelayAsync(0.5);
         Assert.All([0, 1], node => Assert.NotEmpty(GetLagFindings(node)));
-        Assert.Equal([true, true, true], GetReadiness());
+        Assert.All(_nodes, static node => Assert.True(node.CheckReadiness().IsReady, $"{node.CheckReadiness()}"));
     });
 
     [Theory, InlineData(160, false), InlineData(1000, true)]
