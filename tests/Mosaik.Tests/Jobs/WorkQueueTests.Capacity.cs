@@ -88,4 +88,27 @@ public sealed partial class WorkQueueTests
 
         ulong CountCommands() => queues[leader].Driver.Read(static table => table.Sessions.CreateCommandNumber(0, 0).After);
     });
+
+    [Fact, Slow]
+    public void A_trickle_of_jobs_keeps_few_workers_awake_and_long_jobs_wake_the_others() => _world.Run(async () =>
+    {
+        var queues = await OpenAsync(8);
+        var seen = queues.ConvertAll(static queue => Collect(
+            queue, new() { Concurrency = 4 }, static (job, stop) => job.Value == "long" ? EndlessAsync(job, stop) : Task.CompletedTask));
+        await EnqueueAsync("short", 15);
+        seen.ForEach(static jobs => jobs.Clear());
+        await EnqueueAsync("short", 16);
+        Assert.Equal(16, seen.Sum(static jobs => jobs.Count));
+        Assert.InRange(seen.Count(static jobs => jobs.Count > 0), 3, 4);
+
+        seen.ForEach(static jobs => jobs.Clear());
+        await EnqueueAsync("long", 16);
+        Assert.All(seen, static jobs => Assert.InRange(jobs.Count, 1, 3));
+
+        async Task EnqueueAsync(string job, int count)
+        {
+            for (var i = 0; i < count; i++, await PassAsync(1))
+                await queues[i % queues.Count].EnqueueAsync(job);
+        }
+    });
 }

@@ -11,16 +11,19 @@ namespace Mosaik.Jobs.Protocol;
 // An idle process saves renewals by switching to a long lease:
 // 1. After one lease period without work (_isIdle), the process offers zero slots.
 // 2. Once its replica shows it without slots and jobs (IsIdleConfirmed), the process requests the long lease, which now cannot delay a job.
-// 3. When its replica shows work, the process offers its slots again.
+// 3. When its replica shows work, the process offers its slots again, unless enough other processes are spare: they run no job.
 internal sealed partial class JobSessionCore
 {
+    // Every awake process renews through the log, which every member stores. The number of them must follow the load, not the cluster's size.
+    private const int SpareProcessCount = 3;
+
     private static readonly TimeSpan EarlyRenewalInterval = TimeSpan.FromSeconds(1);
 
     // The idle queues of a node renew their leases together, so that the renewals share wake-ups and packets.
     private static readonly TimeSpan IdleRenewalAlignment = TimeSpan.FromSeconds(10);
 
     private TimeSpan? _leaderSince, _lastBusyAt;
-    private long _lastEnqueuedCount;
+    private long _lastEnqueuedCount, _lastFailedCount;
     private bool _isIdle;
 
     private bool IsIdleConfirmed => _isIdle && Replica.FindProcess(_sessionId) is { HasNoSlotsOrJobs: true };
@@ -53,22 +56,40 @@ internal sealed partial class JobSessionCore
 
     private void DetectIdleness(TimeSpan now)
     {
-        // The process is not idle while it runs jobs (_attempts), has no workers, or has jobs to enqueue (_requests).
-        var hasWork = _attempts.Count > 0 || _workers.Count == 0 || _requests.HasJobs;
-
-        // Nor is it idle if one of its groups has a ready job. A change in the enqueued count reveals jobs that other processes have taken.
-        var enqueuedCount = 0L;
+        // The counters reveal jobs that other processes have taken.
+        var (enqueuedCount, failedCount, hasReadyJobs) = (0L, 0L, false);
         foreach (var worker in _workers)
         {
             if (Replica.FindGroup(worker.Offer.Group) is not { Policy.IsPaused: false } group)
                 continue;
             enqueuedCount += group.Counters.EnqueuedCount;
-            hasWork = hasWork || group.OldestReadyAt != long.MaxValue;
+            failedCount += group.Counters.FailedCount;
+            hasReadyJobs |= group.OldestReadyAt != long.MaxValue;
         }
 
-        if (hasWork || enqueuedCount != _lastEnqueuedCount || _lastBusyAt is null)
-            (_lastBusyAt, _lastEnqueuedCount) = (now, enqueuedCount);
-        _isIdle = now - _lastBusyAt >= _settings.Lease;
+        // A failure wakes every process, because the retry may need another one, such as a process of a newer release.
+        var hasWork = _attempts.Count > 0 || _requests.HasJobs;
+        var isNeeded = (hasWork || enqueuedCount != _lastEnqueuedCount) && !HasEnoughSpareProcesses();
+        if (isNeeded || hasReadyJobs || failedCount != _lastFailedCount || _workers.Count == 0 || _lastBusyAt is null)
+            _lastBusyAt = now;
+        (_lastEnqueuedCount, _lastFailedCount) = (enqueuedCount, failedCount);
+        _isIdle = _attempts.Count == 0 && now - _lastBusyAt >= _settings.Lease;
+    }
+
+    // All processes apply this rule in the order of their sessions, so exactly the first spare ones offer their slots.
+    private bool HasEnoughSpareProcesses()
+    {
+        var processes = Replica.Processes;
+        foreach (var worker in _workers)
+        {
+            var spareCount = 0;
+            for (var i = 0; i < processes.Count && processes[i].Session < _sessionId && spareCount < SpareProcessCount; i++)
+                spareCount += processes[i].RunningJobs.Count == 0 && processes[i].FindOffer(worker.Offer.Group) is not null ? 1 : 0;
+            if (spareCount < SpareProcessCount)
+                return false;
+        }
+
+        return true;
     }
 
     private void TrackLease(ulong session, TimeSpan now)

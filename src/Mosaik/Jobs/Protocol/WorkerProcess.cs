@@ -25,7 +25,16 @@ internal sealed class WorkerProcess(ulong session, WorkerHeartbeat heartbeat)
 
     public bool HasNoSlotsOrJobs => RunningJobs.Count == 0 && Array.TrueForAll(Heartbeat.Offers, static offer => offer.Slots == 0);
 
-    public WorkerOffer? FindOffer(string group) => Array.FindIndex(Heartbeat.Offers, offer => offer.Group == group) is >= 0 and var i ? Heartbeat.Offers[i] : null;
+    public WorkerOffer? FindOffer(string group)
+    {
+        foreach (var offer in Heartbeat.Offers)
+        {
+            if (offer.Group == group)
+                return offer;
+        }
+
+        return null;
+    }
 
     public int CountRunning(string group)
     {
