@@ -84,7 +84,7 @@ internal sealed partial class CacheCore
         if (sender.Node is null)
             _writers.OnRestarted(node);
         if (sender.LastReceivedTick is null)
-            _isHeartbeatDue = true; // let a new or reconnected sender know that its messages arrive
+            (_isHeartbeatDue, sender.StatusDigest) = (true, null); // let a new or reconnected sender know that its messages arrive
 
         // After a partition that outlasted the tombstones, resent values may be rejected (see MayHaveBeenOverwritten). Check again below
         // whether this node needs a refill, which is a page-by-page copy of another node's cache.
@@ -96,6 +96,7 @@ internal sealed partial class CacheCore
         sender.ValidValueCount = message.ValueCount;
         sender.SupportsExtensions = message.SupportsExtensions;
         sender.IsTransferring = message.IsTransferring;
+        sender.StatusDigest = message.StatusDigest ?? sender.StatusDigest;
         sender.LastMessageTimestamp = Math.Max(sender.LastMessageTimestamp, message.Timestamp);
         UpdateAcknowledgements(sender, message);
         if (!sender.IsMember)
@@ -113,8 +114,11 @@ internal sealed partial class CacheCore
     {
         var localStatus = message.GetStatusOrDefault(WriterId); // the sender's view of this node
 
-        // To stay small, a message may omit the status of all writers except its recipient. Such a broadcast says nothing about this node.
+        // To stay small, a message may omit the status of all writers except its recipient. Such a broadcast says nothing about this node,
+        // unless it has the same digest as this node.
         var includesLocalStatus = !message.OmitsWatermarks || message.RecipientId != BroadcastRecipientId;
+        if (!includesLocalStatus && message.StatusDigest is { } digest && digest == _writers.ComputeDigest(_log.SentWatermark.Sequence, message.Timestamp))
+            (includesLocalStatus, localStatus) = (true, new WriterStatus(WriterId, _log.SentWatermark, IsReceiving: true));
         if (includesLocalStatus)
             sender.IsReceivingOurMessages = localStatus.IsReceiving;
 

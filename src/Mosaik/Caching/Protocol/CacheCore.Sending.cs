@@ -9,8 +9,8 @@ namespace Mosaik.Caching.Protocol;
 /// <item>A reply to one node, with lookup responses and, if that node is copying the whole cache (a <i>refill</i>), a page of entries.</item>
 /// </list>
 /// <para>A writer numbers its writes, and a <i>watermark</i> is a position in that sequence. A heartbeat lists one watermark per writer, as
-/// in "I have processed A's writes up to 17 and B's up to 4". Other messages omit that list if they can. Omitting it and sending chunks are
-/// protocol <i>extensions</i>, which older nodes do not support.</para>
+/// in "I have processed A's writes up to 17 and B's up to 4", or only a digest of that list while all nodes agree. Other messages omit the list
+/// if they can. Omitting it and sending chunks are protocol <i>extensions</i>, which older nodes do not support.</para>
 /// </remarks>
 internal sealed partial class CacheCore
 {
@@ -30,6 +30,7 @@ internal sealed partial class CacheCore
     private bool _shouldRequestAcks;
     private bool _wasLastMessageBroadcast;
     private long _lastHeartbeatTick;
+    private int _briefHeartbeatCount; // the consecutive heartbeats that had only a digest
     private int _messageNumber; // lets AddWrites mark the entries that are already in the current message
 
     public bool HasMessageToSend => HasBroadcast || HasUnicast;
@@ -112,13 +113,21 @@ internal sealed partial class CacheCore
     /// <summary>Adds the watermarks of all writers if needed. A reply always has the recipient's watermark, which acknowledges its writes.</summary>
     private void AddWatermarks(CacheMessage message, RemoteWriter? recipient, bool isHeartbeat)
     {
-        message.OmitsWatermarks = !isHeartbeat && !NeedsWatermarks(message) && _writers.AllSupportExtensions;
+        message.OmitsWatermarks = !NeedsWatermarks(message) && _writers.AllSupportExtensions;
+        if (recipient is null && (isHeartbeat || !message.OmitsWatermarks)) // any broadcast with all watermarks serves as a heartbeat
+        {
+            // A node that this one has never heard cannot report its digest. It gets the list at an interval that keeps the cost per node constant.
+            var digest = _writers.ComputeDigest(_log.SentWatermark.Sequence, message.Timestamp);
+            message.OmitsWatermarks &= _briefHeartbeatCount < _writers.All.Count && _writers.AllAgreeOn(digest);
+            message.StatusDigest = digest;
+            _briefHeartbeatCount = message.OmitsWatermarks ? _briefHeartbeatCount + 1 : 0;
+            _lastHeartbeatTick = _tick;
+        }
+
         if (!message.OmitsWatermarks)
             _writers.AddStatuses(message.WriterStatuses, message.Timestamp);
         else if (recipient is not null)
             message.WriterStatuses.Add(new WriterStatus(recipient.Id, recipient.KnownWatermark, IsReceiving: recipient.LastReceivedTick is not null));
-        if (recipient is null && !message.OmitsWatermarks)
-            _lastHeartbeatTick = _tick; // any broadcast with all watermarks serves as a heartbeat
     }
 
     /// <summary>

@@ -72,6 +72,9 @@ internal sealed class CacheMessage
 
     public CacheChunk? Chunk { get; set; }
 
+    /// <summary>In a heartbeat, the sender's <see cref="RemoteWriterSet.ComputeDigest"/>. Earlier releases send none.</summary>
+    public ulong? StatusDigest { get; set; }
+
     /// <summary>
     /// The reassembled and validated record, if <see cref="Chunk"/> was the last chunk of its value. The receiver sets this property; it is
     /// not serialized.

@@ -167,11 +167,15 @@ internal static class CacheWire
         }
 
         output.WriteFlag(message.Chunk is not null);
-        if (message.Chunk is not { } chunk)
-            return;
-        output.WriteRecord(chunk.Record);
-        output.WriteNumber(chunk.Offset);
-        output.WriteNumber(chunk.TotalLength);
+        if (message.Chunk is { } chunk)
+        {
+            output.WriteRecord(chunk.Record);
+            output.WriteNumber(chunk.Offset);
+            output.WriteNumber(chunk.TotalLength);
+        }
+
+        if (message.StatusDigest is { } digest)
+            output.WriteId(digest);
     }
 
     private static void ReadExtension(ref CacheFieldReader input, CacheMessage message)
@@ -187,14 +191,18 @@ internal static class CacheWire
             CacheInvalidation.MaxPerMessage);
         if (message.Invalidations.Count > 0)
             (message.DiscardedWatermark, message.WatermarkBeforeWrites) = (input.ReadWatermark(), input.ReadWatermark());
-        if (!input.ReadFlag())
-            return;
-        var chunk = new CacheChunk(
-            input.ReadRecord(isChunk: true),
-            Offset: (int)input.ReadNumber(CacheSettings.MaxValueBytes),
-            TotalLength: (int)input.ReadNumber(CacheSettings.MaxValueBytes));
-        message.Chunk = chunk;
-        input.Validate(chunk.Offset + (chunk.Record.Value?.Length ?? 0) <= chunk.TotalLength);
+        if (input.ReadFlag())
+        {
+            var chunk = new CacheChunk(
+                input.ReadRecord(isChunk: true),
+                Offset: (int)input.ReadNumber(CacheSettings.MaxValueBytes),
+                TotalLength: (int)input.ReadNumber(CacheSettings.MaxValueBytes));
+            message.Chunk = chunk;
+            input.Validate(chunk.Offset + (chunk.Record.Value?.Length ?? 0) <= chunk.TotalLength);
+        }
+
+        if (!input.IsAtEnd)
+            message.StatusDigest = input.ReadId();
     }
 
     /// <summary>

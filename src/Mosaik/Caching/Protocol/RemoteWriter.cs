@@ -70,6 +70,9 @@ internal sealed class RemoteWriter(ulong id)
     /// <summary>Whether the writer understands the message fields that early releases lack, such as the one for a single recipient.</summary>
     public bool SupportsExtensions { get; set; }
 
+    /// <summary>The <see cref="CacheMessage.StatusDigest"/> of the writer's latest heartbeat.</summary>
+    public ulong? StatusDigest { get; set; }
+
     /// <summary>The send time of the latest message from the writer, on the writer's <see cref="CacheClock"/>.</summary>
     public long LastMessageTimestamp { get; set; }
 

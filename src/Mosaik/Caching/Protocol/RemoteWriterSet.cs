@@ -122,10 +122,46 @@ internal sealed class RemoteWriterSet(ulong localWriterId)
     {
         foreach (var writer in _writers)
         {
-            if (IsConnected(writer) || (writer.KnownWatermark.Sequence > 0 && IsRecent(writer.KnownWatermark.Timestamp, nowTimestamp)))
+            if (HasStatus(writer, nowTimestamp))
                 statuses.Add(new WriterStatus(writer.Id, writer.KnownWatermark, IsConnected(writer)));
         }
     }
+
+    /// <summary>
+    /// Hashes the statuses, together with the one that this node expects others to report for it. Nodes that receive from each other and
+    /// know the same writes therefore have the same digest.
+    /// </summary>
+    public ulong ComputeDigest(long localSequence, long nowTimestamp)
+    {
+        var digest = Hash(localWriterId, localSequence, isConnected: true);
+        foreach (var writer in _writers)
+            digest += HasStatus(writer, nowTimestamp) ? Hash(writer.Id, writer.KnownWatermark.Sequence, IsConnected(writer)) : 0;
+        return digest;
+
+        // The finalizer of SplitMix64. Without it, a write that one node lacks could cancel out a write that the other node lacks.
+        static ulong Hash(ulong id, long sequence, bool isConnected)
+        {
+            var value = id + ((((ulong)sequence << 1) | (isConnected ? 1UL : 0)) * 0x9E3779B97F4A7C15);
+            value = (value ^ (value >> 30)) * 0xBF58476D1CE4E5B9;
+            value = (value ^ (value >> 27)) * 0x94D049BB133111EB;
+            return value ^ (value >> 31);
+        }
+    }
+
+    /// <summary>Whether every writer that may still be listening is a member, and has reported this digest.</summary>
+    public bool AllAgreeOn(ulong digest)
+    {
+        foreach (var writer in _writers)
+        {
+            if (writer is { Node: not null, HasLeft: false } && (!writer.IsMember || writer.StatusDigest != digest))
+                return false;
+        }
+
+        return true;
+    }
+
+    private static bool HasStatus(RemoteWriter writer, long nowTimestamp) =>
+        IsConnected(writer) || (writer.KnownWatermark.Sequence > 0 && IsRecent(writer.KnownWatermark.Timestamp, nowTimestamp));
 
     // Only a connected writer has a LastReceivedTick. A disconnected writer's next message sets it again.
     private static bool IsConnected(RemoteWriter writer) => writer.LastReceivedTick is not null;
