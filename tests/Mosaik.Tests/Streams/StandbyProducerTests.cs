@@ -13,8 +13,8 @@ public sealed class StandbyProducerTests : IDisposable
     public void Dispose() => _world.Dispose();
 
     [Theory]
-    [InlineData(true, 0, 2), InlineData(false, 0, 3), InlineData(true, 60, 6), InlineData(false, 60, 7)]
-    public void A_standby_takes_over_from_an_exited_or_silent_producer(bool isKilled, int idleSeconds, double maxSeconds) => _world.Run(async () =>
+    [InlineData(true, 0, 2), InlineData(false, 0, 3), InlineData(true, 60, 2), InlineData(true, 60.5, 2), InlineData(false, 60, 4)]
+    public void A_standby_takes_over_from_an_exited_or_silent_producer(bool isKilled, double idleSeconds, double maxSeconds) => _world.Run(async () =>
     {
         var (consumer, selected) = await StartAsync();
         await _world.DelayAsync(TimeSpan.FromSeconds(idleSeconds));

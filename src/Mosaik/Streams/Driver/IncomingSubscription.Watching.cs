@@ -9,8 +9,8 @@ internal sealed partial class IncomingSubscription<T>
     /// <summary>A subscription is idle after this long without a message.</summary>
     private static readonly TimeSpan IdleTime = TimeSpan.FromSeconds(30);
 
-    /// <summary>Slightly shorter than QUIC's keep-alive interval, so that the probes of an idle subscription replace its keep-alives.</summary>
-    private static readonly TimeSpan IdleProbeDelay = TimeSpan.FromSeconds(4.5);
+    /// <summary>The longest interval with which a standby still replaces a killed producer within 2 s.</summary>
+    private static readonly TimeSpan IdleProbeDelay = TimeSpan.FromSeconds(1);
 
     private volatile IPeerWatch? _producerWatch; // non-null while connected to another node
     private (IPeerWatch? Watch, long ReceivedCount, TimeSpan At) _lastActivity;
