@@ -63,6 +63,28 @@ public sealed class CurrentReadTests : IDisposable
     });
 
     [Fact]
+    public void Concurrent_reads_on_a_long_path_take_little_more_than_one_round_trip() => _world.Run(async () =>
+    {
+        var maps = await OpenAsync();
+        var latency = TimeSpan.FromMilliseconds(50);
+        _world.Nodes.Transports.Links.Default = new LinkConditions { MinLatency = latency, MaxLatency = latency };
+        var follower = maps[(LeaderOf(maps) + 1) % 3];
+        await follower.CatchUpAsync();
+        var (before, reads) = (follower.SharedInstance.ReadBarrier.RoundCount, new List<Task<double>>());
+        for (var i = 0; i < 500; i++, await _world.DelayAsync(0.002))
+            reads.Add(TimeReadAsync());
+        Assert.InRange((await Task.WhenAll(reads)).Average(), 100, 120);
+        Assert.InRange(follower.SharedInstance.ReadBarrier.RoundCount - before, 30, 45);
+
+        async Task<double> TimeReadAsync()
+        {
+            var start = _world.Nodes.Now;
+            await follower.CatchUpAsync();
+            return (_world.Nodes.Now - start).TotalMilliseconds;
+        }
+    });
+
+    [Fact]
     public void An_isolated_leader_returns_no_old_value_and_the_others_read_through_the_election() => _world.Run(async () =>
     {
         var maps = await OpenAsync();

@@ -12,11 +12,16 @@ namespace Mosaik.Collections.Driver;
 /// index with a strong query, and waits until that index is applied here.
 /// </summary>
 /// <remarks>
-/// Only one query (a round) is in flight at a time, and callers that arrive during that query share the next query. They cannot use the
-/// query in flight, because its result may predate a write that was acknowledged before their call.
+/// Callers that arrive during a query (a round) share the next query. They cannot use the query in flight, because its result may predate a
+/// write that was acknowledged before their call. On a long path, rounds overlap, so that a caller does not wait for two round trips.
 /// </remarks>
 internal sealed class ReadBarrier(CollectionInstance instance, GroupsContext context)
 {
+    private const int MaxRoundsInFlight = 4;
+
+    // Within a region, a round takes less time, so rounds never overlap and a burst of callers costs few queries.
+    private static readonly TimeSpan MinRoundSpacing = TimeSpan.FromMilliseconds(10);
+
     // Each caller has its own timeout, so the shared query waits for a leader until the collection is closed.
     private static readonly CallOptions NoTimeoutOptions = new() { Timeout = Timeout.InfiniteTimeSpan };
 
@@ -27,7 +32,8 @@ internal sealed class ReadBarrier(CollectionInstance instance, GroupsContext con
 
     private readonly Lock _lock = new();
     private Completion<(LogIndex Index, long Number)>? _nextRound;
-    private bool _isRunning;
+    private int _runnerCount;
+    private TimeSpan _lastRoundTime, _mayOverlapAt;
     private long _appliedRound; // the number of a round whose index this replica has applied
     private volatile Outage? _outage;
 
@@ -47,7 +53,7 @@ internal sealed class ReadBarrier(CollectionInstance instance, GroupsContext con
         using var deadline = new Deadline(context.TimeProvider, TimeMath.Max(timeout, queryTimeout), "The read", cancellationToken: cancellationToken);
         try
         {
-            var (index, number) = await JoinNextRound().WaitAsync(deadline.Token).ConfigureAwait(false);
+            var (index, number) = await JoinNextRound(startedAt).WaitAsync(deadline.Token).ConfigureAwait(false);
             if (!HasApplied(Status.Current, index))
                 await Status.WaitAsync(status => HasApplied(status, index), deadline.Token).ConfigureAwait(false);
             RecordApplied(number);
@@ -124,23 +130,37 @@ internal sealed class ReadBarrier(CollectionInstance instance, GroupsContext con
         _outage = null;
     }
 
-    private Completion<(LogIndex Index, long Number)> JoinNextRound()
+    private Completion<(LogIndex Index, long Number)> JoinNextRound(TimeSpan now)
     {
         lock (_lock)
         {
-            if (!_isRunning)
+            if (_runnerCount == 0 || (_runnerCount < MaxRoundsInFlight && now >= _mayOverlapAt))
+            {
+                _runnerCount++;
+                _mayOverlapAt = TimeSpan.MaxValue; // until the round starts
                 context.Scheduler.Post(RunAsync);
-            _isRunning = true;
+            }
+
             return _nextRound ??= new(context.Scheduler);
         }
     }
 
-    private Completion<(LogIndex Index, long Number)>? TakeRound()
+    /// <summary><paramref name="startedAt"/> is the start of the runner's previous round, and receives the start of the next one.</summary>
+    private Completion<(LogIndex Index, long Number)>? TakeRound(ref TimeSpan? startedAt)
     {
+        var now = context.Now;
         lock (_lock)
         {
+            (_lastRoundTime, startedAt) = (now - startedAt ?? _lastRoundTime, now);
             (var round, _nextRound) = (_nextRound, null);
-            _isRunning = round is not null;
+            if (round is null)
+            {
+                _runnerCount--;
+                return null;
+            }
+
+            RoundCount++;
+            _mayOverlapAt = now + TimeMath.Max(MinRoundSpacing, _lastRoundTime / MaxRoundsInFlight);
             return round;
         }
     }
@@ -156,9 +176,9 @@ internal sealed class ReadBarrier(CollectionInstance instance, GroupsContext con
 
     private async Task RunAsync()
     {
-        while (TakeRound() is { } round)
+        TimeSpan? startedAt = null;
+        while (TakeRound(ref startedAt) is { } round)
         {
-            RoundCount++;
             var number = Interlocked.Increment(ref RoundCounter);
             try
             {
