@@ -165,7 +165,7 @@ internal sealed partial class GroupDriver : IBondObserver
         if (bond.SharedHeartbeat is not null)
             traits |= BondTraits.SharedHeartbeat;
         var profile = extension?.Profile ?? default;
-        _core.OnBondUp(bond.Number, bond.Member, bond.SupportsExtensions, isVoter, _context.Now, _effects.Current, traits, profile);
+        _core.OnBondUp(bond.Number, bond.Member, bond.SupportsExtensions, isVoter, _context.Now, _effects.Current, traits, profile, bond.Rtt);
     }
 
     void IBondObserver.OnBondDown(BondConnection bond)

@@ -57,7 +57,7 @@ public sealed class SnapshotTests
         Assert.True(_cluster["D"].Core.IsOnline);
         Execute("A", 1);
         AssertEqual();
-        Assert.Equal(1, _stores["B"].Saves);
+        Assert.Equal(1, _stores["B"].Saves + _stores["C"].Saves);
         Assert.Equal((0, 1), (_stores["A"].Saves, _stores["D"].Loads));
     }
 
@@ -169,13 +169,13 @@ public sealed class SnapshotTests
         Start(voters, tail: 2, "A", "B", "C");
         Elect("A");
         Execute("A", 20);
-        _stores["B"].FailsAfter = 1;
+        _stores["B"].FailsAfter = _stores["C"].FailsAfter = 1;
         Join("D", voters, tail: 2);
         _cluster.Mesh();
         AdvanceAll(1);
         Execute("A", 1);
         AssertEqual();
-        Assert.Equal((1, 1), (_stores["B"].Saves, _stores["C"].Saves));
+        Assert.Equal((1, 1, 1), (_stores["A"].Saves, _stores["B"].Saves, _stores["C"].Saves));
     }
 
     [Fact]
@@ -319,6 +319,21 @@ public sealed class SnapshotTests
     }
 
     private void Elect(string name) => AvailableScheduleTests.Elect(_cluster, name);
+
+    [Theory, InlineData(1, 0), InlineData(3, 1)]
+    public void A_new_member_copies_a_snapshot_instead_of_a_large_log(int megabytes, int loads)
+    {
+        Start(3, tail: 1000, "A", "B", "C");
+        Elect("A");
+        for (var i = 0; i < 8 * megabytes; i++)
+            _cluster.Execute("A", $"{i}".PadRight(128 * 1024));
+        _cluster.Settle();
+        Join("D", 3, tail: 1000);
+        _cluster.Mesh();
+        AdvanceAll(1);
+        AssertEqual();
+        Assert.Equal((0, loads), (_stores["A"].Saves, _stores["D"].Loads));
+    }
 
     private void Start(int voters, int tail, params string[] names)
     {

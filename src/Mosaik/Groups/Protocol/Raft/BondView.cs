@@ -120,6 +120,9 @@ internal sealed class BondView(long number, GroupMember member, bool supportsExt
 
     public TimeSpan EstablishedAt { get; init; }
 
+    /// <summary>The transport's estimate when the bond was established, if it had one.</summary>
+    public TimeSpan? InitialRoundTrip { get; init; }
+
     /// <summary>Whether the bond closed with a leave notification.</summary>
     public bool HasDeparted { get; set; }
 

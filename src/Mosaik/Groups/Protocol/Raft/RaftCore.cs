@@ -267,11 +267,11 @@ internal sealed partial class RaftCore
     /// </summary>
     public void OnBondUp(
         long number, GroupMember member, bool supportsExtensions, bool isVoter, TimeSpan now, RaftEffects effects, BondTraits traits = BondTraits.None,
-        MemberProfile profile = default)
+        MemberProfile profile = default, TimeSpan? roundTrip = null)
     {
         BeginInput(now, effects);
         if (State != RaftState.Terminated && member.PeerId != _settings.LocalId)
-            AddBond(new BondView(number, member, supportsExtensions, isVoter, traits) { EstablishedAt = now, Profile = profile });
+            AddBond(new BondView(number, member, supportsExtensions, isVoter, traits) { EstablishedAt = now, Profile = profile, InitialRoundTrip = roundTrip });
         EndInput();
     }
 

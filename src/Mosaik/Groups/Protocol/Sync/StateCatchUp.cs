@@ -9,9 +9,10 @@ namespace Mosaik.Groups.Protocol.Sync;
 /// </summary>
 /// <remarks>
 /// <list type="number">
-/// <item>Ask whether the leader's log still contains this node's last committed entry. If so, go to step 4.</item>
-/// <item>Request a snapshot, preferably from a follower. That member (the <i>source</i>) responds with an <c>Offer</c>, which names the
-/// snapshot's last entry. Ask whether the leader's log contains that entry.</item>
+/// <item>Ask whether the leader's log still contains this node's last committed entry. If so, go to step 4, unless this node is
+/// new and the log is large.</item>
+/// <item>Request a snapshot, preferably from a near follower. That member (the <i>source</i>) responds with an <c>Offer</c>, which names
+/// the snapshot's last entry. Ask whether the leader's log contains that entry.</item>
 /// <item>Receive the snapshot in chunks, and load it. For an <see cref="IFetchingStore"/>, the chunks only describe the snapshot, and the
 /// state machine downloads the data itself (a <i>custom fetch</i>).</item>
 /// <item>Fetch the remaining entries from the leader. Keep matching local entries, which may already count toward a quorum.</item>
@@ -149,10 +150,12 @@ internal sealed class StateCatchUp : CatchUp
     {
         if (_phase == Phase.Comparing && response.Cursor == Host.Committed)
         {
-            if (response.IsSame && !Host.NeedsSnapshot)
-                FetchEntries(Host.Committed.Index.Value + 1);
-            else
+            if (!response.IsSame || Host.NeedsSnapshot)
                 RequestSnapshot();
+            else if (response.IsLogLarge && ChooseSource() is { } source && source != Leader.Peer)
+                RequestSnapshot(source);
+            else
+                FetchEntries(Host.Committed.Index.Value + 1);
         }
         else if (_phase == Phase.Comparing && response.IsSame)
         {
@@ -174,20 +177,25 @@ internal sealed class StateCatchUp : CatchUp
         }
     }
 
-    /// <summary>Requests a snapshot from a follower, or from the leader if all followers have refused.</summary>
+    private PeerId? ChooseSource() =>
+        SnapshotSources.Choose([.. Host.Bonds.Where(bond => !_failedSources.Contains(bond.Peer))], Leader.Peer, Host.Settings.Zone, Host.Random);
+
     private void RequestSnapshot()
     {
-        var source = Host.Bonds.Where(bond => bond.Peer != Leader.Peer && !_failedSources.Contains(bond.Peer)).FirstOrDefault()?.Peer;
-        source = Host.RepairSource ?? source ?? Leader.Peer;
-        if (_failedSources.Contains(source.Value))
+        if ((Host.RepairSource ?? ChooseSource()) is { } source && !_failedSources.Contains(source))
         {
-            // All members have refused, so all are asked again after a backoff.
-            _failedSources.Clear();
-            EnterPhase(Phase.BackingOff, Backoff);
+            RequestSnapshot(source);
             return;
         }
 
-        _source = source.Value;
+        // All members have refused, so all are asked again after a backoff.
+        _failedSources.Clear();
+        EnterPhase(Phase.BackingOff, Backoff);
+    }
+
+    private void RequestSnapshot(PeerId source)
+    {
+        _source = source;
         _transferId = Host.Random.NextUInt64();
         SendRequest(Phase.RequestingSnapshot, _source, new StateMessage.Request(_transferId));
     }

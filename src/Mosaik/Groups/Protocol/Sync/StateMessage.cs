@@ -77,6 +77,7 @@ internal abstract record StateMessage
         return value switch
         {
             CompareRequest compare => compare with { Lineage = tail.Lineage },
+            CompareResponse response => response with { IsLogLarge = tail.IsLogLarge },
             Offer offer => offer with { Lineage = tail.Lineage },
             _ => value,
         };
@@ -99,6 +100,7 @@ internal abstract record StateMessage
                 writer.WriteVariant((uint)Kind.CompareResponse);
                 response.Cursor.Write(ref writer);
                 writer.WriteBool(response.IsSame);
+                new MessageTail { IsLogLarge = response.IsLogLarge }.Write(ref writer);
                 break;
             case Request request:
                 WriteKindAndTransferId(ref writer, Kind.Request, request.TransferId);
@@ -168,7 +170,11 @@ internal abstract record StateMessage
     internal sealed record CompareRequest(LogCursor Cursor, UniqueId? Lineage) : StateMessage;
 
     /// <summary>The response to <see cref="CompareRequest"/>. <c>IsSame</c> is true if the leader's log contains the entry.</summary>
-    internal sealed record CompareResponse(LogCursor Cursor, bool IsSame) : StateMessage;
+    internal sealed record CompareResponse(LogCursor Cursor, bool IsSame) : StateMessage
+    {
+        /// <inheritdoc cref="MessageTail.IsLogLarge"/>
+        public bool IsLogLarge { get; init; }
+    }
 
     /// <summary>Asks a member to take a snapshot.</summary>
     internal sealed record Request(ulong TransferId) : StateMessage;

@@ -18,6 +18,9 @@ namespace Mosaik.Groups.Protocol.Sync;
 /// <param name="termHistory">The last index of each term. It shows where two logs diverge, even after compaction.</param>
 internal sealed class StateProvider(ISyncHost host, IStateStore store, RetainedTail retainedEntries, TermHistory termHistory) : SyncProvider
 {
+    // A log of this size takes seconds on a long path with packet loss, and many new members would all fetch it from the leader.
+    private const long LargeLogBytes = 2 * 1024 * 1024;
+
     private static readonly TimeSpan IdleTimeout = TimeSpan.FromMinutes(2);
 
     private readonly LogReplayProvider _entryProvider = new(host);
@@ -99,7 +102,10 @@ internal sealed class StateProvider(ISyncHost host, IStateStore store, RetainedT
         // it loses committed entries, because the snapshot may have a higher index.
         if (!canServe && LogDivergence.FindDivergence(host, compare.Cursor) is { } lastCommonEntry)
             Send(sender, new StateMessage.CompareResponse(lastCommonEntry, IsSame: true));
-        Send(sender, new StateMessage.CompareResponse(compare.Cursor, IsSame: canServe));
+
+        // A member that has some entries may lack far less than a snapshot contains, so it keeps using the log.
+        var isLogLarge = canServe && compare.Cursor.Index.IsZero && host.Settings.IsMajorityMode && retainedEntries.FixedTailBytes > LargeLogBytes;
+        Send(sender, new StateMessage.CompareResponse(compare.Cursor, IsSame: canServe) { IsLogLarge = isLogLarge });
     }
 
     private bool CanServeEntries(BondView sender, StateMessage.CompareRequest compare)

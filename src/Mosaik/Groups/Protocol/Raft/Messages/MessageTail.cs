@@ -22,8 +22,9 @@ internal readonly record struct MessageTail(UniqueId? Lineage, ulong? Round)
     private const ulong SnapshotBytesType = 0x24;
     private const ulong OptionalResponseType = 0x26;
     private const ulong MergeRangesType = 0x2c;
+    private const ulong LargeLogType = 0x3c;
 
-    private const int FieldCount = 9, NumberFieldCount = 3, TypeAndLengthBytes = 2, MaxVarintBytes = 10;
+    private const int FieldCount = 10, NumberFieldCount = 3, TypeAndLengthBytes = 2, MaxVarintBytes = 10;
 
     /// <summary>An upper bound for the bytes that <see cref="Write"/> writes.</summary>
     public const int MaxLength = (FieldCount * TypeAndLengthBytes) + (NumberFieldCount * MaxVarintBytes) + UniqueId.Length + PeerId.Length
@@ -49,6 +50,9 @@ internal readonly record struct MessageTail(UniqueId? Lineage, ulong? Round)
 
     /// <summary>Whether the leader needs a response only if the follower's durable index or vote has changed.</summary>
     public bool IsResponseOptional { get; init; }
+
+    /// <summary>Whether the leader advises a member with an empty log to copy a snapshot from another member instead.</summary>
+    public bool IsLogLarge { get; init; }
 
     public void Write(ref PostcardWriter writer)
     {
@@ -84,6 +88,9 @@ internal readonly record struct MessageTail(UniqueId? Lineage, ulong? Round)
             writer.WriteUInt64(MergeRangesType);
             Side.WriteMergeRanges(ref writer);
         }
+
+        if (IsLogLarge)
+            writer.WriteTlv(LargeLogType, []);
     }
 
     public static bool TryRead(scoped ref PostcardReader reader, bool supportsExtensions, out MessageTail tail)
@@ -129,6 +136,7 @@ internal readonly record struct MessageTail(UniqueId? Lineage, ulong? Round)
             MergeRangesType when Side is { } side => this with { Side = side with { MergeRanges = PartitionSide.ReadMergeRanges(value) } },
             QuiescenceType => this with { BeginsQuiescence = true },
             OptionalResponseType => this with { IsResponseOptional = true },
+            LargeLogType => this with { IsLogLarge = true },
             _ => this,
         };
         return type switch
