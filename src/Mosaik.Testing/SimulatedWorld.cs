@@ -12,14 +12,14 @@ namespace Mosaik.Testing;
 /// </summary>
 /// <remarks>
 /// Everything that a test awaits must also run in the simulation: pass <see cref="Time"/> to delays and timers, do not
-/// start threads, and do not use <c>ConfigureAwait(false)</c>.
+/// start or block threads, and do not use <c>Task.Yield</c>.
 /// </remarks>
 public sealed class SimulatedWorld : IDisposable
 {
     private static readonly TimeSpan DefaultTimeLimit = TimeSpan.FromHours(1);
 
     private readonly SimulationRandom _random;
-    private readonly SimulationScheduler _scheduler = new();
+    private readonly SimulationScheduler _scheduler = new() { LocalWork = LocalWorkQueue.TryCreate() };
     private readonly InMemoryTransportNetwork _transportNetwork;
     private readonly List<Network> _nodes = [];
     private readonly HashSet<Network> _crashedNodes = []; // a crashed node does not signal its termination immediately

@@ -61,6 +61,9 @@ public sealed class SimulationScheduler : TaskScheduler, IContinuationScheduler
     /// <summary>The size of the timer queue, including stale entries. It is bounded by a multiple of the pending timers.</summary>
     internal int QueuedTimerCount => _time.QueueEntryCount;
 
+    /// <summary>If set, the simulation also runs the work that its thread hands to the thread pool.</summary>
+    internal LocalWorkQueue? LocalWork { get; init; }
+
     /// <summary>
     /// An optional callback whose result, such as the state of the nodes, is appended to failure messages.
     /// </summary>
@@ -202,7 +205,9 @@ public sealed class SimulationScheduler : TaskScheduler, IContinuationScheduler
         lock (_lock)
         {
             if (_crossThreadPostCount > 0)
-                throw CreateException("a continuation came from another thread (for example after Task.Run or a real-time delay)", "work on the simulation thread");
+                throw CreateException("a continuation came from another thread (for example after Task.Yield or a real-time delay)", "work on the simulation thread");
+            while (LocalWork?.Dequeue() is { } localWork)
+                _readyQueue.Enqueue(localWork);
             if (!_readyQueue.TryDequeue(out work))
                 return false;
         }
@@ -233,10 +238,12 @@ public sealed class SimulationScheduler : TaskScheduler, IContinuationScheduler
 
         _previousContext = SynchronizationContext.Current;
         SynchronizationContext.SetSynchronizationContext(null); // a test runner's context would capture continuations
+        LocalWork?.Attach();
     }
 
     private void EndRun()
     {
+        LocalWork?.Detach();
         SynchronizationContext.SetSynchronizationContext(_previousContext);
         lock (_lock)
             _runningThreadId = 0;
