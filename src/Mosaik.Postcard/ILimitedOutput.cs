@@ -15,4 +15,10 @@ internal sealed class OutputLimitException(long minimumBytes) : Exception
 {
     /// <summary>The encoded value has at least this many bytes.</summary>
     public long MinimumBytes => minimumBytes;
+
+    public static void ThrowIfExceeded(long bytes, int maxBytes)
+    {
+        if (bytes > maxBytes)
+            throw new OutputLimitException(bytes);
+    }
 }

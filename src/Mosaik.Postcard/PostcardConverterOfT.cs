@@ -93,13 +93,17 @@ public abstract class PostcardConverter<T> : PostcardConverter
     /// <param name="value">The value.</param>
     /// <returns>The encoded bytes.</returns>
     /// <exception cref="PostcardEncodeException">The value cannot be encoded.</exception>
+    public byte[] Encode(in T value) => EncodeLimited(in value, int.MaxValue);
+
+    /// <exception cref="OutputLimitException">The value is longer than <paramref name="maxBytes"/>.</exception>
     [SkipLocalsInit]
-    public byte[] Encode(in T value)
+    internal byte[] EncodeLimited(in T value, int maxBytes)
     {
-        var writer = new PostcardWriter(stackalloc byte[StackBufferSize]);
+        var writer = new PostcardWriter(stackalloc byte[StackBufferSize]) { MaxBytes = maxBytes };
         try
         {
             Write(ref writer, in value);
+            OutputLimitException.ThrowIfExceeded(writer.Position, maxBytes);
             return writer.Written.ToArray();
         }
         catch (PostcardEncodeException)

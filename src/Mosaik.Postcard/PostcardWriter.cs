@@ -39,6 +39,9 @@ public ref partial struct PostcardWriter
     /// </summary>
     internal object? Output { get; init; }
 
+    /// <summary>A limit like that of an <see cref="ILimitedOutput"/>, for a writer without an <see cref="Output"/>.</summary>
+    internal int? MaxBytes { get; init; }
+
     internal readonly bool UsesPooledBuffer => _rentedBuffer is not null;
 
     internal readonly Span<byte> WrittenMutable => _buffer[.._position];
@@ -227,6 +230,17 @@ public ref partial struct PostcardWriter
 
     internal void Advance(int length) => _position += length;
 
+    /// <summary>Inserts an element count before the elements that have been written since <paramref name="position"/>.</summary>
+    internal void InsertCount(int position, int count)
+    {
+        var end = _position;
+        WriteCount(count);
+        Span<byte> prefix = stackalloc byte[_position - end];
+        _buffer[end.._position].CopyTo(prefix);
+        _buffer[position..end].CopyTo(_buffer[(position + prefix.Length)..]);
+        prefix.CopyTo(_buffer[position..]);
+    }
+
     [DoesNotReturn]
     internal static void ThrowEncodeError(string message) => throw new PostcardEncodeException(message);
 
@@ -286,7 +300,7 @@ public ref partial struct PostcardWriter
     {
         // Count the requested length toward the size limit only if it is exact. Reserve may request more space than the caller writes.
         var minimumLength = (long)_position + (isExact ? length : 0);
-        if (Output is ILimitedOutput limitedOutput && minimumLength > limitedOutput.MaxValueBytes)
+        if (minimumLength > (MaxBytes ?? (Output as ILimitedOutput)?.MaxValueBytes))
             throw new OutputLimitException(minimumLength);
         if (length > Array.MaxLength - _position)
             ThrowEncodeError("The encoded value does not fit into memory.");

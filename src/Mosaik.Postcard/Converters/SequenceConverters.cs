@@ -157,14 +157,13 @@ internal sealed class EnumerableConverter<TEnumerable, T> : ContainerConverter<T
         var elements = _enumerate(value);
         if (_isSortedSet && WireOrder<T>.RequiresSorting)
             elements = elements.Order(WireOrder<T>.Comparer).ToArray();
-        if (!elements.TryGetNonEnumeratedCount(out var count))
-        {
-            elements = [.. elements];
-            count = elements.Count();
-        }
 
+        // A lazy sequence is counted while it is written, so that the writer's size limit stops its enumeration.
+        var hasCount = elements.TryGetNonEnumeratedCount(out var count);
+        var start = writer.Position;
         writer.Enter();
-        writer.WriteCount(count);
+        if (hasCount)
+            writer.WriteCount(count);
         var writtenCount = 0;
         foreach (var element in elements)
         {
@@ -172,7 +171,9 @@ internal sealed class EnumerableConverter<TEnumerable, T> : ContainerConverter<T
             writtenCount++;
         }
 
-        if (writtenCount != count)
+        if (!hasCount)
+            writer.InsertCount(start, writtenCount);
+        else if (writtenCount != count)
             PostcardWriter.ThrowEncodeError("The collection was modified during serialization.");
         writer.Leave();
     }

@@ -312,25 +312,23 @@ public sealed class Cache<TKey, TValue> : IAsyncDisposable, IDisposable
     {
         ValidateKeyAndState(key);
         var maxBytes = Math.Min(CacheSettings.MaxKeyBytes, _driver.MaxEntryBytes);
-        return Encode(key, key, CanonicalCodec<TKey>.Instance, static (codec, k) => codec.Encode(k), maxBytes);
+        return Encode(key, key, CanonicalCodec<TKey>.Instance, static (codec, k, max) => codec.Encode(k, max), maxBytes);
     }
 
     private byte[] EncodeValue(TKey key, byte[] keyBytes, TValue value) =>
-        Encode(key, value, _valueCodec, static (codec, v) => codec.Encode(v), _driver.MaxEntryBytes - keyBytes.Length);
+        Encode(key, value, _valueCodec, static (codec, v, max) => codec.Encode(v, max), _driver.MaxEntryBytes - keyBytes.Length);
 
-    private byte[] Encode<T, TCodec>(TKey key, T keyOrValue, TCodec codec, Func<TCodec, T, byte[]> encode, int maxBytes)
+    private byte[] Encode<T, TCodec>(TKey key, T keyOrValue, TCodec codec, Func<TCodec, T, int, byte[]> encode, int maxBytes)
     {
         try
         {
-            // Reject oversized input early, except for a value in a format other than postcard (the default), which may compress it.
-            var isTooLarge = GetMinEncodedSize(keyOrValue) > maxBytes && codec is not ValueCodec { Format.IsPostcard: false };
-            var bytes = isTooLarge ? null : encode(codec, keyOrValue);
-            if (bytes is not null && bytes.Length <= maxBytes)
-                return bytes;
-            var size = bytes?.Length ?? GetMinEncodedSize(keyOrValue);
-            throw new InvalidDataException(
-                $"The serialized size is at least {size} bytes, but the limit is {maxBytes}. A cache entry may use a "
-                    + "quarter of MaxBytes and at most 16 MiB, and its key at most 16 KiB.");
+            return encode(codec, keyOrValue, maxBytes);
+        }
+        catch (OutputLimitException e)
+        {
+            throw new CollectionEncodingException<TKey>(StoreId.From(Name), key, new InvalidDataException(
+                $"The serialized size is at least {e.MinimumBytes} bytes, but the limit is {maxBytes}. A cache entry may use a "
+                    + "quarter of MaxBytes and at most 16 MiB, and its key at most 16 KiB."));
         }
         catch (Exception e) when (e is not OutOfMemoryException)
         {

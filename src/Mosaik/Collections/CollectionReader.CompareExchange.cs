@@ -48,7 +48,7 @@ public abstract partial class CollectionReader
         // The state is created in this callback, so that Encode wraps the exception if a value cannot be serialized.
         byte[] EncodeFirstAttempt(TArguments _)
         {
-            exchange = new CompareExchangeState<TValue>(GetValueCodec<TValue>(), expected, replacement);
+            exchange = new CompareExchangeState<TValue>(GetValueCodec<TValue>(), expected, replacement, MaxCommandBytes);
             exchange.TryExpectStoredBytes(readStoredBytes());
             return encode(exchange.ExpectedBytes, exchange.ReplacementBytes);
         }

@@ -7,6 +7,7 @@ using Mosaik.Collections.Protocol;
 using Mosaik.Groups;
 using Mosaik.Groups.Driver.Calls;
 using Mosaik.Groups.Protocol.Calls;
+using Mosaik.Postcard;
 using Mosaik.Primitives;
 using Mosaik.Quotas.Driver;
 using Mosaik.Waiting;
@@ -93,6 +94,8 @@ public abstract partial class CollectionReader : IAsyncDisposable, IDisposable
     /// the merge.
     /// </summary>
     private protected virtual bool HasCumulativeWrites => false;
+
+    private protected int MaxCommandBytes => CommandEncoder.GetLimit(_handle.Options.MaxCommandBytes);
 
     private RetrySettings WriteRetry => new(_handle.Options.WriteTimeout, RetryPolicy.IfNotExecuted, IsCumulative: HasCumulativeWrites);
 
@@ -344,17 +347,25 @@ public abstract partial class CollectionReader : IAsyncDisposable, IDisposable
         Func<TArguments, TState, ReadOnlyMemory<byte>> encode, TState state, TArguments arguments)
     {
         ThrowIfDisposed();
+        var outerLimit = CommandWriter.ExchangeLimit(MaxCommandBytes);
         try
         {
             var command = encode(arguments, state);
-            CommandEncoder.ThrowIfTooLarge(command.Length, _handle.Options.MaxCommandBytes);
+            OutputLimitException.ThrowIfExceeded(command.Length, MaxCommandBytes);
             return command;
         }
         catch (Exception e) when (e is not OutOfMemoryException)
         {
-            throw new CollectionEncodingException<TArguments>(StoreId, arguments, e);
+            throw CreateEncodingException(arguments, e);
+        }
+        finally
+        {
+            CommandWriter.ExchangeLimit(outerLimit);
         }
     }
+
+    private protected CollectionEncodingException<TArguments> CreateEncodingException<TArguments>(TArguments arguments, Exception cause) =>
+        new(StoreId, arguments, cause is OutputLimitException limit ? CommandEncoder.CreateTooLargeException(limit, MaxCommandBytes) : cause);
 
     [AsyncMethodBuilder(typeof(PoolingAsyncValueTaskMethodBuilder<>))]
     private async ValueTask<Revision> ExecuteAsync<TArguments>(

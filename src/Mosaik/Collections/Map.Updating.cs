@@ -140,11 +140,12 @@ public sealed partial class Map<TKey, TValue>
             return null;
         try
         {
-            return oldBytes is null ? Codec.Encode(value) : Codec.PreserveUnknownMembers(oldBytes, Codec.Encode(value));
+            var bytes = Codec.Encode(value, MaxCommandBytes);
+            return oldBytes is null ? bytes : Codec.PreserveUnknownMembers(oldBytes, bytes);
         }
         catch (Exception e) when (e is not OutOfMemoryException)
         {
-            throw new CollectionEncodingException<TKey>(StoreId, key, e);
+            throw CreateEncodingException(key, e);
         }
     }
 

@@ -1,4 +1,3 @@
-using System.Buffers;
 using Mosaik.Groups.Driver.Calls;
 using Mosaik.Groups.Protocol.Calls;
 using Mosaik.Groups.Protocol.Raft.Leading;
@@ -67,12 +66,12 @@ public partial class Group<TCommand, TQuery, TResult>
     {
         if (_driver.Context.Layouts is not { Members: { HasUndecodableCommands: true } members })
             return null;
-        var bytes = new ArrayBufferWriter<byte>();
+        var buffer = new LimitedBuffer();
         foreach (var command in commands)
         {
-            bytes.ResetWrittenCount();
-            CommandEncoder.Encode(_instance.Machine.CommandCodec, command, bytes);
-            if (members.FindDecodingProblem(bytes.WrittenSpan) is { } unsupportedPart)
+            buffer.Bytes.ResetWrittenCount();
+            CommandEncoder.Encode(_instance.Machine.CommandCodec, command, buffer);
+            if (members.FindDecodingProblem(buffer.Bytes.WrittenSpan) is { } unsupportedPart)
                 return new(Id, commands.ToArray(), OfflineOutcome.NotSubmitted, OfflineReason.UpgradePending, assigned: null, unsupportedPart);
         }
 

@@ -1,4 +1,3 @@
-using System.Buffers;
 using System.Diagnostics.CodeAnalysis;
 using System.Runtime.CompilerServices;
 using Mosaik.Diagnostics;
@@ -384,9 +383,9 @@ public partial class Group<TCommand, TQuery, TResult> : IAsyncDisposable, IDispo
     {
         if (GetQueryConflictError() is { } conflict) // the leader's serialized types are incompatible
             return ValueTask.FromException<QueryResultAt<TResult>>(conflict);
-        var bytes = new ArrayBufferWriter<byte>();
-        CommandEncoder.Encode(_instance.Machine.QueryCodec, query, bytes);
-        var call = new StrongQueryCall(bytes.WrittenMemory, _groups.Context.Scheduler);
+        var buffer = new LimitedBuffer();
+        CommandEncoder.Encode(_instance.Machine.QueryCodec, query, buffer);
+        var call = new StrongQueryCall(buffer.Bytes.WrittenMemory, _groups.Context.Scheduler);
         if (retry is { } settings)
             call.EnableRetries(settings, _groups.Context.Now, cancellationToken);
         _driver.CallQueue.Add(call);

@@ -5,6 +5,7 @@ using Mosaik.Groups;
 using Mosaik.Jobs.Driver;
 using Mosaik.Jobs.Protocol;
 using Mosaik.Networking;
+using Mosaik.Postcard;
 using Mosaik.Primitives;
 using Mosaik.Services.Driver;
 using Mosaik.Waiting;
@@ -197,18 +198,17 @@ public sealed partial class WorkQueue<T> : IAsyncDisposable, IDisposable
 
     private byte[] EncodePayload(T value)
     {
-        byte[] payload;
         try
         {
-            payload = _payloadCodec.Encode(value);
+            return _payloadCodec.Encode(value, JobLimits.MaxPayloadBytes);
+        }
+        catch (OutputLimitException error)
+        {
+            throw DatumTooLargeException.FromMinimumSize(error.MinimumBytes, JobLimits.MaxPayloadBytes, setting: null);
         }
         catch (Exception error) when (error is not OutOfMemoryException)
         {
             throw new DatumEncodingException(value, error);
         }
-
-        if (payload.Length > JobLimits.MaxPayloadBytes)
-            throw new DatumTooLargeException(payload.Length, JobLimits.MaxPayloadBytes, setting: null);
-        return payload;
     }
 }

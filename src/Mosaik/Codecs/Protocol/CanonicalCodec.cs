@@ -148,9 +148,9 @@ internal sealed class CanonicalCodec<T>() : CanonicalCodec(GetBitWidth())
     /// Encodes a value and verifies that it can be decoded. Otherwise, a value that the type's constructor rejects would be unreadable on
     /// every node.
     /// </summary>
-    public byte[] Encode(T value)
+    public byte[] Encode(T value, int maxBytes = int.MaxValue)
     {
-        var bytes = Converter.Encode(in value);
+        var bytes = Converter.EncodeLimited(in value, maxBytes);
         if (!IsSimpleType)
             Decode(bytes);
         return bytes;

@@ -14,11 +14,11 @@ internal sealed class CompareExchangeState<T>
     private readonly byte[]? _originalReplacementBytes;
 
     /// <summary>Encodes the arguments of the call. A null reference means no value.</summary>
-    public CompareExchangeState(ValueCodec<T> codec, Optional<T> expected, Optional<T> replacement)
+    public CompareExchangeState(ValueCodec<T> codec, Optional<T> expected, Optional<T> replacement, int maxBytes = int.MaxValue)
     {
         _codec = codec;
-        ExpectedBytes = _originalExpectedBytes = Encode(expected);
-        ReplacementBytes = _originalReplacementBytes = Encode(replacement);
+        ExpectedBytes = _originalExpectedBytes = Encode(expected, maxBytes);
+        ReplacementBytes = _originalReplacementBytes = Encode(replacement, maxBytes);
     }
 
     /// <summary>The expected bytes for the next attempt, or null if the value is expected to be absent.</summary>
@@ -43,6 +43,6 @@ internal sealed class CompareExchangeState<T>
         return true;
     }
 
-    private byte[]? Encode(Optional<T> value) =>
-        value.HasValue && (typeof(T).IsValueType || value.Value is not null) ? _codec.Encode(value.Value!) : null; // a nullable struct may be null
+    private byte[]? Encode(Optional<T> value, int maxBytes) =>
+        value.HasValue && (typeof(T).IsValueType || value.Value is not null) ? _codec.Encode(value.Value!, maxBytes) : null; // a nullable struct may be null
 }

@@ -1,4 +1,3 @@
-using System.Buffers;
 using System.Diagnostics.CodeAnalysis;
 using Mosaik.Postcard;
 using Mosaik.Primitives;
@@ -12,12 +11,7 @@ internal sealed class CustomValueCodec<T>(DatumFormat format, IDatumCodec<T> cod
 
     public override bool TryDecode(ReadOnlySpan<byte> bytes, [MaybeNullWhen(false)] out T value) => DecodeOrGetError(bytes, out value) is null;
 
-    protected override byte[] Serialize(T value)
-    {
-        var bytes = new ArrayBufferWriter<byte>();
-        codec.Encode(value, bytes);
-        return bytes.WrittenSpan.ToArray();
-    }
+    protected override byte[] Serialize(T value, int maxBytes) => LimitedBuffer.Encode(codec, value, maxBytes);
 
     /// <summary>For a compare-exchange, whether the stored <paramref name="value"/> equals the expected one in <paramref name="encoded"/>.</summary>
     protected override bool IsEquivalent(T value, ReadOnlySpan<byte> stored, ReadOnlySpan<byte> encoded)

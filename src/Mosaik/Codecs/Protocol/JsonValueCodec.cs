@@ -25,18 +25,18 @@ internal sealed class JsonValueCodec<T>(DatumFormat format, JsonDatumCodec<T> co
         MaxDepth = codec.Options.MaxDepth,
     };
 
-    public override byte[] Encode(T value)
+    public override byte[] Encode(T value, int maxBytes)
     {
         if (value is null)
-            return base.Encode(value);
-        var escaped = codec.Encode(value);
-        var minimal = JsonEscapes.Minimize(escaped);
+            return base.Encode(value, maxBytes);
+        var escaped = codec.Encode(value, maxBytes, countsEscapesAsOneByte: true);
+        var minimal = Limit(JsonEscapes.Minimize(escaped), maxBytes);
         if (minimal == escaped || !TryDecode(minimal, out var copy))
-            return Verify(value, escaped);
+            return Verify(value, Limit(escaped, maxBytes));
 
         // A converter that keeps raw JSON, such as a signed document, would return other text. Its value must keep the escapes.
         if (_mayKeepRawJson.Value && codec.Encode(copy).AsSpan().Count(@"\u"u8) < escaped.AsSpan().Count(@"\u"u8))
-            return Verify(value, escaped);
+            return Verify(value, Limit(escaped, maxBytes));
         VerifyRoundTrip(value, copy, minimal);
         return minimal;
     }
@@ -70,7 +70,8 @@ internal sealed class JsonValueCodec<T>(DatumFormat format, JsonDatumCodec<T> co
 
     protected override void VerifyRoundTrip(T value, T copy, byte[] bytes) => RoundTripVerifier.Verify(value, copy, codec.UnderlyingReadContract);
 
-    protected override byte[] Serialize(T value) => JsonEscapes.Minimize(codec.Encode(value));
+    protected override byte[] Serialize(T value, int maxBytes) =>
+        Limit(JsonEscapes.Minimize(codec.Encode(value, maxBytes, countsEscapesAsOneByte: true)), maxBytes);
 
     /// <summary>Whether <paramref name="value"/>, decoded from <paramref name="stored"/>, equals the value in <paramref name="encoded"/>.</summary>
     protected override bool IsEquivalent(T value, ReadOnlySpan<byte> stored, ReadOnlySpan<byte> encoded)
@@ -93,6 +94,8 @@ internal sealed class JsonValueCodec<T>(DatumFormat format, JsonDatumCodec<T> co
             + "Add [JsonConstructor] to one constructor, which may be private.", error),
         var error => error ?? new InvalidDataException("The JSON value is null."),
     };
+
+    private static byte[] Limit(byte[] json, int maxBytes) => json.Length <= maxBytes ? json : throw new OutputLimitException(json.Length);
 
     private Type? FindTypeWithoutConstructor(NotSupportedException error) => codec.UnderlyingReadContract.FindTypesWithoutConstructor([])
         .FirstOrDefault(type => error.Message.Contains($"'{type}'", StringComparison.Ordinal));

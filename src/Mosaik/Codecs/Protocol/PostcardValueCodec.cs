@@ -20,7 +20,7 @@ internal sealed class PostcardValueCodec<T>(StoreId store) : ValueCodec<T>(Datum
 
     public override PostcardConverter Converter => _converter;
 
-    public override byte[] Encode(T value) => CanonicalCodec<T>.Instance.Encode(value);
+    public override byte[] Encode(T value, int maxBytes) => CanonicalCodec<T>.Instance.Encode(value, maxBytes);
 
     public override bool TryDecode(ReadOnlySpan<byte> bytes, [MaybeNullWhen(false)] out T value) =>
         _converter.TryDecode(bytes, out value, PostcardForm.Delimited).IsSuccess;
@@ -45,8 +45,8 @@ internal sealed class PostcardValueCodec<T>(StoreId store) : ValueCodec<T>(Datum
         return replacement;
     }
 
-    /// <summary>Unlike <see cref="Encode"/>, does not verify the result.</summary>
-    protected override byte[] Serialize(T value) => _converter.Encode(in value);
+    /// <summary>Unlike <see cref="Encode(T, int)"/>, does not verify the result.</summary>
+    protected override byte[] Serialize(T value, int maxBytes) => _converter.EncodeLimited(in value, maxBytes);
 
     protected override bool IsEquivalent(T value, ReadOnlySpan<byte> stored, ReadOnlySpan<byte> encoded) => encoded.SequenceEqual(Serialize(value));
 

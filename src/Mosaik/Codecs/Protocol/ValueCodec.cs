@@ -57,11 +57,15 @@ internal abstract class ValueCodec<T>(DatumFormat format, StoreId store) : Value
     public virtual bool HasUniqueEncoding => false;
 
     /// <summary>Encodes a value, and throws if the bytes cannot be decoded to the same value.</summary>
-    public virtual byte[] Encode(T value)
+    public byte[] Encode(T value) => Encode(value, int.MaxValue);
+
+    /// <summary>Like <see cref="Encode(T)"/>, but stops at a size limit.</summary>
+    /// <exception cref="OutputLimitException">The value is longer than <paramref name="maxBytes"/>.</exception>
+    public virtual byte[] Encode(T value, int maxBytes)
     {
         if (value is null && !typeof(T).IsValueType)
             throw new InvalidDataException("A value must not be null.");
-        return Verify(value, Serialize(value));
+        return Verify(value, Serialize(value, maxBytes));
     }
 
     /// <summary>Serializes a value only to detect a later modification. The result is not verified, so it must not be stored.</summary>
@@ -101,7 +105,7 @@ internal abstract class ValueCodec<T>(DatumFormat format, StoreId store) : Value
     /// declare.
     /// </summary>
     /// <param name="stored">The stored bytes, which any application version may have written.</param>
-    /// <param name="encoded">A result of <see cref="Encode"/>.</param>
+    /// <param name="encoded">A result of <see cref="Encode(T)"/>.</param>
     public bool IsEquivalent(ReadOnlySpan<byte> stored, ReadOnlySpan<byte> encoded) => stored.SequenceEqual(encoded)
         || (!HasUniqueEncoding && TryDecode(stored, out var value) && IsEquivalent(value, stored, encoded));
 
@@ -114,8 +118,10 @@ internal abstract class ValueCodec<T>(DatumFormat format, StoreId store) : Value
     /// <summary>Throws if the decoded copy differs from the original value.</summary>
     protected virtual void VerifyRoundTrip(T value, T copy, byte[] bytes) => RoundTripVerifier.Verify(value, copy, bytes, Serialize);
 
-    /// <summary>Unlike <see cref="Encode"/>, does not verify the result.</summary>
-    protected abstract byte[] Serialize(T value);
+    /// <summary>Unlike <see cref="Encode(T)"/>, does not verify the result.</summary>
+    protected abstract byte[] Serialize(T value, int maxBytes);
+
+    protected byte[] Serialize(T value) => Serialize(value, int.MaxValue);
 
     /// <summary>
     /// Whether <paramref name="value"/>, which was decoded from <paramref name="stored"/>, equals the value in <paramref name="encoded"/>.

@@ -13,9 +13,23 @@ internal ref struct CommandWriter : IDisposable
 {
     private const int StackBufferSize = 256;
 
+    [ThreadStatic]
+    private static int? Limit;
+
     private PostcardWriter _writer;
 
-    private CommandWriter(Span<byte> buffer) => _writer = new PostcardWriter(buffer);
+    private CommandWriter(Span<byte> buffer, int? maxBytes) => _writer = new PostcardWriter(buffer) { MaxBytes = maxBytes };
+
+    /// <summary>
+    /// Sets the size beyond which this thread may stop encoding a command, with an <see cref="OutputLimitException"/>. Returns the previous
+    /// limit, which the caller must restore.
+    /// </summary>
+    public static int? ExchangeLimit(int? maxBytes)
+    {
+        var previous = Limit;
+        Limit = maxBytes;
+        return previous;
+    }
 
     public static byte[] Encode(uint tag) => Encode(tag, 0, static (ref _, _) => { });
 
@@ -56,7 +70,7 @@ internal ref struct CommandWriter : IDisposable
     [MethodImpl(MethodImplOptions.AggressiveOptimization)]
     public void WriteValue<T>(T value)
     {
-        var scratch = new PostcardWriter(stackalloc byte[StackBufferSize]);
+        var scratch = new PostcardWriter(stackalloc byte[StackBufferSize]) { MaxBytes = _writer.MaxBytes };
         try
         {
             CanonicalCodec<T>.Instance.Converter.Write(ref scratch, in value);
@@ -77,7 +91,7 @@ internal ref struct CommandWriter : IDisposable
         if (codec is null || codec.Format.IsPostcard)
             WriteValue(value); // avoids allocating an array
         else
-            _writer.WriteBytes(codec.Encode(value));
+            _writer.WriteBytes(codec.Encode(value, _writer.MaxBytes ?? int.MaxValue));
     }
 
     public void WriteBytes(byte[] value) => _writer.WriteBytes(value);
@@ -124,7 +138,7 @@ internal ref struct CommandWriter : IDisposable
     [SkipLocalsInit]
     private static byte[] Encode<T>(ReadOnlySpan<byte> prefix, uint tag, T arguments, FieldWriter<T> writeFields)
     {
-        var writer = new CommandWriter(stackalloc byte[StackBufferSize]);
+        var writer = new CommandWriter(stackalloc byte[StackBufferSize], Limit + prefix.Length);
         try
         {
             writer._writer.WriteRaw(prefix);

@@ -24,7 +24,7 @@ internal sealed class FrameWriter(ArrayPool<byte>? pool = null) : IBufferWriter<
     /// <summary>The complete frames.</summary>
     public ReadOnlyMemory<byte> WrittenMemory => _buffer.AsMemory(0, _end);
 
-    /// <summary>Lets an encoder stop early on an oversized value. This class does not enforce the limit.</summary>
+    /// <summary>The buffer stops growing once a payload exceeds this size. The caller must still check the final size.</summary>
     public int MaxValueBytes { get; set; } = int.MaxValue;
 
     public void BeginFrame()
@@ -88,6 +88,7 @@ internal sealed class FrameWriter(ArrayPool<byte>? pool = null) : IBufferWriter<
     {
         if (count <= _buffer.Length - _end)
             return;
+        OutputLimitException.ThrowIfExceeded(_end - _frameStart - FrameBuffer.HeaderLength, MaxValueBytes);
         var newBuffer = _pool.Rent((int)Math.Min(
             Array.MaxLength, Math.Max(Math.Max(MinCapacity, checked((long)_end + count)), 2L * _buffer.Length)));
         _buffer.AsSpan(0, _end).CopyTo(newBuffer);

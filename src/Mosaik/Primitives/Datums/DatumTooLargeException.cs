@@ -23,5 +23,6 @@ public sealed class DatumTooLargeException : MosaikException
     public int Limit { get; }
 
     /// <summary>Creates the exception for a value whose encoding was stopped at the limit.</summary>
-    internal static DatumTooLargeException FromMinimumSize(long size, int limit) => new((int)Math.Min(size, int.MaxValue), limit, qualifier: "at least ");
+    internal static DatumTooLargeException FromMinimumSize(long size, int limit, string? setting = "MaxDatumBytes") =>
+        new((int)Math.Min(size, int.MaxValue), limit, setting, qualifier: "at least ");
 }

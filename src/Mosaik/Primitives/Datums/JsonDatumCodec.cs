@@ -33,14 +33,18 @@ internal sealed class JsonDatumCodec<T>(JsonTypeInfo<T> type, JsonSerializerOpti
     {
         // Check that a round trip loses no data. If the value cannot be deserialized locally at all, send it anyway, because the receiver
         // may use a different type. The receiver reports its own decoding errors.
-        var bytes = Encode(datum);
+        var bytes = Encode(datum, LimitedBuffer.GetLimit(writer));
         if (_isDeserializable.Value && TryDecode(bytes, out var copy))
             RoundTripVerifier.Verify(datum, copy, UnderlyingReadContract);
         writer.Write(bytes);
     }
 
-    /// <summary>Encodes a value into a new array, without the round-trip check.</summary>
-    public byte[] Encode(T datum) => JsonSerializer.SerializeToUtf8Bytes(datum, type);
+    /// <summary>Encodes a value with <see cref="JsonOutput.ToArray"/>, without the round-trip check.</summary>
+    public byte[] Encode(T datum, int maxBytes = int.MaxValue, bool countsEscapesAsOneByte = false) =>
+        JsonOutput.ToArray(datum, type, maxBytes, countsEscapesAsOneByte);
+
+    /// <inheritdoc cref="JsonOutput.WriteChunks"/>
+    public void EncodeChunks(T datum, int maxChunkBytes, Action<ReadOnlySpan<byte>> writeChunk) => JsonOutput.WriteChunks(datum, type, maxChunkBytes, writeChunk);
 
     public bool TryDecode(ReadOnlySpan<byte> payload, [MaybeNullWhen(false)] out T datum) => Decode(payload, out datum) is null;
 

@@ -14,7 +14,7 @@ internal sealed class RoundTripVerifyingCodec<T>(IDatumCodec<T> codec) : IDatumC
 
     public void Encode(T datum, IBufferWriter<byte> writer)
     {
-        var bytes = EncodeToArray(datum);
+        var bytes = EncodeToArray(datum, LimitedBuffer.GetLimit(writer));
         if (codec is JsonDatumCodec<T> json)
         {
             if (json.Decode(bytes, out var jsonCopy) is { } error)
@@ -25,7 +25,7 @@ internal sealed class RoundTripVerifyingCodec<T>(IDatumCodec<T> codec) : IDatumC
         {
             if (!codec.TryDecode(bytes, out var copy))
                 throw new InvalidDataException($"{codec.GetType().GetDisplayName()} cannot read back the bytes that it wrote.");
-            RoundTripVerifier.Verify(datum, copy, bytes, EncodeToArray);
+            RoundTripVerifier.Verify(datum, copy, bytes, value => EncodeToArray(value, int.MaxValue));
         }
 
         writer.Write(bytes);
@@ -33,12 +33,6 @@ internal sealed class RoundTripVerifyingCodec<T>(IDatumCodec<T> codec) : IDatumC
 
     public bool TryDecode(ReadOnlySpan<byte> payload, [MaybeNullWhen(false)] out T datum) => codec.TryDecode(payload, out datum);
 
-    private byte[] EncodeToArray(T datum)
-    {
-        if (codec is JsonDatumCodec<T> json)
-            return json.Encode(datum);
-        var bytes = new ArrayBufferWriter<byte>();
-        codec.Encode(datum, bytes);
-        return bytes.WrittenSpan.ToArray();
-    }
+    private byte[] EncodeToArray(T datum, int maxBytes) =>
+        codec is JsonDatumCodec<T> json ? json.Encode(datum, maxBytes) : LimitedBuffer.Encode(codec, datum, maxBytes);
 }

@@ -1,5 +1,6 @@
 using Mosaik.Codecs.Protocol;
 using Mosaik.Collections;
+using Mosaik.Postcard;
 using Mosaik.Primitives;
 
 namespace Mosaik.Tables.Protocol;
@@ -37,7 +38,7 @@ internal sealed class RowCodec<TKey, TValue>(StoreId store, ValueCodec<TValue> v
         {
             const int ValuePart = 1; // a stored row has two parts: the key and the value
             keyBytes = CanonicalCodec<TKey>.Instance.Encode(key);
-            valueBytes = valueCodec.Encode(value);
+            valueBytes = valueCodec.Encode(value, TableLimits.MaxValueBytes);
             if (originalRow is not null)
                 valueBytes = valueCodec.PreserveUnknownMembers(originalRow.GetPart(ValuePart), valueBytes);
             foreach (var index in Indexes)
@@ -47,13 +48,18 @@ internal sealed class RowCodec<TKey, TValue>(StoreId store, ValueCodec<TValue> v
                     throw new InvalidDataException(problem);
             }
         }
+        catch (OutputLimitException error)
+        {
+            throw CreateValueSizeException(error.MinimumBytes);
+        }
         catch (Exception error) when (error is not OutOfMemoryException)
         {
             throw new CollectionEncodingException<(TKey, TValue)>(store, (key, value), error);
         }
 
         ValidateKeySize(keyBytes.Length);
-        TableLimits.Validate(store, valueBytes.Length, TableLimits.MaxValueBytes, "bytes in a value", "Split the value into several rows");
+        if (valueBytes.Length > TableLimits.MaxValueBytes) // the preserved fields have enlarged it
+            throw CreateValueSizeException(valueBytes.Length);
         return new RowWrite(WriteKind.Set, sortKey, TableItem.EncodeContent(keyBytes, valueBytes), lifetime.Kind, lifetime.Milliseconds);
     }
 
@@ -64,6 +70,9 @@ internal sealed class RowCodec<TKey, TValue>(StoreId store, ValueCodec<TValue> v
         ValidateKeySize(CanonicalCodec<TKey>.Instance.Converter.Encode(in key).Length);
         return new RowWrite(kind, sortKey, [], lifetime.Kind, lifetime.Milliseconds);
     }
+
+    private TableLimitException CreateValueSizeException(long minimumBytes) =>
+        TableLimits.CreateException(store, minimumBytes, TableLimits.MaxValueBytes, "bytes in a value", "Split the value into several rows", "at least ");
 
     private void ValidateKeySize(int bytes) => TableLimits.Validate(store, bytes, TableLimits.MaxKeyBytes, "bytes in a key", "Use a hash of the key");
 }

@@ -31,9 +31,12 @@ internal sealed record TableLimits(
     public static void Validate(StoreId store, long amount, int limit, string unit, string fix)
     {
         if (amount > limit)
-            throw new TableLimitException(FormattableString.Invariant(
-                $"The table {store:N} allows at most {limit:N0} {unit}, but this call needs {amount:N0}. Nothing was written. {fix}."));
+            throw CreateException(store, amount, limit, unit, fix);
     }
+
+    public static TableLimitException CreateException(StoreId store, long amount, int limit, string unit, string fix, string qualifier = "") =>
+        new(FormattableString.Invariant(
+            $"The table {store:N} allows at most {limit:N0} {unit}, but this call needs {qualifier}{amount:N0}. Nothing was written. {fix}."));
 
     public static void ValidateCommandSize(StoreId store, long bytes, int limit) =>
         Validate(store, bytes, limit, "bytes in a transaction", "Use several transactions, or increase CollectionOptions.MaxCommandBytes");

@@ -2,6 +2,7 @@ using System.Buffers;
 using Mosaik.Groups.Protocol;
 using Mosaik.Groups.Protocol.Raft;
 using Mosaik.Groups.Protocol.Raft.Messages;
+using Mosaik.Postcard;
 using Mosaik.Primitives;
 
 namespace Mosaik.Groups.Driver.Calls;
@@ -18,7 +19,7 @@ internal static class CommandEncoder
     private const int MaxScratchBytes = 2 * BlockBytes;
 
     [ThreadStatic]
-    private static ArrayBufferWriter<byte>? Scratch;
+    private static LimitedBuffer? Scratch;
 
     private static ReadOnlySpan<byte> TimestampPlaceholder => [0, 0, 0, 0, 0, 0, 0, 0];
 
@@ -26,7 +27,8 @@ internal static class CommandEncoder
     public static (ReadOnlyMemory<byte>[] Commands, long Bytes) Encode<T>(
         IDatumCodec<T> codec, ReadOnlySpan<T> commands, GroupOptions options, UniqueId? deduplicationId)
     {
-        var writer = Scratch ?? new ArrayBufferWriter<byte>();
+        var buffer = Scratch ?? new LimitedBuffer();
+        var writer = buffer.Bytes;
         Scratch = null; // if a codec throws, the partly filled buffer is dropped
         var encodedCommands = new ReadOnlyMemory<byte>[commands.Length];
         var firstInBlock = 0;
@@ -40,9 +42,7 @@ internal static class CommandEncoder
                 writer.Write(TimestampPlaceholder); // the leader assigns the timestamp
             if (options.RepeatableCalls) // the group deduplicates retried calls
                 CallEnvelope.Write(deduplicationId, writer);
-            var payloadStart = writer.WrittenCount;
-            Encode(codec, commands[i], writer);
-            ThrowIfTooLarge(writer.WrittenCount - payloadStart, options.MaxCommandBytes);
+            Encode(codec, commands[i], buffer, GetLimit(options.MaxCommandBytes));
             encodedCommands[i] = writer.WrittenMemory[start..]; // records the length; MoveToBlock sets the final location
             totalBytes += encodedCommands[i].Length;
             if (i < commands.Length - 1 && writer.WrittenCount < BlockBytes)
@@ -52,25 +52,28 @@ internal static class CommandEncoder
         }
 
         if (writer.Capacity <= MaxScratchBytes)
-            Scratch = writer; // reuse the buffer unless a large command has enlarged it
+            Scratch = buffer; // reuse the buffer unless a large command has enlarged it
         return (encodedCommands, totalBytes);
     }
 
-    /// <summary>Throws if a command exceeds the configured limit, or does not fit into a message.</summary>
-    public static void ThrowIfTooLarge(int bytes, int maxCommandBytes)
-    {
-        if (bytes > RaftWire.MaxCommandBytes)
-            throw new DatumTooLargeException(bytes, RaftWire.MaxCommandBytes, setting: null);
-        if (bytes > maxCommandBytes)
-            throw new DatumTooLargeException(bytes, maxCommandBytes, nameof(GroupOptions.MaxCommandBytes));
-    }
+    /// <summary>Returns the configured size limit of a command, unless such a command would not fit into a message.</summary>
+    public static int GetLimit(int maxCommandBytes) => Math.Min(maxCommandBytes, RaftWire.MaxCommandBytes);
+
+    public static DatumTooLargeException CreateTooLargeException(OutputLimitException error, int maxCommandBytes) =>
+        error.MinimumBytes > RaftWire.MaxCommandBytes
+            ? DatumTooLargeException.FromMinimumSize(error.MinimumBytes, RaftWire.MaxCommandBytes, setting: null)
+            : DatumTooLargeException.FromMinimumSize(error.MinimumBytes, maxCommandBytes, nameof(GroupOptions.MaxCommandBytes));
 
     /// <summary>Encodes one value, and wraps the codec's exceptions.</summary>
-    public static void Encode<T>(IDatumCodec<T> codec, T value, ArrayBufferWriter<byte> writer)
+    public static void Encode<T>(IDatumCodec<T> codec, T value, LimitedBuffer buffer, int maxBytes = int.MaxValue)
     {
         try
         {
-            codec.Encode(value, writer);
+            buffer.Append(codec, value, maxBytes);
+        }
+        catch (OutputLimitException error)
+        {
+            throw CreateTooLargeException(error, maxBytes);
         }
         catch (Exception error) when (error is not OutOfMemoryException)
         {
