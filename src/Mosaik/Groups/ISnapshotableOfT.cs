@@ -8,7 +8,7 @@ namespace Mosaik.Groups;
 /// is part of the group id.
 /// </summary>
 /// <remarks>
-/// A snapshot is read back and compared with the state before it is used, so a state that JSON cannot preserve is refused. A later release
+/// A snapshot is read back and compared with the state if the heap has room for that, so a state that JSON cannot preserve is refused. A later release
 /// can add or remove properties. The group applies no commands during a snapshot, so a state of more than about 10 MB should implement
 /// <see cref="ISnapshotable"/> with <see cref="ISnapshotable.HasImmutablePieces"/> instead.
 /// </remarks>

@@ -31,8 +31,15 @@ internal sealed class GroupMemory
     /// <summary>The maximum size of the log entries that a leader retains for members that are catching up.</summary>
     public long MaxRetainedLogBytes => HeapLimit / 8;
 
-    /// <summary>The maximum size of a handwritten snapshot's copy in memory. The disk, the backup and each lagging member have their own copy.</summary>
+    /// <summary>The maximum size of a snapshot's copy in memory. The disk, the backup and each lagging member have their own copy.</summary>
     public long MaxSnapshotCopyBytes => HeapLimit / 32;
+
+    /// <summary>
+    /// The size of the largest typed state whose JSON can now be decoded beside the state, to verify or hash it. The buffers and the copy
+    /// need up to ten times that size.
+    /// </summary>
+    public int MaxDecodedJsonBytes =>
+        (int)Math.Min(Array.MaxLength, Math.Max(HeapLimit / 64, ((HeapLimit / 4 * 3) - GC.GetTotalMemory(forceFullCollection: false)) / 10));
 
     /// <summary>The maximum size of the log entries that are appended while a snapshot is being saved.</summary>
     public long MaxLogBytesDuringSnapshot => HeapLimit / 12;

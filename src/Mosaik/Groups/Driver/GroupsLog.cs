@@ -276,6 +276,11 @@ internal static partial class GroupsLog
         + "Return chunks that later commands cannot change, and set HasImmutablePieces.")]
     public static partial void SnapshotCopyIsLarge(ILogger logger, Exception? fileError, GroupId group, long bytes);
 
+    [LoggerMessage(9480, LogLevel.Warning,
+        "Group {Group:N}: the state has {Bytes} bytes of JSON, and the heap has no room for a copy. Its snapshots are saved without verification, "
+        + "and this member is not compared with the others. Raise the memory limit, or write the snapshots by hand.")]
+    public static partial void StateIsNotVerified(ILogger logger, GroupId group, long bytes);
+
     [LoggerMessage(9273, LogLevel.Warning,
         "Group {Group:N}: an immutable collection in a query result of type {Type} is not copied, although its elements have read-only views "
         + "such as IReadOnlyList<T>. If Apply modifies what they show, the result changes. Use immutable types for them, or set StrictnessLevel to 1, which copies them.")]

@@ -17,22 +17,38 @@ internal sealed class ApplicationSnapshots(Func<ISnapshotable> getMachine, Actio
 
     private readonly bool _isTyped = getMachine().TypedState is not null;
     private long _snapshotBytes, _commandBytesSinceMeasuring, _commandCount, _nextTrialAt = 1;
-    private bool _hasState, _hasReportedLargeCopy, _hasReportedLoad;
+    private double _growthPerCommandByte = 8; // until it is measured: JSON can be several times as large as a binary command
+    private bool _hasState, _hasReportedLargeCopy, _hasReportedLargeState, _hasReportedLoad;
 
     /// <summary>The estimated heap size of a typed state, or null for a state machine that writes its own snapshots.</summary>
     public long? StateBytes => _isTyped ? HeapBytesPerJsonByte * _snapshotBytes : null;
 
+    private GroupMemory Memory => context.NodeContext.Memory;
+
+    // Measuring pauses the group, so only a state that approaches the quota is measured in small steps, which keep its warning timely.
+    private long MaxUnmeasuredGrowth => Math.Max(StateBytes > Memory.HeapLimit / 5 ? _snapshotBytes / 6 : _snapshotBytes, SmallStateBytes);
+
     /// <summary>Returns the chunks of a snapshot in a form that later commands cannot change.</summary>
-    public static IEnumerable<ReadOnlyMemory<byte>> Capture(ISnapshotable machine, long maxHeapBytes = long.MaxValue, Action<Exception?>? onExceeded = null) =>
-        machine.HasImmutablePieces ? machine.Save() : SnapshotCopy.Create(machine.Save(), maxHeapBytes, onExceeded);
+    public static IEnumerable<ReadOnlyMemory<byte>> Capture(ISnapshotable machine, long maxHeapBytes = long.MaxValue, Action<Exception?>? onExceeded = null)
+    {
+        if (machine.HasImmutablePieces)
+            return machine.Save();
+        var copy = SnapshotCopy.Create(machine.Save(), maxHeapBytes);
+        if (copy.Bytes > maxHeapBytes)
+            onExceeded?.Invoke(copy.FileError);
+        return copy.Release();
+    }
 
     public IEnumerable<ReadOnlyMemory<byte>> Save()
     {
         if (!_isTyped)
-            return Capture(getMachine(), context.NodeContext.Memory.MaxSnapshotCopyBytes, ReportLargeCopy);
-        List<ReadOnlyMemory<byte>> list = [.. Capture(getMachine())];
-        RecordSize(list);
-        return list;
+            return Capture(getMachine(), Memory.MaxSnapshotCopyBytes, ReportLargeCopy);
+        var chunks = getMachine().Save();
+        var copy = chunks as SnapshotCopy ?? SnapshotCopy.Create(chunks, Memory.MaxSnapshotCopyBytes); // the application may have its own Save
+        if (copy.FileError is { } fileError)
+            ReportLargeCopy(fileError);
+        RecordSize(copy.Bytes);
+        return copy.Release();
     }
 
     public void Load(IReadOnlyList<ReadOnlyMemory<byte>> pieces) => Consume(new(pieces));
@@ -42,7 +58,17 @@ internal sealed class ApplicationSnapshots(Func<ISnapshotable> getMachine, Actio
         // A state machine that owns resources, or that fetches differences to its state, must stay the same instance.
         var renew = _hasState && !_isTyped && getMachine() is not (IStateTransfer or IDisposable or IAsyncDisposable) ? renewMachine : null;
         _hasState = true;
-        RecordSize(pieces);
+        _commandBytesSinceMeasuring = 0; // the earlier commands have not caused this size
+        RecordSize(pieces.Sum(static chunk => (long)chunk.Length));
+        if (_isTyped && _snapshotBytes > Memory.MaxSnapshotCopyBytes)
+        {
+            // The heap may have no room for both the chunks and the state.
+            using var copy = new SnapshotCopy(Memory.MaxSnapshotCopyBytes);
+            while (pieces.TryDequeue(out var chunk))
+                copy.Add(chunk.Span);
+            getMachine().Load(copy);
+            return;
+        }
 
         // Load may only add to the state that it finds, which needs a new instance. But the application may hold the current instance.
         if (renew is not null && context.NodeContext.Policy.StrictnessLevel < 1)
@@ -63,7 +89,7 @@ internal sealed class ApplicationSnapshots(Func<ISnapshotable> getMachine, Actio
 
     /// <summary>
     /// Tries a snapshot of a typed state after 1, 2, 4, … commands, so that a state that cannot be saved is reported during development and
-    /// not at the first compaction. The state is also measured whenever the commands could have doubled its size.
+    /// not at the first compaction. The state is also measured whenever the commands could have enlarged it considerably.
     /// </summary>
     public void OnApplied(ReadOnlySpan<ReadOnlyMemory<byte>> commands)
     {
@@ -74,13 +100,14 @@ internal sealed class ApplicationSnapshots(Func<ISnapshotable> getMachine, Actio
         foreach (var command in commands)
             _commandBytesSinceMeasuring += command.Length;
         var isTrialDue = _commandCount >= _nextTrialAt;
-        if (!isTrialDue && _commandBytesSinceMeasuring < Math.Max(_snapshotBytes, SmallStateBytes))
+        var mayHaveGrown = _commandBytesSinceMeasuring >= Math.Max(_snapshotBytes, SmallStateBytes)
+            || _commandBytesSinceMeasuring * _growthPerCommandByte >= MaxUnmeasuredGrowth;
+        if (!isTrialDue && !mayHaveGrown)
             return;
-        _commandBytesSinceMeasuring = 0;
         _nextTrialAt = isTrialDue ? 2 * _commandCount : _nextTrialAt;
         try
         {
-            _snapshotBytes = getMachine().TypedState?.Measure() ?? 0;
+            RecordSize(getMachine().TypedState?.Measure() ?? 0);
             if (isTrialDue && _snapshotBytes <= SmallStateBytes)
             {
                 _ = Save();
@@ -89,6 +116,7 @@ internal sealed class ApplicationSnapshots(Func<ISnapshotable> getMachine, Actio
         }
         catch (Exception error) when (error is not OutOfMemoryException)
         {
+            _commandBytesSinceMeasuring = 0;
             context.ReportFailedSnapshot(error);
         }
     }
@@ -97,7 +125,7 @@ internal sealed class ApplicationSnapshots(Func<ISnapshotable> getMachine, Actio
     private bool TryLoadIntoUsedMachine(Queue<ReadOnlyMemory<byte>> pieces)
     {
         // A large snapshot is released while it loads, so it could not be loaded again.
-        if (_snapshotBytes > context.NodeContext.Memory.MaxSnapshotCopyBytes)
+        if (_snapshotBytes > Memory.MaxSnapshotCopyBytes)
         {
             getMachine().Consume(pieces);
             return true;
@@ -117,8 +145,15 @@ internal sealed class ApplicationSnapshots(Func<ISnapshotable> getMachine, Actio
     private void ReportLargeCopy(Exception? fileError)
     {
         if (!Interlocked.Exchange(ref _hasReportedLargeCopy, true))
-            GroupsLog.SnapshotCopyIsLarge(context.Logger, fileError, context.GroupId, context.NodeContext.Memory.MaxSnapshotCopyBytes);
+            GroupsLog.SnapshotCopyIsLarge(context.Logger, fileError, context.GroupId, Memory.MaxSnapshotCopyBytes);
     }
 
-    private void RecordSize(IEnumerable<ReadOnlyMemory<byte>> chunks) => _snapshotBytes = chunks.Sum(static chunk => (long)chunk.Length);
+    private void RecordSize(long bytes)
+    {
+        if (_commandBytesSinceMeasuring > 0)
+            _growthPerCommandByte = Math.Max(0, bytes - _snapshotBytes) / (double)_commandBytesSinceMeasuring;
+        (_snapshotBytes, _commandBytesSinceMeasuring) = (bytes, 0);
+        if (_isTyped && bytes > Memory.MaxDecodedJsonBytes && !Interlocked.Exchange(ref _hasReportedLargeState, true))
+            GroupsLog.StateIsNotVerified(context.Logger, context.GroupId, bytes);
+    }
 }

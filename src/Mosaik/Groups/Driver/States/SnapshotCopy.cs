@@ -1,57 +1,71 @@
+using System.Collections;
 using Microsoft.Win32.SafeHandles;
 
 namespace Mosaik.Groups.Driver.States;
 
 /// <summary>
-/// Copies the chunks of a handwritten snapshot before the next command is applied. Chunks beyond a memory budget go to a temporary file,
+/// The chunks of a snapshot, copied so that later commands cannot change them. Chunks beyond a memory budget go to a temporary file,
 /// because a state that fills most of the heap cannot be held twice.
 /// </summary>
-internal static class SnapshotCopy
+/// <param name="maxHeapBytes">The memory budget.</param>
+internal sealed class SnapshotCopy(long maxHeapBytes) : IReadOnlyList<ReadOnlyMemory<byte>>, IDisposable
 {
-    /// <param name="chunks">The result of <see cref="ISnapshotable.Save"/>.</param>
-    /// <param name="maxHeapBytes">The memory budget.</param>
-    /// <param name="onExceeded">Called if the budget is exceeded, with the error if the file has failed and the heap holds the excess.</param>
-    /// <returns>The copy, which can be enumerated once.</returns>
-    public static IEnumerable<ReadOnlyMemory<byte>> Create(IEnumerable<ReadOnlyMemory<byte>> chunks, long maxHeapBytes, Action<Exception?>? onExceeded)
+    private readonly List<(byte[]? Bytes, long FileOffset, int Length)> _chunks = [];
+    private SafeFileHandle? _file;
+    private long _fileBytes;
+
+    public int Count => _chunks.Count;
+
+    public long Bytes { get; private set; }
+
+    /// <summary>The error if the file has failed, so that the heap holds the excess.</summary>
+    public Exception? FileError { get; private set; }
+
+    public ReadOnlyMemory<byte> this[int index] => _chunks[index].Bytes ?? Read(_chunks[index].FileOffset, _chunks[index].Length);
+
+    public static SnapshotCopy Create(IEnumerable<ReadOnlyMemory<byte>> chunks, long maxHeapBytes)
     {
-        Queue<(byte[]? Bytes, int Length)> copies = [];
-        SafeFileHandle? file = null;
-        Exception? fileError = null;
-        var (totalBytes, fileBytes) = (0L, 0L);
+        var copy = new SnapshotCopy(maxHeapBytes);
         try
         {
             // Each chunk is copied before the next one is requested, because an iterator may refill its buffer.
             foreach (var chunk in chunks)
-            {
-                totalBytes += chunk.Length;
-                copies.Enqueue((totalBytes > maxHeapBytes && fileError is null && TryWrite(chunk.Span) ? null : chunk.ToArray(), chunk.Length));
-            }
+                copy.Add(chunk.Span);
+            return copy;
         }
         catch
         {
-            file?.Dispose();
+            copy.Dispose();
             throw;
         }
+    }
 
-        if (totalBytes > maxHeapBytes)
-            onExceeded?.Invoke(fileError);
-        return Release(copies, file);
+    public void Add(ReadOnlySpan<byte> chunk)
+    {
+        var offset = _fileBytes;
+        Bytes += chunk.Length;
+        _chunks.Add((Bytes > maxHeapBytes && FileError is null && TryWrite(chunk) ? null : chunk.ToArray(), offset, chunk.Length));
+    }
 
-        bool TryWrite(ReadOnlySpan<byte> chunk)
+    /// <summary>Returns the chunks once, releases each as it is read, and then disposes the copy.</summary>
+    public IEnumerable<ReadOnlyMemory<byte>> Release()
+    {
+        using (this)
         {
-            try
+            for (var i = 0; i < Count; i++)
             {
-                RandomAccess.Write(file ??= CreateFile(), chunk, fileBytes);
-                fileBytes += chunk.Length;
-                return true;
-            }
-            catch (Exception error) when (error is IOException or UnauthorizedAccessException)
-            {
-                fileError = error;
-                return false;
+                var chunk = this[i];
+                _chunks[i] = default;
+                yield return chunk;
             }
         }
     }
+
+    public IEnumerator<ReadOnlyMemory<byte>> GetEnumerator() => Enumerable.Range(0, Count).Select(index => this[index]).GetEnumerator();
+
+    IEnumerator IEnumerable.GetEnumerator() => GetEnumerator();
+
+    public void Dispose() => _file?.Dispose();
 
     // Only the owner can read the file. It is deleted while it is open, so that a crash leaves nothing behind.
     private static SafeFileHandle CreateFile()
@@ -67,15 +81,30 @@ internal static class SnapshotCopy
         }
     }
 
-    private static IEnumerable<ReadOnlyMemory<byte>> Release(Queue<(byte[]? Bytes, int Length)> copies, SafeFileHandle? file)
+    private bool TryWrite(ReadOnlySpan<byte> chunk)
     {
-        using var stream = file is null ? Stream.Null : new FileStream(file, FileAccess.Read);
-        while (copies.TryDequeue(out var copy))
+        try
         {
-            var bytes = copy.Bytes ?? new byte[copy.Length];
-            if (copy.Bytes is null)
-                stream.ReadExactly(bytes);
-            yield return bytes;
+            RandomAccess.Write(_file ??= CreateFile(), chunk, _fileBytes);
+            _fileBytes += chunk.Length;
+            return true;
         }
+        catch (Exception error) when (error is IOException or UnauthorizedAccessException)
+        {
+            FileError = error;
+            return false;
+        }
+    }
+
+    private byte[] Read(long offset, int length)
+    {
+        var bytes = GC.AllocateUninitializedArray<byte>(length);
+        for (var filled = 0; filled < length;)
+        {
+            var count = RandomAccess.Read(_file!, bytes.AsSpan(filled), offset + filled); // a chunk without bytes is in the file
+            filled += count > 0 ? count : throw new EndOfStreamException("The temporary file of a snapshot is truncated.");
+        }
+
+        return bytes;
     }
 }

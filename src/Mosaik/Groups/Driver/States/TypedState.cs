@@ -14,7 +14,12 @@ namespace Mosaik.Groups.Driver.States;
 /// </summary>
 internal sealed class TypedState<TState>(ISnapshotable<TState> machine) : ITypedState
 {
+    private const int MeasuredChunkBytes = 16 * 1024;
+
     public object? Value => machine.State;
+
+    /// <summary>The limits of the process's heap. Only tests change them.</summary>
+    public GroupMemory Memory { get => field ??= new(); init; }
 
     private JsonDatumCodec<TState> Codec => field ??= CreateCodec(machine.SerializerOptions);
 
@@ -34,7 +39,7 @@ internal sealed class TypedState<TState>(ISnapshotable<TState> machine) : ITyped
 
         try
         {
-            _ = Save();
+            Save().Dispose();
         }
         catch (Exception error) when (error is InvalidDataException or NotSupportedException or JsonException)
         {
@@ -42,37 +47,73 @@ internal sealed class TypedState<TState>(ISnapshotable<TState> machine) : ITyped
         }
     }
 
-    public long Measure() => Codec.Encode(machine.State).Length;
+    public long Measure()
+    {
+        var bytes = 0L;
+        Codec.EncodeChunks(machine.State, MeasuredChunkBytes, chunk => bytes += chunk.Length);
+        return bytes;
+    }
 
     public (int Bytes, Func<ulong?> ComputeHash) CaptureForHash()
     {
         var state = machine.State;
         var isProjected = !Equals(state, machine.State); // the getter builds new collections for each call
-        var json = Codec.Encode(state);
-        return (json.Length, () => JsonStateHash.Compute(json, Contract, isProjected));
+        try
+        {
+            var json = Codec.Encode(state, Memory.MaxDecodedJsonBytes);
+            return (json.Length, () => JsonStateHash.Compute(json, Contract, isProjected));
+        }
+        catch (OutputLimitException)
+        {
+            return (0, static () => null); // ApplicationSnapshots reports a state of this size
+        }
     }
 
+    /// <summary>Takes a snapshot, and verifies it if the heap has room for a second state.</summary>
     /// <exception cref="InvalidDataException">A member that loaded the snapshot would have another state.</exception>
-    public List<ReadOnlyMemory<byte>> Save()
+    public SnapshotCopy Save()
     {
-        List<ReadOnlyMemory<byte>> chunks = [Schema.Header];
-        var state = machine.State;
-        var json = Codec.Encode(state);
-        Verify(state, Decode(json));
-        for (var rest = json.AsMemory(); !rest.IsEmpty; rest = rest[chunks[^1].Length..])
-            chunks.Add(rest[..Math.Min(rest.Length, ISnapshotable.MaxPieceBytes)]);
-        return chunks;
+        var chunks = SnapshotCopy.Create([Schema.Header], Memory.MaxSnapshotCopyBytes);
+        try
+        {
+            var state = machine.State;
+            Codec.EncodeChunks(state, ISnapshotable.MaxPieceBytes, chunks.Add);
+            if (chunks.Bytes <= Memory.MaxDecodedJsonBytes)
+                Verify(state, Decode(chunks));
+            return chunks;
+        }
+        catch
+        {
+            chunks.Dispose();
+            throw;
+        }
     }
 
     /// <exception cref="InvalidDataException">The snapshot does not fit the type.</exception>
     public void Load(IReadOnlyList<ReadOnlyMemory<byte>> chunks)
     {
         Schema.CheckCanRead(chunks.Count > 0 ? chunks[0].Span : default);
-        machine.State = Decode(ChunkAssembler.Concatenate([.. chunks.Skip(1)]));
+        machine.State = Decode(chunks);
     }
 
     private static JsonDatumCodec<TState> CreateCodec(JsonSerializerOptions? options) =>
         (JsonDatumCodec<TState>)MachineFormat.GetCodec<TState>(options is null ? DatumFormat.Json() : DatumFormat.Json(options));
+
+    private TState Decode(IReadOnlyList<ReadOnlyMemory<byte>> chunks)
+    {
+        if (chunks.Count == 2)
+            return Decode(chunks[1].Span);
+        try
+        {
+            using var json = new ChunkStream(chunks, firstIndex: 1);
+            return JsonSerializer.Deserialize(json, Codec.ReadContract)!; // null only if the state was null
+        }
+        catch (Exception error) when (error is not OutOfMemoryException)
+        {
+            // A converter may be unable to read a stream, or may support only writing. Any other error occurs again.
+            return Decode(ChunkAssembler.Concatenate([.. chunks.Skip(1)]));
+        }
+    }
 
     private TState Decode(ReadOnlySpan<byte> json) => Codec.Decode(json, out var state) is { } error
         ? throw new InvalidDataException($"The snapshot cannot be read as {typeof(TState).GetDisplayName()}: {error.GetBaseException().Message}", error)
