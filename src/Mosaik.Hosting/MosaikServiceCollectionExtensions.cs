@@ -90,7 +90,13 @@ public static class MosaikServiceCollectionExtensions
         services.AddSingleton<IHostedService>(provider => new NodeService(provider, registration));
         if (registration.Key is null)
             services.AddHostedService<LiveSettingsService>();
-        // Insert at the front, so that the host stops this service last.
+        // Insert at the front, so that the host stops these services last.
+        if (!services.Any(static service => service.ServiceType == typeof(DrainPhase)))
+        {
+            services.AddSingleton(static provider => new DrainPhase(provider));
+            services.Insert(0, ServiceDescriptor.Singleton<IHostedService>(static provider => provider.GetRequiredService<DrainPhase>()));
+        }
+
         services.Insert(0, ServiceDescriptor.Singleton<IHostedService>(
             provider => new NodeDeparture(provider, provider.GetRequiredKeyedService<NodeStarter>(registration.ServiceKey))));
         services.AddHealthChecks().Add(NodeHealthCheck.CreateLivenessCheck(registration)).Add(NodeHealthCheck.CreateReadinessCheck(registration));

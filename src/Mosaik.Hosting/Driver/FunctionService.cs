@@ -9,11 +9,8 @@ namespace Mosaik.Hosting.Driver;
 /// <remarks>The handlers accept local calls until all hosted services have stopped, because draining requests and jobs may call them.</remarks>
 internal sealed class FunctionService(IServiceProvider provider, NodeRegistration node) : EagerBackgroundService, IHostedLifecycleService
 {
-    /// <summary>The fraction of the host's shutdown timeout after which calls are canceled, so that the node has time to leave.</summary>
-    private const double DrainFraction = 0.75;
-
     // A host can be stopped twice concurrently, and the first caller may already have disposed the provider.
-    private readonly TimeSpan _shutdownTimeout = provider.ShutdownTimeout;
+    private readonly DrainPhase _drain = provider.GetRequiredService<DrainPhase>();
     private readonly TimeProvider _clock = provider.Clock;
 
     private readonly List<HandlerDriver> _handlers = [];
@@ -36,22 +33,21 @@ internal sealed class FunctionService(IServiceProvider provider, NodeRegistratio
                 scope.ServiceProvider.GetRequiredService(function.HandlerType);
         }
 
+        _drain.Add(token => DrainAsync(isLeaderOnly: false, token));
+        _drain.Add(token => DrainAsync(isLeaderOnly: true, token), isLast: true); // their calls cannot fail over while this node leads
         await base.StartAsync(cancellationToken).ConfigureAwait(false);
     }
 
     public async Task StoppingAsync(CancellationToken cancellationToken)
     {
-        await base.StopAsync(CancellationToken.None).ConfigureAwait(false); // the list of handlers is then final
+        await StopAsync(CancellationToken.None).ConfigureAwait(false); // the list of handlers is then final
 
-        // Other services may use up the time for draining. Leader-only handlers continue for a while, because their calls cannot fail over yet.
+        // Other services may delay the drain phase.
         foreach (var handler in _handlers.Where(static handler => handler.Options.GetLeadershipToken is null))
             handler.RefuseOtherNodes();
-        if (_shutdownTimeout != Timeout.InfiniteTimeSpan)
-            _drainLimit = LimitDrainAsync(_shutdownTimeout * DrainFraction);
+        if (_drain.Limit != Timeout.InfiniteTimeSpan)
+            _drainLimit = LimitDrainAsync(_drain.Limit);
     }
-
-    public override Task StopAsync(CancellationToken cancellationToken) =>
-        Task.WhenAll(_handlers.Select(handler => handler.FinishRunningCallsAsync(cancellationToken)));
 
     public async Task StoppedAsync(CancellationToken cancellationToken)
     {
@@ -74,6 +70,13 @@ internal sealed class FunctionService(IServiceProvider provider, NodeRegistratio
 
         foreach (var function in provider.GetKeyedServices<HostedFunction>(node))
             _handlers.Add(function.Serve(provider).Driver);
+    }
+
+    private async Task DrainAsync(bool isLeaderOnly, CancellationToken cancellationToken)
+    {
+        await StopAsync(CancellationToken.None).ConfigureAwait(false); // a host may run all StoppingAsync methods concurrently
+        var handlers = _handlers.Where(handler => isLeaderOnly == (handler.Options.GetLeadershipToken is not null));
+        await Task.WhenAll(handlers.Select(handler => handler.FinishRunningCallsAsync(cancellationToken))).ConfigureAwait(false);
     }
 
     private async Task LimitDrainAsync(TimeSpan limit)

@@ -41,13 +41,15 @@ internal sealed class WorkQueueService<T>(IServiceProvider provider, NodeRegistr
                 scope.ServiceProvider.GetRequiredService(type);
         }
 
+        if (_workers.Count > 0)
+            provider.GetRequiredService<DrainPhase>().Add(StopAsync);
         await base.StartAsync(cancellationToken).ConfigureAwait(false);
     }
 
-    /// <summary>Stops taking jobs early, so that jobs and web requests drain concurrently. The canceled token skips the wait for the jobs.</summary>
+    /// <summary>Stops taking jobs early, because other services may delay the drain phase. The canceled token skips the wait for the jobs.</summary>
     public Task StoppingAsync(CancellationToken cancellationToken) => base.StopAsync(new CancellationToken(canceled: true));
 
-    /// <summary>Waits for the running jobs. If the host stops waiting first, their handlers are canceled.</summary>
+    /// <summary>Waits for the running jobs. If the drain phase or the host stops waiting first, their handlers are canceled.</summary>
     public override async Task StopAsync(CancellationToken cancellationToken)
     {
         await base.StopAsync(cancellationToken).ConfigureAwait(false);
