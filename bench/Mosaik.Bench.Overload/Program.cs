@@ -4,11 +4,24 @@ using Mosaik.Bench.Overload;
 const double Target = 0.7;
 
 CultureInfo.CurrentCulture = CultureInfo.InvariantCulture;
+if (args is ["--fixed-rate", var path])
+{
+    await File.WriteAllLinesAsync(path, [
+        "workload,offered,succeeded,refused,failed,pending",
+        .. from workload in FixedRate.Workloads
+           from factor in (double[])[0.5, 1, 2, 10]
+           let offered = (int)(factor * FixedRate.Capacity)
+           let result = FixedRate.Measure(workload, offered, warmUpSeconds: 30, seconds: 30)
+           select $"{workload},{offered},{result.Succeeded:F1},{result.Refused:F1},{result.Failed:F1},{result.MaxPending}",
+    ]);
+    return 0;
+}
+
 var (rounds, names) = args is ["--rounds", var text, .. var rest] && int.TryParse(text, CultureInfo.InvariantCulture, out var count) ? (count, rest) : (3, args);
 var known = Workloads.All.Select(static workload => workload.Name).ToList();
 if (rounds < 1 || !names.All(known.Contains))
 {
-    Console.Error.WriteLine($"Usage: [--rounds n] [workload]…\nWorkloads: {string.Join(' ', known)}\nThe exit code is 2 if a workload misses the target.");
+    Console.Error.WriteLine($"Usage: [--rounds n] [workload]… | --fixed-rate file\nWorkloads: {string.Join(' ', known)}\nThe exit code is 2 if a workload misses the target.");
     return 64;
 }
 

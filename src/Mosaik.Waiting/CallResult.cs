@@ -8,6 +8,9 @@ internal sealed class CallResult<T>(TaskScheduler scheduler) : WaitSource<T>(sch
 {
     private bool _isCompleted;
 
+    /// <summary>Whether the call has a result or an exception, or its caller has canceled the wait.</summary>
+    public bool IsCompleted => Volatile.Read(ref _isCompleted);
+
     public ValueTask<T> WaitAsync(CancellationToken cancellationToken = default)
     {
         if (cancellationToken.IsCancellationRequested && !Volatile.Read(ref _isCompleted))

@@ -10,6 +10,7 @@ using Mosaik.Groups.Protocol.Calls;
 using Mosaik.Postcard;
 using Mosaik.Primitives;
 using Mosaik.Quotas.Driver;
+using Mosaik.Quotas.Protocol;
 using Mosaik.Waiting;
 
 namespace Mosaik.Collections;
@@ -322,7 +323,7 @@ public abstract partial class CollectionReader : IAsyncDisposable, IDisposable
             await instance.Group.Completion.ConfigureAwait(false);
     }
 
-    private long ReserveQuota(ReadOnlyMemory<byte> command, int itemCount)
+    private Reservation ReserveQuota(ReadOnlyMemory<byte> command, int itemCount)
     {
         // If this cheap upper bound does not fit, the quota calls getGrowth, which estimates more closely on a scratch state machine.
         var maxGrowthBytes = command.Length + ((long)itemCount * CollectionCore.MaxItemOverhead);
@@ -371,7 +372,7 @@ public abstract partial class CollectionReader : IAsyncDisposable, IDisposable
     private async ValueTask<Revision> ExecuteAsync<TArguments>(
         ReadOnlyMemory<byte> command, TArguments arguments, CancellationToken cancellationToken, int itemCount = 1)
     {
-        var reservedBytes = ReserveQuota(command, itemCount);
+        var reservation = ReserveQuota(command, itemCount);
         try
         {
             var write = Instance.IsMigrating
@@ -387,7 +388,7 @@ public abstract partial class CollectionReader : IAsyncDisposable, IDisposable
         }
         finally
         {
-            Instance.Group.Quota.Release(reservedBytes);
+            Instance.Group.Quota.Release(reservation);
         }
     }
 
@@ -395,7 +396,7 @@ public abstract partial class CollectionReader : IAsyncDisposable, IDisposable
     private async ValueTask<ReplyAt<bool>> ExecuteWithReplyAsync<TArguments>(
         ReadOnlyMemory<byte> command, TArguments arguments, CancellationToken cancellationToken, Func<ReadOnlyMemory<byte>[]>? rebuild = null)
     {
-        var reservedBytes = ReserveQuota(command, itemCount: 1);
+        var reservation = ReserveQuota(command, itemCount: 1);
         try
         {
             var retry = WriteRetry with { Rebuild = rebuild };
@@ -412,7 +413,7 @@ public abstract partial class CollectionReader : IAsyncDisposable, IDisposable
         }
         finally
         {
-            Instance.Group.Quota.Release(reservedBytes);
+            Instance.Group.Quota.Release(reservation);
         }
     }
 

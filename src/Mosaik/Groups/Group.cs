@@ -184,6 +184,7 @@ public partial class Group<TCommand, TQuery, TResult> : IAsyncDisposable, IDispo
     /// <exception cref="DatumTooLargeException">
     /// The serialized command exceeds <see cref="GroupOptions.MaxCommandBytes"/>.
     /// </exception>
+    /// <exception cref="QuotaExceededException">The commands that are already waiting have used up the node's memory quota.</exception>
     public ValueTask<LogIndex> ExecuteAsync(TCommand command, CancellationToken cancellationToken = default) =>
         SubmitSingleAsync(command, SubmitMode.WaitForCommit, retry: default, cancellationToken);
 
@@ -322,9 +323,10 @@ public partial class Group<TCommand, TQuery, TResult> : IAsyncDisposable, IDispo
 
         // During a rolling upgrade, a member with an older release may be unable to decode the commands. Check now and before each retry.
         call.Retry?.GetRetryBlocker = CreateRetryBlockerCheck(commands.ToArray());
-        if (GetUpgradePendingError(commands) is not { } upgradeError)
+        Exception? backlogError = _driver.CallQueue.BacklogBytes is > 0 and var backlogBytes ? QuotaPort.CheckBacklog(backlogBytes) : null;
+        if ((backlogError ?? GetUpgradePendingError(commands)) is not { } error)
             return Submit(call);
-        call.Fail(upgradeError);
+        call.Fail(error);
         return call;
     }
 

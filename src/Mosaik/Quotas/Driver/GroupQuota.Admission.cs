@@ -15,7 +15,7 @@ internal sealed partial class GroupQuota
     // members. n is capped at this value, because a smaller fraction would reject ordinary bursts.
     private const int MaxAssumedWriters = 4;
 
-    private long _inFlightBytes;
+    private long _inFlightBytes, _backlogBytes;
 
     /// <summary>The work queue whose job handler is running in the current async flow, or null. Handlers may use the reserves.</summary>
     public static AsyncLocal<object?> HandlerQueue { get; } = new();
@@ -26,6 +26,22 @@ internal sealed partial class GroupQuota
     {
         Interlocked.Add(ref _inFlightBytes, -bytes);
         Budget.AddInFlight(-bytes);
+    }
+
+    public void Release(Reservation reservation)
+    {
+        Release(reservation.Bytes);
+        if (reservation.BacklogBytes > 0)
+            Interlocked.Add(ref _backlogBytes, -reservation.BacklogBytes);
+    }
+
+    public QuotaExceededException? CheckBacklog(long waitingBytes)
+    {
+        if (waitingBytes <= QuotaRules.GetMaxBacklogBytes(Budget.MemoryQuota, Budget.Memory))
+            return null;
+        return Report(new QuotaExceededException(
+            $"A write to {context.GroupId:N} was refused, because {Usage.FormatBytes(waitingBytes)} of earlier writes are still waiting, and the "
+            + "memory quota of this node has no room for more. Retry later, or limit the number of concurrent writes."));
     }
 
     /// <summary>Submits a write if it fits within the quotas, and reserves the capacity until the write completes.</summary>
@@ -42,7 +58,7 @@ internal sealed partial class GroupQuota
     public async ValueTask<T> AdmitAsync<TState, T>(
         long bytes, TState state, Func<TState, ValueTask<T>> submit, Func<TState, long>? getGrowth = null, Func<TState, QuotaReserve>? getReserve = null)
     {
-        bytes = Reserve(bytes, state, getGrowth, getReserve);
+        var reservation = Reserve(bytes, state, getGrowth, getReserve);
         try
         {
             var result = await submit(state).ConfigureAwait(false);
@@ -52,23 +68,31 @@ internal sealed partial class GroupQuota
         }
         finally
         {
-            Release(bytes);
+            Release(reservation);
         }
     }
 
     /// <summary>
-    /// Reserves capacity like <see cref="AdmitAsync"/>, for a caller that submits and awaits the write itself. Returns the number of bytes
-    /// to pass to <see cref="Release"/> afterwards.
+    /// Reserves capacity like <see cref="AdmitAsync"/>, for a caller that submits and awaits the write itself. The caller must pass the
+    /// result to <see cref="Release(Reservation)"/> afterwards.
     /// </summary>
     /// <exception cref="QuotaExceededException">The write would exceed a quota.</exception>
-    public long Reserve<TState>(long bytes, TState state, Func<TState, long>? getGrowth, Func<TState, QuotaReserve>? getReserve = null)
+    public Reservation Reserve<TState>(long bytes, TState state, Func<TState, long>? getGrowth, Func<TState, QuotaReserve>? getReserve = null)
     {
         TransactionGuard.CheckWrite(this);
         if (TryReserve(bytes, QuotaReserve.None))
-            return bytes;
+            return new(bytes, BacklogBytes: 0);
+
+        // Overwrites and removals add nothing to the state, so only this check bounds them under overload.
+        if (CheckBacklog(Volatile.Read(ref _backlogBytes)) is { } error)
+            throw error;
         var exactBytes = getGrowth is null ? bytes : Math.Max(0, getGrowth(state));
         var reserve = getReserve?.Invoke(state) ?? (HandlerQueue.Value is null ? QuotaReserve.None : QuotaReserve.Full);
-        return TryReserve(exactBytes, reserve) ? exactBytes : throw ReportQuotaExceeded(exactBytes);
+        if (!TryReserve(exactBytes, reserve))
+            throw ReportQuotaExceeded(exactBytes);
+        var backlogBytes = Math.Max(0, bytes - exactBytes);
+        Interlocked.Add(ref _backlogBytes, backlogBytes);
+        return new(exactBytes, backlogBytes);
     }
 
     /// <summary>
@@ -143,9 +167,13 @@ internal sealed partial class GroupQuota
         usage = usage with { UsedBytes = usage.Limit - (freeBytes * (isDisk ? QuotaRules.DiskAmplification : 1)) };
         var node = member is null ? "this node" : $"the voter {member.Name ?? member.Entry.Id.ToString("S", null)}";
         var certainty = bytes <= freeBytes ? "with the writes in flight it could" : "it would";
-        var error = new QuotaExceededException(
+        return Report(new QuotaExceededException(
             $"A write of {Usage.FormatBytes(bytes)} to {context.GroupId:N} was refused, because {certainty} "
-            + $"exceed the {resource} quota of {node} ({usage} {(isDisk ? "used or reserved" : "in use")}). Reads and removals continue. {fix}");
+            + $"exceed the {resource} quota of {node} ({usage} {(isDisk ? "used or reserved" : "in use")}). Reads and removals continue. {fix}"));
+    }
+
+    private QuotaExceededException Report(QuotaExceededException error)
+    {
         context.Metrics.RecordQuotaExceeded();
         Budget.RequestCheck?.Invoke(); // request a new measurement, because the last one may be outdated
         if (context.LogLimiter.ShouldLog(nameof(QuotasLog.Refused), out _))

@@ -29,11 +29,15 @@ internal sealed class CallQueue(int maxCommands, Action wakeLoop)
     /// </summary>
     private const long MinBytes = 1024 * 1024;
 
+    /// <summary>An estimate of the heap that a waiting call and its caller use in addition to the commands.</summary>
+    private const int CallOverheadBytes = 512;
+
     private readonly Lock _lock = new();
     private readonly Queue<GroupCall> _calls = new();
     private Func<OfflineOutcome?, Exception>? _createClosedError;
     private long _inFlightCommands;
     private long _inFlightBytes;
+    private long _waitingBytes;
     private long _maxBytes = MaxBytes;
     private bool _areCommandsPaused;
 
@@ -73,6 +77,9 @@ internal sealed class CallQueue(int maxCommands, Action wakeLoop)
         }
     }
 
+    /// <summary>The memory that the queued calls use, or 0 while they would fit into the bytes in flight.</summary>
+    public long BacklogBytes => Volatile.Read(ref _waitingBytes) is > MaxBytes and var bytes ? bytes : 0;
+
     public bool IsEmpty
     {
         get
@@ -95,7 +102,10 @@ internal sealed class CallQueue(int maxCommands, Action wakeLoop)
             closedError = _createClosedError?.Invoke(GetUnsubmittedOutcome(call));
             shouldWake = CanDequeue(call);
             if (closedError is null)
+            {
                 _calls.Enqueue(call);
+                _waitingBytes += call.CommandBytes + CallOverheadBytes;
+            }
         }
 
         if (closedError is not null)
@@ -111,7 +121,13 @@ internal sealed class CallQueue(int maxCommands, Action wakeLoop)
             _areCommandsPaused = areCommandsPaused;
             while (batch.Count < maxCalls && _calls.TryPeek(out var call) && CanDequeue(call))
             {
-                batch.Add(_calls.Dequeue());
+                // Commands that their callers have canceled would prolong an overload.
+                var isDropped = BacklogBytes > 0 && call is CommandCall { Result.IsCompleted: true };
+                _calls.Dequeue();
+                _waitingBytes -= call.CommandBytes + CallOverheadBytes;
+                if (isDropped)
+                    continue;
+                batch.Add(call);
                 _inFlightCommands += call.CommandCount;
                 _inFlightBytes += call.CommandBytes;
             }
@@ -149,6 +165,7 @@ internal sealed class CallQueue(int maxCommands, Action wakeLoop)
             _createClosedError ??= createError;
             queuedCalls = [.. _calls];
             _calls.Clear();
+            _waitingBytes = 0;
         }
 
         foreach (var call in queuedCalls)

@@ -31,6 +31,9 @@ internal interface IGroupQuota
     /// </summary>
     long GetMaxRestoredBytes(bool countsOtherGroups);
 
+    /// <summary>Returns the error for a new write if the group's waiting writes have used up the node's memory, and otherwise null. Thread-safe.</summary>
+    QuotaExceededException? CheckBacklog(long waitingBytes);
+
     /// <summary>Removes a group that has stopped from the budget.</summary>
     void Close();
 }
