@@ -277,8 +277,8 @@ internal static partial class GroupsLog
     public static partial void SnapshotCopyIsLarge(ILogger logger, Exception? fileError, GroupId group, long bytes);
 
     [LoggerMessage(9480, LogLevel.Warning,
-        "Group {Group:N}: the state has {Bytes} bytes of JSON, and the heap has no room for a copy. Its snapshots are saved without verification, "
-        + "and this member is not compared with the others. Raise the memory limit, or write the snapshots by hand.")]
+        "Group {Group:N}: the state has {Bytes} bytes of JSON, and the heap has no room for a copy. Whenever that room is missing, snapshots are saved "
+        + "without verification, and this member is not compared with the others. Raise the memory limit, or write the snapshots by hand.")]
     public static partial void StateIsNotVerified(ILogger logger, GroupId group, long bytes);
 
     [LoggerMessage(9273, LogLevel.Warning,

@@ -79,7 +79,8 @@ internal sealed class JsonOutput : IBufferWriter<byte>, IDisposable
     {
         var options = type.Options;
         var maxDepth = options.MaxDepth == 0 ? DefaultMaxDepth : options.MaxDepth;
-        if (_writer is not { Options: var current } || current.Encoder != options.Encoder || current.MaxDepth != maxDepth || current.Indented || options.WriteIndented)
+        if (_writer is not { Options: var current } || current.Encoder != options.Encoder || current.MaxDepth != maxDepth
+            || current.Indented || options.WriteIndented)
         {
             _writer = new Utf8JsonWriter(this, new JsonWriterOptions
             {
