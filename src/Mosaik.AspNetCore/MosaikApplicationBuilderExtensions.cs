@@ -15,7 +15,7 @@ public static class MosaikApplicationBuilderExtensions
     /// <summary>
     /// Adds middleware that responds with 503 Service Unavailable when a request fails because a group or collection
     /// has no leader or has stopped on this replica. The request can succeed later or on another replica. A write that
-    /// violates a unique index gets 409 Conflict.
+    /// violates a unique index gets 409 Conflict. A gRPC call gets the status <c>Unavailable</c> or <c>AlreadyExists</c>.
     /// </summary>
     /// <remarks>
     /// The 503 response is a problem details document (RFC 9457) with a <c>safeToRepeat</c> property. It includes

@@ -1,12 +1,14 @@
+using Microsoft.AspNetCore.Authorization;
 using Microsoft.AspNetCore.Builder;
 using Microsoft.AspNetCore.Diagnostics;
 using Microsoft.AspNetCore.Hosting;
 using Microsoft.AspNetCore.Routing;
+using Microsoft.AspNetCore.SignalR;
+using Microsoft.Extensions.Options;
 using Mosaik.AspNetCore;
 using Mosaik.AspNetCore.Reads;
 using Mosaik.Collections;
 using Mosaik.Hosting;
-using Mosaik.Hosting.Driver;
 
 // The namespace deliberately differs from the folder, so that applications need no additional using directive.
 #pragma warning disable IDE0130
@@ -18,12 +20,14 @@ public static class MosaikReadYourWritesExtensions
 {
     /// <summary>
     /// Makes each HTTP request see every write to a table or collection that was acknowledged before the request began, on any replica. A
-    /// request that needs unavailable data gets 503 Service Unavailable, as with <c>UseMosaikExceptionHandler</c>.
+    /// request that needs unavailable data gets 503 Service Unavailable, as with <c>UseMosaikExceptionHandler</c>, unless the application's
+    /// exception handler chooses a status other than 500.
     /// </summary>
     /// <remarks>
     /// A request waits for one round trip to the leader of each collection that its endpoint reads, and concurrent requests share that round
     /// trip. The call applies to all nodes of the host. It does not apply to caches, queue statistics or work that outlives its request.
-    /// The calls of hosted function handlers have the same guarantee as requests.
+    /// Hub invocations and Blazor Server events have the same guarantee as requests, and so does the work that
+    /// <see cref="MosaikBuilder.UseReadYourWritesInWorkers"/> covers: jobs, function calls, lock holders and leader-only services.
     /// </remarks>
     /// <param name="builder">The node's builder.</param>
     /// <returns>The same builder, for chaining.</returns>
@@ -31,14 +35,17 @@ public static class MosaikReadYourWritesExtensions
     {
         ArgumentNullException.ThrowIfNull(builder);
         var services = builder.Services;
-        if (services.Any(static service => service.ImplementationInstance is ReadYourWritesMarker))
+        if (services.Any(static service => service.ImplementationInstance is RequestReadScopes))
             return builder;
-        services.AddSingleton(new ReadYourWritesMarker());
+        builder.UseReadYourWritesInWorkers();
         var scopes = new RequestReadScopes();
+        var hubScopes = new HubReadScopes();
         services.AddSingleton<MatcherPolicy>(scopes);
 
         // These services run in the order of their registration. The framework's error pages would otherwise turn the failure into a 500.
         services.Insert(0, ServiceDescriptor.Singleton<IStartupFilter>(scopes));
+        services.Insert(0, ServiceDescriptor.Singleton<IAuthorizationHandler>(hubScopes));
+        services.Insert(0, ServiceDescriptor.Singleton<IConfigureOptions<HubOptions>>(new ConfigureOptions<HubOptions>(hubs => hubs.AddFilter(hubScopes))));
         services.Insert(0, ServiceDescriptor.Singleton<IExceptionHandler, UnavailableHandler>());
         services.Insert(0, ServiceDescriptor.Singleton<IDeveloperPageExceptionFilter, UnavailableHandler>());
         return builder;

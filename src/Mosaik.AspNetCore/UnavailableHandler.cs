@@ -2,9 +2,11 @@ using System.Security.Cryptography;
 using System.Text.Json.Nodes;
 using Microsoft.AspNetCore.Diagnostics;
 using Microsoft.AspNetCore.Http;
+using Microsoft.AspNetCore.Http.Features;
 using Microsoft.AspNetCore.Mvc;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Logging;
+using Mosaik.AspNetCore.Errors;
 using Mosaik.Collections;
 using Mosaik.Groups;
 using Mosaik.Groups.Driver.Calls;
@@ -14,8 +16,8 @@ using Mosaik.Primitives;
 namespace Mosaik.AspNetCore;
 
 /// <summary>
-/// Responds with 503 when Mosaik is unavailable on this replica, and with 409 when a write violates a unique index. The exception's message
-/// is logged but not sent to the client, because it reveals node and group names.
+/// Responds with 503 when Mosaik is unavailable on this replica, and with 409 when a write violates a unique index. A gRPC call gets the
+/// corresponding status. The exception's message is logged but not sent to the client, because it reveals node and group names.
 /// </summary>
 internal sealed partial class UnavailableHandler(ILoggerFactory loggers) : IExceptionHandler, IDeveloperPageExceptionFilter
 {
@@ -29,50 +31,86 @@ internal sealed partial class UnavailableHandler(ILoggerFactory loggers) : IExce
     public async Task InvokeAsync(HttpContext context, RequestDelegate next)
     {
         CallerWrites.Track();
+        var body = context.Features.Get<IHttpResponseBodyFeature>();
         try
         {
             await next(context).ConfigureAwait(false);
         }
-        catch (Exception exception) when (FindMosaikCause(exception) is not null)
+        catch (Exception exception) when (FindHandledCause(exception) is not null || context.Features.Get<HeldResponse>() is not null)
         {
-            if (!await TryHandleAsync(context, exception, context.RequestAborted).ConfigureAwait(false))
+            // If the response is held, the application's exception handler has failed too.
+            if (!await TryRespondAsync(context, HeldResponse.End(context, body)?.Error ?? exception).ConfigureAwait(false))
                 throw;
+            return;
+        }
+
+        if (HeldResponse.End(context, body) is { } held)
+        {
+            if (context.Response.StatusCode != StatusCodes.Status500InternalServerError || !await TryRespondAsync(context, held.Error).ConfigureAwait(false))
+                await held.SendAsync(context.Response).ConfigureAwait(false);
+        }
+        else if (GrpcFailure.Find(context) is { } failure)
+        {
+            SetGrpcStatus(failure);
         }
     }
 
     public async Task HandleExceptionAsync(ErrorContext errorContext, Func<ErrorContext, Task> next)
     {
-        if (!await TryHandleAsync(errorContext.HttpContext, errorContext.Exception, errorContext.HttpContext.RequestAborted).ConfigureAwait(false))
+        if (!await TryRespondAsync(errorContext.HttpContext, errorContext.Exception).ConfigureAwait(false))
             await next(errorContext).ConfigureAwait(false);
     }
 
-    public async ValueTask<bool> TryHandleAsync(HttpContext httpContext, Exception exception, CancellationToken cancellationToken)
+    /// <summary>Leaves the exception to the application's handlers. <see cref="InvokeAsync"/> then decides whether to send their response.</summary>
+    public ValueTask<bool> TryHandleAsync(HttpContext httpContext, Exception exception, CancellationToken cancellationToken)
     {
-        if (FindMosaikCause(exception) is not { } error || httpContext.Response.HasStarted)
+        if (FindHandledCause(exception) is not null)
+            HeldResponse.Begin(httpContext, exception);
+        return new(false);
+    }
+
+    private async ValueTask<bool> TryRespondAsync(HttpContext context, Exception exception)
+    {
+        if (FindHandledCause(exception) is not { } error || context.Response.HasStarted)
             return false;
+        context.Response.Clear();
         if (error is DuplicateKeyException duplicate)
         {
             LogConflict(_logger, error.Message);
-            httpContext.Response.Clear();
-            httpContext.Response.StatusCode = StatusCodes.Status409Conflict;
-            await WriteProblemAsync(httpContext, "Conflict", $"The value of {duplicate.IndexName} is already in use.", isSafeToRepeat: null).ConfigureAwait(false);
+            context.Response.StatusCode = StatusCodes.Status409Conflict;
+            await WriteProblemAsync(context, "Conflict", DescribeDuplicate(duplicate), isSafeToRepeat: null).ConfigureAwait(false);
             return true;
         }
 
-        if (!IsUnavailability(error))
-            return false;
         LogRefused(_logger, error.Message);
-        var isSafeToRepeat = IsIdempotent(httpContext.Request.Method) || (error.IsSafeToRepeat && !CallerWrites.HasWritten);
-        httpContext.Response.Clear();
-        httpContext.Response.StatusCode = StatusCodes.Status503ServiceUnavailable;
+        var isSafeToRepeat = IsIdempotent(context.Request.Method) || HasNoEffect(error);
+        context.Response.StatusCode = StatusCodes.Status503ServiceUnavailable;
         if (isSafeToRepeat)
-            httpContext.Response.Headers.RetryAfter = RetryAfterSeconds;
-        var detail = isSafeToRepeat
-            ? "This replica cannot serve the request at the moment. Retry the request."
-            : "This replica cannot determine whether the request took effect. Check the outcome before you retry.";
-        await WriteProblemAsync(httpContext, "Service Unavailable", detail, isSafeToRepeat).ConfigureAwait(false);
+            context.Response.Headers.RetryAfter = RetryAfterSeconds;
+        await WriteProblemAsync(context, "Service Unavailable", DescribeOutage(isSafeToRepeat), isSafeToRepeat).ConfigureAwait(false);
         return true;
     }
+
+    // The gRPC server has already logged the exception.
+    private static void SetGrpcStatus(GrpcFailure failure)
+    {
+        var error = FindHandledCause(failure.Error);
+        if (error is DuplicateKeyException duplicate)
+            failure.SetAlreadyExists(DescribeDuplicate(duplicate));
+        else if (error is not null)
+            failure.SetUnavailable(DescribeOutage(HasNoEffect(error)), HasNoEffect(error));
+    }
+
+    private static bool HasNoEffect(MosaikException error) => error.IsSafeToRepeat && !CallerWrites.HasWritten;
+
+    private static string DescribeDuplicate(DuplicateKeyException error) => $"The value of {error.IndexName} is already in use.";
+
+    private static string DescribeOutage(bool isSafeToRepeat) => isSafeToRepeat
+        ? "This replica cannot serve the request at the moment. Retry the request."
+        : "This replica cannot determine whether the request took effect. Check the outcome before you retry.";
+
+    private static MosaikException? FindHandledCause(Exception exception) =>
+        FindMosaikCause(exception) is { } error && (error is DuplicateKeyException || IsUnavailability(error)) ? error : null;
 
     /// <summary>Includes groups and collections that have stopped on this node, because other replicas still serve them.</summary>
     private static bool IsUnavailability(MosaikException error) =>

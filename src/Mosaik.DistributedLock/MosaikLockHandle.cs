@@ -1,4 +1,5 @@
 using Medallion.Threading;
+using Mosaik.Collections.Driver;
 using Mosaik.DistributedLock.Driver;
 using Mosaik.DistributedLock.Protocol;
 using Mosaik.Waiting;
@@ -45,6 +46,9 @@ public sealed class MosaikLockHandle : IDistributedSynchronizationHandle
         }
     }
 
+    /// <summary>The holder's read scope, which lasts until the lock is released. Null without read-your-writes.</summary>
+    internal ReadScope? ReadScope { get; set; }
+
     /// <inheritdoc cref="DisposeAsync"/>
     public void Dispose()
     {
@@ -61,6 +65,7 @@ public sealed class MosaikLockHandle : IDistributedSynchronizationHandle
         if (Interlocked.Exchange(ref _isDisposed, 1) != 0)
             return;
         GC.SuppressFinalize(this);
+        ReadScope?.Dispose();
         _driver.Close(_claim);
         try
         {

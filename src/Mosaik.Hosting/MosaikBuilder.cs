@@ -73,7 +73,7 @@ public sealed partial class MosaikBuilder
                 $"No group named \"{group}\" is registered. Call AddGroup first.", nameof(group));
         Services.TryAddKeyedSingleton(component, (provider, _) => new LeaderServiceSupervisor(provider, _registration, component));
         Services.AddSingleton<IHostedService>(provider => new LeaderOnlyService(
-            provider, component, typeof(TService).Name, static scope => ActivatorUtilities.CreateInstance<TService>(scope)));
+            provider, component, typeof(TService), static scope => ActivatorUtilities.CreateInstance<TService>(scope)));
         return this;
     }
 

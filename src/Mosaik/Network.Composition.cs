@@ -259,6 +259,7 @@ public sealed partial class Network
         {
             DefaultFormat = _options.Format,
             RejectsUnsafeTicketValidators = _options.Groups.Policy.IsStrict,
+            UsesReadYourWrites = _options.Groups.Policy.UsesReadYourWrites,
             Meter = MosaikDiagnostics.GetMeter(_options.MeterFactory),
         }));
         return [subsystem, _functions.Subsystem];

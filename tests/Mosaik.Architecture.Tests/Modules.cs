@@ -36,7 +36,7 @@ internal static class Modules
         ["Collections"] = $"{Node} {Replication}",
         ["Tables"] = $"{Node} {Replication} Collections Jobs",
         ["Caching"] = $"{Node} {Replication} Streams Collections",
-        ["Jobs"] = $"{Node} {Replication}",
+        ["Jobs"] = $"{Node} {Replication} Collections",
         ["Monitoring"] = $"Waiting Postcard Primitives Diagnostics Networking Discovery Streams Functions {Replication} {DataTypes}",
         ["Mosaik"] = $"{Node} Mdns Mainline Relay Streams Protocols Functions {Replication} {DataTypes} Monitoring",
         ["Hosting"] = $"Postcard Quic Primitives Diagnostics Networking Discovery Streams Functions {Replication} {DataTypes} Monitoring Mosaik",
@@ -47,7 +47,7 @@ internal static class Modules
         ["Tickets"] = "Waiting Postcard Primitives Diagnostics Networking Discovery Mosaik",
         ["ServiceDiscovery"] = "Waiting Primitives Networking Discovery Protocols Mosaik",
         ["Aspire"] = "Primitives Networking Mosaik",
-        ["DistributedLock"] = "Waiting Postcard Quic Primitives Networking Discovery Groups Services Mosaik Hosting",
+        ["DistributedLock"] = "Waiting Postcard Quic Primitives Networking Discovery Groups Services Collections Mosaik Hosting",
         ["Orleans"] = $"Waiting Postcard Primitives Diagnostics Networking Discovery {Replication} Collections Tables Mosaik Hosting",
         ["Testing"] = "Waiting Postcard Quic Primitives Networking Discovery Streams Groups Services Collections Jobs Mosaik",
     }.ToDictionary(static entry => entry.Key, static entry => entry.Value.Split(' '));

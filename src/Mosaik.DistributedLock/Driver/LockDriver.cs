@@ -1,4 +1,5 @@
 using Microsoft.Extensions.Logging;
+using Mosaik.Collections.Driver;
 using Mosaik.DistributedLock.Protocol;
 using Mosaik.Groups;
 using Mosaik.Groups.Protocol;
@@ -24,6 +25,7 @@ internal sealed class LockDriver : SessionDriver<LockCommand, int>, IAsyncDispos
     {
         LeaseDuration = lease;
         Logger = logger;
+        UnscopedReads = Context.Policy.UsesReadYourWrites ? new() : null;
         _session = new LockSessionCore(network.Random.NextUInt64(), lease);
         var group = network.Groups.Join(key, new Machine(this), options);
         group.ExcludeFromPointInTimeRestore(); // restoring a backup must not roll back the locks
@@ -33,6 +35,9 @@ internal sealed class LockDriver : SessionDriver<LockCommand, int>, IAsyncDispos
     public TimeSpan LeaseDuration { get; }
 
     public ILogger Logger { get; }
+
+    /// <summary>The reads of the holders that have no read scope of their own, or null without read-your-writes.</summary>
+    public ReadProfile? UnscopedReads { get; }
 
     public TimeProvider Time => Context.TimeProvider;
 

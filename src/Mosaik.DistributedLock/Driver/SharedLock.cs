@@ -1,5 +1,6 @@
 using System.Runtime.InteropServices;
 using Medallion.Threading;
+using Mosaik.Collections.Driver;
 using Mosaik.DistributedLock.Protocol;
 using Mosaik.Primitives;
 using Mosaik.Waiting;
@@ -30,10 +31,10 @@ internal class SharedLock(LockDriver driver, string name, AccessRequest? access 
         NodeWork.Block(() => AcquireAsync(timeout, cancellationToken));
 
     public ValueTask<IDistributedSynchronizationHandle> AcquireAsync(TimeSpan? timeout = null, CancellationToken cancellationToken = default) =>
-        AcquireOrThrowAsync(ValidateTimeout(timeout ?? Timeout.InfiniteTimeSpan), cancellationToken);
+        AcquireOrThrowAsync(ValidateTimeout(timeout ?? Timeout.InfiniteTimeSpan), RetainReadScope(), cancellationToken);
 
     public ValueTask<IDistributedSynchronizationHandle?> TryAcquireAsync(TimeSpan timeout = default, CancellationToken cancellationToken = default) =>
-        AcquireOrNullAsync(ValidateTimeout(timeout), cancellationToken);
+        AcquireInScopeAsync(ValidateTimeout(timeout), RetainReadScope(), cancellationToken);
 
     /// <summary>Called outside the async methods, so that an invalid argument throws synchronously.</summary>
     private static TimeSpan ValidateTimeout(TimeSpan timeout) =>
@@ -41,8 +42,35 @@ internal class SharedLock(LockDriver driver, string name, AccessRequest? access 
             ? timeout
             : throw new ArgumentOutOfRangeException(nameof(timeout), timeout, "The timeout must be between zero and Int32.MaxValue milliseconds, or infinite.");
 
-    private async ValueTask<IDistributedSynchronizationHandle> AcquireOrThrowAsync(TimeSpan timeout, CancellationToken cancellationToken) =>
-        await AcquireOrNullAsync(timeout, cancellationToken).ConfigureAwait(false)
+    /// <summary>Called outside the async methods, so that a new scope reaches the application's method.</summary>
+    private ReadScope? RetainReadScope() => ReadScope.Retain(driver.UnscopedReads);
+
+    private ValueTask<IDistributedSynchronizationHandle?> AcquireInScopeAsync(TimeSpan timeout, ReadScope? scope, CancellationToken cancellationToken) =>
+        scope is null ? AcquireOrNullAsync(timeout, cancellationToken) : AcquireAndRestartAsync(timeout, scope, cancellationToken);
+
+    /// <summary>Restarts the scope after the grant, so that the holder sees the previous holder's writes. The handle then owns the scope.</summary>
+    private async ValueTask<IDistributedSynchronizationHandle?> AcquireAndRestartAsync(TimeSpan timeout, ReadScope scope, CancellationToken cancellationToken)
+    {
+        MosaikLockHandle? handle = null;
+        try
+        {
+            handle = (MosaikLockHandle?)await AcquireOrNullAsync(timeout, cancellationToken).ConfigureAwait(false);
+        }
+        finally
+        {
+            if (handle is null)
+                scope.Dispose();
+        }
+
+        if (handle is null)
+            return null;
+        handle.ReadScope = scope;
+        await scope.RestartAsync(cancellationToken).ConfigureAwait(false);
+        return handle;
+    }
+
+    private async ValueTask<IDistributedSynchronizationHandle> AcquireOrThrowAsync(TimeSpan timeout, ReadScope? scope, CancellationToken cancellationToken) =>
+        await AcquireInScopeAsync(timeout, scope, cancellationToken).ConfigureAwait(false)
         ?? throw new TimeoutException($"The lock \"{SettingText.Visible(name)}\" was not acquired within {timeout}: " + ExplainTimeout());
 
     private string ExplainTimeout() => driver.Group switch

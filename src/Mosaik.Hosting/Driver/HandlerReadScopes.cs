@@ -1,5 +1,3 @@
-using Microsoft.Extensions.DependencyInjection;
-using Mosaik.Collections;
 using Mosaik.Collections.Driver;
 
 namespace Mosaik.Hosting.Driver;
@@ -10,20 +8,18 @@ namespace Mosaik.Hosting.Driver;
 /// </summary>
 internal sealed class HandlerReadScopes(IServiceProvider provider, Type handlerType, Func<CancellationToken>? getLeadershipToken)
 {
-    private readonly bool _isExempt = handlerType.IsDefined(typeof(AllowStaleReadsAttribute), inherit: true);
-    private readonly bool _usesReadYourWrites = provider.GetService<ReadYourWritesMarker>() is not null;
+    private readonly bool _usesReadYourWrites = provider.UsesReadYourWrites;
     private volatile Leadership? _leadership;
 
-    public ReadProfile Profile { get; } = new();
+    /// <summary>Null if the handler allows stale reads.</summary>
+    public ReadProfile? Profile { get; } = ReadProfile.IsExempt(handlerType) ? null : new();
 
-    /// <summary>Starts the scope of a call, or returns null if the call may read stale data.</summary>
+    /// <summary>Starts the scope of a call, or returns null if the call needs none.</summary>
     public ReadScope? Begin()
     {
-        if (_isExempt)
-            return null;
         if (_usesReadYourWrites)
             return ReadScope.Begin();
-        if (getLeadershipToken?.Invoke() is not { } token)
+        if (Profile is null || getLeadershipToken?.Invoke() is not { } token)
             return null;
         var leadership = _leadership;
         if (leadership is null || leadership.Token != token)
@@ -34,5 +30,5 @@ internal sealed class HandlerReadScopes(IServiceProvider provider, Type handlerT
     private sealed record Leadership(long StartRound, CancellationToken Token);
 }
 
-/// <summary>A service whose presence shows that the application has called <c>UseReadYourWrites</c>.</summary>
+/// <summary>A service whose presence shows that the application has enabled read-your-writes.</summary>
 internal sealed class ReadYourWritesMarker;

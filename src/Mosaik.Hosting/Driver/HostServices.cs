@@ -17,6 +17,8 @@ internal static class HostServices
 
         public ITestCluster? TestCluster => provider.GetService<ITestCluster>();
 
+        public bool UsesReadYourWrites => provider.GetService<ReadYourWritesMarker>() is not null;
+
         /// <summary>Whether the node gets the defaults of the Development environment, as a test's node does in every environment.</summary>
         public bool IsDevelopment => provider.TestCluster is not null || provider.GetService<IHostEnvironment>()?.IsDevelopment() == true;
 

@@ -1,4 +1,5 @@
 using Microsoft.Extensions.DependencyInjection;
+using Mosaik.Collections.Driver;
 using Mosaik.Jobs;
 using Mosaik.Jobs.Driver;
 using Mosaik.Jobs.Protocol;
@@ -25,7 +26,10 @@ internal sealed class HostedWorker<T>
         options.Validate();
         OptionCheck.Require(options.ConsumerGroup == group, nameof(options.ConsumerGroup), "must be passed to ConfigureWorker as its consumerGroup argument");
         foreach (var handler in handlers)
-            _routes.Add(handler.JobType, new(CreatePolicy(options, handler), (job, cancellationToken) => RunAsync(handler, job, cancellationToken)));
+        {
+            var route = new JobRoute<T>(CreatePolicy(options, handler), (job, cancellationToken) => RunAsync(handler, job, cancellationToken));
+            _routes.Add(handler.JobType, provider.UsesReadYourWrites ? route.WithReadScopes(ReadProfile.IsExempt(handler.ServiceType)) : route);
+        }
 
         // Draining (waiting for running handlers) gets only part of the shutdown timeout. The rest is needed to cancel the handlers, return
         // their jobs to the queue, and leave the cluster.

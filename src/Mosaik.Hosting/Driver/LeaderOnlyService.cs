@@ -9,9 +9,9 @@ namespace Mosaik.Hosting.Driver;
 /// </summary>
 /// <param name="provider">The host's services.</param>
 /// <param name="group">The group whose leader runs the service.</param>
-/// <param name="name">The service's name in logs.</param>
+/// <param name="serviceType">The service's class.</param>
 /// <param name="factory">Creates the service in a scope.</param>
-internal sealed class LeaderOnlyService(IServiceProvider provider, NodeComponent group, string name, Func<IServiceProvider, IHostedService> factory)
+internal sealed class LeaderOnlyService(IServiceProvider provider, NodeComponent group, Type serviceType, Func<IServiceProvider, IHostedService> factory)
     : IHostedService
 {
     private LeaderServiceSupervisor? _supervisor;
@@ -21,7 +21,7 @@ internal sealed class LeaderOnlyService(IServiceProvider provider, NodeComponent
         if (provider.IsDesignTime)
             return Task.CompletedTask;
         _supervisor = provider.GetRequiredKeyedService<LeaderServiceSupervisor>(group);
-        _supervisor.Start(new LeaderServiceRunner(provider, name, factory));
+        _supervisor.Start(new LeaderServiceRunner(provider, serviceType, factory));
         return Task.CompletedTask;
     }
 

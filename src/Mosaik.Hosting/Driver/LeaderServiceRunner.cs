@@ -1,6 +1,7 @@
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Logging;
+using Mosaik.Collections.Driver;
 using Mosaik.Groups;
 using Mosaik.Hosting.Settings;
 using Mosaik.Primitives;
@@ -15,10 +16,11 @@ namespace Mosaik.Hosting.Driver;
 /// Exceptions from the service are logged and never propagate to the host. Every new leader runs the same service, so data that crashes the
 /// service would otherwise stop one replica after another, and the replicas' data would be lost.
 /// </remarks>
-internal sealed class LeaderServiceRunner(IServiceProvider provider, string name, Func<IServiceProvider, IHostedService> factory)
+internal sealed class LeaderServiceRunner(IServiceProvider provider, Type serviceType, Func<IServiceProvider, IHostedService> factory)
 {
     private static readonly TimeSpan InitialBackoff = TimeSpan.FromSeconds(1), MaxBackoff = TimeSpan.FromMinutes(1);
 
+    private readonly string _name = serviceType.Name;
     private readonly TimeProvider _time = provider.Clock;
     private readonly ILogger _logger = provider.Logger;
     private readonly TimeSpan _shutdownTimeout = provider.ShutdownTimeout;
@@ -36,7 +38,12 @@ internal sealed class LeaderServiceRunner(IServiceProvider provider, string name
         {
             while (!stopToken.IsCancellationRequested)
             {
-                await WaitUntilReadyLeaderAsync(leadership, readiness, stopToken).ConfigureAwait(false);
+                var electionRound = await WaitUntilReadyLeaderAsync(leadership, readiness, stopToken).ConfigureAwait(false);
+
+                // The scope covers the collections that the service opens later, and its locks and function calls restart it.
+                using var reads = provider.UsesReadYourWrites ? ReadScope.Begin(electionRound) : null;
+                if (reads is not null && !ReadProfile.IsExempt(serviceType))
+                    await reads.PrepareAsync(new ReadProfile(), CancellationToken.None).ConfigureAwait(false);
                 var startedAt = _time.GetTimestamp();
                 var failure = await RunInstanceAsync(leadership.When, stopToken, abortToken).ConfigureAwait(false);
                 if (failure is null || _time.GetElapsedTime(startedAt) >= MaxBackoff)
@@ -44,7 +51,7 @@ internal sealed class LeaderServiceRunner(IServiceProvider provider, string name
                 if (failure is null)
                     continue;
                 var delay = Task.Delay(backoff, _time, stopToken); // started first, so that slow logging does not extend the backoff
-                HostingLog.LeaderServiceFailed(_logger, failure, name, DurationText.Format(backoff));
+                HostingLog.LeaderServiceFailed(_logger, failure, _name, DurationText.Format(backoff));
                 await delay.ConfigureAwait(false);
                 backoff = backoff * 2 < MaxBackoff ? backoff * 2 : MaxBackoff;
             }
@@ -52,7 +59,7 @@ internal sealed class LeaderServiceRunner(IServiceProvider provider, string name
         catch (Exception error) when (error is OperationCanceledException or MosaikException or ObjectDisposedException)
         {
             if (!stopToken.IsCancellationRequested)
-                HostingLog.LeaderServiceGroupStopped(_logger, name, error.Message);
+                HostingLog.LeaderServiceGroupStopped(_logger, _name, error.Message);
         }
     }
 
@@ -60,19 +67,21 @@ internal sealed class LeaderServiceRunner(IServiceProvider provider, string name
     /// Waits until this node is the leader and its collections have the previous leader's writes. A leader whose data stays unusable steps
     /// down, so that a healthy replica can run the service. The timeout doubles, because all replicas may be waiting for the same data.
     /// </summary>
-    private async Task WaitUntilReadyLeaderAsync(GroupLeadership leadership, DataReadiness readiness, CancellationToken stopToken)
+    /// <returns>The last read round that may have started before the election.</returns>
+    private async Task<long> WaitUntilReadyLeaderAsync(GroupLeadership leadership, DataReadiness readiness, CancellationToken stopToken)
     {
         for (var timeoutSeconds = 10; ; timeoutSeconds = Math.Min(2 * timeoutSeconds, 60))
         {
             await leadership.When.IsLeader().WaitAsync(stopToken).ConfigureAwait(false);
             var elected = leadership.When.Status.Current;
+            var electionRound = ReadBarrier.LastStartedRound;
             var notReadyReason = await readiness.WaitUntilCurrentAsync(TimeSpan.FromSeconds(timeoutSeconds), stopToken).ConfigureAwait(false);
             var current = leadership.When.Status.Current;
             if (!elected.IsLeader || !current.IsLeader || current.Core.Term != elected.Core.Term)
                 continue; // another node may have led and written in the meantime
             if (notReadyReason is null)
-                return;
-            HostingLog.WorkDelayed(_logger, $"The leader-only service {name}", notReadyReason);
+                return electionRound;
+            HostingLog.WorkDelayed(_logger, $"The leader-only service {_name}", notReadyReason);
             await leadership.StepDownAsync(stopToken).ConfigureAwait(false);
         }
     }
@@ -150,9 +159,9 @@ internal sealed class LeaderServiceRunner(IServiceProvider provider, string name
         await RunStopStepAsync(() => service.StopAsync(deadline.Token), deadline.Token).ConfigureAwait(false);
         await RunStopStepAsync(() => lifecycle?.StoppedAsync(deadline.Token), deadline.Token).ConfigureAwait(false);
         if (service is BackgroundService { ExecuteTask.IsCompleted: false })
-            HostingLog.LeaderServiceStillRunning(_logger, name);
+            HostingLog.LeaderServiceStillRunning(_logger, _name);
         else if (!hasFailed && service is BackgroundService { ExecuteTask.Exception: { } stopError })
-            HostingLog.LeaderServiceFailedToStop(_logger, stopError.GetBaseException(), name);
+            HostingLog.LeaderServiceFailedToStop(_logger, stopError.GetBaseException(), _name);
         await RunStopStepAsync(() => DisposeAsync(service), CancellationToken.None).ConfigureAwait(false);
     }
 
@@ -168,7 +177,7 @@ internal sealed class LeaderServiceRunner(IServiceProvider provider, string name
         }
         catch (Exception error)
         {
-            HostingLog.LeaderServiceFailedToStop(_logger, error, name);
+            HostingLog.LeaderServiceFailedToStop(_logger, error, _name);
         }
     }
 

@@ -152,7 +152,7 @@ internal sealed class NodeStarter(IServiceProvider provider, NodeRegistration re
             // Record whether the serialization format is only the default of AddMosaikCluster, and not the application's choice.
             var usesDefaultFormat = !baseOptions.IsFormatChosen && options.Format == baseOptions.Format;
             var policy = options.Policy with { IsFormatImplicit = registration.IsCluster && usesDefaultFormat, RegisteredNames = GetStoredNames() };
-            return _configuredOptions = options with { Policy = policy };
+            return _configuredOptions = options with { Policy = policy with { UsesReadYourWrites = provider.UsesReadYourWrites } };
         }
     }
 

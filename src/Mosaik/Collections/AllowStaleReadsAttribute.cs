@@ -1,8 +1,8 @@
 namespace Mosaik.Collections;
 
 /// <summary>
-/// Exempts a controller, action, route handler or function handler class from <c>UseReadYourWrites</c>. Its synchronous reads
-/// never wait and work without a quorum, but may miss recent writes.
+/// Exempts a controller, action, route handler, hub or hub method from <c>UseReadYourWrites</c>, or the class of a function
+/// handler, job handler or leader-only service. Its synchronous reads never wait and work without a quorum, but may miss recent writes.
 /// </summary>
 [AttributeUsage(AttributeTargets.Class | AttributeTargets.Method)]
 public sealed class AllowStaleReadsAttribute : Attribute;

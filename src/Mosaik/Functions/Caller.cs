@@ -36,8 +36,14 @@ public sealed class Caller<TRequest, TResponse>
     /// <exception cref="FunctionException">The call failed or timed out, or the handler returned a typed error.</exception>
     /// <exception cref="DatumEncodingException">The request cannot be encoded.</exception>
     /// <exception cref="DatumTooLargeException">The request exceeds <c>MaxMessageBytes</c>.</exception>
+    public ValueTask<TResponse> CallAsync(TRequest request, CancellationToken cancellationToken = default)
+    {
+        FunctionReadScopes.OnCalling(_driver);
+        return SendAsync(request, cancellationToken);
+    }
+
     [AsyncMethodBuilder(typeof(PoolingAsyncValueTaskMethodBuilder<>))]
-    public async ValueTask<TResponse> CallAsync(TRequest request, CancellationToken cancellationToken = default)
+    private async ValueTask<TResponse> SendAsync(TRequest request, CancellationToken cancellationToken)
     {
         var span = _driver.Metrics.StartSpan(ActivityKind.Client);
         var mayHaveRun = true;

@@ -28,6 +28,7 @@ public sealed class NetworkFunctions
         options ??= new HandlerOptions();
         function.Validate();
         options.Validate();
+        handler = FunctionReadScopes.Wrap(Subsystem.Server.Context, handler);
         var driver = new HandlerDriver<TRequest, TResponse>(Subsystem.Server, function, handler, options);
         Subsystem.Server.Add(driver);
         return new FunctionHandler(driver);

@@ -24,6 +24,8 @@ public sealed partial class WorkQueue<T>
         options ??= new WorkerOptions();
         options.Validate();
         var route = new JobRoute<T>(options, handler);
+        if (Driver.Context.Policy.UsesReadYourWrites)
+            route = route.WithReadScopes(allowsStaleReads: false);
         return RunWorkerAsync(_ => route, options, cancellationToken);
     }
 

@@ -1,3 +1,5 @@
+using System.Reflection;
+
 namespace Mosaik.Collections.Driver;
 
 /// <summary>
@@ -18,6 +20,9 @@ internal sealed class ReadProfile
     public ReadProfile AfterRestart => IsAfterRestart ? this : field ??= new() { IsAfterRestart = true };
 
     private bool IsAfterRestart { get; init; }
+
+    /// <summary>Whether the application allows stale reads in a class or method.</summary>
+    public static bool IsExempt(MemberInfo work) => work.IsDefined(typeof(AllowStaleReadsAttribute), inherit: true);
 
     public ReadBarrier[] Predict() => _entries is [_, ..] entries ? Array.ConvertAll(entries, static entry => entry.Barrier) : [];
 

@@ -2,7 +2,8 @@ namespace Mosaik.Collections.Driver;
 
 /// <summary>
 /// Makes the synchronous reads of one unit of work, such as a web request, see every write that was acknowledged before the scope began.
-/// The scope flows with the execution context. A data type takes part by calling <see cref="Enforce"/> before each application read.
+/// Whatever tells the application about another process's work either begins a scope (a request, job or call) or restarts the current scope
+/// (a lock or reply). The scope flows with the execution context. A data type calls <see cref="Enforce"/> before each application read.
 /// </summary>
 /// <remarks>
 /// <see cref="Enforce"/> alone guarantees the result, by blocking. <see cref="PrepareAsync"/> makes blocking rare: it awaits the barriers
@@ -17,6 +18,7 @@ internal sealed class ReadScope : IDisposable
 
     private volatile ReadProfile? _profile; // null while stale reads are allowed
     private long _startRound;
+    private int _userCount = 1;
 
     public static ReadScope? Current => IsInUse ? Ambient.Value : null;
 
@@ -29,6 +31,18 @@ internal sealed class ReadScope : IDisposable
         IsInUse = true;
         return Ambient.Value = new ReadScope { _startRound = startRound ?? ReadBarrier.LastStartedRound };
     }
+
+    /// <summary>
+    /// Returns the caller's scope, so that it can be restarted. A caller outside any scope, such as a background service, gets a scope for the
+    /// rest of its async method, which has no effect before the restart. An async method cannot do that on behalf of its caller.
+    /// </summary>
+    /// <param name="profile">The profile of a new scope.</param>
+    public static ReadScope GetOrBegin(ReadProfile profile) => Current is { } scope && Volatile.Read(ref scope._userCount) > 0 ? scope : BeginInactive(profile);
+
+    /// <summary>Like <see cref="GetOrBegin"/>, but the scope lasts at least until the result is disposed, even if its request ends earlier.</summary>
+    /// <param name="profile">The profile of a new scope, or null to return null instead of a new scope.</param>
+    public static ReadScope? Retain(ReadProfile? profile) =>
+        Current is { } scope && scope.TryAddUser() ? scope : profile is null ? null : BeginInactive(profile);
 
     /// <summary>Returns when the barrier's replica is current enough for the caller's scope, if there is a scope.</summary>
     /// <exception cref="CollectionOfflineException">No leader confirmed the state in time.</exception>
@@ -66,8 +80,30 @@ internal sealed class ReadScope : IDisposable
         return profile.AfterRestart.Predict() is [_, ..] barriers ? WaitAsync(barriers, cancellationToken) : Task.CompletedTask;
     }
 
-    /// <summary>Ends the scope, also for the tasks and timers that have captured it.</summary>
-    public void Dispose() => SwitchTo(null);
+    /// <summary>Ends the scope unless it is still retained, also for the tasks and timers that have captured it. Each user calls this once.</summary>
+    public void Dispose()
+    {
+        if (Interlocked.Decrement(ref _userCount) == 0)
+            SwitchTo(null);
+    }
+
+    private static ReadScope BeginInactive(ReadProfile profile)
+    {
+        var scope = Begin(startRound: -1); // every replica is current enough for this round
+        scope._profile = profile.AfterRestart;
+        return scope;
+    }
+
+    private bool TryAddUser()
+    {
+        while (Volatile.Read(ref _userCount) is > 0 and var count)
+        {
+            if (Interlocked.CompareExchange(ref _userCount, count + 1, count) == count)
+                return true;
+        }
+
+        return false;
+    }
 
     // A failed wait must not fail work that turns out to read nothing. A read detects the failure itself.
     private async Task WaitAsync(ReadBarrier[] barriers, CancellationToken cancellationToken)

@@ -22,6 +22,8 @@ internal sealed class FunctionsContext(ProtocolsSubsystem protocols, ILogger log
 
     public required bool RejectsUnsafeTicketValidators { get; init; }
 
+    public bool UsesReadYourWrites { get; init; }
+
     public required Meter Meter { get; init; }
 
     public LocalNode Node { get; } = protocols.Node;

@@ -27,6 +27,9 @@ internal sealed record NodePolicy
     /// <summary>Whether each local read of a mutable value returns a separate copy.</summary>
     public bool CopiesMutableValues { get; init; }
 
+    /// <summary>Whether jobs, function calls and lock holders get read scopes, because the host has enabled read-your-writes.</summary>
+    public bool UsesReadYourWrites { get; init; }
+
     /// <summary>Whether this is a development node that no other replica can find.</summary>
     public bool IsSoleNode { get; init; }
 

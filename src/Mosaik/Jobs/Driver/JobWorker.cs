@@ -1,3 +1,4 @@
+using Mosaik.Collections.Driver;
 using Mosaik.Jobs.Protocol;
 using Mosaik.Services.Driver;
 using Mosaik.Waiting;
@@ -29,7 +30,22 @@ internal sealed class JobWorker(WorkerOptions options, Func<JobExecution, Prepar
 }
 
 /// <summary>The handler and the retry policy for one type of job.</summary>
-internal sealed record JobRoute<T>(WorkerOptions Policy, Func<Job<T>, CancellationToken, Task> RunAsync);
+internal sealed record JobRoute<T>(WorkerOptions Policy, Func<Job<T>, CancellationToken, Task> RunAsync)
+{
+    /// <summary>Returns a route whose handler sees the writes that preceded each attempt, unless it allows stale reads.</summary>
+    public JobRoute<T> WithReadScopes(bool allowsStaleReads)
+    {
+        var profile = allowsStaleReads ? null : new ReadProfile();
+        return this with { RunAsync = RunInScopeAsync };
+
+        async Task RunInScopeAsync(Job<T> job, CancellationToken cancellationToken)
+        {
+            using var scope = ReadScope.Begin();
+            await scope.PrepareAsync(profile, cancellationToken).ConfigureAwait(false);
+            await RunAsync(job, cancellationToken).ConfigureAwait(false);
+        }
+    }
+}
 
 /// <summary>A handler that is bound to one deserialized job, and its retry policy.</summary>
 internal readonly record struct PreparedHandler(WorkerOptions Policy, Func<CancellationToken, Task> RunAsync);
