@@ -28,6 +28,7 @@ public sealed class TestCluster : ITestCluster
     private readonly Lock _lock = new();
     private readonly List<(string Network, IPAddress Host, EndpointAddress Address, TimeSpan Lag)> _members = [];
     private readonly List<Network> _nodes = [];
+    private readonly HashSet<(object Network, (string Queue, string ConsumerGroup, long Number) Job)> _jobsAwaitingRedelivery = [];
 
     /// <summary>Creates a cluster without hosts.</summary>
     /// <param name="replicas">The number of voters, from 1 to 7. With 1, each host has its own data.</param>
@@ -42,6 +43,16 @@ public sealed class TestCluster : ITestCluster
         ArgumentOutOfRangeException.ThrowIfLessThan(_lag, TimeSpan.Zero, nameof(lag));
         ArgumentOutOfRangeException.ThrowIfGreaterThan(_lag, TimeSpan.FromSeconds(1), nameof(lag));
     }
+
+    /// <summary>
+    /// Gets whether the cluster repeats work as conflicts and crashes do in production, so that a test detects side effects in transactions and
+    /// handlers that are not idempotent. The default is false.
+    /// </summary>
+    /// <remarks>
+    /// The function of each transaction and of each map update runs at least twice, and only its last run is committed. Each job is delivered
+    /// again after its first success, possibly to another replica, and the first <c>CompleteAsync</c> of a job returns false.
+    /// </remarks>
+    public bool RepeatsWork { get; init; }
 
     bool ITestCluster.IsAwaitingReplicas
     {
@@ -111,6 +122,12 @@ public sealed class TestCluster : ITestCluster
             LoggerFactory = options.LoggerFactory,
             MeterFactory = options.MeterFactory,
         };
+        if (RepeatsWork)
+        {
+            var owner = _replicas == 1 ? new object() : network; // single replicas share no queue, although their jobs have the same numbers
+            isolated = isolated with { Policy = isolated.Policy with { RepeatsFunctions = true, ShouldRedeliver = job => ShouldRedeliver(owner, job) } };
+        }
+
         lock (_lock)
             return _replicas == 1 ? isolated : Connect(network, isolated);
     }
@@ -119,6 +136,12 @@ public sealed class TestCluster : ITestCluster
     {
         lock (_lock)
             _nodes.Add(node);
+    }
+
+    private bool ShouldRedeliver(object network, (string Queue, string ConsumerGroup, long Number) job)
+    {
+        lock (_lock)
+            return !_jobsAwaitingRedelivery.Remove((network, job)) && _jobsAwaitingRedelivery.Add((network, job));
     }
 
     private NetworkOptions Connect(string network, NetworkOptions options)

@@ -87,6 +87,8 @@ internal sealed class KeyUpdateBatcher<TKey>(
         try
         {
             var oldValue = readValue(key);
+            for (var i = 0; context.Policy.RepeatsFunctions && i < batch.Count; i++)
+                batch[i].Apply(oldValue);
             var value = batch.Aggregate(oldValue, static (value, update) => update.Apply(value));
 
             // If any update is canceled, the batch's command is not resent. The remaining updates are then retried in a new CAS.

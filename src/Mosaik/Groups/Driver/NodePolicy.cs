@@ -30,6 +30,12 @@ internal sealed record NodePolicy
     /// <summary>Whether jobs, function calls and lock holders get read scopes, because the host has enabled read-your-writes.</summary>
     public bool UsesReadYourWrites { get; init; }
 
+    /// <summary>Whether a test runs the functions of transactions and updates one additional time, as a conflict does.</summary>
+    public bool RepeatsFunctions { get; init; }
+
+    /// <summary>Decides whether a test returns a completed job to its queue, as a crash before the completion does. Null outside such a test.</summary>
+    public Func<(string Queue, string ConsumerGroup, long Number), bool>? ShouldRedeliver { get; init; }
+
     /// <summary>Whether this is a development node that no other replica can find.</summary>
     public bool IsSoleNode { get; init; }
 

@@ -54,6 +54,8 @@ internal sealed class JobExecution(JobDriver driver, LocalAttempt attempt, JobWo
 
     public ValueTask<bool> SettleAsync(Outcome outcome, TimeSpan delay = default, string error = "")
     {
+        if (outcome == Outcome.Completed && ShouldRedeliver())
+            return RedeliverAsync();
         var settleTask = driver.SettleAsync(this, outcome, delay, JobText.Truncate(error, JobLimits.MaxErrorLength));
         if (outcome == Outcome.DeadLetter)
         {
@@ -81,6 +83,16 @@ internal sealed class JobExecution(JobDriver driver, LocalAttempt attempt, JobWo
         WorkQueueFullException or QuotaExceededException => true,
         _ => IsBackpressure(error.InnerException),
     };
+
+    private bool ShouldRedeliver() =>
+        SettlementCompletion is null && driver.Context.Policy.ShouldRedeliver?.Invoke((driver.Name, ConsumerGroup, Job.Number)) == true;
+
+    // The result tells the handler that its job may run again, as after a lost lease.
+    private async ValueTask<bool> RedeliverAsync()
+    {
+        await SettleAsync(Outcome.Returned).ConfigureAwait(false);
+        return false;
+    }
 
     private void CancelHandler(bool isLeaseLost) => driver.Context.Scheduler.Post(async () =>
     {
@@ -119,7 +131,7 @@ internal sealed class JobExecution(JobDriver driver, LocalAttempt attempt, JobWo
             // A handler that polls the token may return normally with its work unfinished, which must not complete the job.
             if (SettlementCompletion is null)
                 _cancellation.Token.ThrowIfCancellationRequested();
-            result = new AttemptResult(Outcome.Completed);
+            result = new AttemptResult(ShouldRedeliver() ? Outcome.Returned : Outcome.Completed);
         }
         catch (Exception exception)
         {

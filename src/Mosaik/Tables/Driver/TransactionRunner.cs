@@ -117,6 +117,8 @@ internal sealed partial class TransactionRunner(
         [MethodImpl(MethodImplOptions.NoInlining)]
         (Proposal, ExceptionDispatchInfo?) Attempt(uint conflictCount)
         {
+            if (state is null && context.Policy.RepeatsFunctions)
+                RunAttempt(transaction, conflictCount);
             (state, var proposal, var error) = RunAttempt(transaction, conflictCount);
             return (proposal, error);
         }
