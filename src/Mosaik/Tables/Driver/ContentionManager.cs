@@ -17,11 +17,11 @@ namespace Mosaik.Tables.Driver;
 /// commit the transactions behind it in the same round trip. Transactions that commit together in this way are called a chain.</para>
 /// <para>Across nodes, the leader would always win, because it sees each commit first. Every node therefore watches the log for starving
 /// transactions, which were rejected repeatedly. A local transaction with fewer conflicts pauses before it writes a key that a starving
-/// transaction has read. The pause ends when the starving transaction has finished, or after a time limit.</para>
+/// transaction has read, and the <see cref="TableWriter"/> pauses plain writes. The pause ends when the starving transaction has finished, or after a time limit.</para>
 /// </remarks>
 internal sealed class ContentionManager(GroupsContext context, bool isDatabase)
 {
-    private const int MaxStarvingTransactions = 16, MaxProtectedReads = 16;
+    private const int MaxStarvingTransactions = 16;
 
     private static readonly TimeSpan MinPause = TimeSpan.FromMilliseconds(1), MaxPause = TimeSpan.FromSeconds(1);
 
@@ -43,15 +43,7 @@ internal sealed class ContentionManager(GroupsContext context, bool isDatabase)
         if (conflictCount < StarvationThreshold)
             return;
 
-        // If only the failed read were protected, a transaction that reads several hot rows would lose a different one in each attempt.
-        List<ReadCondition> reads = [failedRead.Decode()];
-        for (var reader = new PostcardReader(proposal.Conditions); !reader.IsAtEnd && reads.Count < MaxProtectedReads;)
-        {
-            var read = new EncodedCondition(ref reader);
-            if (!read.From.SequenceEqual(failedRead.From))
-                reads.Add(read.Decode());
-        }
-
+        var reads = new ProtectedReads(proposal, failedRead, isDatabase);
         var pause = Math.Min(Math.Clamp(roundTrip.Ticks, MinPause.Ticks, MaxPause.Ticks) * (conflictCount + ExtraRoundTrips), MaxPause.Ticks);
         lock (_lock)
         {
@@ -68,7 +60,7 @@ internal sealed class ContentionManager(GroupsContext context, bool isDatabase)
         {
             foreach (var other in _starvingTransactions)
             {
-                if (other.Session == session && other.Conflicts < proposal.PriorConflictCount && HasRead(proposal, other.FailedRead))
+                if (other.Session == session && other.Conflicts < proposal.PriorConflictCount && HasRead(proposal, other.Reads.FailedRead))
                     _finishedTransactions.Add(other);
             }
         }
@@ -81,6 +73,7 @@ internal sealed class ContentionManager(GroupsContext context, bool isDatabase)
         {
             lock (_lock)
                 _starvingTransactions.Remove(transaction);
+            transaction.IsFinished = true;
             transaction.Pauses.ForEach(static pause => pause.Set());
         }
 
@@ -89,7 +82,7 @@ internal sealed class ContentionManager(GroupsContext context, bool isDatabase)
 
     /// <summary>
     /// Returns a key on which a transaction should yield to other transactions, and the pause, if any. Returns null if the transaction can
-    /// be submitted now. A transaction that has read nothing never yields. <paramref name="isQueued"/> is true after <see cref="JoinQueue"/>.
+    /// be submitted now. A transaction that has read nothing pauses in the writer. <paramref name="isQueued"/> is true after <see cref="JoinQueue"/>.
     /// </summary>
     public (byte[] Key, Pause? Pause)? FindContendedKey(TableState state, Proposal proposal, bool isQueued)
     {
@@ -98,18 +91,37 @@ internal sealed class ContentionManager(GroupsContext context, bool isDatabase)
             if (_queues.Count + _starvingTransactions.Count == 0 || proposal.Conditions.Length == 0)
                 return null;
             var now = context.Now;
-            _starvingTransactions.RemoveAll(other => other.Until <= now);
+            RemoveExpired(now);
             foreach (var write in proposal.Writes)
             {
                 if (!isQueued && _queues.ContainsKey(write.SortKey))
                     return (write.SortKey, null); // no pause, but do not overtake the key's queue
-                var starving = _starvingTransactions.FindLast(
-                    other => other.Conflicts > proposal.Conflicts && other.Reads.Exists(read => state.Invalidates(write, read)));
-                if (starving is null)
+                if (FindStarvingTransaction(state, write, proposal.Conflicts) is not { } starving)
                     continue;
                 var end = new Signal(context.Scheduler, context.TimeProvider);
                 starving.Pauses.Add(end);
                 return (write.SortKey, new Pause(end, starving.Until - now));
+            }
+
+            return null;
+        }
+    }
+
+    /// <summary>Returns a starving transaction for which a call should pause, or null. <paramref name="end"/> is set when that transaction finishes.</summary>
+    public StarvingTransaction? FindStarvingTransaction(TableState state, Proposal proposal, Signal end)
+    {
+        lock (_lock)
+        {
+            if (_starvingTransactions.Count == 0)
+                return null;
+            RemoveExpired(context.Now);
+            foreach (var write in proposal.Writes)
+            {
+                if (FindStarvingTransaction(state, write, proposal.Conflicts) is not { } starving)
+                    continue;
+                if (!starving.Pauses.Contains(end))
+                    starving.Pauses.Add(end);
+                return starving;
             }
 
             return null;
@@ -177,14 +189,36 @@ internal sealed class ContentionManager(GroupsContext context, bool isDatabase)
         return false;
     }
 
+    private void RemoveExpired(TimeSpan now)
+    {
+        for (var i = _starvingTransactions.Count - 1; i >= 0; i--)
+        {
+            if (_starvingTransactions[i].Until <= now)
+                _starvingTransactions.RemoveAt(i);
+        }
+    }
+
+    private StarvingTransaction? FindStarvingTransaction(TableState state, RowWrite write, uint conflicts)
+    {
+        for (var i = _starvingTransactions.Count - 1; i >= 0; i--)
+        {
+            if (_starvingTransactions[i] is var other && other.Conflicts > conflicts && other.Reads.AreInvalidatedBy(write, state))
+                return other;
+        }
+
+        return null;
+    }
+
     /// <summary>A wait for a starving transaction. The limit applies if that transaction is never retried.</summary>
     internal readonly record struct Pause(Signal End, TimeSpan Limit);
 
-    private sealed record StarvingTransaction(ulong Session, List<ReadCondition> Reads, uint Conflicts, TimeSpan Until)
+    internal sealed record StarvingTransaction(ulong Session, ProtectedReads Reads, uint Conflicts, TimeSpan Until)
     {
-        public ReadCondition FailedRead => Reads[0];
+        private volatile bool _isFinished;
 
-        /// <summary>The signals of the local transactions that pause for this one.</summary>
+        public bool IsFinished { get => _isFinished; set => _isFinished = value; }
+
+        /// <summary>The signals of the local transactions that pause for this one, and of the writer.</summary>
         public List<Signal> Pauses { get; } = [];
     }
 

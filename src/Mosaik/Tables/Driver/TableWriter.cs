@@ -24,7 +24,7 @@ namespace Mosaik.Tables.Driver;
 /// stores a reply with one outcome per proposal, which the writer then reads from the local replica.</para>
 /// <para>Every batch, even an empty one, also renews this process's lease. Its ephemeral rows are suspended (hidden) if the lease expires.</para>
 /// </remarks>
-internal sealed class TableWriter(TableDriver driver, CollectionInstance instance, GroupsContext context) : SessionDriver<byte[], Unit>(context)
+internal sealed partial class TableWriter(TableDriver driver, CollectionInstance instance, GroupsContext context) : SessionDriver<byte[], Unit>(context)
 {
     public const int MaxBatchBytes = 256 * 1024;
 
@@ -81,8 +81,7 @@ internal sealed class TableWriter(TableDriver driver, CollectionInstance instanc
         };
         lock (SyncRoot)
         {
-            call.Place = driver.IsDatabase ? _order.Add(proposal, GetLane(proposal)) : null;
-            var isFirstOfLane = Calls.Add(call, call.Place?.Lane ?? 0);
+            var isFirstOfLane = !TryPause(call) && AddToLane(call);
             if (IsClosed)
                 OnClosed();
             else if (isFirstOfLane && (!IsSending || IsStalled))
@@ -106,7 +105,15 @@ internal sealed class TableWriter(TableDriver driver, CollectionInstance instanc
         }
     }
 
-    /// <summary>Starts forwarding committed jobs to their queues, expires rows, fails timed-out calls, and returns when to run again.</summary>
+    public Exception TranslateError(Exception error) => error switch
+    {
+        GroupOfflineException offline => new CollectionOfflineException<Unit>(instance.StoreId, default, offline),
+        GroupTerminatedException termination => new CollectionClosedException(instance.StoreId, termination),
+        ObjectDisposedException => new CollectionClosedException(instance.StoreId),
+        _ => error,
+    };
+
+    /// <summary>Starts forwarding committed jobs to their queues, expires rows, resumes or fails waiting calls, and returns when to run again.</summary>
     protected override TimeSpan Advance()
     {
         if (driver.HasOutboxJobs)
@@ -114,6 +121,7 @@ internal sealed class TableWriter(TableDriver driver, CollectionInstance instanc
         var next = TimeMath.Min(driver.ReclaimRows(), driver.RunExpiration(out _needsLease));
         lock (SyncRoot)
         {
+            next = TimeMath.Min(next, ResumeCalls(Context.Now));
             Calls.PostponeTimeouts(Group.TimeoutsStartAt); // timeouts do not run while the bootstrap waits for an unresponsive peer
             return IsStalled ? TimeMath.Min(next, Calls.ExpireRequests(Context.Now)) : next;
         }
@@ -166,7 +174,11 @@ internal sealed class TableWriter(TableDriver driver, CollectionInstance instanc
         return [batch.Encode()];
     }
 
-    protected override void OnClosed() => Calls.ExpireRequests(now: TimeSpan.MaxValue); // fails every call
+    protected override void OnClosed()
+    {
+        ResumeCalls(now: TimeSpan.MaxValue);
+        Calls.ExpireRequests(now: TimeSpan.MaxValue); // fails every call
+    }
 
     /// <summary>Returns the only table that a transaction writes, or else 0. Batches take from these lanes in turn, so a busy table delays no other.</summary>
     private static ulong GetLane(Proposal proposal)
@@ -181,6 +193,14 @@ internal sealed class TableWriter(TableDriver driver, CollectionInstance instanc
         }
 
         return lane;
+    }
+
+    /// <summary>Returns whether the call is the first of its lane.</summary>
+    private bool AddToLane(PendingCall call)
+    {
+        var proposal = call.CombinedProposal;
+        call.Place = driver.IsDatabase ? _order.Add(proposal, GetLane(proposal)) : null;
+        return Calls.Add(call, call.Place?.Lane ?? 0);
     }
 
     private void Complete(PendingCall call, ulong? outcome)
@@ -269,14 +289,6 @@ internal sealed class TableWriter(TableDriver driver, CollectionInstance instanc
             error = CreateOfflineException(outcome, call.IsCanceled ? OfflineReason.Overwritten : null);
         call.Outcome.TrySetException(TranslateError(error));
     }
-
-    private Exception TranslateError(Exception error) => error switch
-    {
-        GroupOfflineException offline => new CollectionOfflineException<Unit>(instance.StoreId, default, offline),
-        GroupTerminatedException termination => new CollectionClosedException(instance.StoreId, termination),
-        ObjectDisposedException => new CollectionClosedException(instance.StoreId),
-        _ => error,
-    };
 
     private sealed class PendingCall(
         Proposal proposal, TransactionChain? chain, TaskScheduler scheduler, CancellationToken callerToken, CancellationToken historyDiscarded)

@@ -94,6 +94,9 @@ internal sealed partial class TransactionRunner(
                     await pause.End.WaitAsync(pause.Limit, cancellationToken).ConfigureAwait(false);
                 if (waiter is null)
                 {
+                    if (rejectedProposal is null) // a retry overtakes paused writes, which may be older than a transaction that was never sent
+                        await driver.Writer.WaitForPausedCallsAsync(cancellationToken).ConfigureAwait(false);
+
                     // Queue on the contended key, or else on a key whose read is outdated, or else on the first key that was read.
                     // A condition's From is the key that was read, or the start of the range.
                     var queueKey = contention?.Key ?? FindStaleKey(proposal) ?? proposal.Conditions[0].From;
