@@ -85,7 +85,7 @@ internal static class DatabaseCommands
             FindUsage(context, overview, database, item) switch
             {
                 { DeclaredBy: [_, ..] members } => FormatNames(overview, members),
-                { IsUnused: true } => "none",
+                { IsUndeclared: true } => "none",
                 _ => "unknown",
             },
             state.Catalog.FindTable(item.Id) is { } table ? WireNames.FormatForDisplay($"{table.KeyType}, {table.ValueType}") : "-",
@@ -96,8 +96,7 @@ internal static class DatabaseCommands
     {
         var (parseResult, state) = (context.ParseResult, database.ReadState());
         var (path, index) = (GetPath(parseResult), parseResult.GetValue(Index));
-        if (state.Catalog.FindTable(path.Table) is null)
-            throw new ToolException(TableExport.DescribeMissingTable(state.Catalog, path.Table));
+        var table = state.Catalog.ResolveTable(path.Table) ?? throw new ToolException(TableExport.DescribeMissingTable(state.Catalog, path.Table));
         var target = SchemaObject.List(state, declaredIds: []).Where(IsSelected).ToList() switch
         {
             [var only] => only,
@@ -105,10 +104,12 @@ internal static class DatabaseCommands
             _ => throw new ToolException($"several indexes are named '{index}'; pass the id that 'mosaik database show {path.Database}' prints"),
         };
         var title = UntrustedText.SanitizeLine(target.Title);
-        await RequireUnusedAsync();
+        var isUnopened = !(await RequireUnusedAsync()).IsUnused;
         string[] risks = target.IsIndex
             ? [$"The command deletes {title}.", "A release that declares the index builds it again. Duplicates in a unique index would then stop that rollout."]
             : [$"The command deletes {title} with {Phrases.FormatCount(target.Count, "row")}, and its indexes.", "After a rollback, a release that declares the table finds it empty."];
+        if (isUnopened && !target.IsIndex)
+            risks = [.. risks, "The table has rows that the declared tables lack, such as the writes before a rollback."];
         await ClusterCommands.ConfirmAsync(parseResult, risks, cancellation);
         if (!parseResult.GetValue(ClusterCommands.Yes))
             await RequireUnusedAsync(); // a deployment may have started while the prompt was open
@@ -116,20 +117,22 @@ internal static class DatabaseCommands
             throw new ToolException($"a replica changed the schema at the same time, so {title} was kept or created again; check 'mosaik database show {path.Database}'");
         await parseResult.InvocationConfiguration.Error.WriteLineAsync($"dropped {title}");
 
-        bool IsSelected(SchemaObject item) => item.Table == path.Table && (item.IsIndex ? item.Index == index || item.IdText == index : index is null);
+        bool IsSelected(SchemaObject item) => item.Table == state.Catalog.GetDisplayName(table) && (item.IsIndex ? item.Index == index || item.IdText == index : index is null);
 
-        async Task RequireUnusedAsync()
+        async Task<SchemaView> RequireUnusedAsync()
         {
             var overview = await SurveyAsync(context, cancellation);
             var usage = FindUsage(context, overview, database, target);
             if (usage is { DeclaredBy: [_, ..] members })
                 throw new ToolException($"{title} is declared by {FormatNames(overview, members)}, so nothing was changed; first deploy a release without it");
-            if (usage is not { IsUnused: true })
+            if (usage is not { IsUndeclared: true })
             {
                 throw new ToolException(
                     $"{(usage is null ? "the members" : FormatNames(overview, usage.UnknownMembers))} may declare {title}, so nothing was changed; "
                     + "every member must be running and reachable, and have SharesStatus enabled");
             }
+
+            return usage;
         }
     }
 

@@ -89,7 +89,8 @@ public sealed record CollectionOptions : ReplicationOptions
     /// <summary>
     /// Whether to ignore writes made to the <see cref="Migration"/>'s source collection after it was copied, for example while a release
     /// was rolled back. Such writes are never copied. If false (the default), a node that detects them at startup rejects calls to this
-    /// collection and reports that it is not ready.
+    /// collection and reports that it is not ready. For a database, the option also lets a rolled-back release use a table although
+    /// the table to which it was migrated has newer writes.
     /// </summary>
     public bool IgnoreLateWrites { get; init; }
 

@@ -58,6 +58,9 @@ public sealed class Job<T>
     /// </summary>
     public long FencingToken { get; init; }
 
+    /// <summary>The attempt, or null if the job belongs to no queue.</summary>
+    internal JobExecution? Execution => _execution;
+
     /// <summary>
     /// Completes the job immediately, and waits until a quorum has recorded the completion. Most handlers simply return instead.
     /// </summary>

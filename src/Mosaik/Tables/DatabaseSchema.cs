@@ -1,6 +1,6 @@
 using Mosaik.Collections.Driver;
 using Mosaik.Networking;
-using Mosaik.Tables.Driver;
+using Mosaik.Primitives;
 using Mosaik.Tables.Driver.Databases;
 using Mosaik.Tables.Protocol;
 
@@ -44,9 +44,13 @@ public sealed partial class DatabaseSchema
         where TKey : notnull
     {
         ArgumentNullException.ThrowIfNull(name);
-        OptionCheck.Require(
-            name.Length is > 0 and <= MaxNameLength && name.All(static c => char.IsLetterOrDigit(c) || c is '.' or '-' or '_'), nameof(name),
-            "of a table must have 1 to 64 letters, digits, dots, hyphens or underscores");
+        RequireValidName(name, nameof(name));
+        if (options?.FormerName is { } formerName)
+        {
+            RequireValidName(formerName, nameof(options.FormerName));
+            OptionCheck.Require(formerName != name, nameof(options.FormerName), $"must differ from the table's name \"{name}\"");
+        }
+
         return AddTable<TKey, TValue>(name, options);
     }
 
@@ -54,9 +58,13 @@ public sealed partial class DatabaseSchema
         where TKey : notnull
     {
         ThrowIfCompleted();
+        var storedName = options?.FormerName ?? name;
         OptionCheck.Require(
-            !_tables.Exists(table => table.Name == name), nameof(name), $"must differ for each table, but \"{name}\" was declared twice");
-        var view = _context.Collections.CreateTableView<TKey, TValue>(_context, name, options ?? new TableOptions());
+            !_tables.Exists(table => table.DeclaredName == name), nameof(name), $"must differ for each table, but \"{name}\" was declared twice");
+        OptionCheck.Require(
+            !_tables.Exists(table => table.Name == name || table.Name == storedName || table.DeclaredName == storedName), nameof(TableOptions.FormerName),
+            $"must not be the name or the former name of another table, because a renamed table is stored under it. Check the table \"{name}\"");
+        var view = _context.Collections.CreateTableView<TKey, TValue>(_context, storedName, options ?? new TableOptions(), alias: name);
         _tables.Add(view);
         var handle = CreateTable<TKey, TValue>(view);
         if (options?.Migration is { } migration)
@@ -66,6 +74,15 @@ public sealed partial class DatabaseSchema
 
     internal Table<TKey, TValue> CreateTable<TKey, TValue>(DatabaseTableView view)
         where TKey : notnull => new(_context with { View = view, Owner = Handle }) { Schema = this };
+
+    /// <summary>Returns the handle of a postcard table that the caller adds to the catalog. The format must not follow the database's options.</summary>
+    internal Table<TKey, TValue> CreateUndeclaredTable<TKey, TValue>(string name)
+        where TKey : notnull
+    {
+        var view = _context.Collections.CreateTableView<TKey, TValue>(_context, name, new TableOptions { Format = DatumFormat.Postcard });
+        view.Gate.Open();
+        return CreateTable<TKey, TValue>(view);
+    }
 
     internal void Bind(Database database)
     {
@@ -79,8 +96,9 @@ public sealed partial class DatabaseSchema
     {
         if (database is null || !ReferenceEquals(database, _database))
             throw new InvalidOperationException("The function must return a new database that was constructed with the given schema.");
-        _driver = TableDriver.Of(_context.Instance).Schemas!.Add(_view, [.. _tables], [.. _indexes], _context.Collections.Marks); // a database always has a registry
-        _driver.AddMarks([.. _tables.Select(table => PeerMarks.GetFamily(table.Name, _context.Options.Secret))], isMigration: false);
+        _driver = SchemaRegistry.Of(_context.Instance).Add(_view, [.. _tables], [.. _indexes], _context.Collections.Marks, _context.Options.IgnoreLateWrites);
+        var names = _tables.Select(static table => table.Name).Union(_tables.Select(static table => table.DeclaredName), StringComparer.Ordinal);
+        _driver.AddMarks([.. names.Select(name => PeerMarks.GetFamily(name, _context.Options.Secret))], isMigration: false);
         _migrations.ForEach(start => start(_driver));
     }
 
@@ -90,6 +108,10 @@ public sealed partial class DatabaseSchema
             await _driver.StopAsync().ConfigureAwait(false);
         await Handle.DisposeAsync().ConfigureAwait(false);
     }
+
+    private static void RequireValidName(string name, string property) => OptionCheck.Require(
+        name.Length is > 0 and <= MaxNameLength && name.All(static c => char.IsLetterOrDigit(c) || c is '.' or '-' or '_'), property,
+        "of a table must have 1 to 64 letters, digits, dots, hyphens or underscores");
 
     private DatabaseTableView GetView<TKey, TValue>(Table<TKey, TValue> table)
         where TKey : notnull

@@ -48,16 +48,16 @@ public sealed partial class NetworkCollections
     /// <summary>Opens a database without declaring anything, for the CLI.</summary>
     internal RawDatabase OpenRawDatabase(StoreId name, CollectionOptions? options) => Database(name, schema => new RawDatabase(schema, this), options);
 
-    internal DatabaseTableView CreateTableView<TKey, TValue>(CollectionHandleContext database, string name, TableOptions options)
+    internal DatabaseTableView CreateTableView<TKey, TValue>(CollectionHandleContext database, string name, TableOptions options, string? alias = null)
     {
         ValidateTableKey<TKey>(isRaw: false);
         var format = TableKind.Instance.ResolveFormat(options.Format ?? database.Options.Format, _context.DefaultFormat);
-        var codec = CreateValueCodec<TValue>(DatabaseTableView.GetStoreId(database.Instance, name), format);
+        var codec = CreateValueCodec<TValue>(DatabaseTableView.GetStoreId(database.Instance, alias ?? name), format);
         var typeNames = GetTypeNames([typeof(TKey), typeof(TValue)], format);
         var key = DescribeKeyType<TKey>("key");
         var access = options.Migration is null ? TableAccess.Open : TableAccess.Filling;
         var table = new CatalogTable(name, typeNames[0], format.Name, typeNames[1], codec.CreateLayout([key])?.Encoded.ToArray() ?? [], access);
-        return new DatabaseTableView(database.Instance, table)
+        return new DatabaseTableView(database.Instance, table, alias)
         {
             Codec = codec,
             Options = options,

@@ -11,6 +11,12 @@ public sealed record TableOptions
     /// </summary>
     public DatumFormat? Format { get; init; }
 
+    /// <summary>
+    /// The name that the table had before it was first renamed, or null (the default). The table stays stored under that name, so a rename copies no rows,
+    /// and releases with either name share the table. Keep the option in all later releases, also if you rename the table again.
+    /// </summary>
+    public string? FormerName { get; init; }
+
     /// <summary>A migration that fills the table, once per cluster, from an earlier table or collection. The default is null.</summary>
     public CollectionMigration? Migration { get; init; }
 

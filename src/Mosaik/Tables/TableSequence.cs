@@ -13,8 +13,11 @@ namespace Mosaik.Collections;
 /// </remarks>
 public sealed class TableSequence
 {
-    internal TableSequence(Table<string, long> counters, DatabaseTableView view, long start) =>
-        (Counters, View, Counter) = (counters, view, new SequenceCounter(counters.View.TableId, counters.Codec, view.TableId, view.Name, start));
+    internal TableSequence(Table<string, long> counters, DatabaseTableView view, long start)
+    {
+        (Counters, View) = (counters, view);
+        Counter = new SequenceCounter(counters.View.TableId, counters.Codec, view.TableId, view.Name, start, SchemaRegistry.Of(view.Instance).GetLineage);
+    }
 
     internal Table<string, long> Counters { get; }
 

@@ -45,6 +45,14 @@ public sealed partial class MigrationTests
 
         await RestartAsync(hosts);
         tables = Array.ConvertAll(hosts, host => OpenBefore(host, move));
+        if (move is Move.Within or Move.IntoExistingDatabase) // the old release's database has a write to the target, so the rollback needs a decision
+        {
+            await World.DelayAsync(20);
+            Assert.True(!hosts[0].Node.CheckReadiness().IsReady && Mentions(hosts[0], "is outdated"), $"{hosts[0].Node.CheckReadiness()}");
+            await RestartAsync(hosts);
+            tables = Array.ConvertAll(hosts, host => OpenBefore(host, move, acceptsRollback: true));
+        }
+
         await HasRowsAsync(3, tables);
         await World.DelayAsync(10);
         await tables[0].SetAsync(5, new("late"));
@@ -174,11 +182,12 @@ public sealed partial class MigrationTests
     private static Table<int, Account> OpenAccounts(Host host, string name, CollectionOptions options, CollectionMigration? migration = null) =>
         host.Node.Collections.Database("main", schema => new Accounts(schema, name, migration), options).Table;
 
-    private static Table<int, Account> OpenBefore(Host host, Move move)
+    private static Table<int, Account> OpenBefore(Host host, Move move, bool acceptsRollback = false)
     {
+        var options = Quorum with { IgnoreLateWrites = acceptsRollback };
         if (move == Move.IntoExistingDatabase)
-            OpenAccounts(host, "other", Quorum);
-        return move is Move.Within or Move.Out ? OpenAccounts(host, "old", Quorum) : host.Node.Collections.Table<int, Account>("old", Quorum);
+            OpenAccounts(host, "other", options);
+        return move is Move.Within or Move.Out ? OpenAccounts(host, "old", options) : host.Node.Collections.Table<int, Account>("old", Quorum);
     }
 
     private static Table<int, Account> OpenAfter(Host host, Move move, bool isDeclared = true)

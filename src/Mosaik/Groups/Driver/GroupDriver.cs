@@ -247,7 +247,8 @@ internal sealed partial class GroupDriver : IBondObserver
         _calls.StartCalls(this, _calls.MustPauseCommands(_core, _promotion), _effects.Current);
 
         // A data migration makes the group read-only (sealed). Ask to unseal the group if no migration on this node holds the seal.
-        if (SealHolders.UnsealCoordinator.TryStartRequest(_core.IsSealed, SealHolders.HasHolders, _context.Now))
+        if (SealHolders.UnsealCoordinator.TryStartRequest(_core.IsSealed, SealHolders.HasHolders, _context.Now)
+            && _context.NodeContext.MigrationTargets.AllowsUnsealing((UniqueId)_context.Definition.IdWithoutSafety))
             RequestSeal(isSealed: false);
         PollLeaderActivity();
         _bonds.Advance();

@@ -5,6 +5,7 @@ using Mosaik.Discovery.Driver;
 using Mosaik.Groups.Driver.Bonds;
 using Mosaik.Groups.Driver.Bonds.Heartbeats;
 using Mosaik.Groups.Driver.Definitions;
+using Mosaik.Groups.Driver.Migrating;
 using Mosaik.Groups.Driver.Ports;
 using Mosaik.Groups.Driver.Traces;
 using Mosaik.Groups.Protocol.Definitions;
@@ -52,6 +53,8 @@ internal sealed class GroupsContext(NetworkDiscovery discovery, ILogger logger) 
     public bool IsHostConfigured { get; init; }
 
     public PlacementPacer PlacementPacer { get; } = new();
+
+    public MigrationTargets MigrationTargets { get; } = new();
 
     /// <summary>The name that this node announces to other members; null if it is unknown or not shared.</summary>
     public string? SharedName { get; init; }

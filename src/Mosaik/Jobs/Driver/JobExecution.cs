@@ -2,6 +2,7 @@ using System.Diagnostics.CodeAnalysis;
 using Mosaik.Groups;
 using Mosaik.Jobs.Driver.Outbox;
 using Mosaik.Jobs.Protocol;
+using Mosaik.Primitives;
 using Mosaik.Quotas.Driver;
 using Mosaik.Waiting;
 
@@ -51,6 +52,9 @@ internal sealed class JobExecution(JobDriver driver, LocalAttempt attempt, JobWo
         _ = driver.Context.Scheduler.StartApplicationCode(execution.RunAsync); // RunAsync reports its completion to the driver
         return execution;
     }
+
+    /// <summary>Identifies the job in all its attempts, together with its number. The body is included because a recreated queue repeats numbers.</summary>
+    public UniqueId ComputeJobIdentity() => ((UniqueId)driver.Group.Definition.IdWithoutSafety).Derive($"group {ConsumerGroup}").Derive(Job.Body.AsSpan());
 
     public ValueTask<bool> SettleAsync(Outcome outcome, TimeSpan delay = default, string error = "")
     {

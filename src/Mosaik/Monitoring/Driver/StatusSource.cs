@@ -136,9 +136,12 @@ internal sealed class StatusSource(
                 continue;
 
             // A truncated list must keep the objects that can be dropped.
-            var objects = SchemaObject.List(DatabaseState.From(database.PublishedState), schemas.DeclaredIds).OrderBy(static item => item.IsDeclared);
-            yield return (group.GroupId, [.. objects.Select(item => database.Options.Secret is null ? item : new SchemaObject(item.Id, item.IsDeclared))]);
+            var state = DatabaseState.From(database.PublishedState);
+            var objects = SchemaObject.List(state, schemas.DeclaredIds, schemas.FindUnopenedIds(state)).OrderBy(static item => item.IsDeclared);
+            yield return (group.GroupId, [.. objects.Select(item => database.Options.Secret is null ? item : Conceal(item))]);
         }
+
+        static SchemaObject Conceal(SchemaObject item) => new(item.Id, item.IsDeclared, State: item.State == SchemaObject.Unopened ? item.State : "");
     }
 
     private string FormatNames(IEnumerable<PeerId> peers) =>

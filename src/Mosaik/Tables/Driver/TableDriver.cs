@@ -307,7 +307,7 @@ internal sealed class TableDriver
         if (refusal.Kind == RefusalKind.Duplicate && index is not null && table is not null)
         {
             Schemas?.RecordDuplicates(1);
-            return new DuplicateKeyException(_instance.StoreId, table.Name, index.Name);
+            return new DuplicateKeyException(_instance.StoreId, Schemas?.Tables.FirstOrDefault(view => view.TableId == table.Id)?.DeclaredName ?? table.Name, index.Name);
         }
 
         var (kind, reason) = table is { Access: not TableAccess.Open }

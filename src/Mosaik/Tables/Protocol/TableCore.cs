@@ -138,7 +138,7 @@ internal sealed partial class TableCore(TableLimits limits, bool isDatabase = fa
     }
 
     private TableState Freeze(TableRows table) => new(Revision, table.Freeze(), table.FreezeTombstones(), table.Horizon, _epochs)
-    { RepairCount = RepairCount, NextExpiry = table.NextExpiry, HeapBytes = table.HeapBytes, IndexCount = table.Indexes.Length };
+    { RepairCount = RepairCount, NextExpiry = table.NextExpiry, HeapBytes = table.HeapBytes, IndexCount = table.Indexes.Length, LastWriteRevision = table.LastWriteRevision };
 
     private TableItem? FindUnchangedRow(ReadCondition condition, out TableRows? table)
     {

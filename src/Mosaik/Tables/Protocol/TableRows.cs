@@ -52,6 +52,12 @@ internal sealed partial class TableRows(TableLimits limits)
 
     public long ExpiredRowCount { get; private set; }
 
+    /// <summary>
+    /// The revision of the newest write or removal of a row that is not ephemeral, or the <see cref="Horizon"/> if that is newer. A replica that
+    /// has loaded a snapshot does not know the writes whose rows have expired, so no result of a command may depend on this revision.
+    /// </summary>
+    public ulong LastWriteRevision { get => Math.Max(field, Horizon); private set; }
+
     /// <summary>A time before which no row expires, or <see cref="long.MaxValue"/>. It is exact unless <see cref="IsReclaiming"/> is true.</summary>
     /// <remarks>A migration needs constant rows, so nothing expires in its source or in its incomplete target.</remarks>
     public long NextExpiry => _byExpiry.Count == 0 || Access != TableAccess.Open ? long.MaxValue : _byExpiry[0].ExpiresAt;
@@ -122,6 +128,8 @@ internal sealed partial class TableRows(TableLimits limits)
     public TableItem? Store(TableItem row)
     {
         var isLive = row.Kind == TableChangeKind.Set;
+        if (row.Owner == 0 && row.Kind != TableChangeKind.Expired)
+            LastWriteRevision = Math.Max(LastWriteRevision, row.Revision);
         var oldRow = isLive ? _rows.Put(row) : _rows.Remove(row);
         FrozenState = null;
         foreach (var index in Indexes)

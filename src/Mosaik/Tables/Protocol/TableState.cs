@@ -36,6 +36,9 @@ internal class TableState(
     /// <summary>The number of the table's secondary indexes.</summary>
     public int IndexCount { get; init; }
 
+    /// <inheritdoc cref="TableRows.LastWriteRevision"/>
+    public ulong LastWriteRevision { get; init; }
+
     private ImmutableArray<Epoch> Epochs => epochs;
 
     public TableCheckpoint Checkpoint => CreateCheckpoint(Revision);
@@ -51,7 +54,7 @@ internal class TableState(
 
     /// <summary>Returns the same rows at a later revision of their database.</summary>
     public TableState AdvanceTo(TableState database) => new(database.Revision, Items, tombstones, lastTrimmedRevision, database.Epochs)
-    { RepairCount = RepairCount, NextExpiry = NextExpiry, HeapBytes = HeapBytes, IndexCount = IndexCount };
+    { RepairCount = RepairCount, NextExpiry = NextExpiry, HeapBytes = HeapBytes, IndexCount = IndexCount, LastWriteRevision = LastWriteRevision };
 
     /// <summary>
     /// Compares by reference, because every published table state contains a change. Comparing the rows would miss a change that only added

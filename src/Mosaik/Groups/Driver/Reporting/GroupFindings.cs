@@ -85,6 +85,8 @@ internal static class GroupFindings
         // A migration seals the group that it copies from, making it read-only. That is expected if this node runs the migration (HasHolders).
         if (!status.Core.IsSealed || group.SealHolders.HasHolders || !group.Options.AffectsReadiness)
             return DiagnoseUnopenedData(group);
+        if (group.Context.NodeContext.MigrationTargets.FindNewerCopy((UniqueId)group.Context.Definition.IdWithoutSafety) is var (outdated, decision))
+            return Create("migration-stopped", $"The rollback to '{name}' has stopped.", $"'{name}' {outdated}.", $"{decision}.");
         return Create(
             "migration-sealed", $"'{name}' is sealed by a migration.", $"Another replica has declared a migration from '{name}', which makes it read-only.",
             "Finish the rollout or the rollback on all replicas, and start all voters. Programs that only read need the new definition too.") with

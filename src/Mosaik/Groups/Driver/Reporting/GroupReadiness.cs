@@ -95,7 +95,11 @@ internal sealed class GroupReadiness(GroupsContext context, GroupInstance group)
             else if (result.State <= ComponentState.AwaitingReplicas && FindAbandonedData(inputs.Status) is { } storedGroup)
                 result = ComponentReadiness.NotReady(DescribeAbandonedData(storedGroup));
             var isSealedWithoutLocalMigration = inputs.Status is { IsSealed: true, CanVote: true } && !group.Driver.SealHolders.HasHolders;
-            return AffectsReadiness && isSealedWithoutLocalMigration && result.State == ComponentState.Ready ? SealedResult : result;
+            if (!AffectsReadiness || !isSealedWithoutLocalMigration || result.State != ComponentState.Ready)
+                return result;
+            return context.MigrationTargets.FindNewerCopy((UniqueId)group.Driver.Context.Definition.IdWithoutSafety) is var (cause, fix)
+                ? ComponentReadiness.NotReady($"{cause}. {fix}")
+                : SealedResult;
         }
     }
 

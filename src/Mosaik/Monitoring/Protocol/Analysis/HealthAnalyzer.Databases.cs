@@ -1,3 +1,5 @@
+using Mosaik.Monitoring.Protocol.Watching;
+
 namespace Mosaik.Monitoring.Protocol.Analysis;
 
 // The notice for tables and indexes that remain after a deployment or a rollback. No single member can know that the others do not declare them.
@@ -13,5 +15,16 @@ internal sealed partial class HealthAnalyzer
                 "They use memory, and a unique index still rejects duplicates.",
                 $"List them with 'mosaik database show {group.Name}'. If no rollback needs them, remove them with 'mosaik database drop {group.Name}/TABLE'."));
         }
+
+        foreach (var group in _overview.Groups.Where(static group => group.Schema.Any(IsUnopened)))
+        {
+            var titles = group.NamedSchema.Where(static item => IsUnopened(item) && !item.Details.IsIndex).Select(static item => item.Details.Title).DefaultIfEmpty("a table");
+            _problems.Add(new Problem(
+                Level.Healthy, $"The database '{group.Name}' has rows that the running release does not use.", $"No member declares {Phrases.FormatList(titles)}.",
+                "The declared tables lack those rows, for example after the rollback of a migration.",
+                $"Deploy a release that uses the rows, or copy the rows that you need from 'mosaik table dump {group.Name}/TABLE'."));
+        }
+
+        static bool IsUnopened(SchemaView item) => item is { IsUndeclared: true, IsUnused: false };
     }
 }

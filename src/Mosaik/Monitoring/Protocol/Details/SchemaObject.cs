@@ -8,10 +8,10 @@ namespace Mosaik.Monitoring.Protocol.Details;
 /// <summary>A table or index of a database, as one member reports it (docs/protocol/figures.md#databases).</summary>
 /// <param name="Id">The id in the catalog.</param>
 /// <param name="IsDeclared">Whether the member's release declares the table or index.</param>
-/// <param name="Table">The name of the table. If the database has a secret, this field and the following fields are empty.</param>
+/// <param name="Table">The name of the table. If the database has a secret, this field and the following fields are empty, except for the state <see cref="Unopened"/>.</param>
 /// <param name="Index">The name of the index, or an empty string for a table.</param>
 /// <param name="Kind">"table", "index" or "unique index".</param>
-/// <param name="State">"ready", "migrating", "sealed", "building" or "duplicates".</param>
+/// <param name="State">"ready", "migrating", "sealed", "building", "duplicates" or <see cref="Unopened"/>.</param>
 /// <param name="Count">The number of rows or index entries.</param>
 /// <param name="Bytes">The estimated size in memory.</param>
 internal sealed record SchemaObject(ulong Id, bool IsDeclared, string Table = "", string Index = "", string Kind = "", string State = "", long Count = 0, long Bytes = 0)
@@ -21,6 +21,9 @@ internal sealed record SchemaObject(ulong Id, bool IsDeclared, string Table = ""
 
     public const string Ready = "ready";
 
+    /// <summary>The state of an undeclared table, and of its indexes, if it has rows that a declared table lacks.</summary>
+    public const string Unopened = "unopened";
+
     public bool IsIndex => Index.Length > 0;
 
     public string IdText => FormattableString.Invariant($"{Id:x16}");
@@ -29,20 +32,21 @@ internal sealed record SchemaObject(ulong Id, bool IsDeclared, string Table = ""
 
     public string Title => IsIndex ? $"the {Kind} {Index} of '{Table}'" : $"the table '{Table}'";
 
-    public static IEnumerable<SchemaObject> List(DatabaseState database, HashSet<ulong> declaredIds)
+    public static IEnumerable<SchemaObject> List(DatabaseState database, HashSet<ulong> declaredIds, HashSet<ulong>? unopenedIds = null)
     {
         var indexes = database.Indexes.ToLookup(static index => index.Definition.TableId);
         foreach (var table in database.Catalog.Tables.OrderBy(static table => table.Name, StringComparer.Ordinal))
         {
             var rows = database.FindTable(table.Id)!; // the id is from the state's own catalog
             var state = table.Access switch { TableAccess.Filling => "migrating", TableAccess.Sealed => "sealed", _ => Ready };
-            yield return new(table.Id, declaredIds.Contains(table.Id), table.Name, "", "table", state, rows.Items.Count, rows.HeapBytes);
+            var (name, sharedState) = (database.Catalog.GetDisplayName(table), unopenedIds?.Contains(table.Id) == true ? Unopened : null);
+            yield return new(table.Id, declaredIds.Contains(table.Id), name, "", "table", sharedState ?? state, rows.Items.Count, rows.HeapBytes);
             foreach (var index in indexes[table.Id].OrderBy(static index => index.Definition.Name, StringComparer.Ordinal))
             {
                 var definition = index.Definition;
                 yield return new(
-                    definition.Id, declaredIds.Contains(definition.Id), table.Name, definition.Name, definition.IsUnique ? "unique index" : "index",
-                    index.IsReady ? Ready : index.IsComplete ? "duplicates" : "building", index.EntryCount, index.HeapBytes);
+                    definition.Id, declaredIds.Contains(definition.Id), name, definition.Name, definition.IsUnique ? "unique index" : "index",
+                    sharedState ?? (index.IsReady ? Ready : index.IsComplete ? "duplicates" : "building"), index.EntryCount, index.HeapBytes);
             }
         }
     }

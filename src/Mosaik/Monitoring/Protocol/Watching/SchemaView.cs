@@ -9,7 +9,10 @@ namespace Mosaik.Monitoring.Protocol.Watching;
 /// <param name="UnknownMembers">The members that have not reported the table or index, and may therefore declare it too.</param>
 internal sealed record SchemaView(SchemaObject Details, IReadOnlyList<PeerId> DeclaredBy, IReadOnlyList<PeerId> UnknownMembers)
 {
-    public bool IsUnused => DeclaredBy.Count == 0 && UnknownMembers.Count == 0;
+    public bool IsUndeclared => DeclaredBy.Count == 0 && UnknownMembers.Count == 0;
+
+    /// <summary>Whether the table or index is undeclared, and has no rows that a declared table lacks.</summary>
+    public bool IsUnused => IsUndeclared && Details.State != SchemaObject.Unopened;
 
     public string Summary => IsUnused ? $"{Details.Summary}, unused" : Details.Summary;
 

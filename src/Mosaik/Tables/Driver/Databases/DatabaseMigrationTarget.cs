@@ -42,7 +42,7 @@ internal sealed class DatabaseMigrationTarget(SchemaDriver schema, DatabaseTable
     {
         if (AllowsEmptyStart || !CanReceiveCopy || !source.IsUnwritten)
             return null;
-        if (sourceHandle.StoreId.Name is { } name && name != _table.Name && State.Catalog.FindTable(name) is not null)
+        if (sourceHandle.StoreId.Name is { } name && name != _table.Name && State.Catalog.ResolveTable(name) is not null)
             return $"its source '{name}' is a table of the database, but is declared as a standalone table; use TableMigration.FromDatabase";
 
         // A standalone source that was restored too is not missing. It had no rows at the restored time.
@@ -104,10 +104,9 @@ internal sealed class DatabaseMigrationTarget(SchemaDriver schema, DatabaseTable
         if (record.IsComplete)
             await CarrySequenceAsync(cancellationToken).ConfigureAwait(false);
         var isImport = isCopy && Count > 0;
-        entry = entry with
+        entry = entry.WithRecord(new TableMigrationRecord(_sourceKey, isImport ? Instance.Group.Time.QuorumTimeMs : 0, text).Encode()) with
         {
             Access = !isCopy ? entry.Access : record.IsComplete ? TableAccess.Open : TableAccess.Filling,
-            Migration = new TableMigrationRecord(_sourceKey, isImport ? Instance.Group.Time.QuorumTimeMs : 0, text).Encode(),
         };
         await Instance.Group.ExecuteAsLeaderAsync([new TableCommand.Declare(catalog.Version, [entry], [], []).Encode()], term, cancellationToken).ConfigureAwait(false);
         return Read() == text;
@@ -125,7 +124,8 @@ internal sealed class DatabaseMigrationTarget(SchemaDriver schema, DatabaseTable
             return;
 
         // The source may be in another database. The table of counters has the same id in every database.
-        var last = new SequenceCounter(SequenceCounters.View.TableId, SequenceCounters.Codec, source.Id, source.Name, start: 1).GetLastId(state);
+        var sourceSchemas = SchemaRegistry.Of(sourceHandle.SharedInstance);
+        var last = new SequenceCounter(SequenceCounters.View.TableId, SequenceCounters.Codec, source.Id, source.Name, start: 1, sourceSchemas.GetLineage).GetLastId(state);
         await SequenceCounters.TransactAsync(transaction =>
         {
             if (last > (transaction.Find(_table.Name)?.Value ?? 0))

@@ -32,7 +32,7 @@ internal sealed class DatabaseSourceView(DatabaseTableView table, PeerMarks mark
 
         public override bool IsUnwritten => Entry is null && Instance.Group.IsOnline;
 
-        private SchemaRegistry Schemas => TableDriver.Of(Instance).Schemas!; // a database always has a registry
+        private SchemaRegistry Schemas => SchemaRegistry.Of(Instance);
 
         private DatabaseState State => DatabaseState.From(Instance.State);
 
@@ -43,7 +43,9 @@ internal sealed class DatabaseSourceView(DatabaseTableView table, PeerMarks mark
 
         public override string? FindConflict() => base.FindConflict() ?? Entry switch
         {
-            null => null,
+            null => State.Catalog.ResolveTable(table.Name) is { } renamed
+                ? $"its source {table.StoreId:N} is stored under its first name; pass \"{renamed.Name}\" to TableMigration.FromDatabase"
+                : null,
             { Access: TableAccess.Filling } => $"another migration has yet to fill its source {table.StoreId:N}; deploy one migration after the other",
             var entry => SchemaReconciler.FindConflict(table.Declaration, entry) is { } conflict
                 ? $"its source has other types ({conflict}); {CollectionMigration.SourceMismatchHint}"

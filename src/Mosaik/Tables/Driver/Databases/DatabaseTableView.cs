@@ -13,14 +13,19 @@ namespace Mosaik.Tables.Driver.Databases;
 /// Selects one table from its database's state. Tables are not published separately, so that a transaction becomes visible in all of them
 /// at once.
 /// </summary>
-internal sealed class DatabaseTableView(CollectionInstance instance, CatalogTable table) : DatabaseView(instance, GetStoreId(instance, table.Name))
+internal sealed class DatabaseTableView(CollectionInstance instance, CatalogTable table, string? alias = null)
+    : DatabaseView(instance, GetStoreId(instance, alias ?? table.Name))
 {
     public override ulong TableId { get; } = table.Id;
 
     /// <summary>The table as this release declares it.</summary>
     public CatalogTable Declaration => table;
 
+    /// <summary>The stored name, which is the table's first name.</summary>
     public string Name => table.Name;
+
+    /// <summary>This release's name for the table.</summary>
+    public string DeclaredName => alias ?? table.Name;
 
     public TableOptions Options { get; init; } = new();
 

@@ -17,6 +17,7 @@ internal sealed class NewTableGuard
     private readonly CollectionInstance _database;
     private readonly CatalogTable[] _tables;
     private readonly (string Name, UniqueId Family)[] _names;
+    private readonly HashSet<ulong> _renamedIds; // such a table should exist, unless the installation is new
 
     // Where each family was seen. A sighting outlasts its peer, because a rolling update stops every replica of the old release.
     private readonly ConcurrentDictionary<(string Name, UniqueId Family), NameRecord> _sightings = [];
@@ -26,6 +27,7 @@ internal sealed class NewTableGuard
     {
         _database = database;
         _tables = [.. tables.Where(IsGuarded).Select(static table => table.Declaration)];
+        _renamedIds = [.. tables.Where(static table => table.Options.FormerName is not null).Select(static table => table.TableId)];
         _names =
         [
             .. from table in _tables
@@ -103,7 +105,8 @@ internal sealed class NewTableGuard
         var suspects = (
             from table in _tables.Where(table => catalog.FindTable(table.Name) is null)
             from old in abandoned
-            let record = RenameDetector.Compare(table, old, names is not null && names.IsTableAdded(DatabaseName, table.Name) && names.IsTableDropped(DatabaseName, old.Name))
+            let isReplaced = names is not null && names.IsTableAdded(DatabaseName, table.Name) && names.IsTableDropped(DatabaseName, old.Name)
+            let record = RenameDetector.Compare(table, old, isReplaced || _renamedIds.Contains(table.Id))
             where record is not null
             select (old.Id, Record: record with { Replacement = new(table.Name, old.Name, DatabaseName) })).ToList();
         if (Refuse(suspects.Select(static suspect => suspect.Record)) is { } refusal)

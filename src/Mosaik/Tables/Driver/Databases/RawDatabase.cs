@@ -2,6 +2,7 @@ using Mosaik.Collections;
 using Mosaik.Groups;
 using Mosaik.Primitives;
 using Mosaik.Tables.Protocol;
+using Mosaik.Tables.Protocol.Databases;
 
 namespace Mosaik.Tables.Driver.Databases;
 
@@ -12,9 +13,9 @@ internal sealed class RawDatabase(DatabaseSchema schema, NetworkCollections coll
     public Table<TKey, TValue> OpenTable<TKey, TValue>(string name, DatumFormat? format)
         where TKey : notnull
     {
-        var table = ReadState().Catalog.FindTable(name) ?? throw new ArgumentException("The table must exist in the database's catalog.", nameof(name));
-        var view = new DatabaseTableView(Instance, table) { Codec = collections.CreateValueCodec<TValue>(DatabaseTableView.GetStoreId(Instance, name), format) };
-        if (table.Access == Protocol.Databases.TableAccess.Filling)
+        var table = ReadState().Catalog.ResolveTable(name) ?? throw new ArgumentException("The table must exist in the database's catalog.", nameof(name));
+        var view = new DatabaseTableView(Instance, table, name) { Codec = collections.CreateValueCodec<TValue>(DatabaseTableView.GetStoreId(Instance, name), format) };
+        if (table.Access == TableAccess.Filling)
             view.Gate.Close(OfflineReason.MigrationPending, "a migration has not finished filling it", failsFast: true);
         else
             view.Gate.Open();
@@ -24,8 +25,19 @@ internal sealed class RawDatabase(DatabaseSchema schema, NetworkCollections coll
     /// <summary>Drops tables and indexes. Returns false if any remains, because the catalog had changed or a replica has declared it again.</summary>
     public async Task<bool> DropAsync(ulong[] ids, CancellationToken cancellationToken)
     {
-        await Driver.ExecuteAsync(new TableCommand.Declare(ReadState().Catalog.Version, [], [], ids), Driver.HistoryDiscarded, cancellationToken).ConfigureAwait(false);
+        // The record of a migration is lost with its target, so the source remembers the target's name.
         var catalog = ReadState().Catalog;
+        var lineage = SchemaRegistry.Of(Instance).GetLineage(catalog);
+        Dictionary<ulong, CatalogTable> sources = [];
+        foreach (var table in ids.Select(id => catalog.FindTable(id)).OfType<CatalogTable>())
+        {
+            if (lineage.FindSource(table.Id) is { } source && !ids.Contains(source.Id))
+                sources[source.Id] = sources.GetValueOrDefault(source.Id, source).WithNote(TableNotes.DroppedCopy, table.Name);
+        }
+
+        var declaration = new TableCommand.Declare(catalog.Version, [.. sources.Values.OrderBy(static table => table.Id)], [], ids);
+        await Driver.ExecuteAsync(declaration, Driver.HistoryDiscarded, cancellationToken).ConfigureAwait(false);
+        catalog = ReadState().Catalog;
         return Array.TrueForAll(ids, id => catalog.FindTable(id) is null && catalog.FindIndex(id) is null);
     }
 }

@@ -1,13 +1,14 @@
 using Mosaik.Collections.Driver;
 using Mosaik.Collections.Driver.Migrating;
+using Mosaik.Groups.Driver.Migrating;
 using Mosaik.Primitives;
 using Mosaik.Tables.Protocol;
 using Mosaik.Tables.Protocol.Databases;
 
 namespace Mosaik.Tables.Driver.Databases;
 
-// Owns the migrations into a schema's tables, and unseals the tables that a rolled-back migration has left read-only.
-internal sealed partial class SchemaDriver
+// Owns the migrations into a schema's tables, and unseals the tables that a rolled-back migration has left read-only, unless the ReleaseGuard objects.
+internal sealed partial class SchemaDriver : IMigrationTargetOwner
 {
     // A starting peer joins the database before it publishes its marks.
     private static readonly TimeSpan UnsealDelay = TimeSpan.FromSeconds(3), UnsealPollInterval = TimeSpan.FromMilliseconds(500);
@@ -16,6 +17,8 @@ internal sealed partial class SchemaDriver
     private readonly List<ulong> _sourceIds = []; // for each started migration; 0 if its source is outside the database
     private readonly List<UniqueId> _publishedMarks = [];
     private Dictionary<ulong, TimeSpan> _unneededSeals = []; // by table id, since when no member has needed the seal
+    private volatile (SchemaProblem Problem, ulong HolderId)[] _refusals = [];
+    private bool _mayRefuse; // whether the catalog of the last plan admits a refusal
 
     public required PeerMarks Marks { get; init; }
 
@@ -23,7 +26,28 @@ internal sealed partial class SchemaDriver
 
     public DatabaseTableView? SealedTable => Array.Find(tables, table => DatabaseState.From(Instance.PublishedState).Catalog.FindTable(table.TableId)?.Access == TableAccess.Sealed);
 
+    /// <inheritdoc cref="ReleaseGuard.FindRefusals" path="/summary"/>
+    public (SchemaProblem Problem, ulong HolderId)[] Refusals => _refusals;
+
+    /// <summary>Whether this release uses the source of a migration even if the target was written. The option belongs to one handle, not to the shared replica.</summary>
+    public required bool AcceptsRollback { get; init; }
+
+    public bool HasBeenOnline => Instance.Group.HasBeenOnline;
+
     private bool HasSealedTable => SealedTable is not null;
+
+    private ReleaseGuard ReleaseGuard =>
+        field ??= new([.. tables.Select(static table => new ReleaseGuard.Table(table.Declaration, table.DeclaredName, table.Options.AllowEmptyStart))], AcceptsRollback);
+
+    /// <summary>Whether a state with the catalog of the last plan needs a new plan. The caller holds the registry's lock.</summary>
+    public bool HaveRefusalsChanged(DatabaseState state) => _mayRefuse && !FindRefusals(state).SequenceEqual(_refusals);
+
+    public (string Cause, string Fix)? FindNewerCopy(UniqueId source)
+    {
+        var state = DatabaseState.From(Instance.PublishedState);
+        var copies = registry.GetLineage(state.Catalog).FindCopiesOf(source);
+        return ReleaseGuard.CheckRollback(state, copies, registry.DeclaredIds, isPrivate: Instance.Options.Secret is not null) is var (_, cause, fix) ? (cause, fix) : null;
+    }
 
     /// <summary>Publishes facts until the schema is closed.</summary>
     public void AddMarks(UniqueId[] facts, bool isMigration)
@@ -39,6 +63,7 @@ internal sealed partial class SchemaDriver
         {
             _migrators.Add(migrator);
             _sourceIds.Add(source.Instance == Instance ? source.TableId : 0);
+            registry.RecheckRefusals();
         }
 
         _wake.Set();
@@ -64,6 +89,16 @@ internal sealed partial class SchemaDriver
         return reconciler;
     }
 
+    private SchemaPlan GuardPlan(SchemaPlan plan, DatabaseState state)
+    {
+        _mayRefuse = ReleaseGuard.MayRefuse(state.Catalog);
+        _refusals = _mayRefuse ? FindRefusals(state) : [];
+        return _mayRefuse ? ReleaseGuard.Amend(plan, state.Catalog, Array.ConvertAll(_refusals, static refusal => refusal.Problem)) : plan;
+    }
+
+    private (SchemaProblem Problem, ulong HolderId)[] FindRefusals(DatabaseState state) =>
+        ReleaseGuard.FindRefusals(state, registry.GetLineage(state.Catalog), [.. registry.DeclaredIds, .. _sourceIds]);
+
     private async Task StopMigrationsAsync()
     {
         Migrator[] migrators;
@@ -84,7 +119,8 @@ internal sealed partial class SchemaDriver
     {
         var (catalog, bonds) = (GetCatalog(), Instance.Group.Bonds);
         var hasAllVoters = Instance.Group.When.Status.Current.Voters.All(voter => voter.PeerId == Context.LocalId || bonds.Contains(voter.PeerId));
-        var entries = tables.Where(table => hasAllVoters && catalog.FindTable(table.TableId)?.Access == TableAccess.Sealed && !IsHeld(DatabaseSourceView.GetSealMark(table)))
+        var entries = tables.Where(table => hasAllVoters && _refusals.Length == 0 && catalog.FindTable(table.TableId)?.Access == TableAccess.Sealed)
+            .Where(table => !IsHeld(DatabaseSourceView.GetSealMark(table)) && (AcceptsRollback || !IsCopyInUse(table)) && Context.MigrationTargets.AllowsUnsealing(table.Identity))
             .Select(table => catalog.FindTable(table.TableId)).OfType<CatalogTable>().ToList();
         _unneededSeals = entries.ToDictionary(static entry => entry.Id, entry => _unneededSeals.GetValueOrDefault(entry.Id, Context.Now));
         return entries.Find(entry => Context.Now - _unneededSeals[entry.Id] >= UnsealDelay) is { } unneeded
@@ -92,5 +128,13 @@ internal sealed partial class SchemaDriver
             : null;
 
         bool IsHeld(UniqueId mark) => Marks.Contains(mark) || Marks.FindPeers(mark).OfType<PeerId>().Any(peer => bonds.Contains(peer));
+
+        // A later release has removed the migration, so it needs no seal, but it can write to the copy at any time.
+        bool IsCopyInUse(DatabaseTableView table)
+        {
+            var (copies, declaredIds) = (registry.GetLineage(catalog).FindCopies(table.TableId), registry.DeclaredIds);
+            return !copies.Exists(copy => declaredIds.Contains(copy.Id)) && copies.Exists(copy => Marks.FindPeers(PeerMarks.GetFamily(copy.Name, Instance.Options.Secret))
+                .Except(Marks.FindPeers(table.GetIdentity(copy.Id).Derive(table.Identity))).OfType<PeerId>().Any(peer => bonds.Contains(peer)));
+        }
     }
 }

@@ -49,6 +49,7 @@ internal sealed partial class SchemaDriver(SchemaRegistry registry, DatabaseView
     {
         var readiness = new SchemaReadiness(this, logger);
         Guard.TrackReplacedTables(() => [.. registry.DeclaredIds]);
+        Context.MigrationTargets.Add(this);
         _loop = Context.Scheduler.StartApplicationCode(() => RunAsync(readiness)); // checking an index deserializes rows
     }
 
@@ -67,14 +68,14 @@ internal sealed partial class SchemaDriver(SchemaRegistry registry, DatabaseView
             _audit = new(indexes);
         }
 
-        if (isReplacement || !SchemaReconciler.HaveSamePlan(DatabaseState.From(Instance.PublishedState), state, _plan))
+        if (isReplacement || !SchemaReconciler.HaveSamePlan(DatabaseState.From(Instance.PublishedState), state, _plan) || HaveRefusalsChanged(state))
             Replan(state);
     }
 
     /// <summary>Makes a plan and closes its gates. The caller holds the registry's lock until it has called <see cref="OpenGates"/>.</summary>
     public void Replan(DatabaseState state)
     {
-        _nextPlan = _reconciler.Plan(state);
+        _nextPlan = GuardPlan(_reconciler.Plan(state), state);
         database.HasProblems |= !_nextPlan.IsReady;
         foreach (var view in _views)
         {
@@ -118,6 +119,7 @@ internal sealed partial class SchemaDriver(SchemaRegistry registry, DatabaseView
             await Instance.Group.Loop.PostAsync(() => throw new InvalidOperationException("The database's schema could not be declared.", error)).ConfigureAwait(false);
         }
 
+        Context.MigrationTargets.Remove(this);
         registry.Remove(this);
         readiness.Dispose();
         foreach (var view in _views.Where(static view => !view.Gate.IsOpen))

@@ -50,6 +50,8 @@ internal sealed class SchemaReadiness : IReadinessComponent, IDisposable
         if (_schema.Plan.Problems is not [var problem, ..]) // without the keys of rows, because a probe's response may be public
         {
             _wasAwaitingReplicas = false;
+            if (FindOutdatedTable() is { } outdated)
+                return ComponentReadiness.NotReady($"is not ready: {outdated.Reason}");
             return _schema.SealedTable is { } table // passes the readiness probe, so that a rollback can finish
                 ? new(ComponentState.AwaitingReplicas, $"has the table '{table.Name}', which is sealed until all voters are connected and none declares a migration from it")
                 : ComponentReadiness.Ready;
@@ -94,8 +96,14 @@ internal sealed class SchemaReadiness : IReadinessComponent, IDisposable
         { Kind: SchemaProblemKind.Duplicates } problem when _duplicateRows is var (index, rows) && index == problem.IndexId =>
             problem with { Cause = $"{problem.Cause}, such as the rows {rows}" },
         { } problem => NameRow(problem),
-        null => null,
+        null => FindOutdatedTable(),
     };
+
+    // The plan has no problem if the table was migrated to another database, whose state it does not follow.
+    private SchemaProblem? FindOutdatedTable() =>
+        _schema.SealedTable is { } table && Instance.Group.NodeContext.MigrationTargets.FindNewerCopy(table.Identity) is var (cause, fix)
+            ? new(SchemaProblemKind.Refused, $"the table '{table.DeclaredName}' {cause}", fix)
+            : null;
 
     private IEnumerable<Finding> ReadFindings()
     {
@@ -114,7 +122,7 @@ internal sealed class SchemaReadiness : IReadinessComponent, IDisposable
             yield return Create(code, level, state, problem.Cause, "The reporting nodes are not ready, so a rollout waits.", problem.Fix ?? "Let the rollout continue");
         }
 
-        if (_schema.SealedTable is { } table)
+        if (_schema.SealedTable is { } table && FindOutdatedTable() is null) // a refused rollback must not be advised to finish
         {
             yield return Create(
                 "migration-sealed", FindingLevel.Degraded, "has a table that is sealed by a migration", $"a migration from the table '{table.Name}' has made it read-only",

@@ -14,6 +14,7 @@ internal sealed class SchemaRegistry(CollectionInstance instance, ILogger logger
 
     private ImmutableArray<SchemaDriver> _schemas = [];
     private ImmutableArray<ulong> _sourceIds = [];
+    private TableLineage? _lineage; // threads that race to fill this cache create equivalent objects
 
     public Action<long> RecordDuplicates { get; } = instance.Metrics.AddCounter(instance.Services.Groups.Context.Meter.CreateCounter<long>(
         "mosaik.collections.database.duplicates", null, "Writes of this node that a unique index refused."));
@@ -23,21 +24,41 @@ internal sealed class SchemaRegistry(CollectionInstance instance, ILogger logger
 
     public IEnumerable<DatabaseTableView> Tables => _schemas.SelectMany(static schema => schema.Tables);
 
-    /// <summary>The ids of the tables and indexes that this node declares, also as the source of a migration.</summary>
+    /// <summary>The ids of the tables and indexes that this node declares, also as the source of a migration. Every node needs the bookkeeping tables.</summary>
     public HashSet<ulong> DeclaredIds =>
-        [.. _sourceIds, .. Tables.Select(static table => table.TableId), .. _schemas.SelectMany(static schema => schema.Indexes, static (_, index) => index.Definition.Id)];
+    [
+        .. _sourceIds, .. Tables.Select(static table => table.TableId), .. _schemas.SelectMany(static schema => schema.Indexes, static (_, index) => index.Definition.Id),
+        .. DatabaseState.From(instance.PublishedState).Catalog.Tables.Where(static table => table.Name is BookkeepingTable.Jobs or BookkeepingTable.Backfills)
+            .Select(static table => table.Id),
+    ];
 
     /// <summary>Whether the group is online, and calls wait for a declaration or an index build.</summary>
     public bool IsPending => instance.Group.IsOnline && _schemas.Any(static schema => schema.Plan.FindBlocker(tableId: 0) is not null);
 
-    public SchemaDriver Add(DatabaseView database, DatabaseTableView[] tables, IndexBinding[] indexes, PeerMarks marks)
+    public static SchemaRegistry Of(CollectionInstance database) => TableDriver.Of(database).Schemas!; // a database always has a registry
+
+    public TableLineage GetLineage(Catalog catalog) =>
+        _lineage is { } cached && cached.Catalog == catalog ? cached : _lineage = new(catalog, instance.View.GetIdentity);
+
+    /// <summary>Returns the undeclared tables with rows that a collection or a declared table of this node lacks. Dropping them would lose data.</summary>
+    public HashSet<ulong> FindUnopenedIds(DatabaseState state)
     {
-        var schema = new SchemaDriver(this, database, tables, indexes, logger) { Marks = marks };
+        var openSources = instance.Services.GetInstances<CollectionInstance>().SelectMany(static other =>
+            other.CustomStateMachine is TableMachine { Driver.Schemas: { } schemas } ? schemas.DeclaredIds.Select(other.View.GetIdentity) : [other.View.Identity]);
+        var copies = state.Catalog.Tables.Any(static table => table.Migration is not null) ? openSources.SelectMany(GetLineage(state.Catalog).FindCopiesOf) : [];
+        var newerIds = copies.Where(copy => TableLineage.WasWritten(state, copy)).Select(static copy => copy.Id);
+        return [.. newerIds.Concat(_schemas.SelectMany(static schema => schema.Refusals, static (_, refusal) => refusal.HolderId)).Except(DeclaredIds)];
+    }
+
+    public SchemaDriver Add(DatabaseView database, DatabaseTableView[] tables, IndexBinding[] indexes, PeerMarks marks, bool acceptsRollback)
+    {
+        var schema = new SchemaDriver(this, database, tables, indexes, logger) { Marks = marks, AcceptsRollback = acceptsRollback };
         lock (SyncRoot)
         {
             _schemas = _schemas.Add(schema);
             schema.Replan(DatabaseState.From(instance.PublishedState));
             schema.OpenGates();
+            RecheckRefusals();
         }
 
         schema.Start();
@@ -61,7 +82,21 @@ internal sealed class SchemaRegistry(CollectionInstance instance, ILogger logger
     public void Remove(SchemaDriver schema)
     {
         lock (SyncRoot)
+        {
             _schemas = _schemas.Remove(schema);
+            RecheckRefusals();
+        }
+    }
+
+    /// <summary>Called after the tables that this node uses have changed. The caller holds the lock.</summary>
+    public void RecheckRefusals()
+    {
+        var state = DatabaseState.From(instance.PublishedState);
+        foreach (var schema in _schemas.Where(schema => schema.HaveRefusalsChanged(state)))
+        {
+            schema.Replan(state);
+            schema.OpenGates();
+        }
     }
 
     /// <summary>Closes the gates that a state invalidates, publishes the state, and then opens gates. Runs on the group's event loop.</summary>

@@ -39,8 +39,8 @@ internal sealed class StandaloneTableGuard(CollectionInstance table, string name
         {
             var (group, state) = (database.Group, DatabaseState.From(database.PublishedState));
             var relation = database.Options.Secret == table.Options.Secret ? NameRelation.SameName : NameRelation.OtherSecret;
-            if (state.Catalog.FindTable(name) is { Access: not TableAccess.Filling } entry && state.FindTable(entry.Id)?.Items.Count > 0
-                && !TableDriver.Of(database).Schemas!.DeclaredIds.Contains(entry.Id)) // a database always has a registry
+            if (state.Catalog.ResolveTable(name) is { Access: not TableAccess.Filling } entry && state.FindTable(entry.Id)?.Items.Count > 0
+                && !SchemaRegistry.Of(database).DeclaredIds.Contains(entry.Id))
                 yield return new(relation, DataPlace.Database, "a database of this node has a table of this name", Fix);
 
             // The table waits only for a database that could refuse it. A database that does not exist yet may need the rollout to continue.

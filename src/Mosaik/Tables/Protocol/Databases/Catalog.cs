@@ -81,7 +81,7 @@ internal sealed class Catalog
 /// <param name="ValueType">The wire name of the value type, for tools.</param>
 /// <param name="Layout">The merged layout of all releases, or no bytes. The state machine does not interpret the layout.</param>
 /// <param name="Access">Whether transactions may use the table.</param>
-/// <param name="Migration">The record of the migration into this table, or null. The state machine does not interpret the record.</param>
+/// <param name="Migration">The record of the migration into this table and the <see cref="TableNotes"/>, or null. The state machine interprets neither.</param>
 internal sealed record CatalogTable(
     string Name, string KeyType, string Format, string ValueType, byte[] Layout, TableAccess Access = TableAccess.Open, string? Migration = null)
 {

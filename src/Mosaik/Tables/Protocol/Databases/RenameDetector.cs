@@ -16,7 +16,7 @@ internal static class RenameDetector
     /// <summary>Returns why a new table may be an abandoned table under another name, or null.</summary>
     /// <param name="table">The new table.</param>
     /// <param name="old">The abandoned table.</param>
-    /// <param name="isReplaced">Whether this release of a host has added the new table and dropped the abandoned table.</param>
+    /// <param name="isReplaced">Whether this release of a host has added the new table and dropped the abandoned table, or the new table has a former name.</param>
     public static NameRecord? Compare(CatalogTable table, CatalogTable old, bool isReplaced)
     {
         if (!isReplaced && (table.KeyType != old.KeyType || GetApplicationType(table) is not { } type || type != GetApplicationType(old)))
@@ -24,8 +24,8 @@ internal static class RenameDetector
         var evidence = isReplaced ? $"this release no longer declares the table '{old.Name}', which has rows" : $"the undeclared table '{old.Name}' has rows of the same types";
         return new(
             isReplaced ? NameRelation.DroppedName : NameRelation.SameTypes, DataPlace.Database, $"the table '{table.Name}' is new, and {evidence}",
-            $"to rename '{old.Name}' to '{table.Name}', set TableOptions.Migration to TableMigration.FromDatabase(...). Otherwise set "
-            + $"TableOptions.AllowEmptyStart, or remove '{old.Name}' with 'mosaik database drop'");
+            $"to rename '{old.Name}' to '{table.Name}', set TableOptions.FormerName to \"{old.Name}\", or for other types set TableOptions.Migration to "
+            + $"TableMigration.FromDatabase(...). Otherwise set TableOptions.AllowEmptyStart, or remove '{old.Name}' with 'mosaik database drop'");
     }
 
     // The catalog's ValueType is the same for all JSON tables, so only the layout names the type.

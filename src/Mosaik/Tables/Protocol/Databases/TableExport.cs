@@ -8,7 +8,7 @@ internal static class TableExport
     private const int MaxListedTables = 20;
 
     /// <summary>Returns a table whose rows are complete, or the reason why there is none. An empty name is refused with the list of tables.</summary>
-    public static (CatalogTable? Table, string Refusal) FindReadable(Catalog catalog, string name) => catalog.FindTable(name) switch
+    public static (CatalogTable? Table, string Refusal) FindReadable(Catalog catalog, string name) => catalog.ResolveTable(name) switch
     {
         null => (null, DescribeMissingTable(catalog, name)),
         { Access: TableAccess.Filling } => (null, $"a migration has not finished filling the table '{name}'; use the migration's source instead"),
@@ -26,7 +26,7 @@ internal static class TableExport
 
     public static string DescribeMissingTable(Catalog catalog, string name)
     {
-        var names = string.Join(", ", catalog.Tables.Select(static table => table.Name).Order(StringComparer.Ordinal).Take(MaxListedTables));
+        var names = string.Join(", ", catalog.Tables.Select(catalog.GetDisplayName).Order(StringComparer.Ordinal).Take(MaxListedTables));
         var problem = name.Length == 0 ? "the name of a database must be followed by a table, as in DATABASE/TABLE" : $"the database has no table '{name}'";
         return catalog.Tables.IsEmpty ? problem : $"{problem}; its tables {(catalog.Tables.Length > MaxListedTables ? "include" : "are")} {names}";
     }

@@ -9,8 +9,12 @@ namespace Mosaik.Tables.Protocol.Databases;
 /// <param name="Progress">The text that other collections store in a register.</param>
 internal sealed record TableMigrationRecord(string Source, long ImportTime, string Progress)
 {
+    /// <summary>The database's revision at which the table had all copied rows, or null if the copy is incomplete.</summary>
+    public ulong? CopiedRevision =>
+        Progress.Split(' ') is ["complete", _, _, _, var digits, ..] && ulong.TryParse(digits, CultureInfo.InvariantCulture, out var revision) ? revision : null;
+
     public static TableMigrationRecord? Of(CatalogTable? table) =>
-        table?.Migration?.Split(' ', 3) is [var source, var digits, var progress] && long.TryParse(digits, CultureInfo.InvariantCulture, out var time)
+        table?.GetRecord().Split(' ', 3) is [var source, var digits, var progress] && long.TryParse(digits, CultureInfo.InvariantCulture, out var time)
             ? new(source, time, progress)
             : null;
 

@@ -1,0 +1,96 @@
+using Mosaik.Collections;
+using Mosaik.Jobs;
+using Mosaik.Tables.Driver.Databases;
+using Mosaik.Testing;
+
+namespace Mosaik.Tests.Tables;
+
+public sealed class TransactOnceTests : IDisposable
+{
+    private readonly SimulatedWorld _world = new();
+
+    public void Dispose() => _world.Dispose();
+
+    [Fact, Slow]
+    public void Each_job_of_each_queue_and_consumer_group_takes_effect_once() => _world.Run(async () =>
+    {
+        var (node, shop) = await StartAsync();
+        List<(int Attempt, bool IsCommitted)> calls = [];
+        foreach (var name in (string[])["a", "b"])
+        {
+            var queue = node.Jobs.WorkQueue<int>(name, new() { ConsumerGroups = ["x", "y"] });
+            await queue.EnqueueAsync(1);
+            await queue.EnqueueAsync(1);
+            _ = queue.ProcessAsync(HandleAsync, new() { ConsumerGroup = "x" });
+            _ = queue.ProcessAsync(HandleAsync, new() { ConsumerGroup = "y" });
+        }
+
+        await _world.DelayAsync(TimeSpan.FromSeconds(30));
+        Assert.Equal(16, calls.Count);
+        Assert.All(calls, static call => Assert.Equal(call.Attempt == 1, call.IsCommitted));
+        Assert.Equal(8, shop.Total);
+
+        var state = shop.ReadState();
+        var records = Assert.Single(state.Catalog.Tables, static table => table.Name == "$jobs");
+        Assert.Equal(8, state.FindTable(records.Id)?.Items.Count);
+        Assert.Contains(records.Id, SchemaRegistry.Of(shop.Instance).DeclaredIds);
+        await _world.DelayAsync(TimeSpan.FromSeconds(40));
+        Assert.Equal(0, shop.ReadState().FindTable(records.Id)?.Items.Count);
+
+        async Task HandleAsync(Job<int> job, CancellationToken cancellationToken)
+        {
+            calls.Add((job.Attempt, await shop.TransactOnceAsync(job, shop.Increment, lifetime: TimeSpan.FromMinutes(1), cancellationToken: cancellationToken)));
+            if (job.Attempt == 1)
+                throw new IOException("The mail server is down.");
+        }
+    });
+
+    [Fact]
+    public void A_second_transaction_of_a_job_needs_its_own_step() => _world.Run(async () =>
+    {
+        var (node, shop) = await StartAsync();
+        var queue = node.Jobs.WorkQueue<int>("jobs");
+        await queue.EnqueueAsync(1);
+        List<Exception?> errors = [];
+        _ = queue.ProcessAsync(async (job, _) =>
+        {
+            errors.Add(await Record.ExceptionAsync(async () => await shop.TransactOnceAsync(job, static _ => throw new FormatException())));
+            foreach (var step in (string?[])[null, null, "second"])
+                errors.Add(await Record.ExceptionAsync(async () => await shop.TransactOnceAsync(job, shop.Increment, step)));
+        });
+        await _world.DelayAsync(TimeSpan.FromSeconds(5));
+        Assert.Equal([typeof(FormatException), null, typeof(InvalidOperationException), null], errors.Select(static error => error?.GetType()));
+        Assert.Equal(2, shop.Total);
+    });
+
+    [Fact]
+    public void The_job_of_a_unit_test_is_identified_by_its_number_or_else_by_the_object() => _world.Run(async () =>
+    {
+        var (_, shop) = await StartAsync();
+        var unnumbered = new Job<int>(1);
+        List<bool> results = [];
+        foreach (var job in (Job<int>[])[unnumbered, unnumbered, new(1), new(1) { Number = 5 }, new(1) { Number = 5 }])
+            results.Add(await shop.TransactOnceAsync(job, shop.Increment));
+        Assert.Equal([true, false, true, true, false], results);
+        Assert.Equal(3, shop.Total);
+
+        // Released databases hold keys of this form, so never change the derivation.
+        var records = shop.Schema.CreateUndeclaredTable<string, string>("$jobs");
+        Assert.Equal("5/714c4b9005d15591", Assert.Single(records).Key);
+    });
+
+    private async Task<(Network Node, Shop Shop)> StartAsync()
+    {
+        var node = await _world.StartAsync("shop", new NetworkOptions { Replicas = 1 });
+        return (node, node.Collections.Database("main", static schema => new Shop(schema)));
+    }
+
+    private sealed class Shop(DatabaseSchema schema) : Database(schema)
+    {
+        private readonly Table<int, int> _totals = schema.Table<int, int>("totals");
+
+        public int Total => _totals.Find(0)?.Value ?? 0;
+
+        public void Increment(DatabaseTransaction transaction) => transaction.Set(_totals, 0, (transaction.Find(_totals, 0)?.Value ?? 0) + 1);
+    }
+}
