@@ -42,7 +42,7 @@ internal static class Worlds
         new OutboxWorldKind(hasNodes: false), new OutboxWorldKind(hasNodes: true), new BacklogWorld.Kind(), new CancellationWorld.Kind(),
         new DisastersWorldKind(), new DeploymentsWorldKind(stopsOnlyHolder: true), new HealthWorldKind(),
         BarrierScenarios.World, RestorePlanScenarios.World, RestoreCrossingScenarios.World, RestoreCommitScenarios.World,
-        new DatabaseWorld.Kind(), new DatabaseNodesWorld.Kind(), new ApplicationWorldKind(hasDatabase: true),
+        new DatabaseWorld.Kind(), new DatabaseNodesWorld.Kind(), new DatabaseNodesWorld.RollbacksKind(), new ApplicationWorldKind(hasDatabase: true),
         new ApplicationWorldKind(), new FunctionsWorld.Kind(),
         FaultyStoreScenario.World, RestoreScenarios.World, RollbackScenarios.World, BackupIncidentScenarios.World,
         LevelScenarios.World, HistoryScenarios.World, ClusterIdScenarios.World, EvidenceScenarios.World, StartOrderScenarios.World,
