@@ -47,7 +47,7 @@ internal sealed class JsonValueCodec<T>(DatumFormat format, JsonDatumCodec<T> co
     public override byte[] PreserveUnknownMembers(ReadOnlySpan<byte> stored, byte[] replacement)
     {
         // JSON without an object, such as a number or a string, has no properties.
-        if (!stored.Contains((byte)'{') || !TryDecode(stored, out var storedValue))
+        if (!stored.Contains((byte)'{') || JsonShape.AreEqual(stored, replacement) || !TryDecode(stored, out var storedValue))
             return replacement;
         var roundTripJson = Serialize(storedValue);
         if (stored.SequenceEqual(roundTripJson) || CreateView(stored, roundTripJson) is not { HasUnknownProperties: true } storedView)
