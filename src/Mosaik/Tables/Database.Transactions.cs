@@ -38,12 +38,7 @@ public abstract partial class Database
     public ValueTask<Revision> TransactAsync(Action<DatabaseTransaction> transaction, CancellationToken cancellationToken = default) =>
         transaction is null
             ? ValueTask.FromException<Revision>(new ArgumentNullException(nameof(transaction)))
-            : Runner.RunAsync(attempt =>
-            {
-                var context = new DatabaseTransaction(this, attempt);
-                transaction(context);
-                context.OnReturned<object?>(result: null);
-            }, cancellationToken);
+            : Runner.RunAsync(attempt => transaction(new DatabaseTransaction(this, attempt)), cancellationToken);
 
     /// <typeparam name="TResult">The type of the function's result, which must not be a task.</typeparam>
     /// <returns>The result of the attempt that was committed.</returns>
@@ -55,8 +50,8 @@ public abstract partial class Database
         var result = default(TResult);
         await Runner.RunAsync(attempt =>
         {
-            var context = new DatabaseTransaction(this, attempt);
-            context.OnReturned(result = transaction(context));
+            attempt.OnReturned(result = transaction(new DatabaseTransaction(this, attempt)));
+            RunningFunction.ThrowIfUnfinished(result, attempt.Store);
         }, cancellationToken).ConfigureAwait(false);
         return result!; // the last attempt has set it
     }

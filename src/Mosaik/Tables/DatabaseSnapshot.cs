@@ -1,6 +1,7 @@
 using System.Diagnostics.CodeAnalysis;
 using Mosaik.Collections.Persistent;
 using Mosaik.Collections.Protocol;
+using Mosaik.Tables.Driver;
 using Mosaik.Tables.Protocol;
 using Mosaik.Tables.Protocol.Databases;
 
@@ -28,7 +29,7 @@ public sealed class DatabaseSnapshot : IDatabaseReader
     /// <inheritdoc/>
     public TableRow<TKey, TValue>? Find<TKey, TValue>(Table<TKey, TValue> table, TKey key)
         where TKey : notnull =>
-        GetRows(table).Find(table.Codec.EncodeSortKey(key)) is { } item ? new(item, table.Codec.ValueCodec, bypassesDecodeCache: false) : null;
+        FindItem(table, key) is { } item ? new(item, table.Codec.ValueCodec, bypassesDecodeCache: false) : null;
 
     /// <inheritdoc/>
     public TableRow<TKey, TValue>? Find<TIndexKey, TKey, TValue>(UniqueIndex<TIndexKey, TKey, TValue> index, TIndexKey key)
@@ -40,7 +41,7 @@ public sealed class DatabaseSnapshot : IDatabaseReader
 
     /// <inheritdoc/>
     public bool ContainsKey<TKey, TValue>(Table<TKey, TValue> table, TKey key)
-        where TKey : notnull => GetRows(table).Find(table.Codec.EncodeSortKey(key)) is not null;
+        where TKey : notnull => FindItem(table, key) is not null;
 
     /// <inheritdoc/>
     public bool TryGetValue<TKey, TValue>(Table<TKey, TValue> table, TKey key, [MaybeNullWhen(false)] out TValue value)
@@ -50,6 +51,10 @@ public sealed class DatabaseSnapshot : IDatabaseReader
         value = row is null ? default : row.Value;
         return row is not null;
     }
+
+    /// <inheritdoc/>
+    public TValue GetRequired<TKey, TValue>(Table<TKey, TValue> table, TKey key)
+        where TKey : notnull => TryGetValue(table, key, out var value) ? value : throw table.Codec.CreateMissingRowException(key);
 
     /// <inheritdoc/>
     public TableSnapshot<TKey, TValue> Range<TKey, TValue>(Table<TKey, TValue> table, TKey from, TKey to, int? limit = null, bool fromEnd = false)
@@ -68,6 +73,14 @@ public sealed class DatabaseSnapshot : IDatabaseReader
     public IndexSnapshot<TIndexKey, TKey, TValue> Matching<TIndexKey, TKey, TValue>(
         TableIndex<TIndexKey, TKey, TValue> index, TIndexKey key, int? limit = null, bool fromEnd = false)
         where TKey : notnull => Of(index).Matching(key).Limit(limit, fromEnd);
+
+    private TableItem? FindItem<TKey, TValue>(Table<TKey, TValue> table, TKey key)
+        where TKey : notnull
+    {
+        var rows = GetRows(table);
+        RunningFunction.FindAttempt(table.Codec.Replica)?.OnOutsideRead(table.StoreId, query: null);
+        return rows.Find(table.Codec.EncodeSortKey(key));
+    }
 
     private Tree<StoredItem> GetRows<TKey, TValue>(Table<TKey, TValue> table)
         where TKey : notnull => _database.GetView(table).GetState(_state).Items;

@@ -14,22 +14,25 @@ public sealed class DatabaseTransaction : IDatabaseReader
     private readonly Database _database;
     private readonly TransactionAttempt _attempt;
     private readonly DatabaseState _state;
-    private UnsavedChanges? _changes;
 
     internal DatabaseTransaction(Database database, TransactionAttempt attempt) =>
         (_database, _attempt, _state) = (database, attempt, DatabaseState.From(attempt.CommittedState));
 
     /// <inheritdoc/>
     public TableSnapshot<TKey, TValue> Of<TKey, TValue>(Table<TKey, TValue> table)
-        where TKey : notnull => CreateSnapshot(_attempt.OpenAll(GetId(table), table.Codec.KeyEncoder), table);
+        where TKey : notnull => In(table).CreateSnapshot(_attempt.OpenAll(table.Codec.TableId, table.Codec.KeyEncoder));
 
     /// <inheritdoc/>
     public IndexSnapshot<TIndexKey, TKey, TValue> Of<TIndexKey, TKey, TValue>(TableIndex<TIndexKey, TKey, TValue> index)
-        where TKey : notnull => new(index, CreateSnapshot(_attempt.OpenAll(_database.GetIndexState(index, _state).Definition.Id), index.Table));
+        where TKey : notnull
+    {
+        var entries = _attempt.OpenAll(_database.GetIndexState(index, _state).Definition.Id);
+        return new(index, In(index.Table).CreateSnapshot(entries));
+    }
 
     /// <inheritdoc/>
     public TableRow<TKey, TValue>? Find<TKey, TValue>(Table<TKey, TValue> table, TKey key)
-        where TKey : notnull => CreateRow(table, _attempt.Read(GetId(table), table.Codec.EncodeSortKey(key)));
+        where TKey : notnull => In(table).Find(key);
 
     /// <inheritdoc/>
     public TableRow<TKey, TValue>? Find<TIndexKey, TKey, TValue>(UniqueIndex<TIndexKey, TKey, TValue> index, TIndexKey key)
@@ -40,7 +43,7 @@ public sealed class DatabaseTransaction : IDatabaseReader
             return null;
         if (!state.IsEnforced)
             index.RequireUnique(Of(index).WithPrefix(encodedKey).Rows);
-        return CreateRow(index.Table, _attempt.FindUnique(state, encodedKey));
+        return _attempt.FindUnique(state, encodedKey) is { } item ? In(index.Table).CreateRow(item) : null;
     }
 
     /// <inheritdoc/>
@@ -49,14 +52,11 @@ public sealed class DatabaseTransaction : IDatabaseReader
 
     /// <inheritdoc/>
     public bool TryGetValue<TKey, TValue>(Table<TKey, TValue> table, TKey key, [MaybeNullWhen(false)] out TValue value)
-        where TKey : notnull
-    {
-        if (!UnsavedChanges.IsTracked<TValue>())
-            return In(table).TryGetValue(key, out value);
-        var row = Find(table, key);
-        value = row is null ? default : row.Value;
-        return row is not null;
-    }
+        where TKey : notnull => In(table).TryGetValue(key, out value);
+
+    /// <inheritdoc/>
+    public TValue GetRequired<TKey, TValue>(Table<TKey, TValue> table, TKey key)
+        where TKey : notnull => In(table).GetRequired(key);
 
     /// <inheritdoc/>
     public TableSnapshot<TKey, TValue> Range<TKey, TValue>(Table<TKey, TValue> table, TKey from, TKey to, int? limit = null, bool fromEnd = false)
@@ -82,11 +82,22 @@ public sealed class DatabaseTransaction : IDatabaseReader
     /// <param name="value">The value, which must not be null. It is serialized immediately.</param>
     /// <param name="lifetime">When the row expires. By default it never does; <see cref="RowLifetime.Unchanged"/> keeps its time to live.</param>
     public void Set<TKey, TValue>(Table<TKey, TValue> table, TKey key, TValue value, RowLifetime lifetime = default)
-        where TKey : notnull
-    {
-        In(table).Set(key, value, lifetime);
-        GetChanges<TValue>()?.OnSaved(_attempt.LastWrite, value, table.Codec.ValueCodec);
-    }
+        where TKey : notnull => In(table).Set(key, value, lifetime);
+
+    /// <inheritdoc cref="TableTransaction{TKey, TValue}.Add" path="/summary|/exception"/>
+    /// <param name="table">A table of this database.</param>
+    /// <param name="key">The key.</param>
+    /// <param name="value">The value, which must not be null. It is serialized immediately.</param>
+    /// <param name="lifetime">When the row expires. By default it never does.</param>
+    public void Add<TKey, TValue>(Table<TKey, TValue> table, TKey key, TValue value, RowLifetime lifetime = default)
+        where TKey : notnull => In(table).Add(key, value, lifetime);
+
+    /// <inheritdoc cref="TableTransaction{TKey, TValue}.Update" path="/summary|/returns|/exception"/>
+    /// <param name="table">A table of this database.</param>
+    /// <param name="key">The key.</param>
+    /// <param name="update">Receives the current value and returns the new value. It may modify and return its argument.</param>
+    public TValue Update<TKey, TValue>(Table<TKey, TValue> table, TKey key, Func<TValue, TValue> update)
+        where TKey : notnull => In(table).Update(key, update);
 
     /// <summary>Removes a row if it exists.</summary>
     /// <param name="table">A table of this database.</param>
@@ -135,12 +146,6 @@ public sealed class DatabaseTransaction : IDatabaseReader
         _attempt.AddWrite(_database.Driver.Outbox.CreateCancellation(queue, id));
     }
 
-    internal void OnReturned<TResult>(TResult result)
-    {
-        _changes?.ThrowIfAny(_attempt);
-        _attempt.OnReturned(result);
-    }
-
     // Throws unless the table belongs to this database, and is readable in the attempt's state.
     private ulong GetId<TKey, TValue>(Table<TKey, TValue> table)
         where TKey : notnull
@@ -150,25 +155,6 @@ public sealed class DatabaseTransaction : IDatabaseReader
         return view.TableId;
     }
 
-    private TableTransaction<TKey, TValue> In<TKey, TValue>(Table<TKey, TValue> table)
-        where TKey : notnull => new(_attempt, table: GetId(table), codec: table.Codec, outbox: _database.Driver.Outbox);
-
-    private TableSnapshot<TKey, TValue> CreateSnapshot<TKey, TValue>(RangeRead read, Table<TKey, TValue> table)
-        where TKey : notnull
-    {
-        read.Changes = GetChanges<TValue>();
-        return TableSnapshot<TKey, TValue>.Create(read.Rows, read.Span, table.Codec, _state.Checkpoint, read);
-    }
-
-    private TableRow<TKey, TValue>? CreateRow<TKey, TValue>(Table<TKey, TValue> table, TableItem? item)
-        where TKey : notnull
-    {
-        if (item is null)
-            return null;
-        var row = new TableRow<TKey, TValue>(item, table.Codec.ValueCodec, bypassesDecodeCache: true); // the caller's own copy
-        GetChanges<TValue>()?.OnRead(table.View.TableId, row, table.Codec.ValueCodec);
-        return row;
-    }
-
-    private UnsavedChanges? GetChanges<TValue>() => UnsavedChanges.IsTracked<TValue>() ? _changes ??= new() : null;
+    private RowOperations<TKey, TValue> In<TKey, TValue>(Table<TKey, TValue> table)
+        where TKey : notnull => new(_attempt, table: GetId(table), codec: table.Codec);
 }

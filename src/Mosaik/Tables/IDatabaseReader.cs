@@ -48,6 +48,13 @@ public interface IDatabaseReader
     bool TryGetValue<TKey, TValue>(Table<TKey, TValue> table, TKey key, [MaybeNullWhen(false)] out TValue value)
         where TKey : notnull;
 
+    /// <summary>Reads the value of a row that must exist.</summary>
+    /// <param name="table">A table of this database.</param>
+    /// <param name="key">The key.</param>
+    /// <exception cref="KeyNotFoundException">The key has no row.</exception>
+    TValue GetRequired<TKey, TValue>(Table<TKey, TValue> table, TKey key)
+        where TKey : notnull => TryGetValue(table, key, out var value) ? value : throw table.Codec.CreateMissingRowException(key);
+
     /// <summary>Returns the rows in a range of keys, in ascending order.</summary>
     /// <param name="table">A table of this database.</param>
     /// <param name="from">The first key, inclusive.</param>

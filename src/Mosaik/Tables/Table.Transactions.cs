@@ -35,7 +35,12 @@ public sealed partial class Table<TKey, TValue>
         ArgumentNullException.ThrowIfNull(transaction);
         TransactionRunner.ThrowIfAsynchronous<TResult>(nameof(transaction));
         var result = default(TResult);
-        await _runner.RunAsync(attempt => attempt.OnReturned(result = transaction(CreateTransaction(attempt))), cancellationToken).ConfigureAwait(false);
+        await _runner.RunAsync(attempt =>
+        {
+            attempt.RefusesUnsavedChanges = false; // released programs modify a copy for their result, for example to hide a password
+            attempt.OnReturned(result = transaction(CreateTransaction(attempt)));
+            RunningFunction.ThrowIfUnfinished(result, attempt.Store);
+        }, cancellationToken).ConfigureAwait(false);
         return result!; // the last attempt has set it
     }
 

@@ -4,6 +4,7 @@ using System.Diagnostics.CodeAnalysis;
 using System.Runtime.CompilerServices;
 using Mosaik.Collections.Driver;
 using Mosaik.Collections.Protocol;
+using Mosaik.Quotas.Driver;
 using Mosaik.Tables.Driver;
 using Mosaik.Tables.Driver.Databases;
 using Mosaik.Tables.Protocol;
@@ -40,7 +41,12 @@ public sealed partial class Table<TKey, TValue> : CollectionReader, IReadOnlyCol
         _writeTimeout = handle.Options.WriteTimeout;
         _maxCommandBytes = TableWriter.GetMaxCommandBytes(handle.Options);
         _runner = new TransactionRunner(View, _driver, handle.Collections.Context, _writeTimeout, _maxCommandBytes, ThrowIfDisposed);
-        Codec = new RowCodec<TKey, TValue>(StoreId, GetValueCodec<TValue>());
+        Codec = new RowCodec<TKey, TValue>(StoreId, GetValueCodec<TValue>())
+        {
+            TableName = DatabaseView?.Name ?? StoreId.Name ?? StoreId.ToString("S", null),
+            TableId = View.TableId,
+            Replica = _driver,
+        };
     }
 
     internal RowCodec<TKey, TValue> Codec { get; }
@@ -67,8 +73,11 @@ public sealed partial class Table<TKey, TValue> : CollectionReader, IReadOnlyCol
     }
 
     /// <inheritdoc cref="TableSnapshot{TKey, TValue}.Find"/>
-    public TableRow<TKey, TValue>? Find(TKey key) =>
-        State.Items.Find(Codec.EncodeSortKey(key)) is { } item ? new(item, Codec.ValueCodec, bypassesDecodeCache: false) : null;
+    public TableRow<TKey, TValue>? Find(TKey key)
+    {
+        TransactionGuard.CheckRead(Instance.Group.Quota); // the state reports only the reads of a database
+        return State.Items.Find(Codec.EncodeSortKey(key)) is { } item ? new(item, Codec.ValueCodec, bypassesDecodeCache: false) : null;
+    }
 
     /// <inheritdoc cref="TableTransaction{TKey, TValue}.ContainsKey"/>
     public bool ContainsKey(TKey key) => Find(key) is not null;

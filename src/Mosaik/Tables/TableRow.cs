@@ -8,7 +8,7 @@ namespace Mosaik.Collections;
 /// <summary>One version of a row of a table.</summary>
 /// <typeparam name="TKey">The type of the key.</typeparam>
 /// <typeparam name="TValue">The type of the value.</typeparam>
-public sealed class TableRow<TKey, TValue>
+public sealed class TableRow<TKey, TValue> : IDecodedRow
     where TKey : notnull
 {
     private const int KeyPart = 0, ValuePart = 1; // the encoded fields of a TableItem
@@ -34,8 +34,8 @@ public sealed class TableRow<TKey, TValue>
     public TKey Key => FindDecoded(ref _key, isKey: true) is TKey key ? key : Memoize(ref _key, DecodeKey());
 
     /// <summary>
-    /// Gets the value. Rows from synchronous reads share the value object with other readers on this node. Modify it only if the row came
-    /// from a transaction or from <c>GetAsync</c>.
+    /// Gets the value. Rows from synchronous reads of a standalone table may share the value object with other readers on this node. Modify it
+    /// only if the row came from a database, a transaction or <c>GetAsync</c>.
     /// </summary>
     /// <exception cref="CollectionDecodingException">This version of the application cannot decode the value.</exception>
     public TValue Value => FindDecoded(ref _value, isKey: false) is TValue value ? value : Memoize(ref _value, DecodeValue());
@@ -54,8 +54,7 @@ public sealed class TableRow<TKey, TValue>
 
     internal TableItem Item { get; }
 
-    /// <summary>The object that <see cref="Value"/> has returned, or null.</summary>
-    internal object? DecodedValue => _value;
+    object? IDecodedRow.DecodedValue { get => _value; set => _value = value; }
 
     /// <summary>Deconstructs the row into its key and its value.</summary>
     /// <param name="key">The key.</param>

@@ -1,6 +1,7 @@
 using System.Collections;
 using Mosaik.Collections.Persistent;
 using Mosaik.Collections.Protocol;
+using Mosaik.Tables.Driver;
 using Mosaik.Tables.Protocol;
 using Mosaik.Tables.Protocol.Databases;
 
@@ -29,6 +30,7 @@ public class TableSnapshot<TKey, TValue> : IReadOnlyCollection<TableRow<TKey, TV
     {
         get
         {
+            CheckSpan(_span);
             Record(_span, isCountOnly: true);
             return _span.Count;
         }
@@ -52,7 +54,11 @@ public class TableSnapshot<TKey, TValue> : IReadOnlyCollection<TableRow<TKey, TV
         var index = encodedKey.SignedEnumOffsets.Length == 0 ? position : _rows.IndexOf(encodedKey);
         var span = _span.Intersect(isFound ? RowSpan.Row(index) : RowSpan.GapBefore(index));
         Record(span);
-        return span.Count > 0 ? CreateRow(_rows[position]) : null;
+        if (span.Count == 0)
+            return span.IsEmpty ? null : Receive(encodedKey.SortKey, row: null, expectedWrites: int.MaxValue);
+        if (_read?.Attempt is not { } attempt || attempt.RemovalCount > _read.RemovalCount) // CreateRow checks the writes of single rows
+            CheckSpan(span);
+        return CreateRow(_rows[position], expectedWrites: int.MaxValue);
     }
 
     /// <summary>Returns the rows in a range of keys.</summary>
@@ -91,18 +97,21 @@ public class TableSnapshot<TKey, TValue> : IReadOnlyCollection<TableRow<TKey, TV
 
     /// <summary>Enumerates the rows from the last to the first, without buffering them.</summary>
     /// <returns>The rows, in descending key order.</returns>
-    public IEnumerable<TableRow<TKey, TValue>> Reverse() => Create(_rows, _span, _codec, Checkpoint, _read, !_isDescending);
+    public IEnumerable<TableRow<TKey, TValue>> Reverse() => this is QueryList query
+        ? new QueryList(this, _span, !_isDescending, query.Keys)
+        : Create(_rows, _span, _codec, Checkpoint, _read, !_isDescending);
 
     /// <inheritdoc/>
     public IEnumerator<TableRow<TKey, TValue>> GetEnumerator()
     {
-        var (count, hasSignedEnums) = (_span.Count, HasSignedEnums);
+        CheckSpan(_span);
+        var (count, hasSignedEnums, writeCount) = (_span.Count, HasSignedEnums, _read?.Attempt?.WriteCount ?? 0);
         var storedRows = new TreeRange<StoredItem>(_rows, GetIndex(0), count, _isDescending ? -1 : 1);
         for (var i = 0; storedRows.MoveNext(); i++)
         {
             if (_read is not null)
                 Record(_span.Split(i + 1, _isDescending).Taken);
-            yield return hasSignedEnums ? GetRow(i) : CreateRow(storedRows.Current);
+            yield return CreateRow(hasSignedEnums ? GetItem(i) : storedRows.Current, writeCount);
         }
 
         Record(_span, isCountOnly: false); // the caller has learned that no further row exists
@@ -132,9 +141,9 @@ public class TableSnapshot<TKey, TValue> : IReadOnlyCollection<TableRow<TKey, TV
     }
 
     /// <summary>Returns the index entries from one encoded key, inclusive, to another, exclusive.</summary>
-    internal TableSnapshot<TKey, TValue> Between(byte[] from, byte[] to) => Between(new KeyBound(from, []), new KeyBound(to, []));
+    internal TableSnapshot<TKey, TValue> Between(byte[] from, byte[] to, ulong? indexId = null) => Between(new KeyBound(from, []), new KeyBound(to, []), indexId);
 
-    private TableSnapshot<TKey, TValue> Between(KeyBound from, KeyBound to)
+    private TableSnapshot<TKey, TValue> Between(KeyBound from, KeyBound to, ulong? indexId = null)
     {
         if (_read is not null && _span == _read.Span)
         {
@@ -145,16 +154,38 @@ public class TableSnapshot<TKey, TValue> : IReadOnlyCollection<TableRow<TKey, TV
             }
         }
 
-        return Slice(_rows.IndexOf(from), _rows.IndexOf(to));
+        var span = RowSpan.Between(_rows.IndexOf(from), _rows.IndexOf(to));
+        var isQuery = this is RowList and not QueryList && _span == RowSpan.Between(0, _rows.Count) && (indexId is not null || !_codec.KeyEncoder.HasSignedEnums);
+        return isQuery ? new QueryList(this, span, _isDescending, (indexId ?? _codec.TableId, from.SortKey, to.SortKey)) : WithSpan(_span.Intersect(span));
     }
 
     private TableSnapshot<TKey, TValue> Split(int count, bool takesFirst, bool fromEnd)
     {
         const int MaxPageRows = 100; // a page is always validated, so that the caller can read it after the commit
         var (taken, remaining) = _span.Split(count, fromEnd);
+        if (_read is not null)
+            CheckSpan(taken);
         Record(taken, isCountOnly: !takesFirst || count > MaxPageRows);
         return WithSpan(takesFirst ? taken : remaining);
     }
+
+    // A running transaction must learn if the rows come from outside the transaction, or lack rows that it has added or removed.
+    private void CheckSpan(RowSpan span)
+    {
+        if (_read?.Attempt is { } attempt)
+        {
+            lock (_read.SyncRoot)
+                attempt.OnSpanRead(_read, span, _codec.ValueCodec.Store);
+        }
+        else
+        {
+            CheckOutsideRead();
+        }
+    }
+
+    private void CheckOutsideRead() => RunningFunction.FindAttempt(_codec.Replica)?.OnOutsideRead(
+        _codec.ValueCodec.Store,
+        this is QueryList { Keys: var (id, from, to) } ? new(id, new(from, to, (uint)_span.Count, Checkpoint.TableRevision), _codec.ValueCodec.Store) : null);
 
     private void Record(RowSpan span, bool isCountOnly = false)
     {
@@ -173,15 +204,30 @@ public class TableSnapshot<TKey, TValue> : IReadOnlyCollection<TableRow<TKey, TV
 
     private int GetIndex(int offset) => _isDescending ? _span.End - 1 - offset : _span.Start + offset;
 
-    private TableRow<TKey, TValue> GetRow(int offset) =>
-        CreateRow(HasSignedEnums ? _rows.GetRowByIndex(GetIndex(offset), _codec.KeyEncoder) : _rows[GetIndex(offset)]);
+    private StoredItem GetItem(int offset) => HasSignedEnums ? _rows.GetRowByIndex(GetIndex(offset), _codec.KeyEncoder) : _rows[GetIndex(offset)];
+
+    private TableRow<TKey, TValue> GetRow(int offset) => CreateRow(GetItem(offset), expectedWrites: 0);
 
     // A transaction's rows decode their own copies, so that the function may modify them.
-    private TableRow<TKey, TValue> CreateRow(StoredItem item)
+    private TableRow<TKey, TValue> CreateRow(StoredItem item, int expectedWrites) => _read?.Attempt is null
+        ? new(item.AsRow(), _codec.ValueCodec, bypassesDecodeCache: _read is not null)
+        : Receive(item.AsRow().KeyBytes, item.AsRow(), expectedWrites)!; // an existing row is never replaced by null
+
+    // Passes a row, or the absence of a key, through the checks of the running transaction.
+    private TableRow<TKey, TValue>? Receive(ReadOnlySpan<byte> sortKey, TableItem? row, int expectedWrites)
     {
-        var row = new TableRow<TKey, TValue>(item.AsRow(), _codec.ValueCodec, bypassesDecodeCache: _read is not null);
-        _read?.Changes?.OnRead(_read.TableId, row, _codec.ValueCodec);
-        return row;
+        if (_read?.Attempt is not { } attempt)
+        {
+            CheckOutsideRead();
+            return row is null ? null : new(row, _codec.ValueCodec, bypassesDecodeCache: true);
+        }
+
+        lock (_read.SyncRoot)
+        {
+            return attempt.OnRowRead(_read, sortKey, row, expectedWrites, _codec.ValueCodec.Store) is { } item
+                ? new RowOperations<TKey, TValue>(attempt, _codec, _read.TableId).CreateRow(item)
+                : null;
+        }
     }
 
     private TableSnapshot<TKey, TValue> Slice(int start, int end) => WithSpan(_span.Intersect(RowSpan.Between(start, end)));
@@ -190,7 +236,7 @@ public class TableSnapshot<TKey, TValue> : IReadOnlyCollection<TableRow<TKey, TV
 
     // LINQ seeks in an IList instead of enumerating it, even after Select. A transaction's range must not be a list, because LINQ reads the
     // Count of a list even for First and Any, and the transaction would then depend on the whole range.
-    private sealed class RowList(Tree<StoredItem> rows, RowSpan span, RowCodec<TKey, TValue> codec, TableCheckpoint checkpoint, bool isDescending)
+    private class RowList(Tree<StoredItem> rows, RowSpan span, RowCodec<TKey, TValue> codec, TableCheckpoint checkpoint, bool isDescending)
         : TableSnapshot<TKey, TValue>(rows, span, codec, checkpoint, read: null, isDescending), IList<TableRow<TKey, TValue>>
     {
         public bool IsReadOnly => true;
@@ -222,5 +268,12 @@ public class TableSnapshot<TKey, TValue> : IReadOnlyCollection<TableRow<TKey, TV
         public void Clear() => throw CreateReadOnlyException();
 
         private static NotSupportedException CreateReadOnlyException() => new("A snapshot is read-only. Write to the table instead.");
+    }
+
+    // The result of a query outside a transaction. It keeps its bounds, so that a transaction that evaluates the query can validate it.
+    private sealed class QueryList(TableSnapshot<TKey, TValue> source, RowSpan span, bool isDescending, (ulong Id, byte[] From, byte[] To) keys)
+        : RowList(source._rows, span, source._codec, source.Checkpoint, isDescending)
+    {
+        public (ulong Id, byte[] From, byte[] To) Keys => keys;
     }
 }

@@ -22,25 +22,27 @@ public sealed class TableTransaction<TKey, TValue>
     internal TableTransaction(TransactionAttempt attempt, RowCodec<TKey, TValue> codec, TableOutboxStore outbox, ulong table = 0) =>
         (_attempt, _codec, _outbox, _table) = (attempt, codec, outbox, table);
 
+    private RowOperations<TKey, TValue> Rows => new(_attempt, _codec, _table);
+
     /// <inheritdoc cref="TableSnapshot{TKey, TValue}.Find"/>
-    public TableRow<TKey, TValue>? Find(TKey key) =>
-        _attempt.Read(_table, _codec.EncodeSortKey(key)) is { } item ? new(item, _codec.ValueCodec, bypassesDecodeCache: true) : null; // the caller's own copy
+    public TableRow<TKey, TValue>? Find(TKey key) => Rows.Find(key);
 
     /// <summary>Returns whether a key has a row.</summary>
     /// <param name="key">The key.</param>
     /// <returns>True if the row exists.</returns>
-    public bool ContainsKey(TKey key) => _attempt.Read(_table, _codec.EncodeSortKey(key)) is not null;
+    public bool ContainsKey(TKey key) => Rows.ContainsKey(key);
 
     /// <summary>Reads the value of a key.</summary>
     /// <param name="key">The key.</param>
     /// <param name="value">The value, if the row exists.</param>
     /// <returns>True if the row exists.</returns>
-    public bool TryGetValue(TKey key, [MaybeNullWhen(false)] out TValue value)
-    {
-        var item = _attempt.Read(_table, _codec.EncodeSortKey(key));
-        value = item is null ? default : _codec.ValueCodec.Decode(item.GetPart(1), key); // part 1 of a row is its value
-        return item is not null;
-    }
+    public bool TryGetValue(TKey key, [MaybeNullWhen(false)] out TValue value) => Rows.TryGetValue(key, out value);
+
+    /// <summary>Reads the value of a row that must exist.</summary>
+    /// <param name="key">The key.</param>
+    /// <returns>The value.</returns>
+    /// <exception cref="KeyNotFoundException">The key has no row.</exception>
+    public TValue GetRequired(TKey key) => Rows.GetRequired(key);
 
     /// <summary>Reads a range of keys. The transaction runs again if the range changes before the transaction commits.</summary>
     /// <inheritdoc cref="TableSnapshot{TKey, TValue}.Range"/>
@@ -57,15 +59,25 @@ public sealed class TableTransaction<TKey, TValue>
     /// <param name="key">The key.</param>
     /// <param name="value">The value, which must not be null.</param>
     /// <param name="lifetime">When the row expires. By default it never does; <see cref="RowLifetime.Unchanged"/> keeps its time to live.</param>
-    public void Set(TKey key, TValue value, RowLifetime lifetime = default)
-    {
-        var bound = _codec.EncodeBound(key);
-        _attempt.AddWrite(_table, _codec.EncodeSet(bound.SortKey, key, value, lifetime, _attempt.FindOriginalRow(_table, bound)));
-    }
+    public void Set(TKey key, TValue value, RowLifetime lifetime = default) => Rows.Set(key, value, lifetime);
+
+    /// <summary>Inserts a row whose key must not exist.</summary>
+    /// <param name="key">The key.</param>
+    /// <param name="value">The value, which must not be null.</param>
+    /// <param name="lifetime">When the row expires. By default it never does.</param>
+    /// <exception cref="DuplicateKeyException">The key already has a row.</exception>
+    public void Add(TKey key, TValue value, RowLifetime lifetime = default) => Rows.Add(key, value, lifetime);
+
+    /// <summary>Replaces the current value of a row that must exist. The row keeps its time to live.</summary>
+    /// <param name="key">The key.</param>
+    /// <param name="update">Receives the current value and returns the new value. It may modify and return its argument.</param>
+    /// <returns>The new value.</returns>
+    /// <exception cref="KeyNotFoundException">The key has no row.</exception>
+    public TValue Update(TKey key, Func<TValue, TValue> update) => Rows.Update(key, update);
 
     /// <summary>Removes a row if it exists.</summary>
     /// <param name="key">The key.</param>
-    public void Remove(TKey key) => _attempt.AddWrite(_table, _codec.EncodeRemoveOrTouch(WriteKind.Remove, key));
+    public void Remove(TKey key) => Rows.Remove(key);
 
     /// <summary>Removes the rows that are in a range of keys when the transaction commits. The removal is one write, and reads no row.</summary>
     /// <remarks>
@@ -74,12 +86,12 @@ public sealed class TableTransaction<TKey, TValue>
     /// </remarks>
     /// <param name="from">The first key, inclusive.</param>
     /// <param name="to">The end of the range, exclusive. The range is empty unless this key is greater than <paramref name="from"/>.</param>
-    public void RemoveRange(TKey from, TKey to) => _attempt.RemoveRange(_table, (_codec.EncodeBound(from), _codec.EncodeBound(to)));
+    public void RemoveRange(TKey from, TKey to) => Rows.RemoveRange(from, to);
 
     /// <summary>Removes the rows whose keys have a prefix when the transaction commits. The removal is one write, and reads no row.</summary>
     /// <inheritdoc cref="RemoveRange" path="/remarks"/>
     /// <inheritdoc cref="TableSnapshot{TKey, TValue}.StartingWith" path="/typeparam|/param|/exception"/>
-    public void RemoveStartingWith<TPrefix>(TPrefix prefix) => _attempt.RemoveRange(_table, _codec.KeyEncoder.GetPrefixRange(prefix));
+    public void RemoveStartingWith<TPrefix>(TPrefix prefix) => Rows.RemoveStartingWith(prefix);
 
     /// <summary>
     /// Enqueues a job exactly once if the transaction commits, and never otherwise (a transactional outbox). The job reaches the queue
@@ -113,9 +125,5 @@ public sealed class TableTransaction<TKey, TValue>
     /// <inheritdoc cref="TransactionAttempt.ValidatesEntireRanges"/>
     internal void ValidateOnlyReadRows() => _attempt.ValidatesEntireRanges = false;
 
-    private TableSnapshot<TKey, TValue> Read((KeyBound From, KeyBound To) range)
-    {
-        var read = _attempt.OpenRange(_table, range, _codec.KeyEncoder);
-        return TableSnapshot<TKey, TValue>.Create(read.Rows, read.Span, _codec, _attempt.Checkpoint, read);
-    }
+    private TableSnapshot<TKey, TValue> Read((KeyBound From, KeyBound To) range) => Rows.CreateSnapshot(_attempt.OpenRange(_table, range, _codec.KeyEncoder));
 }

@@ -36,6 +36,9 @@ internal sealed record NodePolicy
     /// <summary>Decides whether a test returns a completed job to its queue, as a crash before the completion does. Null outside such a test.</summary>
     public Func<(string Queue, string ConsumerGroup, long Number), bool>? ShouldRedeliver { get; init; }
 
+    /// <summary>Whether the application has promised not to modify the values of local reads, so that even a database shares them.</summary>
+    public bool AllowsSharedValues { get; init; }
+
     /// <summary>Whether this is a development node that no other replica can find.</summary>
     public bool IsSoleNode { get; init; }
 

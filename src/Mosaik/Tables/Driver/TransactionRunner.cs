@@ -198,20 +198,7 @@ internal sealed partial class TransactionRunner(
         Action<TransactionAttempt> function, uint conflictCount, RowOverlay? pending = null)
     {
         var state = pending?.CommittedState ?? TableState.FromPublishedState(Instance.ReadState());
-        var attempt = new TransactionAttempt(state, view.StoreId, maxCommandBytes, pending);
-        ExceptionDispatchInfo? failure = null;
-        try
-        {
-            if (state is DatabaseState)
-                TransactionGuard.Run(Instance.Group.Quota, function, attempt);
-            else
-                function(attempt);
-        }
-        catch (Exception error) when (error is not (TableLimitException or OutOfMemoryException))
-        {
-            failure = ExceptionDispatchInfo.Capture(error);
-        }
-
+        var (attempt, failure) = RunChecked(function, state, pending);
         var proposal = attempt.Close(conflictCount, hasFailed: failure is not null);
         if (attempt.FindNearLimit() is var (amount, limit, unit))
             driver.WarnNearLimit(amount, limit, unit);

@@ -7,10 +7,11 @@ namespace Mosaik.Tables.Protocol;
 /// Records which parts of a range a transaction has read, and which parts it has only counted. After the transaction's function has returned,
 /// it rejects reads of the parts that the commit does not validate.
 /// </summary>
-/// <remarks>Only the read of a whole table or index has <paramref name="siblings"/>: the attempt's reads, which <see cref="Narrow"/> extends.</remarks>
-internal sealed class RangeRead(Tree<StoredItem> rows, KeyBound from, KeyBound to, TableKeyEncoder? encoder, List<RangeRead>? siblings = null)
+/// <remarks><paramref name="siblings"/> has the attempt's reads. Only the read of a whole table or index can <see cref="Narrow"/>, which adds a read.</remarks>
+internal sealed class RangeRead(Tree<StoredItem> rows, KeyBound from, KeyBound to, TableKeyEncoder? encoder, List<RangeRead> siblings, bool isWhole)
 {
     private readonly HashSet<RowSpan> _countedSpans = [];
+    private readonly bool _isWhole = isWhole;
     private List<RowSpan> _readSpans = []; // sorted, and neither overlapping nor adjacent
     private bool _isClosed;
 
@@ -19,15 +20,15 @@ internal sealed class RangeRead(Tree<StoredItem> rows, KeyBound from, KeyBound t
 
     public ulong TableId { get; init; }
 
-    /// <summary>Tracks the values that the function receives; null if they need no tracking.</summary>
-    public UnsavedChanges? Changes { get; set; }
+    /// <summary>The attempt that has opened the range, or null after its function has returned.</summary>
+    public TransactionAttempt? Attempt { get; set; }
 
     public bool IsIndex => Id != TableId;
 
-    public bool IsUnusedWhole => siblings is not null && !IsUsed;
+    public bool IsUnusedWhole => _isWhole && !IsUsed;
 
     /// <summary>Whether the read covers more than the function has asked for: a whole table or index, or a range of which it gets one page.</summary>
-    public bool IsOpenEnded { get; set; } = siblings is not null;
+    public bool IsOpenEnded { get; set; } = isWhole;
 
     public bool IsNarrowed { get; private set; }
 
@@ -54,16 +55,23 @@ internal sealed class RangeRead(Tree<StoredItem> rows, KeyBound from, KeyBound t
     /// </summary>
     public RangeRead? Narrow(KeyBound start, KeyBound end)
     {
-        if (siblings is null || _isClosed)
+        if (!_isWhole || _isClosed)
             return null;
         IsNarrowed = true;
-        var read = new RangeRead(rows, start, end, encoder) { Id = Id, TableId = TableId, WriteCount = WriteCount, RemovalCount = RemovalCount, Changes = Changes };
+        var read = new RangeRead(rows, start, end, encoder, siblings, isWhole: false)
+        {
+            Attempt = Attempt,
+            Id = Id,
+            TableId = TableId,
+            WriteCount = WriteCount,
+            RemovalCount = RemovalCount,
+        };
         siblings.Add(read);
         return read;
     }
 
-    /// <summary>The object that a snapshot locks to record a read.</summary>
-    public object SyncRoot => siblings ?? (object)this;
+    /// <summary>The object that a snapshot locks to record a read. All ranges of an attempt share it.</summary>
+    public object SyncRoot => siblings;
 
     public void OnRead(RowSpan span)
     {
@@ -110,7 +118,7 @@ internal sealed class RangeRead(Tree<StoredItem> rows, KeyBound from, KeyBound t
     /// <summary>Returns the sort keys of a span. Negative enums are stored last, so one span can have several ranges.</summary>
     public (byte[] From, byte[] To)[] GetStoredRanges(RowSpan span) => SignedEnumOrder.GetStoredRanges(GetBound(span.From), GetBound(span.To));
 
-    public void Close(List<RowSpan> validatedSpans) => (_readSpans, _isClosed, Changes) = (validatedSpans, true, null);
+    public void Close(List<RowSpan> validatedSpans) => (_readSpans, _isClosed, Attempt) = (validatedSpans, true, null);
 
     private static void Add(List<RowSpan> spans, RowSpan span)
     {

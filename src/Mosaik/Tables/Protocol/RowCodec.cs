@@ -12,6 +12,17 @@ internal sealed class RowCodec<TKey, TValue>(StoreId store, ValueCodec<TValue> v
 {
     public ValueCodec<TValue> ValueCodec => valueCodec;
 
+    public ValueInspector<TValue> Inspector => field ??= new(valueCodec);
+
+    /// <summary>The name of the table in its database, or of a standalone table.</summary>
+    public string TableName { get; init; } = "";
+
+    /// <summary>The id of the table in its database, or 0.</summary>
+    public ulong TableId { get; init; }
+
+    /// <summary>Identifies the local replica, so that a transaction recognizes the snapshots of its own table or database.</summary>
+    public object? Replica { get; init; }
+
     /// <summary>The indexes that this application version declares for the table.</summary>
     public IndexBinding[] Indexes { get; set; } = [];
 
@@ -31,14 +42,18 @@ internal sealed class RowCodec<TKey, TValue>(StoreId store, ValueCodec<TValue> v
     /// Encodes a write that sets a row. Unknown fields in <paramref name="originalRow"/>, which another application version has written, are
     /// preserved.
     /// </summary>
-    public RowWrite EncodeSet(byte[] sortKey, TKey key, TValue value, RowLifetime lifetime, TableItem? originalRow = null)
+    public RowWrite EncodeSet(byte[] sortKey, TKey key, TValue value, RowLifetime lifetime, TableItem? originalRow = null) =>
+        EncodeSet(sortKey, key, value, lifetime, originalRow, out _);
+
+    /// <summary>Also returns the value's own bytes, which lack the preserved fields.</summary>
+    public RowWrite EncodeSet(byte[] sortKey, TKey key, TValue value, RowLifetime lifetime, TableItem? originalRow, out byte[] encodedValue)
     {
         byte[] keyBytes, valueBytes;
         try
         {
             const int ValuePart = 1; // a stored row has two parts: the key and the value
             keyBytes = CanonicalCodec<TKey>.Instance.Encode(key);
-            valueBytes = valueCodec.Encode(value, TableLimits.MaxValueBytes);
+            valueBytes = encodedValue = valueCodec.Encode(value, TableLimits.MaxValueBytes);
             if (originalRow is not null)
                 valueBytes = valueCodec.PreserveUnknownMembers(originalRow.GetPart(ValuePart), valueBytes);
             foreach (var index in Indexes)
@@ -70,6 +85,9 @@ internal sealed class RowCodec<TKey, TValue>(StoreId store, ValueCodec<TValue> v
         ValidateKeySize(CanonicalCodec<TKey>.Instance.Converter.Encode(in key).Length);
         return new RowWrite(kind, sortKey, [], lifetime.Kind, lifetime.Milliseconds);
     }
+
+    public KeyNotFoundException CreateMissingRowException(TKey key) =>
+        new($"The table {store:N} has no row with the key {key}. If the row may be missing, use TryGetValue or Find.");
 
     private TableLimitException CreateValueSizeException(long minimumBytes) =>
         TableLimits.CreateException(store, minimumBytes, TableLimits.MaxValueBytes, "bytes in a value", "Split the value into several rows", "at least ");

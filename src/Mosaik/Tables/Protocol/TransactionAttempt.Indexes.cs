@@ -13,7 +13,7 @@ internal sealed partial class TransactionAttempt
         var range = new ReadCondition(indexKey, [.. indexKey, byte.MaxValue], Count: 0, Revision: 0);
         var entries = GetTreeWithOwnWrites(id, table);
         var (start, count) = entries.LocateRange(range);
-        var row = count == 0 ? null : Read(table, entries[start].AsRow().KeyBytes.ToArray());
+        var row = count == 0 ? null : ReadValue(table, entries[start].AsRow().KeyBytes.ToArray());
 
         // While a stored row is unchanged and the index is enforced, no other row has its key. Those two conditions let a hot row keep its chains.
         if (!index.IsEnforced || count != 1 || row is { Revision: 0 } and not PendingItem)

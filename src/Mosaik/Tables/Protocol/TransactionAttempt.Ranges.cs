@@ -26,7 +26,7 @@ internal sealed partial class TransactionAttempt
     /// <summary>Whether ranges are validated entirely if they fit the limits. Without it, a simulation reaches the other plans with few rows.</summary>
     public bool ValidatesEntireRanges { get; set; } = true;
 
-    private int RemovalCount => _removals?.Count ?? 0;
+    public int RemovalCount => _removals?.Count ?? 0;
 
     public void RemoveRange(ulong table, (KeyBound From, KeyBound To) range)
     {
@@ -46,8 +46,9 @@ internal sealed partial class TransactionAttempt
         ThrowIfClosed();
         TableLimits.Validate(store, ++_openedRangeCount, MaxRows, "ranges read in a transaction", "Read a snapshot outside the transaction");
         var table = state.FindIndexDefinition(id)?.TableId ?? id;
-        (_ranges ??= []).Add(new RangeRead(GetTreeWithOwnWrites(id, table), range.From, range.To, encoder, isWhole ? _ranges : null)
+        (_ranges ??= []).Add(new RangeRead(GetTreeWithOwnWrites(id, table), range.From, range.To, encoder, _ranges, isWhole)
         {
+            Attempt = this,
             Id = id,
             TableId = table,
             WriteCount = _writes.Count,

@@ -20,7 +20,8 @@ internal sealed partial class TransactionAttempt(TableState state, StoreId store
 
     // The row that the attempt sees for each sort key that it has read or written, after the first RemovalCount range removals. Most
     // transactions never read their own writes, so a written row stays serialized (WrittenContent) until TryGetSeenRow needs the row.
-    private readonly Dictionary<byte[], (TableItem? Row, byte[]? WrittenContent, int RemovalCount)> _rowsByKey = new(EncodedKeyComparer.Instance);
+    // WriteCount is the number of writes up to the row's last write, or 0 if the row was only read.
+    private readonly Dictionary<byte[], (TableItem? Row, byte[]? WrittenContent, int RemovalCount, int WriteCount)> _rowsByKey = new(EncodedKeyComparer.Instance);
     private long _readRowCount, _commandBytes;
     private long _optionalRowCount; // the part of _readRowCount that is validated only because the limit has room
     private bool _isClosed;
@@ -29,7 +30,7 @@ internal sealed partial class TransactionAttempt(TableState state, StoreId store
 
     public TableState CommittedState => state;
 
-    public RowWrite LastWrite => _writes[^1];
+    public StoreId Store => store;
 
     public static TableItem CreateWrittenRow(byte[] sortKey, byte[] content) =>
         TableItem.Create(new SavedRow(sortKey, content, Revision: 0, ExpiresAt: 0, Owner: 0, TableChangeKind.Set));
@@ -42,7 +43,7 @@ internal sealed partial class TransactionAttempt(TableState state, StoreId store
             return item;
         item = GetOriginalTree(table).Find(sortKey);
         AddCondition(ReadCondition.FromKey(wireKey, item?.Revision ?? 0)); // 0 requires that the row is still absent
-        _rowsByKey[wireKey] = (Row: item, WrittenContent: null, RemovalCount);
+        _rowsByKey[wireKey] = (Row: item, WrittenContent: null, RemovalCount, WriteCount: 0);
         return item;
     }
 
@@ -96,7 +97,7 @@ internal sealed partial class TransactionAttempt(TableState state, StoreId store
         if (write.Kind == WriteKind.RemoveRange)
             (_removals ??= []).Add(write.Range);
         else if (write.Kind != WriteKind.Enqueue)
-            _rowsByKey[write.SortKey] = (Row: null, WrittenContent: write.Kind == WriteKind.Set ? write.Content : null, RemovalCount);
+            _rowsByKey[write.SortKey] = (Row: null, WrittenContent: write.Kind == WriteKind.Set ? write.Content : null, RemovalCount, WriteCount);
     }
 
     /// <summary>
@@ -134,7 +135,7 @@ internal sealed partial class TransactionAttempt(TableState state, StoreId store
         }
 
         if (seen.WrittenContent is { } content)
-            _rowsByKey[wireKey] = seen = (CreateWrittenRow(state.RemovePrefix(wireKey), content), null, RemovalCount);
+            _rowsByKey[wireKey] = seen = (CreateWrittenRow(state.RemovePrefix(wireKey), content), null, RemovalCount, seen.WriteCount);
         row = seen.Row;
         return isSeen;
     }

@@ -28,6 +28,18 @@ internal static class WireKey
         return key;
     }
 
+    /// <summary>Builds a key for a lookup, without an allocation if the key fits the buffer.</summary>
+    public static ReadOnlySpan<byte> Prefix(ulong id, ReadOnlySpan<byte> sortKey, Span<byte> buffer)
+    {
+        if (id == 0)
+            return sortKey;
+        if (IdBytes + sortKey.Length > buffer.Length)
+            return Prefix(id, sortKey);
+        BinaryPrimitives.WriteUInt64BigEndian(buffer, id);
+        sortKey.CopyTo(buffer[IdBytes..]);
+        return buffer[..(IdBytes + sortKey.Length)];
+    }
+
     public static ReadCondition Prefix(ulong id, ReadCondition condition) =>
         id == 0 ? condition : condition with { From = Prefix(id, condition.From), To = condition.To is { } to ? Prefix(id, to) : null };
 

@@ -1,0 +1,249 @@
+using Mosaik.Collections;
+using Mosaik.Testing;
+using Account = Mosaik.Tests.Tables.Bank.Account;
+
+namespace Mosaik.Tests.Tables;
+
+/// <summary>The mistakes for which a transaction fails or warns, and the correct programs that resemble them.</summary>
+public sealed class TransactionRuleTests : IDisposable
+{
+    private readonly SimulatedWorld _world = new();
+
+    public static TheoryData<TransactionApi> Apis => new(Enum.GetValues<TransactionApi>());
+
+    public void Dispose() => _world.Dispose();
+
+    [Theory, MemberData(nameof(Apis))]
+    public void A_lost_update_fails_the_transaction(TransactionApi api) => _world.Run(async () =>
+    {
+        var (bank, clock) = (await Bank.OpenAsync(_world, api), 0);
+        await FailsAsync(bank, "t.Update", t => Transfer(t, 1, 1));
+        await FailsAsync(bank, "t.Update", static t =>
+        {
+            Account[] copies = [t.GetRequired(1), t.GetRequired(1)];
+            Array.ForEach(copies, copy => t.Set(1, copy.Deposit(-3)));
+        });
+        await FailsAsync(bank, "t.Update", static t =>
+        {
+            var view = t.Open();
+            for (var i = 0; i < 2; i++)
+                t.Set(3, new() { Balance = (view.Find(3)?.Balance ?? 0) + 1 });
+        });
+        await FailsAsync(bank, "t.Update", static t =>
+        {
+            foreach (var (key, account) in t.Open().Rows())
+            {
+                t.Set(key, account.Deposit(-1));
+                t.Update(2, static house => house.Deposit(1));
+            }
+        });
+        await bank.RunAsync(t => Transfer(t, 1, 2));
+        Assert.Equal("1=70 2=130", bank.Balances);
+        Assert.Empty(bank.Warnings);
+
+        void Transfer(Bank.Operations t, int from, int to)
+        {
+            var (source, target) = (t.GetRequired(from), t.GetRequired(to));
+            source.Stamp = target.Stamp = ++clock; // differs in each run
+            t.Set(from, source.Deposit(-30));
+            t.Set(to, target.Deposit(30));
+        }
+    });
+
+    [Fact]
+    public void A_kept_view_of_immutable_values_loses_no_update() => _world.Run(async () =>
+    {
+        var store = (await Bank.OpenAsync(_world, TransactionApi.Database)).Database;
+        await store.Stock.SetAsync(1, 10);
+        await Assert.ThrowsAsync<InvalidOperationException>(() => store.TransactAsync(t =>
+        {
+            var stock = t.Of(store.Stock);
+            for (var quantity = 3; quantity <= 4; quantity++)
+                t.Set(store.Stock, 1, stock.Single().Value - quantity);
+        }).AsTask());
+        Assert.Equal(10, store.Snapshot().GetRequired(store.Stock, 1));
+    });
+
+    [Theory, MemberData(nameof(Apis))]
+    public void Comparing_undoing_and_writing_during_an_enumeration_pass_the_strictest_level(TransactionApi api) => _world.Run(async () =>
+    {
+        var (bank, runs) = (await Bank.OpenAsync(_world, api, strictnessLevel: 2), 0);
+        await bank.RunAsync(t =>
+        {
+            runs++;
+            var (before, after) = (t.GetRequired(1), t.GetRequired(1));
+            t.Set(1, after.Deposit(5));
+            t.Set(1, after.Deposit(5));
+            t.Add(3, new() { Balance = after.Balance - before.Balance });
+            t.Set(1, before);
+            foreach (var (key, account) in t.Open().Rows())
+                t.Set(key + 1, account.Deposit(key));
+        });
+        Assert.Equal((1, "1=100 2=101 3=102 4=13"), (runs, bank.Balances));
+    });
+
+    [Theory, MemberData(nameof(Apis))]
+    public void A_suspected_mistake_warns_once_and_fails_only_at_the_strictest_level(TransactionApi api) => _world.Run(async () =>
+    {
+        var (bank, strict, clock) = (await Bank.OpenAsync(_world, api), await Bank.OpenAsync(_world, api, strictnessLevel: 2), 0);
+        await SuspectAsync("older version", "1=0 2=100", t =>
+        {
+            Account[] copies = [t.GetRequired(1), t.GetRequired(1)];
+            foreach (var copy in copies)
+            {
+                (copy.Balance, copy.Stamp) = (0, ++clock);
+                t.Set(1, copy);
+            }
+        });
+        await SuspectAsync("lacks the", "3=2", static t =>
+        {
+            var view = t.Open();
+            t.RemoveRange(0, 3);
+            t.Set(3, new() { Balance = view.Count() });
+        });
+        await SuspectAsync("another copy", "1=101 2=100", static t =>
+        {
+            t.GetRequired(1).Deposit(-500);
+            t.Update(1, static account => account.Deposit(1));
+        });
+
+        async Task SuspectAsync(string problem, string balances, Action<Bank.Operations> function)
+        {
+            await FailsAsync(strict, problem, function);
+            for (var i = 0; i < 2; i++)
+            {
+                await bank.ResetAsync();
+                await bank.RunAsync(function);
+            }
+
+            Assert.Equal(balances, bank.Balances);
+            Assert.Single(bank.Warnings, warning => warning.Contains(problem, StringComparison.Ordinal));
+        }
+    });
+
+    [Theory, MemberData(nameof(Apis))]
+    public void A_change_that_no_write_contains_is_reported(TransactionApi api) => _world.Run(async () =>
+    {
+        var bank = await Bank.OpenAsync(_world, api, strictnessLevel: api == TransactionApi.StandaloneTable ? 2 : 0);
+        await FailsAsync(bank, "did not write", static t => t.Find(1)?.Deposit(1));
+        await FailsAsync(bank, "did not write", static t => t.GetRequired(1).Deposit(1));
+        await FailsAsync(bank, "did not write", static t => t.Open().Rows().First().Value.Deposit(1));
+        await FailsAsync(bank, "after t.Set", static t => t.Update(1, static account => account).Deposit(1));
+    });
+
+    [Theory, InlineData(TransactionApi.DatabaseTable), InlineData(TransactionApi.StandaloneTable)]
+    public void A_table_may_return_a_modified_copy(TransactionApi api) => _world.Run(async () =>
+    {
+        var bank = await Bank.OpenAsync(_world, api);
+        Assert.Equal(101, await bank.Accounts.TransactAsync(static t => t.GetRequired(1).Deposit(1).Balance));
+        Assert.Contains("did not write", Assert.Single(bank.Warnings), StringComparison.Ordinal);
+    });
+
+    [Theory, MemberData(nameof(Apis))]
+    public void An_async_action_commits_only_if_it_finishes_synchronously(TransactionApi api) => _world.Run(async () =>
+    {
+        var bank = await Bank.OpenAsync(_world, api);
+        await FailsAsync(bank, "synchronous", CreateTransfer(() => _world.DelayAsync(TimeSpan.FromSeconds(1))));
+        await FailsAsync(bank, "synchronous", CreateTransfer(static () => Task.FromException(new FormatException())));
+        await _world.DelayAsync(TimeSpan.FromSeconds(2));
+        await bank.RunAsync(CreateTransfer(static () => Task.CompletedTask));
+        Assert.Equal("1=70 2=130", bank.Balances);
+        await Assert.ThrowsAsync<InvalidOperationException>(() => bank.Accounts.TransactAsync<object>(_ => _world.DelayAsync(TimeSpan.FromSeconds(1))).AsTask());
+
+#pragma warning disable MA0147 // the test makes this mistake deliberately
+        static Action<Bank.Operations> CreateTransfer(Func<Task> wait) => async t =>
+        {
+            t.Update(1, static account => account.Deposit(-30));
+            await wait();
+            t.Update(2, static account => account.Deposit(30));
+        };
+#pragma warning restore MA0147
+    });
+
+    [Theory, MemberData(nameof(Apis))]
+    public void An_insert_that_relies_on_an_outside_query_validates_the_query(TransactionApi api) => _world.Run(async () =>
+    {
+        var bank = await Bank.OpenAsync(_world, api);
+        var errors = await Task.WhenAll(BookAsync(10, room: 1), BookAsync(11, room: 1), BookAsync(20, room: 2));
+        Assert.Equal([false, true, false], errors.Select(static error => error is InvalidOperationException));
+        Assert.Equal("1=100 2=100 10=0 20=0", bank.Balances);
+        Assert.Contains("does not belong", Assert.Single(bank.Warnings), StringComparison.Ordinal);
+
+        // A cleanup chooses its rows outside the transaction, and tolerates that they are outdated.
+        var booked = bank.Accounts.Range(10, 100);
+        await bank.Accounts.SetAsync(30, new());
+        await bank.RunAsync(t => booked.ToList().ForEach(row => t.Remove(row.Key)));
+        Assert.Equal("1=100 2=100 30=0", bank.Balances);
+
+        var strict = await Bank.OpenAsync(_world, api, strictnessLevel: 2);
+        var snapshot = strict.Accounts.Snapshot();
+        await FailsAsync(strict, "does not belong", _ => snapshot.Find(1));
+
+        async Task<Exception?> BookAsync(int key, int room)
+        {
+            IEnumerable<TableRow<int, Account>> rows = api == TransactionApi.Database ? bank.Database.ByOwner.Matching(room) : bank.Accounts.Range(10 * room, 10 * (room + 1));
+            var active = rows.Where(static row => row.Value.Balance == 0);
+            try
+            {
+                await bank.RunAsync(t =>
+                {
+                    if (!active.Any())
+                        t.Add(key, new() { Owner = room });
+                });
+                return null;
+            }
+            catch (InvalidOperationException error)
+            {
+                return error;
+            }
+        }
+    });
+
+    [Fact]
+    public void A_standalone_table_suspects_direct_calls() => _world.Run(async () =>
+    {
+        var bank = await Bank.OpenAsync(_world, TransactionApi.StandaloneTable);
+        await bank.RunAsync(t => t.Set(3, new() { Balance = bank.Accounts.ContainsKey(1) ? 1 : 0 }));
+        Assert.Contains("directly", Assert.Single(bank.Warnings), StringComparison.Ordinal);
+        var strict = await Bank.OpenAsync(_world, TransactionApi.StandaloneTable, strictnessLevel: 2);
+        await FailsAsync(strict, "directly", _ => strict.Accounts.ContainsKey(1));
+    });
+
+    [Fact]
+    public void A_database_shares_no_mutable_value_between_readers() => _world.Run(async () =>
+    {
+        var bank = await Bank.OpenAsync(_world, TransactionApi.Database);
+        for (var i = 0; i < 5; i++)
+            bank.Database.Snapshot().GetRequired(bank.Accounts, 1).Deposit(1);
+        Assert.Equal("1=100 2=100", bank.Balances);
+    });
+
+    [Theory, MemberData(nameof(Apis))]
+    public void Add_and_Update_check_the_key_and_Update_keeps_the_TTL(TransactionApi api) => _world.Run(async () =>
+    {
+        var bank = await Bank.OpenAsync(_world, api);
+        var duplicate = await Assert.ThrowsAsync<DuplicateKeyException>(() => bank.RunAsync(static t => t.Add(1, new())));
+        Assert.Equal((api == TransactionApi.StandaloneTable ? "other" : "accounts", "Key"), (duplicate.TableName, duplicate.IndexName));
+        await Assert.ThrowsAsync<KeyNotFoundException>(() => bank.RunAsync(static t => t.GetRequired(3)));
+        await Assert.ThrowsAsync<KeyNotFoundException>(() => bank.RunAsync(static t => t.Update(3, static account => account)));
+        var errors = await Task.WhenAll(Enumerable.Range(0, 2).Select(_ => Record.ExceptionAsync(() => bank.RunAsync(static t => t.Add(3, new()))).AsTask()));
+        Assert.IsType<DuplicateKeyException>(Assert.Single(errors, static error => error is not null));
+
+        await bank.Accounts.TouchAsync(3, TimeSpan.FromSeconds(5));
+        await bank.Accounts.TransactAsync(static t =>
+        {
+            t.Add(4, new(), TimeSpan.FromSeconds(5));
+            t.Update(4, static account => account.Deposit(4));
+        });
+        await Task.WhenAll(Enumerable.Range(0, 10).Select(_ => bank.RunAsync(static t => t.Update(3, static account => account.Deposit(1)))));
+        Assert.Equal("1=100 2=100 3=10 4=4", bank.Balances);
+        await _world.DelayAsync(TimeSpan.FromSeconds(6));
+        Assert.Equal("1=100 2=100", bank.Balances);
+    });
+
+    private static async Task FailsAsync(Bank bank, string text, Action<Bank.Operations> function)
+    {
+        Assert.Contains(text, (await Assert.ThrowsAsync<InvalidOperationException>(() => bank.RunAsync(function))).Message, StringComparison.Ordinal);
+        Assert.Equal("1=100 2=100", bank.Balances);
+    }
+}
