@@ -26,7 +26,7 @@ internal sealed class Saga(Table<int, OrderState> orders, WorkQueue<SagaStep> st
 
     public async Task RecordPaymentAsync(int order) => await orders.TransactAsync(t =>
     {
-        switch (t.Find(order)?.Value)
+        switch (t.GetRequired(order))
         {
             case OrderState.AwaitingPayment:
                 t.Set(order, OrderState.Paid);
@@ -36,8 +36,6 @@ internal sealed class Saga(Table<int, OrderState> orders, WorkQueue<SagaStep> st
                 t.Set(order, OrderState.Refunded);
                 t.Enqueue(steps, new SagaStep(order, StepKind.Refund));
                 break;
-            case null:
-                throw new KeyNotFoundException("The order does not exist.");
         }
     });
 

@@ -36,7 +36,7 @@ app.MapPost("/orders/{item}", async (string item, ShopDatabase db, WorkQueue<Shi
             return null;
         var id = t.Next(db.OrderIds);
         t.Set(db.Stock, item, count - 1);
-        t.Set(db.Orders, id, new Order(item));
+        t.Add(db.Orders, id, new Order(item));
         t.Enqueue(shipments, new Shipment(id));
         return count - 1;
     });
@@ -54,11 +54,7 @@ internal sealed class Shipper(ShopDatabase db) : IWorker<Shipment>
 {
     public async Task RunAsync(Job<Shipment> job, CancellationToken cancellationToken)
     {
-        await db.TransactAsync(t =>
-        {
-            if (t.TryGetValue(db.Orders, job.Value.Order, out var order))
-                t.Set(db.Orders, job.Value.Order, order with { IsShipped = true });
-        }, cancellationToken);
+        await db.TransactAsync(t => t.Update(db.Orders, job.Value.Order, order => order with { IsShipped = true }), cancellationToken);
         Console.WriteLine($"shipped order {job.Value.Order}");
     }
 }
