@@ -69,7 +69,7 @@ public static class LayoutAssert
             Write(path, mergedLayout, name);
     }
 
-    private static string ResolvePath(string path, string sourceFile)
+    internal static string ResolvePath(string path, string sourceFile)
     {
         if (Path.IsPathRooted(path))
             return path;

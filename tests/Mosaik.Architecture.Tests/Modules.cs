@@ -49,7 +49,7 @@ internal static class Modules
         ["Aspire"] = "Primitives Networking Mosaik",
         ["DistributedLock"] = "Waiting Postcard Quic Primitives Networking Discovery Groups Services Collections Mosaik Hosting",
         ["Orleans"] = $"Waiting Postcard Primitives Diagnostics Networking Discovery {Replication} Collections Tables Mosaik Hosting",
-        ["Testing"] = "Waiting Postcard Quic Primitives Networking Discovery Streams Groups Services Collections Jobs Mosaik",
+        ["Testing"] = "Waiting Postcard Quic Primitives Networking Discovery Streams Groups Services Collections Tables Jobs Mosaik",
     }.ToDictionary(static entry => entry.Key, static entry => entry.Value.Split(' '));
 
     /// <summary>The modules whose public types are in the namespace <c>Mosaik.Collections</c>.</summary>
@@ -78,7 +78,7 @@ internal static class Modules
         "Mosaik/Collections/Errors", "Mosaik/Collections/Snapshots",
         "Mosaik/Groups/Calls", "Mosaik/Groups/Errors", "Mosaik/Groups/Log",
         "Mosaik.Waiting/Standby",
-        "Mosaik/Primitives/Addresses", "Mosaik/Primitives/Datums", "Mosaik/Primitives/Identifiers",
+        "Mosaik/Primitives/Addresses", "Mosaik/Primitives/Datums", "Mosaik/Primitives/Schemas", "Mosaik/Primitives/Identifiers",
     ];
 
     /// <summary>Whether a file is in the namespace where .NET programs find all extensions of their services or applications.</summary>

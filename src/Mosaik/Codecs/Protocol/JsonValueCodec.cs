@@ -66,7 +66,7 @@ internal sealed class JsonValueCodec<T>(DatumFormat format, JsonDatumCodec<T> co
     }
 
     public override Layout? CreateLayout((string, LayoutUse, PostcardConverter)[] keys) =>
-        JsonLayout.Extend(base.CreateLayout(keys), codec.ReadContract, GroupLayouts.MaxBytes);
+        JsonLayout.ExtendWithHistory(base.CreateLayout(keys), codec.ReadContract, GroupLayouts.MaxBytes);
 
     protected override void VerifyRoundTrip(T value, T copy, byte[] bytes) => RoundTripVerifier.Verify(value, copy, codec.UnderlyingReadContract);
 

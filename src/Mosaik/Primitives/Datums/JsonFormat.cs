@@ -34,7 +34,8 @@ internal sealed class JsonFormat(JsonSerializerOptions options) : DatumFormat("j
             Freeze(options);
             if (options.TypeInfoResolver is not null && options.TryGetTypeInfo(typeof(T), out var type))
             {
-                var readOptions = ReadOptionsCache.GetValue(options, JsonSetters.CreateReadOptions);
+                type = type.WithFormerNames();
+                var readOptions = ReadOptionsCache.GetValue(type.Options, JsonSetters.CreateReadOptions);
                 return new JsonDatumCodec<T>((JsonTypeInfo<T>)type, readOptions) { ChecksNames = IsAdopted };
             }
         }

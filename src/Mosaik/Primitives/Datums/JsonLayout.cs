@@ -2,6 +2,7 @@ using System.Collections.Immutable;
 using System.Diagnostics.CodeAnalysis;
 using System.IO.Hashing;
 using System.Numerics;
+using System.Runtime.CompilerServices;
 using System.Text;
 using System.Text.Json;
 using System.Text.Json.Serialization;
@@ -22,7 +23,8 @@ namespace Mosaik.Primitives;
 /// <para>The role's Default field holds the full schema, encoded as a separate layout. The CLI validates writes against it. The Size
 /// of its node 0 is the JSON depth limit.</para>
 /// </remarks>
-internal sealed class JsonLayout
+/// <param name="recordsDefaults">Whether the schema is for a <see cref="JsonHistory"/>, which also needs the defaults of properties.</param>
+internal sealed class JsonLayout(bool recordsDefaults)
 {
     public const string RoleName = "json";
 
@@ -37,8 +39,14 @@ internal sealed class JsonLayout
     /// <summary>The <see cref="LayoutNode.Size"/> of an enum that is serialized by name, or of a number that allows literals such as NaN.</summary>
     public const int UsesNames = 1;
 
+    /// <summary>The tags of the role of a schema that has defaults, which specify how its release matches property names.</summary>
+    public const ulong MatchesCaseTag = 1, IgnoresCaseTag = 2;
+
     private const int MaxPaths = 4096, MaxDepth = 64; // limit the search for enums
     private const int OpaqueNodeIndex = 1; // stands for a type that cannot be described, for example because of a custom converter
+
+    // Finding the defaults runs the application's constructors, which should happen only once.
+    private static readonly ConditionalWeakTable<JsonTypeInfo, Layout> SchemasWithDefaults = [];
 
     private readonly List<LayoutNode> _nodes = [new(NodeKind.Roles, "", []), new(NodeKind.Opaque, "", [])];
     private readonly Dictionary<(Type Type, bool IsUnionCase), int> _nodeIndexes = [];
@@ -50,13 +58,11 @@ internal sealed class JsonLayout
     /// </summary>
     public static Layout? Extend(Layout? keyLayout, JsonTypeInfo type, int maxBytes)
     {
-        var builder = new JsonLayout();
-        var root = builder.GetOrAddNode(type.Options.FindContract(type.Type));
-        var schemaRoles = new LayoutNode(NodeKind.Roles, Name: "", [new("value", root)], Size: type.Options.MaxDepth);
-        var schema = new Layout([schemaRoles, .. builder._nodes.Skip(1)]); // replaces the empty placeholder at index 0
+        var builder = new JsonLayout(recordsDefaults: false);
+        var schema = builder.BuildSchema(type, roleTag: 0);
 
         List<LayoutNode> nodes = [.. keyLayout?.Nodes ?? [new(NodeKind.Roles, "", [])]];
-        var enumListIndex = builder.AppendEnumList(nodes, root);
+        var enumListIndex = builder.AppendEnumList(nodes, schema.Roles[0].Type);
 
         // Omit the full schema if references are preserved, because it does not describe the $id and $ref properties.
         var hasReferences = type.Options.ReferenceHandler is { } handler && handler != ReferenceHandler.IgnoreCycles;
@@ -69,6 +75,20 @@ internal sealed class JsonLayout
             return layout.Encoded.Length <= maxBytes && Layout.Decode(layout.Encoded.Span) is not null ? layout : null;
         }
     }
+
+    /// <summary>Like <see cref="Extend"/>, but for stored values: the layout also has a <see cref="JsonHistory"/> of this one release.</summary>
+    public static Layout? ExtendWithHistory(Layout? keyLayout, JsonTypeInfo type, int maxBytes)
+    {
+        var layout = Extend(keyLayout, type, maxBytes);
+        if (layout is null || ExtractSchema(layout) is null)
+            return layout;
+        var schema = SchemasWithDefaults.GetValue(type, static contract =>
+            new JsonLayout(recordsDefaults: true).BuildSchema(contract, contract.Options.PropertyNameCaseInsensitive ? IgnoresCaseTag : MatchesCaseTag));
+        return new JsonHistory([schema], schema).AddTo(layout, maxBytes);
+    }
+
+    /// <summary>Whether a schema was built for a <see cref="JsonHistory"/>.</summary>
+    public static bool HasDefaults(Layout schema) => schema.Roles[0].Tag != 0;
 
     /// <summary>Extracts the full schema that <see cref="Extend"/> embedded in a layout. Returns null if there is none.</summary>
     public static Layout? ExtractSchema(Layout? layout) =>
@@ -97,6 +117,13 @@ internal sealed class JsonLayout
         var cases = withoutAliases.Where(member => usesNames || !isFlags || BitOperations.PopCount(member.Tag) <= 1)
             .Select(member => new LayoutMember(usesNames ? member.Json.ToString() : member.Name, LayoutMember.NoType, member.Tag));
         return new(isFlags ? NodeKind.Flags : NodeKind.Enum, LayoutBuilder.GetTypeName(type.Type), [.. cases], Size: usesNames ? UsesNames : 0);
+    }
+
+    private Layout BuildSchema(JsonTypeInfo type, ulong roleTag)
+    {
+        var root = GetOrAddNode(type.Options.FindContract(type.Type));
+        var roles = new LayoutNode(NodeKind.Roles, Name: "", [new("value", root, roleTag)], Size: type.Options.MaxDepth);
+        return new Layout([roles, .. _nodes.Skip(1)]); // replaces the empty placeholder at index 0
     }
 
     /// <summary>Appends the numeric enums below <paramref name="root"/> and a node that lists them. Returns that node's index.</summary>
@@ -201,7 +228,14 @@ internal sealed class JsonLayout
 
     private LayoutNode DescribeRecord(JsonTypeInfo type, string name)
     {
+        var defaults = recordsDefaults ? new JsonDefaults(type) : null;
         var members = type.Properties.Where(static property => !property.IsExtensionData).Select(CreatePropertyMember).ToImmutableArray();
+
+        // The flag IsRemoved marks an intended change. A property that was removed on purpose is listed as one that is not read.
+        var intended = type.GetIntendedChanges().ToList();
+        var removed = intended.Except(members.Select(static member => member.Name), StringComparer.Ordinal)
+            .Select(static property => new LayoutMember(property, OpaqueNodeIndex, ComputedTag));
+        members = [.. members.Concat(removed).Select(member => member with { IsRemoved = intended.Contains(member.Name) })];
         if (type.Properties.Any(static property => property.IsExtensionData))
             return new(NodeKind.Record, name, members, KeepsUnknown);
         var handling = type.UnmappedMemberHandling ?? type.Options.UnmappedMemberHandling;
@@ -210,10 +244,13 @@ internal sealed class JsonLayout
         LayoutMember CreatePropertyMember(JsonPropertyInfo property)
         {
             if (!type.IsDeserialized(property) || (property.Get is null && property.Set is null))
-                return new(property.Name, OpaqueNodeIndex, ComputedTag);
+                return new(property.Name, OpaqueNodeIndex, ComputedTag) { Default = Encode(recordsDefaults && property.Get is null ? JsonDefaults.Unwritten : null) };
             var tag = property.IsRequired ? RequiredTag : OptionalTag;
-            return CreateMember(property.Name, property.GetValueContract(), AllowsNull(property.PropertyType) && property.AcceptsNull(), tag);
+            var member = CreateMember(property.Name, property.GetValueContract(), AllowsNull(property.PropertyType) && property.AcceptsNull(), tag);
+            return member with { Default = Encode(defaults?.Find(property)) };
         }
+
+        static byte[]? Encode(string? json) => json is null ? null : Encoding.UTF8.GetBytes(json);
     }
 
     private static bool AllowsNull(Type? declared) => declared is not { IsValueType: true } || Nullable.GetUnderlyingType(declared) is not null;

@@ -32,4 +32,7 @@ internal static partial class TablesLog
 
     [LoggerMessage(5605, LogLevel.Warning, "Database '{Store:N}': lookups can miss rows, because {Reason}.")]
     public static partial void IndexMissesRow(ILogger logger, StoreId store, string reason);
+
+    [LoggerMessage(5700, LogLevel.Warning, "Database '{Store:N}': this release may misread rows, because {Reason}. StrictnessLevel 2 refuses such a release.")]
+    public static partial void TypeChanged(ILogger logger, StoreId store, string reason);
 }

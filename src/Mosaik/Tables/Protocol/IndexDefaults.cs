@@ -1,4 +1,3 @@
-using System.Runtime.CompilerServices;
 using System.Text;
 using System.Text.Json;
 using System.Text.Json.Serialization;
@@ -17,8 +16,6 @@ namespace Mosaik.Tables.Protocol;
 /// </remarks>
 internal static class IndexDefaults
 {
-    private static readonly ConditionalWeakTable<JsonSerializerOptions, JsonSerializerOptions> LenientOptions = [];
-
     /// <summary>Returns the JSON of the default, or no bytes unless all concrete classes have the same constant default.</summary>
     public static byte[] Find(IndexMemberBinding binding, int depth, (JsonTypeInfo Owner, JsonPropertyInfo Property)[] cases)
     {
@@ -35,7 +32,7 @@ internal static class IndexDefaults
             return null;
 
         // Different values in the other properties reveal a default that depends on them, and satisfy most constructors that validate.
-        var contract = LenientOptions.GetValue(owner.Options, CreateLenientOptions).GetTypeInfo(owner.Type);
+        var contract = JsonDefaults.GetLenientContract(owner);
         string[] probes = ["{}", "{}", CreateSample(owner, property, isFirst: true), CreateSample(owner, property, isFirst: false)];
         var leaves = probes.Select(probe => IndexTypes.Probe(() => JsonSerializer.Deserialize(probe, contract))).OfType<object>()
             .Select(value => binding.GetLeaf(value, depth)).ToList();
@@ -67,17 +64,5 @@ internal static class IndexDefaults
         var properties = owner.Properties.Where(other => other != missing && other.CustomConverter is null)
             .Select(other => IndexTypes.FindSampleJson(other.PropertyType, isFirst) is { } json ? $"\"{JsonEncodedText.Encode(other.Name)}\":{json}" : null);
         return $"{{{string.Join(',', properties.OfType<string>())}}}";
-    }
-
-    private static JsonSerializerOptions CreateLenientOptions(JsonSerializerOptions options)
-    {
-        var resolver = options.TypeInfoResolver?.WithAddedModifier(static type =>
-        {
-            foreach (var property in type.Properties)
-                property.IsRequired = false;
-        });
-        var lenient = new JsonSerializerOptions(options) { TypeInfoResolver = resolver, RespectNullableAnnotations = false, RespectRequiredConstructorParameters = false };
-        lenient.MakeReadOnly();
-        return lenient;
     }
 }

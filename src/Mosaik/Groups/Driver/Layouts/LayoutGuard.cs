@@ -24,7 +24,7 @@ internal sealed class LayoutGuard(GroupContext context, GroupLayouts localLayout
     private readonly List<PeerId> _fixedKeyMembers = [];
 
     private GroupId _group = context.GroupId;
-    private string? _lastLoggedConflict;
+    private string? _lastLoggedConflict, _lastLoggedChange;
 
     // The peer process (peer id and start time) whose exit will resolve the conflict. Null if there is no conflict or the conflict is
     // permanent.
@@ -70,7 +70,7 @@ internal sealed class LayoutGuard(GroupContext context, GroupLayouts localLayout
     /// </summary>
     public bool AcceptStoredLayout(Layout storedLayout)
     {
-        if (Record.Layout.FindConflict(storedLayout, keysMayGrow: true) is { } conflict)
+        if ((Record.Layout.FindConflict(storedLayout, keysMayGrow: true) ?? CheckJson(storedLayout)) is { } conflict)
         {
             SetConflict(CreateSuspension("its data directory was written by a release", conflict));
             IsDirectoryIncompatible = true;
@@ -88,7 +88,7 @@ internal sealed class LayoutGuard(GroupContext context, GroupLayouts localLayout
     /// <summary>Returns why this release would misread a backup with the given layout, or null if the layout is compatible or unknown.</summary>
     public string? FindBackupConflict(string? layout) =>
         !string.IsNullOrEmpty(layout) && LayoutRecord.Parse(layout) is { } backupLayout
-        && Record.Layout.FindConflict(backupLayout, keysMayGrow: true) is { } conflict
+        && (Record.Layout.FindConflict(backupLayout, keysMayGrow: true) ?? CheckJson(backupLayout)) is { } conflict
             ? CreateSuspension("its backup was written by a release", conflict).Cause
             : null;
 
@@ -113,11 +113,16 @@ internal sealed class LayoutGuard(GroupContext context, GroupLayouts localLayout
             return true;
         }
 
-        if (FindConflict(peer.Id, claim) is not { } conflict)
+        // Only the member that lacks the data can be the one that introduces a JSON change.
+        if ((FindConflict(peer.Id, claim) ?? (local.Progress < claim.Progress ? CheckJson(claim.Data) : null)) is not { } conflict)
         {
             if (!claim.KeysMayGrow)
                 _fixedKeyMembers.Add(peer.Id);
-            Record = Record.Merge(claim.Data);
+
+            // A newcomer may refuse its own release. If this record listed that release, the next attempt would look like a rollback.
+            var isNewcomer = claim.Progress < local.Progress;
+            var mayRefuseItself = isNewcomer && FindJsonChange(claim.Data, Record.Layout) is not null;
+            Record = Record.Merge(mayRefuseItself ? JsonHistory.RemoveSchemasFrom(claim.Data) : claim.Data, isNewcomer);
             Members.Set(peer.Id, localLayouts.FindUnreadableParts(claim), localLayouts.FindQueryConflict(claim));
             return true;
         }
@@ -172,6 +177,21 @@ internal sealed class LayoutGuard(GroupContext context, GroupLayouts localLayout
         return $"The key type has grown, but {(claim.KeysMayGrow ? _fixedKeyMembers[0] : peer):N} runs a version of Mosaik that does not support that. "
             + "Upgrade Mosaik on all members first, and change the key type in a later release.";
     }
+
+    // The stored values cannot be searched before the group has opened them, so every change is only a suspicion.
+    private string? CheckJson(Layout storedLayout)
+    {
+        if (FindJsonChange(localLayouts.Data, storedLayout) is not { } change)
+            return null;
+        if (context.NodeContext.Policy.StrictnessLevel >= JsonChange.StrictnessLevel)
+            return change.Reason;
+        if (change.Reason != _lastLoggedChange)
+            LayoutsLog.JsonChanged(context.Logger, context.GroupId, _lastLoggedChange = change.Reason);
+        return null;
+    }
+
+    private static JsonChange? FindJsonChange(Layout release, Layout storedLayout) =>
+        JsonHistory.FindChanges(release, storedLayout).Find(static change => !change.NeedsValue);
 
     private void SetConflict(GroupSuspension? conflict, (PeerId Peer, long Start)? untilExitOf = null)
     {

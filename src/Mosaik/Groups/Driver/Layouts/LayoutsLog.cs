@@ -4,7 +4,7 @@ using Mosaik.Primitives;
 namespace Mosaik.Groups.Driver.Layouts;
 
 /// <summary>
-/// Log messages about incompatible serialized types in a group (event ids 4270 to 4279). A layout is a type's serialization schema.
+/// Log messages about incompatible serialized types in a group (event ids 4270 to 4279, and 5701). A layout is a type's serialization schema.
 /// </summary>
 internal static partial class LayoutsLog
 {
@@ -25,4 +25,8 @@ internal static partial class LayoutsLog
         "Group {Group:N}: its history or the layout of a peer's types could not be written to the file 'group' in the data directory. " +
         "The group continues, and this node retries. If the error persists, check the disk.")]
     public static partial void NotRecorded(ILogger logger, Exception error, GroupId group);
+
+    [LoggerMessage(5701, LogLevel.Warning,
+        "Group {Group:N}: this release may misread the JSON values that another release has stored. {Change}. StrictnessLevel 2 refuses such a release.")]
+    public static partial void JsonChanged(ILogger logger, GroupId group, string change);
 }

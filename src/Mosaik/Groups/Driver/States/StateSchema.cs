@@ -1,9 +1,11 @@
 using System.Buffers;
+using System.Collections.Immutable;
 using System.Reflection;
 using System.Runtime.CompilerServices;
 using System.Text.Json;
 using System.Text.Json.Serialization.Metadata;
 using Mosaik.Postcard;
+using Mosaik.Postcard.Layouts;
 using Mosaik.Primitives;
 
 namespace Mosaik.Groups.Driver.States;
@@ -21,7 +23,7 @@ internal sealed class StateSchema
     private static readonly ConditionalWeakTable<JsonTypeInfo, StateSchema> Schemas = [];
 
     private readonly SortedSet<string> _storedPaths = new(StringComparer.Ordinal);
-    private readonly HashSet<string> _ignoredPaths = [], _pathsWithoutDefault = [];
+    private readonly HashSet<string> _ignoredPaths = [], _intendedPaths = [], _pathsWithoutDefault = [];
     private readonly SortedDictionary<string, string> _enumNumbers = new(StringComparer.Ordinal);
 
     private StateSchema(JsonTypeInfo contract)
@@ -31,7 +33,7 @@ internal sealed class StateSchema
         using (var writer = new Utf8JsonWriter(bytes))
         {
             writer.WriteStartArray();
-            foreach (var text in _storedPaths.Prepend(FormatName).Concat(_enumNumbers.Select(static member => $"{member.Key}={member.Value}")))
+            foreach (var text in _storedPaths.Prepend(FormatName).Concat(EnumLines))
                 writer.WriteStringValue(text);
             writer.WriteEndArray();
         }
@@ -41,6 +43,8 @@ internal sealed class StateSchema
 
     /// <summary>The first chunk of a snapshot: a JSON array with the format's name and the paths.</summary>
     public ReadOnlyMemory<byte> Header { get; }
+
+    private IEnumerable<string> EnumLines => _enumNumbers.Select(static member => $"{member.Key}={member.Value}");
 
     /// <exception cref="InvalidDataException">The state contains a type that JSON cannot preserve, whatever its value.</exception>
     public static StateSchema Of(JsonTypeInfo contract) => Schemas.GetValue(contract, static contract => new(contract));
@@ -55,40 +59,45 @@ internal sealed class StateSchema
     {
         if (ReadStrings(header) is not [FormatName, .. var lines])
             throw new InvalidDataException("The snapshot is not a typed snapshot that this version of Mosaik can read. Run the release that saved it.");
-        var linesByIsEnum = lines.ToLookup(static line => line.StartsWith(EnumPrefix, StringComparison.Ordinal));
-        foreach (var line in linesByIsEnum[true])
-        {
-            var member = line[..Math.Max(0, line.LastIndexOf('='))];
-            if (_enumNumbers.TryGetValue(member, out var number) && line != $"{member}={number}")
-                throw new InvalidDataException($"This release has renumbered the {member} to {number}. Give the members their earlier numbers.");
-        }
+        if (header.SequenceEqual(Header.Span))
+            return;
+        var local = CreateSchema(_storedPaths.Concat(_ignoredPaths.Union(_intendedPaths).Order(StringComparer.Ordinal)).Concat(EnumLines), this);
 
-        var savedPaths = linesByIsEnum[false].ToHashSet(StringComparer.Ordinal);
-        var addedPaths = _storedPaths.Where(path => !savedPaths.Contains(path)).ToList();
-        foreach (var removed in linesByIsEnum[false].Where(path => !_storedPaths.Contains(path) && !_ignoredPaths.Contains(path) && HasOwner(path, _storedPaths)))
-        {
-            var isProperty = GetName(removed) is not ("{}" or "[]");
-            if (addedPaths.Find(path => GetParent(path) == GetParent(removed) || (isProperty && GetName(path) == GetName(removed))) is not { } added)
-                continue;
-            throw new InvalidDataException(
-                $"The snapshot has {JsonEncodedText.Encode(removed)}, but this release has {added} instead, which would start empty. Move the property back, or "
-                + "give it its earlier name with [JsonPropertyName]. To discard the data, keep the earlier property and mark it with [JsonIgnore].");
-        }
-
-        if (addedPaths.Find(path => _pathsWithoutDefault.Contains(path) && HasOwner(path, savedPaths)) is { } parameter)
-        {
-            throw new InvalidDataException(
-                $"The snapshot lacks {parameter}, which would be null. Give the constructor parameter a default, or use a property with an initializer.");
-        }
+        // The header has no types, so the other kinds of change appear only when the state is decoded.
+        if (JsonCompatibility.Compare(local, CreateSchema(lines, local: null)).Find(static change => change.Kind != JsonChangeKind.Unreadable) is { } change)
+            throw new InvalidDataException($"The snapshot is from another release. {SettingText.EscapeAndTruncate(change.Reason, minLengthBeforeTruncation: 2000)}.");
     }
 
-    private static string GetParent(string path) => path[..Math.Max(0, path.LastIndexOf('.'))];
+    private static JsonSchema CreateSchema(IEnumerable<string> lines, StateSchema? local)
+    {
+        var linesByIsEnum = lines.ToLookup(static line => line.StartsWith(EnumPrefix, StringComparison.Ordinal));
+        var enumMembers = (
+            from line in linesByIsEnum[true]
+            let sign = line.LastIndexOf('=')
+            let space = line.LastIndexOf(' ')
+            where space >= EnumPrefix.Length && sign > space
+            select (Path: line[EnumPrefix.Length..space], Name: line[(space + 1)..sign], Number: line[(sign + 1)..]))
+            .DistinctBy(static member => (member.Path, member.Name)).ToLookup(static member => member.Path, StringComparer.Ordinal);
+        var schema = new JsonSchema();
+        foreach (var path in linesByIsEnum[false].Prepend("State").Distinct(StringComparer.Ordinal))
+        {
+            // A subclass, such as State.Shape(circle), is known only by its properties.
+            var dot = path.LastIndexOf('.');
+            var parent = dot < 0 ? null : schema.Find(path[..dot]) ?? schema.Add(new(parent: null, JsonStep.Subclass, path[..dot]));
+            var name = path[(dot + 1)..];
+            var step = name switch { JsonSchema.ElementName => JsonStep.Element, JsonSchema.EntryName => JsonStep.Entry, _ => JsonStep.Property };
+            schema.Add(new(parent, step, name)
+            {
+                Kind = enumMembers.Contains(path) ? NodeKind.Enum : NodeKind.Record,
+                EnumMembers = enumMembers[path].ToImmutableSortedDictionary(static member => member.Name, static member => member.Number, StringComparer.Ordinal),
+                IsIgnored = local is not null && parent is not null && !local._storedPaths.Contains(path),
+                IsIntended = local?._intendedPaths.Contains(path) == true,
+                Default = local?._pathsWithoutDefault.Contains(path) == true ? JsonDefaults.ForbiddenNull : null,
+            });
+        }
 
-    private static string GetName(string path) => path[(path.LastIndexOf('.') + 1)..];
-
-    // Whether the object that has a property is part of a schema. A subclass, such as State.Shape(circle), is known only by its properties.
-    private static bool HasOwner(string path, IReadOnlySet<string> paths) =>
-        GetParent(path) is var owner && (owner == "State" || paths.Contains(owner) || paths.Any(other => GetParent(other) == owner));
+        return schema;
+    }
 
     private static string[]? ReadStrings(ReadOnlySpan<byte> header)
     {
@@ -153,6 +162,7 @@ internal sealed class StateSchema
                 _pathsWithoutDefault.Add($"{path}.{property.Name}");
         }
 
+        _intendedPaths.UnionWith(contract.GetIntendedChanges().Select(name => $"{path}.{name}"));
         foreach (var derived in contract.PolymorphismOptions?.DerivedTypes ?? [])
             AddChildren(FormattableString.Invariant($"{path}({derived.TypeDiscriminator})"), contract.Options.FindContract(derived.DerivedType), ancestors);
         ancestors.Remove(contract.Type);

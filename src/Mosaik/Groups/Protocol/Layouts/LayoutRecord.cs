@@ -1,5 +1,6 @@
 using System.Buffers.Text;
 using Mosaik.Postcard.Layouts;
+using Mosaik.Primitives;
 
 namespace Mosaik.Groups.Protocol.Layouts;
 
@@ -20,9 +21,18 @@ internal sealed record LayoutRecord(Layout Layout)
     /// Merges a compatible layout into the record. Returns this instance if there is nothing to add, or if the result would be too large or
     /// could not be read back.
     /// </summary>
-    public LayoutRecord Merge(Layout other) =>
-        Layout.Merge(other) is var merged && !merged.Equals(Layout)
-        && merged.Encoded.Length <= GroupLayouts.MaxBytes && Layout.Decode(merged.Encoded.Span) is not null
+    /// <param name="other">The other layout.</param>
+    /// <param name="isOtherNewer">Whether the releases that only the other layout knows were deployed after those of this record.</param>
+    public LayoutRecord Merge(Layout other, bool isOtherNewer = false)
+    {
+        if (Layout.Equals(other))
+            return this;
+        var history = JsonHistory.IsRecordedIn(Layout) ? JsonHistory.Read(Layout)?.Merge(JsonHistory.Read(other), isOtherNewer) : null;
+        var merged = history is null
+            ? Layout.Merge(other)
+            : history.AddTo(JsonHistory.RemoveFrom(Layout).Merge(JsonHistory.RemoveFrom(other)), GroupLayouts.MaxBytes);
+        return !merged.Equals(Layout) && merged.Encoded.Length <= GroupLayouts.MaxBytes && Layout.Decode(merged.Encoded.Span) is not null
             ? new LayoutRecord(merged)
             : this;
+    }
 }

@@ -29,7 +29,7 @@ internal sealed partial class SchemaDriver(SchemaRegistry registry, DatabaseView
     private volatile SchemaPlan _plan = new(null, []);
     private SchemaPlan? _nextPlan; // a plan whose gates have been closed, but not opened yet
     private IndexAudit _audit = new(indexes);
-    private volatile SchemaProblem? _missedRow;
+    private volatile SchemaProblem? _missedRow, _suspectedChange;
     private Task _loop = Task.CompletedTask;
 
     public CollectionInstance Instance => database.Instance;
@@ -42,6 +42,9 @@ internal sealed partial class SchemaDriver(SchemaRegistry registry, DatabaseView
 
     /// <summary>The last result of the <see cref="IndexAudit"/>. The node stays ready, because one row must not stop a running service.</summary>
     public SchemaProblem? MissedRow => _missedRow;
+
+    /// <summary>A change that this node has declared, although it may misread rows.</summary>
+    public SchemaProblem? SuspectedChange => _suspectedChange;
 
     private GroupsContext Context => Instance.Group.NodeContext;
 
@@ -62,6 +65,7 @@ internal sealed partial class SchemaDriver(SchemaRegistry registry, DatabaseView
 
     public void OnPublishing(DatabaseState state, bool isReplacement)
     {
+        _reconciler.SetReplaying(!Instance.Group.IsOnline);
         if (isReplacement)
         {
             _reconciler.OnStateReplaced();
@@ -75,6 +79,8 @@ internal sealed partial class SchemaDriver(SchemaRegistry registry, DatabaseView
     /// <summary>Makes a plan and closes its gates. The caller holds the registry's lock until it has called <see cref="OpenGates"/>.</summary>
     public void Replan(DatabaseState state)
     {
+        _reconciler.StrictnessLevel = Context.Policy.StrictnessLevel;
+        _reconciler.SetReplaying(!Instance.Group.IsOnline);
         _nextPlan = GuardPlan(_reconciler.Plan(state), state);
         database.HasProblems |= !_nextPlan.IsReady;
         foreach (var view in _views)
@@ -146,7 +152,7 @@ internal sealed partial class SchemaDriver(SchemaRegistry registry, DatabaseView
             var (startedAt, historyDiscarded) = (Context.Now, driver.HistoryDiscarded);
             var catalog = GetCatalog();
             var guardRefusal = await Guard.CheckAsync(catalog, _stopSource.Token).ConfigureAwait(false);
-            if ((PlanUnsealing() ?? CheckDeclaration(catalog, guardRefusal)) is { } declaration)
+            if ((PlanUnsealing() ?? CheckDeclaration(catalog, guardRefusal, readiness)) is { } declaration)
             {
                 await driver.ExecuteAsync(declaration, historyDiscarded, _stopSource.Token).ConfigureAwait(false);
                 return RetryDelay;
@@ -186,7 +192,7 @@ internal sealed partial class SchemaDriver(SchemaRegistry registry, DatabaseView
 
     /// <summary>Returns the planned declaration, unless there is none or it is refused.</summary>
     [MethodImpl(MethodImplOptions.NoInlining)] // the loop must not keep a state alive
-    private TableCommand.Declare? CheckDeclaration(Catalog guardedCatalog, SchemaProblem? guardRefusal)
+    private TableCommand.Declare? CheckDeclaration(Catalog guardedCatalog, SchemaProblem? guardRefusal, SchemaReadiness readiness)
     {
         TableCommand.Declare? declaration;
         DatabaseState state;
@@ -203,7 +209,7 @@ internal sealed partial class SchemaDriver(SchemaRegistry registry, DatabaseView
         {
             _stopSource.Token.ThrowIfCancellationRequested();
             return bindings[index.Id].FindMismatch(row.GetPart(1));
-        }, index => bindings[index.Id].IsVerbatim);
+        }, index => bindings[index.Id].IsVerbatim) ?? CheckTypes(declaration, state, readiness);
         lock (registry.SyncRoot)
         {
             if (!SchemaProblem.AreAlike(refusal, _reconciler.Refusal)) // each new plan wakes the loop
@@ -216,5 +222,22 @@ internal sealed partial class SchemaDriver(SchemaRegistry registry, DatabaseView
         }
 
         return refusal is null ? declaration : null;
+    }
+
+    /// <summary>Returns why this release would misread rows, or null. In that case, it reports the changes that it only suspects.</summary>
+    private SchemaProblem? CheckTypes(TableCommand.Declare declaration, DatabaseState state, SchemaReadiness readiness)
+    {
+        var results = tables.Where(table => Array.Exists(declaration.Tables, entry => entry.Id == table.TableId)).Select(table => ReleaseCheck.Check(
+            table.Declaration, state, Context.Policy.StrictnessLevel, row => table.Codec?.CanDecode(row.GetPart(1)) != false, _stopSource.Token)).ToList();
+        if (results.Find(static result => result.Refusal is not null).Refusal is { } refusal)
+            return refusal;
+        var suspicions = results.Select(static result => result.Suspicion).OfType<SchemaProblem>().Select(problem => readiness.NameRow(problem) with { Row = null }).ToList();
+        if (suspicions is [var first, ..] && first != _suspectedChange) // a declaration may need several attempts
+        {
+            _suspectedChange = first;
+            suspicions.ForEach(problem => TablesLog.TypeChanged(logger, Instance.StoreId, problem.Reason));
+        }
+
+        return null;
     }
 }

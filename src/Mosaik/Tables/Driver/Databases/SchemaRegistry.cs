@@ -24,6 +24,8 @@ internal sealed class SchemaRegistry(CollectionInstance instance, ILogger logger
 
     public IEnumerable<DatabaseTableView> Tables => _schemas.SelectMany(static schema => schema.Tables);
 
+    public IEnumerable<IndexDefinition> Indexes => _schemas.SelectMany(static schema => schema.Indexes, static (_, index) => index.Definition);
+
     /// <summary>The ids of the tables and indexes that this node declares, also as the source of a migration. Every node needs the bookkeeping tables.</summary>
     public HashSet<ulong> DeclaredIds =>
     [

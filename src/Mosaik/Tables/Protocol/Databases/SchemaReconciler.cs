@@ -1,5 +1,6 @@
 using Mosaik.Groups.Protocol.Layouts;
 using Mosaik.Postcard.Layouts;
+using Mosaik.Primitives;
 using Mosaik.Quotas.Protocol;
 
 namespace Mosaik.Tables.Protocol.Databases;
@@ -14,11 +15,18 @@ internal sealed class SchemaReconciler(CatalogTable[] tables, IndexDefinition[] 
     private readonly HashSet<ulong> _recordedLayouts = [];
     private readonly Dictionary<ulong, byte[]> _proposedLayouts = [];
 
+    // The layouts that match the catalog of a log that is being replayed. A later entry may still record another release.
+    private readonly HashSet<ulong> _replayedLayouts = [];
+    private bool _isReplaying;
+
     // A complete copy is not enough to use a table: its migration must also have checked the source for late writes.
     private readonly Dictionary<ulong, (string Reason, bool FailsFast)?> _migrationBlockers = [];
 
     /// <summary>The last result of <see cref="Check"/>.</summary>
     public SchemaProblem? Refusal { get; set; }
+
+    /// <summary>The node's strictness level.</summary>
+    public int StrictnessLevel { get; set; }
 
     /// <summary>Whether two consecutive states lead to the same plan. Unlike <see cref="Plan"/>, this is cheap enough for every state.</summary>
     public static bool HaveSamePlan(DatabaseState before, DatabaseState after, SchemaPlan plan) =>
@@ -77,12 +85,26 @@ internal sealed class SchemaReconciler(CatalogTable[] tables, IndexDefinition[] 
     }
 
     /// <summary>Called after a snapshot was loaded or the log was discarded, because the new catalog may predate this release.</summary>
-    public void OnStateReplaced() => _recordedLayouts.Clear();
+    public void OnStateReplaced()
+    {
+        _recordedLayouts.Clear();
+        _replayedLayouts.Clear();
+    }
+
+    /// <summary>Records whether the next states may be older than the group's state.</summary>
+    public void SetReplaying(bool isReplaying)
+    {
+        _isReplaying = isReplaying;
+        if (isReplaying || _replayedLayouts.Count == 0)
+            return;
+        _recordedLayouts.UnionWith(_replayedLayouts);
+        _replayedLayouts.Clear();
+    }
 
     public SchemaPlan Plan(DatabaseState state)
     {
         List<SchemaProblem> problems = [];
-        var changedTables = tables.Select(table => PlanTable(table, state.Catalog.FindTable(table.Name), problems)).OfType<CatalogTable>().ToArray();
+        var changedTables = tables.Select(table => PlanTable(table, state.Catalog.FindTable(table.Name), state, problems)).OfType<CatalogTable>().ToArray();
         var newIndexes = Array.FindAll(indexes, index => state.FindIndex(index.Id) is null);
         problems.AddRange(newIndexes.Select(index => Await(index, "has not been declared yet")));
 
@@ -112,11 +134,12 @@ internal sealed class SchemaReconciler(CatalogTable[] tables, IndexDefinition[] 
     private static int GetProgress(DatabaseState state) => state.Indexes.Sum(static index => (index.IsComplete ? 1 : 0) + (index.IsReady ? 1 : 0));
 
     /// <summary>Adds a table's problems to the list, and returns the catalog entry to declare, if any.</summary>
-    private CatalogTable? PlanTable(CatalogTable local, CatalogTable? stored, List<SchemaProblem> problems)
+    private CatalogTable? PlanTable(CatalogTable local, CatalogTable? stored, DatabaseState state, List<SchemaProblem> problems)
     {
         const string ConflictFix = "Restore the earlier types, or give the table a new name and fill it with TableOptions.Migration";
         if (_migrationBlockers.GetValueOrDefault(local.Id) is var (reason, failsFast))
             problems.Add(new(SchemaProblemKind.Filling, $"the table '{local.Name}' awaits its migration: {reason}") { BlockedTable = local.Id, FailsFast = failsFast });
+        _replayedLayouts.Remove(local.Id);
         if (stored is null)
         {
             _recordedLayouts.Remove(local.Id);
@@ -140,12 +163,15 @@ internal sealed class SchemaReconciler(CatalogTable[] tables, IndexDefinition[] 
         var merged = storedLayout is null ? local.Layout : new LayoutRecord(layout).Merge(storedLayout).Layout.Encoded.ToArray();
         if (stored.Layout.SequenceEqual(merged) || (_proposedLayouts.TryGetValue(local.Id, out var proposed) && stored.Layout.SequenceEqual(proposed)))
         {
-            _recordedLayouts.Add(local.Id);
+            (_isReplaying ? _replayedLayouts : _recordedLayouts).Add(local.Id);
             return null;
         }
 
         // A row must not use a new member or enum value before the catalog protects its meaning from other releases.
-        if (storedLayout is null || !storedLayout.Merge(layout).Equals(storedLayout))
+        // Recording a harmless JSON schema holds back no call, so that an upgrade of the library needs no write to become ready.
+        var protectedLayout = storedLayout is null ? null : JsonHistory.RemoveFrom(storedLayout);
+        if (protectedLayout is null || !protectedLayout.Merge(JsonHistory.RemoveFrom(layout)).Equals(protectedLayout)
+            || ReleaseCheck.FindChanges(local, state).Exists(change => ReleaseCheck.MayRefuse(change, StrictnessLevel)))
             Block(SchemaProblemKind.Pending, "has changed types that have not been declared yet");
         return stored with { Layout = _proposedLayouts[local.Id] = merged };
 
