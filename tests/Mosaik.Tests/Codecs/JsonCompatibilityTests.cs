@@ -115,7 +115,7 @@ public sealed class JsonCompatibilityTests : IDisposable
         Assert.Equal([new("a", 5)], codec.Decode(json));
     }
 
-    [Theory, InlineData(0, false), InlineData(2, false), InlineData(0, true), InlineData(2, true)]
+    [Theory, Slow, InlineData(0, false), InlineData(2, false), InlineData(0, true), InlineData(2, true)]
     public void A_collection_and_a_queue_warn_or_refuse(int strictnessLevel, bool hasNewDisk)
     {
         using var stored = new StoredWorld();

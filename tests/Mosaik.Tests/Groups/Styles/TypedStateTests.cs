@@ -97,6 +97,14 @@ public sealed class TypedStateTests : IDisposable
     }
 
     [Fact]
+    public void A_former_name_or_an_intended_change_is_accepted()
+    {
+        var snapshot = Save(new Codecs.JsonChanges.Customer("a", 5));
+        Assert.Equal(new("a", 5), Load<Codecs.JsonChanges.Declared>(snapshot));
+        Assert.Equal(new("a", 0), Load<Codecs.JsonChanges.Replaced>(snapshot));
+    }
+
+    [Fact]
     public void A_moved_property_a_renumbered_enum_and_a_parameter_without_a_default_are_refused()
     {
         AssertRefused<Moved>(new Unmoved(5, new(1)), "has State.Balance, but this release has State.Part.Balance");

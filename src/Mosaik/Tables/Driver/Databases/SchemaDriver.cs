@@ -228,7 +228,8 @@ internal sealed partial class SchemaDriver(SchemaRegistry registry, DatabaseView
     private SchemaProblem? CheckTypes(TableCommand.Declare declaration, DatabaseState state, SchemaReadiness readiness)
     {
         var results = tables.Where(table => Array.Exists(declaration.Tables, entry => entry.Id == table.TableId)).Select(table => ReleaseCheck.Check(
-            table.Declaration, state, Context.Policy.StrictnessLevel, row => table.Codec?.CanDecode(row.GetPart(1)) != false, _stopSource.Token)).ToList();
+            table.Declaration, state, Context.Policy.StrictnessLevel, row => table.Codec?.CanDecode(row.GetPart(1)) != false,
+            () => _stopSource.Token.ThrowIfCancellationRequested())).ToList();
         if (results.Find(static result => result.Refusal is not null).Refusal is { } refusal)
             return refusal;
         var suspicions = results.Select(static result => result.Suspicion).OfType<SchemaProblem>().Select(problem => readiness.NameRow(problem) with { Row = null }).ToList();

@@ -43,9 +43,9 @@ internal static class ReleaseCheck
     /// <param name="state">The database.</param>
     /// <param name="strictnessLevel">The node's strictness level.</param>
     /// <param name="canDecode">Whether the release can read a row.</param>
-    /// <param name="cancellationToken">Ends the search.</param>
+    /// <param name="beforeRow">Runs before each row, and may throw to end the search.</param>
     public static (SchemaProblem? Refusal, SchemaProblem? Suspicion) Check(
-        CatalogTable local, DatabaseState state, int strictnessLevel, Func<TableItem, bool> canDecode, CancellationToken cancellationToken)
+        CatalogTable local, DatabaseState state, int strictnessLevel, Func<TableItem, bool> canDecode, Action beforeRow)
     {
         var changes = FindChanges(local, state);
         if (changes.Count == 0 || state.FindTable(local.Id) is not { } table)
@@ -55,7 +55,7 @@ internal static class ReleaseCheck
         SchemaProblem? suspicion = null;
         foreach (var item in table.Items)
         {
-            cancellationToken.ThrowIfCancellationRequested();
+            beforeRow();
             var row = (TableItem)item;
             if (Parse(row) is not { } value
                 || changes.Where(change => change.Affects(value) && (change.Kind != JsonChangeKind.Unreadable || !canDecode(row))).MaxBy(static change => change.IsProvable) is not { } found)
