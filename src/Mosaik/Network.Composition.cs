@@ -261,6 +261,9 @@ public sealed partial class Network
             RejectsUnsafeTicketValidators = _options.Groups.Policy.IsStrict,
             UsesReadYourWrites = _options.Groups.Policy.UsesReadYourWrites,
             Meter = MosaikDiagnostics.GetMeter(_options.MeterFactory),
+            Budget = Groups.Context.Budget,
+            Zone = _options.Zone ?? "",
+            SharedName = _options.SharesStatus && (UsesSystemSockets || _options.Name is not null) && RecentNames.IsValidName(Local.Name) ? Local.Name : "",
         }));
         return [subsystem, _functions.Subsystem];
     }

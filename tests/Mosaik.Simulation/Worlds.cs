@@ -43,7 +43,7 @@ internal static class Worlds
         new DisastersWorldKind(), new DeploymentsWorldKind(stopsOnlyHolder: true), new HealthWorldKind(),
         BarrierScenarios.World, RestorePlanScenarios.World, RestoreCrossingScenarios.World, RestoreCommitScenarios.World,
         new DatabaseWorld.Kind(), new DatabaseNodesWorld.Kind(), new DatabaseNodesWorld.RollbacksKind(), new ApplicationWorldKind(hasDatabase: true),
-        new ApplicationWorldKind(), new FunctionsWorld.Kind(),
+        new ApplicationWorldKind(), new FunctionsWorld.Kind(), new LoadWorld.Kind(),
         FaultyStoreScenario.World, RestoreScenarios.World, RollbackScenarios.World, BackupIncidentScenarios.World,
         LevelScenarios.World, HistoryScenarios.World, ClusterIdScenarios.World, EvidenceScenarios.World, StartOrderScenarios.World,
         SelectionWorldKind.Choices, SelectionWorldKind.SilentVoter, SelectionWorldKind.CutOffVoter, SelectionWorldKind.PartlyConnectedVoter,

@@ -52,6 +52,7 @@ internal static class CallCommand
     {
         var arguments = context.ParseResult;
         var name = arguments.GetRequiredValue(Name);
+        RecentNames.Add(UniqueId.From(name), name); // errors then show the name instead of the id
         var signature = await DescribeAsync(context, name, cancellation);
         var isJson = signature.Format == DatumFormat.Json().Name;
         var request = Encode(arguments.GetValue(Request), CreateTranscoder(signature.Request, arguments.GetValue(RequestType)), isJson);

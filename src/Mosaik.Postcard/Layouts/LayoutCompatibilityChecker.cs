@@ -22,6 +22,7 @@ internal sealed class LayoutCompatibilityChecker(Layout localLayout, Layout othe
     private const int MaxComparisons = 1 << 18;
 
     private const string MigrationAdvice = "or move the data to a new name.";
+    private const string MessageAdvice = "or use the new type under a new name."; // messages leave no data to move
     private const string KeyAdvice = $"A key is compared by its bytes, so its encoding must not change. Restore the type, {MigrationAdvice}";
     private const string FixedKeyAdvice = $"A key of a cache, or a priority, can only be renamed. Restore the type, {MigrationAdvice}";
 
@@ -46,7 +47,7 @@ internal sealed class LayoutCompatibilityChecker(Layout localLayout, Layout othe
             if (comparisonCount > MaxComparisons)
                 return $"The types are too complex to compare. Restore the previous types, {MigrationAdvice}";
             if (Compare(pair, localNode, otherNode) is { } conflict)
-                return conflict;
+                return pair.Use == LayoutUse.Message ? conflict.Replace(MigrationAdvice, MessageAdvice, StringComparison.Ordinal) : conflict;
         }
 
         return null;

@@ -73,6 +73,13 @@ public sealed class Caller<TRequest, TResponse>
 
     private TResponse Decode(CallReply reply)
     {
+        if (reply.Detail == ReplyDetail.Null)
+        {
+            return default(TResponse) is null
+                ? default! // the handler has returned null
+                : throw new FunctionException($"The call of '{_driver.Name}' has returned null, but the caller's type is not nullable.", CallOutcome.Failed);
+        }
+
         var codecs = reply.IsFromRust && _codecs.Find(DatumFormat.Postcard.Name) is { } postcard ? postcard : _codecs;
         var problem = "The reply is a typed error, and the caller's definition lacks that error type.";
         if (reply.Status == ReplyStatus.Response && codecs.Response.TryDecode(reply.Body, out var response, out problem))

@@ -19,7 +19,7 @@ public class FunctionException : MosaikException
     /// <inheritdoc/>
     public override bool IsTransient { get; }
 
-    /// <summary>Whether the failure is temporary, and the call either has not started or is idempotent.</summary>
+    /// <summary>Whether the failure is temporary, and the call either has not started, or is idempotent and has an unknown outcome.</summary>
     public override bool IsSafeToRepeat { get; }
 
     internal virtual object? UntypedError => null;

@@ -100,7 +100,14 @@ internal sealed partial class CallerDriver
             next = TimeMath.Min(next, Update(route, handlers[route.Peer], now));
         _core.IsWarmingUp = now - _activatedAt < FunctionsContext.TickInterval && _core.Routes.Exists(static route => route.IsNew);
         foreach (var call in _calls.FindAll(call => call.Deadline <= now))
-            Expire(call);
+            Expire(call, now);
+        _core.Review(now);
+        foreach (var call in _calls.FindAll(call => _core.LacksCompatibleHandler(call, now)))
+        {
+            Abandon(call, now);
+            FailWithoutResult(call, "has no compatible handler", DescribeWait(call), isTransient: call.Outcome == CallOutcome.Unknown);
+        }
+
         Dispatch();
         return _calls.Aggregate(next, static (time, call) => TimeMath.Min(time, call.Deadline));
     }
@@ -132,13 +139,13 @@ internal sealed partial class CallerDriver
         }
     }
 
-    public void Unbind(CallerRoute route, string problem)
+    public void Unbind(CallerRoute route, string problem, bool isIncompatible = false)
     {
         if (route.Signature is not null || route.IsNew)
             Context.Changed.Set();
         var session = route.Session;
         session?.Unbind(route);
-        route.OnUnbound(problem, Context.Now);
+        route.OnUnbound(problem, isIncompatible, Context.Now);
         session?.RerouteUnsentCalls(route);
     }
 
@@ -181,6 +188,9 @@ internal sealed class CallerRoute(CallerDriver caller, PeerEntry entry) : Handle
     public OutboundSession? Session { get; set; }
 
     public bool IsAllowed { get; set; }
+
+    /// <summary>Whether the handler's current ejection has been logged.</summary>
+    public bool IsReported { get; set; }
 
     public ulong BindingId { get; set; }
 

@@ -14,7 +14,7 @@ internal sealed partial class CallerDriver(FunctionClient client, CallerKey key,
 {
     private readonly RoutingCore _core = new();
     private readonly List<OutgoingCall> _calls = [];
-    private long _succeededCount, _failedCount;
+    private long _succeededCount, _failedCount, _countedBytes;
     private (long Count, TimeSpan LastAt) _failureStreak;
 
     public FunctionClient Client => client;
@@ -55,7 +55,7 @@ internal sealed partial class CallerDriver(FunctionClient client, CallerKey key,
             if (!call.IsPending)
                 return;
             var reason = DescribeWait(call);
-            Abandon(call);
+            Abandon(call, Context.Now);
             Fail(call, "canceled", WaitReasons.CreateCanceled(reason, token));
             Dispatch();
         }
@@ -65,15 +65,19 @@ internal sealed partial class CallerDriver(FunctionClient client, CallerKey key,
     public void OnReply(OutgoingCall call, CallReply reply)
     {
         var route = (CallerRoute)call.Route!; // the call has an attempt
-        call.Attempt = null;
+        call.Attempt = default;
         call.RustAttempt = null;
         if (!reply.HasValue && reply.Body.Length > 0)
             call.Problem = $"{route.Peer:N}: {FunctionWire.DecodeText(reply.Body)}";
         var wasBusy = route.OfferedSlots == 0;
-        if (_core.OnReply(call, reply.Status))
+        if (_core.OnReply(call, reply.Status, Context.Now))
         {
             if (!wasBusy && route.OfferedSlots == 0)
+            {
                 route.Session?.Send(FunctionFrameKind.Wait, route.BindingId);
+                if (call.Request.Length > FunctionWire.MaxInlineBytes)
+                    route.Session?.RerouteUnsentCalls(route); // the handler would refuse them too, after their upload
+            }
         }
         else if (reply.HasValue)
         {
@@ -84,7 +88,8 @@ internal sealed partial class CallerDriver(FunctionClient client, CallerKey key,
         }
         else if (reply.Status == ReplyStatus.Failed)
         {
-            Fail(call, "failed", new FunctionException($"The call of '{name}' has failed. {call.Problem}", CallOutcome.Failed));
+            var isTransient = reply.Detail == ReplyDetail.Transient;
+            Fail(call, "failed", new FunctionException($"The call of '{name}' has failed. {call.Problem}", CallOutcome.Failed, isTransient));
         }
         else
         {
@@ -125,7 +130,7 @@ internal sealed partial class CallerDriver(FunctionClient client, CallerKey key,
         return new CallerSnapshot(key.Id, name, handlers, waiting, _calls.Count - waiting, _succeededCount, _failedCount, problem)
         {
             RecentFailures = Context.Now - _failureStreak.LastAt < TimeSpan.FromMinutes(1) ? _failureStreak.Count : 0,
-            OldestWait = waiting == 0 ? TimeSpan.Zero : Context.Now - _core.Waiting.Min(static call => ((OutgoingCall)call).StartedAt),
+            OldestWait = waiting == 0 ? TimeSpan.Zero : Context.Now - _core.Waiting.Min(static call => call.StartedAt),
         };
     }
 
@@ -135,7 +140,7 @@ internal sealed partial class CallerDriver(FunctionClient client, CallerKey key,
         {
             while (_calls is [.., var call])
             {
-                Abandon(call);
+                Abandon(call, Context.Now);
                 Fail(call, "canceled", new NetworkClosedException(Context.Node.Failure));
             }
         }
@@ -160,9 +165,15 @@ internal sealed partial class CallerDriver(FunctionClient client, CallerKey key,
         _calls.Add(call);
         Metrics.OnStarted();
         client.ScheduleTick(call.Deadline);
-        if (!_core.TryAdd(call, maxWaitingCalls))
+        if (!TryCountBytes(call))
         {
-            var limits = $"MaxWaitingCalls is {maxWaitingCalls}, and their requests are limited to {RoutingCore.MaxWaitingBytes >> 20} MiB";
+            var reason = $"This node's unfinished calls use {Context.PendingMemory}. "
+                + "Make fewer calls concurrently, or raise MemoryQuota or the memory limit of the process.";
+            FailWithoutResult(call, "was refused, because its request does not fit in the memory quota", reason);
+        }
+        else if (!_core.TryAdd(call, maxWaitingCalls))
+        {
+            var limits = $"MaxWaitingCalls is {maxWaitingCalls}, and their requests are limited to {CallQueue.MaxBytes >> 20} MiB";
             FailWithoutResult(call, $"was refused, because {_core.Waiting.Count} calls already wait ({limits})", DescribeWait(call));
         }
 
@@ -172,33 +183,43 @@ internal sealed partial class CallerDriver(FunctionClient client, CallerKey key,
         return null;
     }
 
+    /// <summary>Counts a request until its call is removed. Returns whether the request fits, which a node's only request always does.</summary>
+    private bool TryCountBytes(OutgoingCall call)
+    {
+        if (CallMemory.GetPendingBytes(call.Request.Length) is not (> 0 and var bytes))
+            return true;
+        Context.Budget.PendingCalls.Set(ref _countedBytes, _countedBytes + bytes);
+        return Context.PendingMemory is var memory && (memory.FreeBytes >= 0 || memory.UsedBytes == bytes);
+    }
+
     private void Dispatch()
     {
-        while (_core.TakeNext() is OutgoingCall call)
+        while (_core.Waiting.Count > 0 && Context.Now is var now && _core.TakeNext(now, out var isShed) is OutgoingCall call)
         {
-            var now = Context.Now;
-            if (call.Route is not CallerRoute route)
+            if (call.Route is CallerRoute route)
+            {
+                Send(call, route, now)?.Flush(isAlone: false);
+            }
+            else if (isShed)
+            {
+                var (waited, needed) = ((now - call.StartedAt).TotalSeconds, _core.UsualDuration.TotalSeconds);
+                var what = string.Create(
+                    CultureInfo.InvariantCulture, $"timed out after waiting {waited:0.###} of {call.Timeout.TotalSeconds:0.###} s, because calls need {needed:0.###} s");
+                FailWithoutResult(call, what, "No handler was free in time. Add replicas, or raise MaxConcurrentCalls or the caller's Timeout.");
+            }
+            else
             {
                 var reason = call.Problem is null ? $"The request of {call.Request.Length} bytes exceeds the MaxMessageBytes of the handlers." : null;
                 FailWithoutResult(call, "has no handler that can accept it", reason, isTransient: call.Outcome == CallOutcome.Unknown);
             }
-            else if (call.Deadline <= now)
-            {
-                _core.OnReply(call, ReplyStatus.NotServed); // the attempt was never sent
-                Expire(call);
-            }
-            else
-            {
-                Send(call, route, now)?.Flush(isAlone: false);
-            }
         }
     }
 
-    private void Expire(OutgoingCall call)
+    private void Expire(OutgoingCall call, TimeSpan now)
     {
         var reason = DescribeWait(call);
-        Abandon(call);
-        FailWithoutResult(call, string.Create(CultureInfo.InvariantCulture, $"timed out after {(call.Deadline - call.StartedAt).TotalSeconds:0.###} s"), reason);
+        Abandon(call, now);
+        FailWithoutResult(call, string.Create(CultureInfo.InvariantCulture, $"timed out after {call.Timeout.TotalSeconds:0.###} s"), reason);
     }
 
     private string DescribeWait(OutgoingCall call) => call.Route switch
@@ -208,24 +229,24 @@ internal sealed partial class CallerDriver(FunctionClient client, CallerKey key,
         var route => $"The handler on {route.Peer:N} has not replied.",
     };
 
-    private void Abandon(OutgoingCall call)
+    private void Abandon(OutgoingCall call, TimeSpan now)
     {
         if (CancelAttempt(call))
         {
             call.Problem = "The request was still queued behind other large requests.";
-            _core.OnReply(call, ReplyStatus.NotServed);
+            _core.OnReply(call, ReplyStatus.NotServed, now);
         }
 
-        _core.Abandon(call);
+        _core.Abandon(call, now);
     }
 
     /// <summary>Cancels the current attempt, if there is one. Returns true if the attempt's request was never sent.</summary>
     private bool CancelAttempt(OutgoingCall call)
     {
-        var isUnsent = call.Attempt is var (session, id) && session.Cancel(id);
+        var isUnsent = call.Attempt is ({ } session, var id) && session.Cancel(id);
         if (call.RustAttempt is { } cancellation)
             Context.Tasks.Start(() => Waiting.NodeWork.CancelForApplicationAsync(cancellation));
-        call.Attempt = null;
+        call.Attempt = default;
         call.RustAttempt = null;
         return isUnsent;
     }
@@ -253,6 +274,7 @@ internal sealed partial class CallerDriver(FunctionClient client, CallerKey key,
         _calls[^1].Index = call.Index;
         _calls[call.Index] = _calls[^1];
         _calls.RemoveAt(_calls.Count - 1);
+        Context.Budget.PendingCalls.Set(ref _countedBytes, _countedBytes - CallMemory.GetPendingBytes(call.Request.Length));
         Metrics.OnFinished(outcome, call.StartedAt);
     }
 }

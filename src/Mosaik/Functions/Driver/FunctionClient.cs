@@ -100,6 +100,7 @@ internal sealed class FunctionClient(FunctionsContext context, FunctionServer lo
 
         Array.ForEach(callers, static caller => caller.UpdateConditions());
         Array.ForEach(callers, static caller => caller.ReportLongWaits());
+        Array.ForEach(callers, static caller => caller.ReportEjections());
         return next;
     }
 

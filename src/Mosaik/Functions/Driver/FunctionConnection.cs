@@ -85,6 +85,13 @@ internal abstract class FunctionConnection(FunctionsContext context, PeerId peer
         prefix.Dispose();
     }
 
+    /// <summary>Reads the peer's name, so that messages about its calls can show the name.</summary>
+    protected void ReadName(ref PostcardReader header)
+    {
+        if (header.ReadString(RecentNames.MaxLength) is var name && RecentNames.IsValidName(name))
+            peer.SetDisplayName(name);
+    }
+
     /// <summary>Removes a call's large frame if its transfer has not started. Returns true if the peer will never receive the frame.</summary>
     protected bool Withdraw(ulong id)
     {

@@ -1,6 +1,7 @@
 using Mosaik.Networking;
 using Mosaik.Networking.Driver;
 using Mosaik.Primitives;
+using Mosaik.Quotas.Protocol;
 using Mosaik.Waiting;
 
 namespace Mosaik.Functions.Driver;
@@ -44,6 +45,21 @@ internal sealed class FunctionServer(FunctionsContext context, Action wakeLoop) 
     {
         lock (Lock)
             return _handlers.Find(handler => handler.Id == id && !handler.Admission.IsStopping);
+    }
+
+    /// <summary>Returns the memory of the running calls and of the calls that handlers have invited. Requires the lock.</summary>
+    public Usage GetCommittedMemory()
+    {
+        var (memory, now) = (context.RunningMemory, context.Now);
+        return memory with { UsedBytes = memory.UsedBytes + _handlers.Sum(handler => handler.Admission.GetInvitedBytes(now)) };
+    }
+
+    /// <summary>Lets the other handlers invite their callers first, so that one busy function cannot keep all the memory. Requires the lock.</summary>
+    public void OfferFreedMemory(HandlerDriver finished)
+    {
+        var start = _handlers.IndexOf(finished) + 1;
+        for (var i = 0; i < _handlers.Count; i++)
+            _handlers[(start + i) % _handlers.Count].SendOffers();
     }
 
     public int GetMaxMessageBytes()

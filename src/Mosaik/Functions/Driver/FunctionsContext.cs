@@ -2,11 +2,14 @@ using System.Diagnostics.Metrics;
 using Microsoft.Extensions.Logging;
 using Mosaik.Discovery;
 using Mosaik.Discovery.Driver;
+using Mosaik.Functions.Protocol;
 using Mosaik.Networking;
 using Mosaik.Networking.Driver;
 using Mosaik.Networking.Protocol;
 using Mosaik.Primitives;
 using Mosaik.Protocols.Driver;
+using Mosaik.Quotas.Driver;
+using Mosaik.Quotas.Protocol;
 using Mosaik.Streams.Protocol;
 using Mosaik.Waiting;
 
@@ -25,6 +28,20 @@ internal sealed class FunctionsContext(ProtocolsSubsystem protocols, ILogger log
     public bool UsesReadYourWrites { get; init; }
 
     public required Meter Meter { get; init; }
+
+    public required NodeBudget Budget { get; init; }
+
+    /// <summary>The node's zone, or an empty string if it is unknown.</summary>
+    public required string Zone { get; init; }
+
+    /// <summary>The name that peers show in their messages, or an empty string.</summary>
+    public required string SharedName { get; init; }
+
+    /// <summary>The memory of the calls that this node's handlers run.</summary>
+    public Usage RunningMemory => new(Budget.RunningCalls.Bytes, CallMemory.GetRunningLimit(Budget.SharedCallBytes));
+
+    /// <summary>The memory of the requests of this node's unfinished calls.</summary>
+    public Usage PendingMemory => new(Budget.PendingCalls.Bytes, CallMemory.GetPendingLimit(Budget.SharedCallBytes));
 
     public LocalNode Node { get; } = protocols.Node;
 

@@ -20,4 +20,14 @@ internal static partial class FunctionsLog
 
     [LoggerMessage(3504, LogLevel.Debug, "The connection for function calls with {Peer:N} was closed: {Problem}")]
     public static partial void ConnectionClosed(ILogger logger, PeerId peer, string problem);
+
+    [LoggerMessage(3510, LogLevel.Warning,
+        "Function '{Function}': the handler on {Peer:N} fails more calls than the other handlers, so it gets only probes until it recovers. "
+        + "Read the log of that node.")]
+    public static partial void HandlerEjected(ILogger logger, string function, PeerId peer);
+
+    [LoggerMessage(3511, LogLevel.Warning,
+        "Function '{Function}': calls time out because the handler slows down under load, so it now runs at most {Limit} calls concurrently, "
+        + "and further calls wait at their callers. Add replicas, or set MaxConcurrentCalls to the concurrency that the handler supports.")]
+    public static partial void ConcurrencyLimited(ILogger logger, string function, int limit);
 }

@@ -1,6 +1,8 @@
 using System.Diagnostics;
 using Mosaik.Diagnostics;
 using Mosaik.Functions.Protocol;
+using Mosaik.Groups;
+using Mosaik.Networking;
 using Mosaik.Primitives;
 
 namespace Mosaik.Functions.Driver;
@@ -39,10 +41,18 @@ internal sealed class HandlerDriver<TRequest, TResponse>(
         }
         catch (DatumEncodingException error) when (hasReturned && error.Datum is null)
         {
-            LogFailure(call, error);
-            reply = CallReply.Explain(
-                ReplyStatus.Failed, "The handler returned null, which the format cannot encode. Return a record with a nullable property, or use JSON.");
-            Tracing.StopSpan(span, error);
+            // Null is a valid response in the handler's own format, so it must not depend on the format that the caller has brought.
+            var isValid = call.Session is not null && Codecs.Signature.Format == JsonFormat.Adopted.Name && call.Codecs != Codecs;
+            reply = isValid ? CallReply.Null : CallReply.Explain(ReplyStatus.Failed, CallReply.NullText);
+            if (isValid)
+            {
+                Tracing.StopSpan(span);
+            }
+            else
+            {
+                LogFailure(call, error);
+                Tracing.StopSpan(span, error);
+            }
         }
         catch (Exception error)
         {
@@ -53,6 +63,12 @@ internal sealed class HandlerDriver<TRequest, TResponse>(
         leadership.Unregister();
         Finish(call, reply);
     }
+
+    /// <summary>Includes a group or collection that has stopped on this node, because other replicas still serve it.</summary>
+    private static bool IsTransient(Exception? error) => error is AggregateException { InnerExceptions.Count: 1 }
+        ? IsTransient(error.InnerException)
+        : error is MosaikException { IsTransient: true } or GroupTerminatedException or GroupDivergedException or NetworkClosedException
+            or GroupOfflineException { Reason: OfflineReason.Diverged };
 
     // The outcome of a nested call says nothing about this call, which has started, so no exception becomes a refusal.
     private CallReply ToReply(IncomingCall call, Exception error, ErrorCodec? errorCodec)
@@ -72,8 +88,10 @@ internal sealed class HandlerDriver<TRequest, TResponse>(
         if (error is OperationCanceledException && call.Cancellation.IsCancellationRequested)
             return CallReply.Explain(ReplyStatus.Interrupted, "The handler was canceled.");
         LogFailure(call, error);
-        return CallReply.Explain(ReplyStatus.Failed, Options.IncludeExceptionDetails || error is DatumTooLargeException
+        var isTransient = IsTransient(error);
+        var reply = CallReply.Explain(ReplyStatus.Failed, Options.IncludeExceptionDetails || error is DatumTooLargeException
             ? $"{error.GetType().Name}: {error.Message}"
-            : "The handler threw an exception. Read the log of its node, or set IncludeExceptionDetails in its options.");
+            : $"The handler threw {(isTransient ? "a transient" : "an")} exception. Read the log of its node, or set IncludeExceptionDetails in its options.");
+        return isTransient ? reply with { Detail = ReplyDetail.Transient } : reply;
     }
 }

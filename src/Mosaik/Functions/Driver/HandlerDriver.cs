@@ -16,7 +16,7 @@ internal abstract class HandlerDriver(FunctionServer server, UniqueId id, string
     private HashSet<IncomingCall>? _earlierCalls; // those that were running when the handler began to drain
     private bool _isLocalOnly;
     private TimeSpan? _drainDeadline;
-    private long _servedCount, _failedCount, _refusedCount;
+    private long _servedCount, _failedCount, _refusedCount, _countedBytes;
 
     public FunctionsContext Context => server.Context;
 
@@ -53,13 +53,16 @@ internal abstract class HandlerDriver(FunctionServer server, UniqueId id, string
     /// <summary>Returns null if the call must be started, and otherwise the reason for its refusal.</summary>
     public ReplyStatus? Admit(IncomingCall call, CallerBinding? binding)
     {
-        if (Admission.Admit(binding, call.Leadership.IsCancellationRequested || !Serves(call.Caller.Id), call.StartedAt) is { } refusal)
+        var isStandby = call.Leadership.IsCancellationRequested || !Serves(call.Caller.Id);
+        if (Admission.Admit(binding, isStandby, call.MemoryBytes, call.MemoryBytes > 0 ? Context.RunningMemory : default, call.StartedAt) is { } refusal)
         {
             _refusedCount++;
             Metrics.Count("refused");
             return refusal;
         }
 
+        Context.Budget.RunningCalls.Set(ref _countedBytes, Admission.RunningBytes);
+        call.Concurrency = Admission.Running;
         call.Index = _calls.Count;
         _calls.Add(call);
         return null;
@@ -67,7 +70,7 @@ internal abstract class HandlerDriver(FunctionServer server, UniqueId id, string
 
     public void SendOffers()
     {
-        while (Admission.HasWaitingCallers && Admission.TakeOffer(Context.Now) is { } offer)
+        while (Admission.HasWaitingCallers && Admission.TakeOffer(Admission.IsShortOfMemory ? server.GetCommittedMemory() : default, Context.Now) is { } offer)
             offer.Caller.Session.SendOffer(offer.Caller, offer.Slots);
     }
 
@@ -163,6 +166,8 @@ internal abstract class HandlerDriver(FunctionServer server, UniqueId id, string
     {
         var outcome = reply.Status switch { ReplyStatus.Response => "ok", ReplyStatus.Error => "error", ReplyStatus.Interrupted => "canceled", _ => "failed" };
         Metrics.OnFinished(outcome, call.StartedAt);
+        var now = Context.Now;
+        int? loweredLimit = null;
         bool isAlone;
         lock (server.Lock)
         {
@@ -173,10 +178,17 @@ internal abstract class HandlerDriver(FunctionServer server, UniqueId id, string
                 _servedCount++;
             else
                 _failedCount++;
-            Admission.OnFinished();
+            Admission.OnFinished(call.MemoryBytes);
+            Context.Budget.RunningCalls.Set(ref _countedBytes, Admission.RunningBytes);
+            if (!call.IsCanceled && reply.HasValue)
+                Admission.Limit.OnSucceeded(call.StartedAt, call.Concurrency, now);
+            else if (call.IsCanceled && Admission.Limit.OnAbandoned(call.StartedAt, now))
+                loweredLimit = Admission.Limit.Value;
             call.Completion?.TrySetResult(reply);
             call.Session?.EnqueueReply(call, reply);
             isAlone = call.Session is { IsIdle: true };
+            if (call.MemoryBytes > 0)
+                server.OfferFreedMemory(this);
             SendOffers();
             if (_earlierCalls?.Remove(call) == true && _earlierCalls.Count == 0)
                 _earlierCallsFinished.TrySetResult();
@@ -185,6 +197,8 @@ internal abstract class HandlerDriver(FunctionServer server, UniqueId id, string
         }
 
         call.Session?.Flush(isAlone);
+        if (loweredLimit is { } limit && Context.LogLimiter.ShouldLog($"limit {name}", out _))
+            FunctionsLog.ConcurrencyLimited(Context.Logger, name, limit);
     }
 
     private async Task WaitOrInterruptAsync(Completion completion, CancellationToken cancellationToken)

@@ -69,14 +69,22 @@ internal sealed class InboundSession(FunctionServer server, PeerId peer) : Funct
     /// <summary>Queues the reply to an admitted call, unless the call already has a reply.</summary>
     public void EnqueueReply(IncomingCall call, CallReply reply)
     {
-        if (_calls.Remove(call.Id))
+        if (!_calls.Remove(call.Id))
+            return;
+        if (reply.Detail == ReplyDetail.None)
+        {
             Enqueue(FunctionFrameKind.Reply, call.Id, [(byte)reply.Status], reply.Body);
+            return;
+        }
+
+        var text = reply.Detail == ReplyDetail.Null ? FunctionWire.EncodeText(CallReply.NullText) : reply.Body;
+        Enqueue(FunctionFrameKind.Reply, call.Id, [(byte)ReplyStatus.Failed, (byte)reply.Detail], text);
     }
 
     protected override bool OnFrame(FunctionFrameKind kind, ulong id, ref PostcardReader header, ReadOnlySpan<byte> body)
     {
         if (kind == FunctionFrameKind.Hello)
-            return OnHello(header.ReadBytes());
+            return OnHello(header.ReadBytes()) && (header.IsAtEnd || OnName(ref header));
         if (_caller is not { } caller)
             return false;
         if (kind == FunctionFrameKind.Call)
@@ -116,6 +124,17 @@ internal sealed class InboundSession(FunctionServer server, PeerId peer) : Funct
         return true;
     }
 
+    // Only a caller that understands Welcome sends its name.
+    private bool OnName(ref PostcardReader header)
+    {
+        ReadName(ref header);
+        var welcome = new PostcardWriter([]);
+        welcome.WriteString(Context.SharedName);
+        welcome.WriteString(Context.Zone);
+        Enqueue(FunctionFrameKind.Welcome, 0, welcome.ToArrayAndDispose(), []); // the answer to the next frame flushes it
+        return header.IsValid();
+    }
+
     private bool OnBind(ulong id, PeerInfo caller, ref PostcardReader header)
     {
         var function = header.ReadId();
@@ -123,9 +142,9 @@ internal sealed class InboundSession(FunctionServer server, PeerId peer) : Funct
         if (!header.IsValid())
             return false;
         var handler = server.Find(function);
-        if (handler is null || handler.Leadership.IsCancellationRequested)
+        if (handler is null)
         {
-            SendUnbound(id, handler is null ? HandlerDriver.NotServedText : HandlerDriver.StandbyText);
+            SendUnbound(id, HandlerDriver.NotServedText);
             return true;
         }
 
@@ -136,7 +155,13 @@ internal sealed class InboundSession(FunctionServer server, PeerId peer) : Funct
         {
             problem ??= $"The handler uses the format {handler.Codecs.Signature.Format}, and the caller uses {signature.Format}. Set the same Format on both.";
             handler.LogRejection(Peer, problem);
-            SendUnbound(id, problem);
+            SendUnbound(id, problem, isIncompatible: authorization.RejectionReason is null); // a caller may still get a tag or a ticket
+            return true;
+        }
+
+        if (handler.Leadership.IsCancellationRequested)
+        {
+            SendUnbound(id, HandlerDriver.StandbyText);
             return true;
         }
 
@@ -262,9 +287,9 @@ internal sealed class InboundSession(FunctionServer server, PeerId peer) : Funct
         binding.Handler.SendOffers();
     }
 
-    private void SendUnbound(ulong id, string reason)
+    private void SendUnbound(ulong id, string reason, bool isIncompatible = false)
     {
-        Enqueue(FunctionFrameKind.Unbound, id, [], FunctionWire.EncodeText(reason));
+        Enqueue(FunctionFrameKind.Unbound, id, isIncompatible ? [FunctionWire.IncompatibleFlag] : [], FunctionWire.EncodeText(reason));
         Flush(isAlone: false);
     }
 }

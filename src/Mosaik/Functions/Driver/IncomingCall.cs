@@ -44,6 +44,13 @@ internal sealed class IncomingCall(HandlerDriver handler, CancellationToken lead
     /// <summary>The position in the handler's list of running calls.</summary>
     public int Index { get; set; }
 
+    /// <summary>The number of the handler's calls that were running when this call was admitted, including this call.</summary>
+    public int Concurrency { get; set; }
+
+    public long MemoryBytes => CallMemory.GetRunningBytes(Request.Length);
+
+    public bool IsCanceled => Volatile.Read(ref _isCanceled);
+
     /// <summary>Schedules the handler, which may run on this thread when the calling method next awaits.</summary>
     public void Start()
     {

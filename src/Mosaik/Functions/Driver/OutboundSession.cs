@@ -26,6 +26,7 @@ internal sealed class OutboundSession(FunctionClient client, PeerEntry peer) : F
     private TimeSpan? _suspectedAt;
     private ulong _lastId;
     private int _peakCalls, _previousPeakCalls;
+    private bool _isInOtherZone;
 
     /// <summary>Whether the session accepts no further bindings.</summary>
     public bool IsRetired { get; private set; }
@@ -112,7 +113,7 @@ internal sealed class OutboundSession(FunctionClient client, PeerEntry peer) : F
         return false;
     }
 
-    /// <summary>Fails over the calls of an unavailable route whose large requests are still queued, and therefore cannot have started.</summary>
+    /// <summary>Fails over the calls of an unavailable or busy route whose large requests are still queued, and therefore cannot have started.</summary>
     public void RerouteUnsentCalls(CallerRoute route)
     {
         // The oldest call comes last, because each call returns to the front of its caller's queue.
@@ -153,7 +154,9 @@ internal sealed class OutboundSession(FunctionClient client, PeerEntry peer) : F
     protected override bool OnFrame(FunctionFrameKind kind, ulong id, ref PostcardReader header, ReadOnlySpan<byte> body)
     {
         if (kind == FunctionFrameKind.Reply)
-            return header.TryReadByte(out var status) && OnReply(id, new CallReply((ReplyStatus)status, body.ToArray()));
+            return header.TryReadByte(out var status) && OnReply(id, ReadReply((ReplyStatus)status, header.Unread, body));
+        if (kind == FunctionFrameKind.Welcome)
+            return OnWelcome(ref header);
         var count = kind is FunctionFrameKind.Bound or FunctionFrameKind.Offer ? (int)header.ReadUInt32(int.MaxValue) : 1;
         var signature = kind == FunctionFrameKind.Bound ? FunctionSignature.Read(ref header) : null;
         if (!header.Require(count > 0))
@@ -167,7 +170,8 @@ internal sealed class OutboundSession(FunctionClient client, PeerEntry peer) : F
             }
             else if (kind == FunctionFrameKind.Unbound && _routes.Remove(id, out var route))
             {
-                route.Caller.Unbind(route, FunctionWire.DecodeText(body));
+                var isIncompatible = header.Unread is [var flags, ..] && (flags & FunctionWire.IncompatibleFlag) != 0;
+                route.Caller.Unbind(route, FunctionWire.DecodeText(body), isIncompatible);
             }
             else if (kind == FunctionFrameKind.Offer && _routes.TryGetValue(id, out route))
             {
@@ -176,11 +180,26 @@ internal sealed class OutboundSession(FunctionClient client, PeerEntry peer) : F
             else if (signature is not null && _routes.TryGetValue(id, out route))
             {
                 route.OnBound(signature, count);
+                route.IsInOtherZone = _isInOtherZone;
                 Context.Changed.Set();
             }
         }
 
         return true;
+    }
+
+    private static CallReply ReadReply(ReplyStatus status, ReadOnlySpan<byte> details, ReadOnlySpan<byte> body) =>
+        (status == ReplyStatus.Failed && !details.IsEmpty ? (ReplyDetail)details[0] : ReplyDetail.None) is var detail && detail == ReplyDetail.Null
+            ? CallReply.Null
+            : new CallReply(status, body.ToArray(), Detail: detail);
+
+    // Welcome precedes every Bound on the same stream.
+    private bool OnWelcome(ref PostcardReader header)
+    {
+        ReadName(ref header);
+        var zone = header.ReadString(RecentNames.MaxLength);
+        _isInOtherZone = zone.Length > 0 && Context.Zone.Length > 0 && zone != Context.Zone;
+        return header.IsValid();
     }
 
     private bool OnReply(ulong id, CallReply reply)
@@ -208,9 +227,11 @@ internal sealed class OutboundSession(FunctionClient client, PeerEntry peer) : F
         var entry = Context.Discovery.Driver.Local.Entry;
         if (ReferenceEquals(entry, _sentEntry))
             return;
-        _sentEntry = entry;
         var header = new PostcardWriter([]);
         header.WriteBytes(entry.Bytes.Span);
+        if (_sentEntry is null)
+            header.WriteString(Context.SharedName);
+        _sentEntry = entry;
         Send(FunctionFrameKind.Hello, 0, header.ToArrayAndDispose());
     }
 

@@ -8,19 +8,13 @@ namespace Mosaik.Functions.Driver;
 internal sealed class OutgoingCall : RoutedCall
 {
     public OutgoingCall(CallerDriver caller, byte[] request, TimeSpan timeout)
-        : base(request, caller.Key.IsIdempotent)
+        : base(request, caller.Key.IsIdempotent, caller.Context.Now, timeout)
     {
         Caller = caller;
-        StartedAt = caller.Context.Now;
-        Deadline = StartedAt + timeout;
         Result = new Waiter(this, caller.Context.Scheduler);
     }
 
     public CallerDriver Caller { get; }
-
-    public TimeSpan StartedAt { get; }
-
-    public TimeSpan Deadline { get; }
 
     public Activity? Span { get; } = Activity.Current is { IdFormat: ActivityIdFormat.W3C } span ? span : null;
 
@@ -29,8 +23,8 @@ internal sealed class OutgoingCall : RoutedCall
     /// <summary>The position in the caller's list of pending calls.</summary>
     public int Index { get; set; }
 
-    /// <summary>The session of the current attempt, and the attempt's id in that session.</summary>
-    public (OutboundSession Session, ulong Id)? Attempt { get; set; }
+    /// <summary>The session of the current attempt or null, and the attempt's id in that session.</summary>
+    public (OutboundSession? Session, ulong Id) Attempt { get; set; }
 
     /// <summary>Cancels the current attempt if its handler is a Rust node.</summary>
     public CancellationTokenSource? RustAttempt { get; set; }

@@ -18,6 +18,9 @@ internal static class FunctionWire
     public const int MaxTextBytes = 2048;
     public const int MaxTraceLength = 512;
 
+    /// <summary>The flag in an Unbound frame that reports incompatible types or formats.</summary>
+    public const byte IncompatibleFlag = 1;
+
     public static readonly TimeSpan MaxTimeout = TimeSpan.FromDays(30);
 
     public static byte[] EncodeText(string text) => Encoding.UTF8.GetBytes(text, 0, Math.Min(text.Length, MaxTextBytes));
@@ -42,6 +45,7 @@ internal enum FunctionFrameKind : byte
     Reply = 34,
     Offer = 35,
     GoAway = 36,
+    Welcome = 37,
 }
 
 /// <summary>The result of one attempt. Only <see cref="NotServed"/>, <see cref="Busy"/> and <see cref="Rejected"/> prove that it has not started.</summary>
@@ -56,9 +60,26 @@ internal enum ReplyStatus : byte
     Rejected = 6,
 }
 
-/// <summary>A status with an encoded response, an encoded typed error, or an explanation in UTF-8.</summary>
-internal readonly record struct CallReply(ReplyStatus Status, byte[] Body, bool IsFromRust = false)
+/// <summary>Qualifies the status <see cref="ReplyStatus.Failed"/>. Earlier releases ignore it.</summary>
+internal enum ReplyDetail : byte
 {
+    None = 0,
+
+    /// <summary>The handler threw a transient exception.</summary>
+    Transient = 1,
+
+    /// <summary>The response is null, which the caller's format cannot encode.</summary>
+    Null = 2,
+}
+
+/// <summary>A status with an encoded response, an encoded typed error, or an explanation in UTF-8.</summary>
+internal readonly record struct CallReply(ReplyStatus Status, byte[] Body, bool IsFromRust = false, ReplyDetail Detail = ReplyDetail.None)
+{
+    public const string NullText = "The handler returned null, which the format cannot encode. Return a record with a nullable property, or use JSON.";
+
+    /// <summary>A null response. On the wire it is a failure with a detail, so that earlier releases report <see cref="NullText"/>.</summary>
+    public static CallReply Null => new(ReplyStatus.Response, [], Detail: ReplyDetail.Null);
+
     public bool HasValue => Status is ReplyStatus.Response or ReplyStatus.Error;
 
     public static CallReply Explain(ReplyStatus status, string text) => new(status, FunctionWire.EncodeText(text));

@@ -21,7 +21,15 @@ internal class HandlerRoute(PeerId peer)
     /// <summary>Why the route was last unbound. Null if that has never happened.</summary>
     public string? Problem { get; private set; }
 
+    /// <summary>Whether the handler has last refused the caller because of its types or format.</summary>
+    public bool IsIncompatible { get; private set; }
+
     public bool IsSuspected { get; set; }
+
+    /// <summary>Whether both nodes have a zone, and the zones differ.</summary>
+    public bool IsInOtherZone { get; set; }
+
+    public RouteHealth Health { get; } = new();
 
     public int Running { get; set; }
 
@@ -44,13 +52,15 @@ internal class HandlerRoute(PeerId peer)
     {
         Signature = signature;
         Capacity = capacity;
+        IsIncompatible = false;
         _retryDelay = TimeSpan.Zero;
     }
 
-    public void OnUnbound(string problem, TimeSpan now)
+    public void OnUnbound(string problem, bool isIncompatible, TimeSpan now)
     {
         Signature = null;
         Problem = problem;
+        IsIncompatible = isIncompatible;
         OfferedSlots = null;
         IsSuspected = false;
         _unboundAt = now;

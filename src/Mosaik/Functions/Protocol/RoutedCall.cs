@@ -1,9 +1,18 @@
 namespace Mosaik.Functions.Protocol;
 
 /// <summary>The history of a call's attempts, which only <see cref="RoutingCore"/> changes.</summary>
-internal class RoutedCall(byte[] request, bool isIdempotent)
+internal class RoutedCall(byte[] request, bool isIdempotent, TimeSpan startedAt, TimeSpan timeout)
 {
     public byte[] Request => request;
+
+    public TimeSpan StartedAt => startedAt;
+
+    public TimeSpan Timeout => timeout;
+
+    public TimeSpan Deadline => startedAt + timeout;
+
+    /// <summary>When the last attempt was assigned its route.</summary>
+    public TimeSpan SentAt { get; set; }
 
     /// <summary>The route of the current attempt. Null while the call waits, and after the call has finished.</summary>
     public HandlerRoute? Route { get; set; }
@@ -25,4 +34,7 @@ internal class RoutedCall(byte[] request, bool isIdempotent)
 
     /// <summary>The outcome of a call that has finished without a result.</summary>
     public CallOutcome Outcome => UnknownAttempts == 0 ? CallOutcome.NotStarted : CallOutcome.Unknown;
+
+    /// <summary>Whether a tenth of the timeout has passed.</summary>
+    public bool HasWaitedLong(TimeSpan now) => (now - startedAt).Ticks >= timeout.Ticks / 10;
 }

@@ -1,4 +1,3 @@
-using Mosaik.Primitives;
 using Mosaik.Waiting;
 
 namespace Mosaik.Functions.Protocol;
@@ -6,45 +5,59 @@ namespace Mosaik.Functions.Protocol;
 /// <summary>Selects the handler of each call, and decides whether a call may be sent again (docs/protocol/functions.md#routing).</summary>
 internal sealed class RoutingCore
 {
-    public const long MaxWaitingBytes = 256 * 1024 * 1024;
-
     /// <summary>Limits the damage of an idempotent request that crashes its handlers.</summary>
     private const int MaxUnknownAttempts = 5;
 
     public static readonly TimeSpan NearMargin = TimeSpan.FromMilliseconds(10);
 
-    private readonly LinkedList<RoutedCall> _waiting = [];
-    private long _waitingBytes, _attemptCount;
+    /// <summary>How long a call waits for a compatible handler to be discovered, and for the last compatible handler to restart.</summary>
+    private static readonly TimeSpan DiscoveryTime = TimeSpan.FromSeconds(3), RestartTime = TimeSpan.FromSeconds(10);
+
+    private readonly CallQueue _queue = new();
+    private readonly OutlierDetector _outliers;
+    private TimeSpan _restartExpectedUntil;
+    private long _attemptCount;
+
+    public RoutingCore() => _outliers = new OutlierDetector(Routes);
 
     public List<HandlerRoute> Routes { get; } = [];
 
-    public IReadOnlyCollection<RoutedCall> Waiting => _waiting;
+    public IReadOnlyCollection<RoutedCall> Waiting => _queue.Calls;
+
+    /// <inheritdoc cref="CallQueue.UsualDuration"/>
+    public TimeSpan UsualDuration => _queue.UsualDuration;
 
     /// <summary>Limits each handler to one call while the first connections open, so that the fastest handler does not get a whole burst.</summary>
     public bool IsWarmingUp { get; set; }
 
-    /// <summary>Assigns a route to a new call, or queues the call. Returns false if the queue is full.</summary>
-    public bool TryAdd(RoutedCall call, int maxWaitingCalls)
-    {
-        if (_waiting.Count == 0 && TryAssign(call))
-            return true;
-        if (_waiting.Count >= maxWaitingCalls || _waitingBytes + call.Request.Length > MaxWaitingBytes)
-            return false;
-        call.QueueNode = _waiting.AddLast(call);
-        _waitingBytes += call.Request.Length;
-        return true;
-    }
+    /// <summary>Returns the longest round-trip time that is as good as the given one.</summary>
+    public static TimeSpan GetNearLimit(TimeSpan nearest) => nearest + nearest + NearMargin;
 
-    /// <summary>Returns the next waiting call that has been assigned a route, or that has no route because every handler is unsuitable.</summary>
-    public RoutedCall? TakeNext()
+    /// <summary>Assigns a route to a new call, or queues the call. Returns false if the queue is full.</summary>
+    public bool TryAdd(RoutedCall call, int maxWaitingCalls) =>
+        (_queue.Oldest is null && TryAssign(call, RouteRank.Slow, call.StartedAt)) || _queue.TryAdd(call, maxWaitingCalls);
+
+    /// <summary>
+    /// Returns the next waiting call that has been assigned a route. A call without a route must fail: it has too little time left
+    /// (<paramref name="isShed"/>), or every handler is unsuitable.
+    /// </summary>
+    public RoutedCall? TakeNext(TimeSpan now, out bool isShed)
     {
-        if (_waiting.Count == 0 || GetNearLimit(call: null) is null)
+        isShed = false;
+        if (_queue.Oldest is not { } oldest)
             return null;
-        foreach (var call in _waiting)
+        var overflowRank = oldest.HasWaitedLong(now) ? RouteRank.Unreliable : RouteRank.Slow;
+        if (FindNearest(call: null, overflowRank) is null)
+            return null;
+        var next = _queue.IsTooLate(oldest, now) ? oldest.QueueNode : _queue.Next;
+        for (var isForward = next == oldest.QueueNode; next is { Value: var call }; next = isForward ? next.Next : next.Previous)
         {
-            if (!TryAssign(call) && HasSuitableRoute(call))
+            isShed = _queue.IsTooLate(call, now);
+            if (isShed)
+                _queue.OnWaitedTooLong(call, isCanceled: false);
+            else if (!TryAssign(call, overflowRank, now) && HasSuitableRoute(call))
                 continue;
-            Dequeue(call);
+            _queue.Remove(call);
             return call;
         }
 
@@ -52,11 +65,15 @@ internal sealed class RoutingCore
     }
 
     /// <summary>Finishes the current attempt. Returns true if the call has been queued for another attempt.</summary>
-    public bool OnReply(RoutedCall call, ReplyStatus status)
+    public bool OnReply(RoutedCall call, ReplyStatus status, TimeSpan now)
     {
         var route = call.Route!; // only an attempt gets a reply
         var hasNotStarted = status is ReplyStatus.NotServed or ReplyStatus.Busy or ReplyStatus.Rejected;
         FinishAttempt(call, route, hasNotStarted);
+        if (hasNotStarted)
+            route.Health.OnRefused();
+        else
+            Learn(call, route, status, now);
         if (status == ReplyStatus.Busy && route.Signature is not null)
             route.OfferedSlots = 0;
         if (status == ReplyStatus.Rejected)
@@ -64,8 +81,7 @@ internal sealed class RoutingCore
         var mayRunAgain = status == ReplyStatus.Interrupted && call.IsIdempotent && call.UnknownAttempts < MaxUnknownAttempts;
         if (!hasNotStarted && !mayRunAgain)
             return false;
-        call.QueueNode = _waiting.AddFirst(call);
-        _waitingBytes += call.Request.Length;
+        _queue.Return(call);
         return true;
     }
 
@@ -74,13 +90,32 @@ internal sealed class RoutingCore
         call is { IsIdempotent: true, IsHandlerIdempotent: true } && Routes.Exists(static route => route is { IsAvailable: true, Signature.IsIdempotent: true });
 
     /// <summary>Removes a call that has timed out or was canceled.</summary>
-    public void Abandon(RoutedCall call)
+    public void Abandon(RoutedCall call, TimeSpan now)
     {
-        if (call.Route is { } route)
-            FinishAttempt(call, route, hasNotStarted: false);
-        else
-            Dequeue(call);
+        if (call.Route is null ? call == _queue.Oldest : call.SentAt - call.StartedAt > now - call.SentAt)
+            _queue.OnWaitedTooLong(call, isCanceled: now < call.Deadline);
+        if (call.Route is not { } route)
+        {
+            _queue.Remove(call);
+            return;
+        }
+
+        FinishAttempt(call, route, hasNotStarted: false);
+        if (now - call.SentAt > UsualDuration) // a call that had less time says nothing about its handler
+            OnFailed(call, route, now);
     }
+
+    /// <summary>Compares the handlers, and schedules their probes. Call it several times per second.</summary>
+    public void Review(TimeSpan now)
+    {
+        _outliers.Review(UsualDuration, lacksCapacity: _queue.Oldest?.HasWaitedLong(now) == true, now, _attemptCount);
+        if (Routes.Exists(static route => route.IsAvailable))
+            _restartExpectedUntil = now + RestartTime;
+    }
+
+    /// <summary>Whether a call should stop waiting, because every known handler has refused this caller's types or format.</summary>
+    public bool LacksCompatibleHandler(RoutedCall call, TimeSpan now) => call.Route is null && now - call.StartedAt >= DiscoveryTime
+        && now >= _restartExpectedUntil && Routes.Count > 0 && Routes.TrueForAll(static route => route.IsIncompatible);
 
     /// <summary>Explains in sentences why calls wait.</summary>
     public IEnumerable<string> DescribeRoutes() => Routes.Count == 0
@@ -89,7 +124,8 @@ internal sealed class RoutingCore
         {
             { IsSuspected: true } => "The node does not respond.",
             { Signature: null } => route.Problem ?? "The connection is not open yet.",
-            { IsFree: false } => "The handler is at its MaxConcurrentCalls.",
+            { Health.IsEjected: true } => "The handler has failed more calls than the others.",
+            { IsFree: false } => "The handler is at its MaxConcurrentCalls, or is overloaded or short of memory.",
             _ => "The handler is available.",
         });
 
@@ -98,6 +134,8 @@ internal sealed class RoutingCore
         call.Route = null;
         route.Running--;
         Invariant.Holds(route.Running >= 0);
+        if (route.Running == 0)
+            route.Health.OnAnswered();
         if (hasNotStarted)
             return;
         call.UnknownAttempts++;
@@ -109,51 +147,89 @@ internal sealed class RoutingCore
         && (call.UnknownAttempts == 0 || handler.IsIdempotent)
         && call.RejectedBy?.Contains(route) != true;
 
-    private bool HasSuitableRoute(RoutedCall call) => Routes.Exists(route => route.IsNew || IsSuitable(route, call));
+    private static bool IsBetter(HandlerRoute route, HandlerRoute other) => route.IsInOtherZone != other.IsInOtherZone ? other.IsInOtherZone
+        : route.Running != other.Running ? route.Running < other.Running
+        : route.LastAttempt < other.LastAttempt;
 
-    private bool CanSend(HandlerRoute route, RoutedCall? call) =>
-        route.IsFree && !(IsWarmingUp && route.Running > 0) && (call is null || IsSuitable(route, call));
-
-    /// <summary>Returns the longest round-trip time that is as good as that of the nearest free handler, or null if no handler is free.</summary>
-    private TimeSpan? GetNearLimit(RoutedCall? call)
+    private void Learn(RoutedCall call, HandlerRoute route, ReplyStatus status, TimeSpan now)
     {
-        TimeSpan? nearest = null;
-        foreach (var route in Routes)
+        if (status is ReplyStatus.Response or ReplyStatus.Error)
         {
-            if (CanSend(route, call))
-                nearest = TimeMath.Earliest(nearest, route.Rtt);
+            route.Health.OnSucceeded(call.SentAt, isTypedError: status == ReplyStatus.Error, _outliers.SlowLevel, now);
+            _queue.OnSucceeded(now - call.SentAt);
+        }
+        else
+        {
+            OnFailed(call, route, now);
         }
 
-        return nearest + nearest + NearMargin;
+        route.Health.OnAnswered();
     }
 
-    private bool TryAssign(RoutedCall call)
+    // A handler that fails at once would get many calls before the next regular review.
+    private void OnFailed(RoutedCall call, HandlerRoute route, TimeSpan now)
     {
-        var nearLimit = GetNearLimit(call);
+        route.Health.OnFailed(call.SentAt);
+        Review(now);
+    }
+
+    private bool HasSuitableRoute(RoutedCall call) => Routes.Exists(route => route.IsNew || IsSuitable(route, call));
+
+    private bool CanSend(HandlerRoute route) => route.IsFree && !(IsWarmingUp && route.Running > 0);
+
+    /// <summary>
+    /// Returns the nearest of the free handlers with the best rank. Returns null if the call should wait for a busy handler with a better rank,
+    /// because the rank of the free handlers is worse than <paramref name="overflowRank"/>.
+    /// </summary>
+    private HandlerRoute? FindNearest(RoutedCall? call, RouteRank overflowRank)
+    {
+        HandlerRoute? nearest = null;
+        var (bestRank, nearestRank) = (RouteRank.Failing, RouteRank.Failing);
+        foreach (var route in Routes)
+        {
+            if (!route.IsAvailable || (call is not null && !IsSuitable(route, call)))
+                continue;
+            var rank = route.Health.Rank;
+            bestRank = rank < bestRank ? rank : bestRank;
+            if (CanSend(route) && (nearest is null || rank < nearestRank || (rank == nearestRank && route.Rtt < nearest.Rtt)))
+                (nearest, nearestRank) = (route, rank);
+        }
+
+        return nearestRank <= overflowRank || nearestRank == bestRank ? nearest : null;
+    }
+
+    private HandlerRoute? Select(RoutedCall call, RouteRank overflowRank)
+    {
+        if (_outliers.Unexplored is { } unexplored && CanSend(unexplored) && IsSuitable(unexplored, call))
+        {
+            _outliers.OnExplored();
+            return unexplored;
+        }
+
+        if (FindNearest(call, overflowRank) is not { } nearest)
+            return null;
+        var (rank, nearLimit) = (nearest.Health.Rank, GetNearLimit(nearest.Rtt));
         HandlerRoute? best = null;
         foreach (var route in Routes)
         {
-            if (route.Rtt <= nearLimit && CanSend(route, call)
-                && (best is null || (route.Running, route.LastAttempt).CompareTo((best.Running, best.LastAttempt)) < 0))
-            {
+            if ((best is null || IsBetter(route, best)) && route.Rtt <= nearLimit && route.Health.Rank == rank && CanSend(route) && IsSuitable(route, call))
                 best = route;
-            }
         }
 
-        if (best is null)
-            return false;
-        best.Running++;
-        best.OfferedSlots--;
-        best.LastAttempt = ++_attemptCount;
-        call.Route = best;
-        call.IsHandlerIdempotent = best.Signature is { IsIdempotent: true };
-        return true;
+        return best;
     }
 
-    private void Dequeue(RoutedCall call)
+    private bool TryAssign(RoutedCall call, RouteRank overflowRank, TimeSpan now)
     {
-        _waiting.Remove(call.QueueNode!); // the call is waiting
-        call.QueueNode = null;
-        _waitingBytes -= call.Request.Length;
+        if (Select(call, overflowRank) is not { } route)
+            return false;
+        route.Running++;
+        route.OfferedSlots--;
+        route.LastAttempt = ++_attemptCount;
+        route.Health.OnSent(now, _attemptCount);
+        call.Route = route;
+        call.SentAt = now;
+        call.IsHandlerIdempotent = route.Signature is { IsIdempotent: true };
+        return true;
     }
 }

@@ -40,6 +40,8 @@ internal sealed class NodeBudget : INodeQuotas
         Snapshots = CreateCounter();
         IncomingState = CreateCounter();
         RemovedItems = CreateCounter();
+        RunningCalls = CreateCounter();
+        PendingCalls = CreateCounter();
         InitialState = new(UpdateRelaxation);
         InitialSnapshots = new(UpdateRelaxation);
 
@@ -84,6 +86,15 @@ internal sealed class NodeBudget : INodeQuotas
     /// <summary>The size of removed items that unfinished snapshots still reference.</summary>
     public ByteCounter RemovedItems { get; }
 
+    /// <summary>The memory of the function calls that this node's handlers run.</summary>
+    public ByteCounter RunningCalls { get; }
+
+    /// <summary>The size of the requests of the function calls that this node has made, and that have not finished.</summary>
+    public ByteCounter PendingCalls { get; }
+
+    /// <summary>The memory that function calls may use: the part that the data leaves free. Calls displace evictable data, but never writes.</summary>
+    public long SharedCallBytes => Math.Max(MemoryLimit - NonEvictableBytes - IncomingState.Bytes, MemoryLimit / 8);
+
     /// <summary>The part of <see cref="State"/> that the groups have loaded or fetched at their start, which no quota has admitted here.</summary>
     public ByteCounter InitialState { get; }
 
@@ -109,13 +120,13 @@ internal sealed class NodeBudget : INodeQuotas
     public Usage Disk => QuotaRules.EstimateDiskUsage(Volatile.Read(ref _diskLimit), Snapshots.Bytes, FileBytes, _isDiskRelaxed);
 
     /// <summary>All bytes on the heap that the quota covers.</summary>
-    public long TrackedBytes => NonEvictableBytes + EvictableBytes;
+    public long TrackedBytes => NonEvictableBytes + EvictableBytes + CallBytes;
 
     /// <summary>The maximum size of one work queue: three quarters of the quota, so that a backlog leaves room for other data.</summary>
     public long MaxQueueBytes => MemoryQuota < Usage.Unlimited ? MemoryQuota / 4 * 3 : long.MaxValue;
 
     /// <summary>The part of the memory quota that remains for caches, retained logs and deserialized values.</summary>
-    public long SpareBytes => Math.Max(MemoryLimit - NonEvictableBytes - IncomingState.Bytes, QuotaRules.GetMinSpareBytes(MemoryLimit));
+    public long SpareBytes => Math.Max(MemoryLimit - NonEvictableBytes - IncomingState.Bytes - CallBytes, QuotaRules.GetMinSpareBytes(MemoryLimit));
 
     private long MemoryLimit => Volatile.Read(ref _memoryLimit);
 
@@ -124,6 +135,8 @@ internal sealed class NodeBudget : INodeQuotas
         + QuotaRules.GetChargedRemovedBytes(MemoryLimit, RemovedItems.Bytes);
 
     private long EvictableBytes => DiscardableData.Bytes + Caches.Bytes;
+
+    private long CallBytes => RunningCalls.Bytes + PendingCalls.Bytes;
 
     public IGroupQuota CreateGroupQuota(GroupContext group, IRaftMachine machine) => new GroupQuota(group, this, machine);
 
