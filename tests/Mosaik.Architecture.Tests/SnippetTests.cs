@@ -3,12 +3,14 @@ using System.Text;
 using System.Text.RegularExpressions;
 using Microsoft.CodeAnalysis;
 using Microsoft.CodeAnalysis.CSharp;
+using Microsoft.CodeAnalysis.Diagnostics;
+using Mosaik.Analyzers;
 
 namespace Mosaik.Architecture.Tests;
 
 /// <summary>
 /// Checks that every C# block in README.md and docs/ compiles unchanged against the public API, as in a <c>dotnet new console</c> project.
-/// The snippets and samples of earlier releases must also still compile.
+/// Mosaik's analyzer must report nothing in them. The snippets and samples of earlier releases must also still compile.
 /// </summary>
 [Slow]
 public sealed partial class SnippetTests
@@ -38,13 +40,13 @@ public sealed partial class SnippetTests
         Assert.NotEmpty(Snippets(Path.Combine(Repository.Root, "README.md")));
 
     [Theory, MemberData(nameof(Documents))]
-    public void Snippets_compile(string document)
+    public async Task Snippets_compile(string document)
     {
-        // The snippets of earlier releases omit this using directive.
-        string[] usings = document.StartsWith("tests", StringComparison.Ordinal) ? ["global using System.Net;"] : [];
+        var isReleased = document.StartsWith("tests", StringComparison.Ordinal);
         foreach (var (line, code) in Snippets(Path.Combine(Repository.Root, document)))
         {
-            var errors = Compile([.. usings, code]);
+            // The snippets of earlier releases omit this using directive.
+            var errors = isReleased ? Compile("global using System.Net;", code) : await CompileAndAnalyzeAsync(code);
             Assert.True(errors.Length == 0, $"{document}:{line}\n{string.Join('\n', errors)}\n{code}");
         }
     }
@@ -62,13 +64,33 @@ public sealed partial class SnippetTests
     [Fact]
     public void An_invalid_snippet_fails_to_compile() => Assert.NotEmpty(Compile("Mosaik.Network.NoSuchMember();"));
 
-    private static string[] Compile(params string[] code)
+    [Fact]
+    public async Task The_analyzer_checks_snippets() => Assert.Contains("MOSAIK007", Assert.Single(await CompileAndAnalyzeAsync(
+        """(await Mosaik.Network.StartAsync("shop")).Collections.Map<int, int>("stock").SetAsync(1, 2);""")), StringComparison.Ordinal);
+
+    /// <summary>The service template consists of the files of the Shop sample, which the build analyzes with the other samples.</summary>
+    [Fact]
+    public async Task The_node_template_compiles() => SourceText.AssertNone(await CompileAndAnalyzeAsync(
+        await File.ReadAllTextAsync(Repository.PathOf("src", "Mosaik.Templates", "templates", "mosaik-node", "Program.cs"))));
+
+    private static string[] Compile(params string[] code) => Describe(Generate(code, out var problems).GetDiagnostics().Concat(problems));
+
+    private static async Task<string[]> CompileAndAnalyzeAsync(string code)
+    {
+        var analyzed = Generate([code], out var problems).WithAnalyzers([new MosaikAnalyzer()]);
+        return Describe((await analyzed.GetAllDiagnosticsAsync()).Concat(problems));
+    }
+
+    // AD0001 is an exception in an analyzer.
+    private static string[] Describe(IEnumerable<Diagnostic> diagnostics) =>
+        [.. diagnostics.Where(d => d.Severity == DiagnosticSeverity.Error || d.Descriptor.Category == "Mosaik" || d.Id == "AD0001").Select(d => d.ToString())];
+
+    private static Compilation Generate(string[] code, out ImmutableArray<Diagnostic> problems)
     {
         var compilation = CreateCompilation(code);
         GeneratorDriver driver = CSharpGeneratorDriver.Create(Generators(), parseOptions: new(compilation.LanguageVersion));
-        driver.RunGeneratorsAndUpdateCompilation(compilation, out var generated, out var problems);
-        return [.. generated.GetDiagnostics().Concat(problems)
-            .Where(d => d.Severity == DiagnosticSeverity.Error).Select(d => d.ToString())];
+        driver.RunGeneratorsAndUpdateCompilation(compilation, out var generated, out problems);
+        return generated;
     }
 
     private static CSharpCompilation CreateCompilation(string[] code)

@@ -5,10 +5,11 @@ namespace Mosaik.Architecture.Tests.Reference;
 /// <summary>Generates docs/reference/api.md: every public type with the first sentence of its summary.</summary>
 internal static class ApiPage
 {
-    /// <summary>The assemblies of all projects in <c>src</c> that contain code.</summary>
+    /// <summary>The assemblies of all projects in <c>src</c> whose code runs in an application or the CLI.</summary>
     public static IReadOnlyList<Assembly> Assemblies { get; } =
     [
-        .. SourceText.Files.Where(static file => file.Split('/') is ["src", not "Mosaik.Templates", var name] && Path.GetExtension(name) == ".csproj")
+        .. SourceText.Files.Where(static file => file.Split('/') is ["src", not ("Mosaik.Templates" or "Mosaik.Analyzers" or "Mosaik.Analyzers.Fixes"), var name]
+                && Path.GetExtension(name) == ".csproj")
             .Select(static file => Assembly.Load(Path.GetFileNameWithoutExtension(file))),
     ];
 

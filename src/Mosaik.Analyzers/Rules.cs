@@ -1,0 +1,57 @@
+using System.Reflection;
+using Microsoft.CodeAnalysis;
+
+namespace Mosaik.Analyzers;
+
+/// <summary>The rules of docs/guides/analyzer.md. A released id never changes its meaning.</summary>
+internal static class Rules
+{
+    private static readonly string Page = LocateManual() + "docs/guides/analyzer.md";
+
+    public static DiagnosticDescriptor NondeterministicApply { get; } = Create(
+        "MOSAIK001", "Apply must be deterministic", "{0} can differ between the members of the group, so their states can diverge. {1}.");
+
+    public static DiagnosticDescriptor EffectInApply { get; } = Create(
+        "MOSAIK002", "Apply must not have side effects, block or throw", "{0} {1}");
+
+    public static DiagnosticDescriptor LeakedState { get; } = Create(
+        "MOSAIK003", "A state machine must not share its state in a reply, or keep it in Load", "{0} {1}");
+
+    public static DiagnosticDescriptor RepeatedEffect { get; } = Create(
+        "MOSAIK004", "A function that can run again must not have side effects", "{0} {1}, but this function can run several times, also without a commit. {2}.");
+
+    public static DiagnosticDescriptor BypassedTransaction { get; } = Create(
+        "MOSAIK005", "A transaction must read through its argument", "{0} is not part of the transaction, so the commit does not detect a concurrent change. Use '{1}' instead, and keep related data in one database.");
+
+    public static DiagnosticDescriptor DeferredWork { get; } = Create(
+        "MOSAIK006", "A transaction must finish its work before it returns", "{0} {1}");
+
+    public static DiagnosticDescriptor UnawaitedWrite { get; } = Create(
+        "MOSAIK007", "A write must be awaited", "{0} is not awaited, so the code continues before the write has completed and never sees a failure. Await the call.");
+
+    public static DiagnosticDescriptor IgnoredComparison { get; } = Create(
+        "MOSAIK008", "The result of a compare-and-swap must be checked", "{0} writes nothing if the comparison fails, and this code cannot notice that. {1}.");
+
+    public static DiagnosticDescriptor DroppedLock { get; } = Create(
+        "MOSAIK009", "A lock handle must be checked and disposed", "{0} {1}");
+
+    public static DiagnosticDescriptor UnsafeRetry { get; } = Create(
+        "MOSAIK010", "A retry must check IsSafeToRepeat", "This retry can apply {0} twice, because a failed call may have taken effect. Retry only if IsTransient and IsSafeToRepeat are true.");
+
+    public static DiagnosticDescriptor UnpreservedType { get; } = Create(
+        "MOSAIK011", "A stored type must be read as it was written", "{0} {1}");
+
+    private static DiagnosticDescriptor Create(string id, string title, string message) => new(
+        id, title, message, "Mosaik", DiagnosticSeverity.Info, isEnabledByDefault: true, helpLinkUri: $"{Page}#{id.ToLowerInvariant()}");
+
+    // A release records the address of the repository that it was built from. Other builds link to the page's path in the checkout.
+    private static string LocateManual()
+    {
+        foreach (var metadata in typeof(Rules).Assembly.GetCustomAttributes<AssemblyMetadataAttribute>())
+        {
+            if (metadata is { Key: "RepositoryUrl", Value: { } address } && address.StartsWith("https://", StringComparison.Ordinal))
+                return (address.EndsWith(".git", StringComparison.Ordinal) ? address.Remove(address.Length - ".git".Length) : address) + "/blob/HEAD/";
+        }
+        return "";
+    }
+}
