@@ -13,7 +13,8 @@ namespace Mosaik.Ui;
 
 /// <summary>
 /// Serves the dashboard's data browser. A request without the <c>view</c> parameter gets the HTML page. Other requests get JSON: one page of
-/// the local items of <c>collection</c> or, without that parameter, the names of the collections.
+/// the local items of <c>collection</c> or, without that parameter, the names of the collections. With <c>index</c>, the
+/// items are in the order of that index of a table, and <c>key</c> selects an index key.
 /// </summary>
 /// <param name="exposedNames">The collections that the application has exposed, or null for all open collections.</param>
 internal sealed class DataEndpoint(string[]? exposedNames)
@@ -35,7 +36,8 @@ internal sealed class DataEndpoint(string[]? exposedNames)
             return wantsHtml ? request.WritePageAsync("data") : request.WriteAsync(new JsonTree().AddList("names", names.Union(tables.Select(static t => t.Name), StringComparer.Ordinal)));
 
         var collection = names.Contains(name, StringComparer.Ordinal) ? collections.Browse(StoreId.From(name)) : null;
-        if (collection is null && tables.Find(table => table.Name == name).View is { } view)
+        var view = collection is null ? tables.Find(table => table.Name == name).View : null;
+        if (view is not null)
             collection = (view.Renderer.Value, view.ReadState(), view.Instance.Group.IsOnline);
         var (renderer, state, isOnline) = collection ?? throw new BadHttpRequestException(
             "This collection is not open on this replica, or its name was not passed to MapMosaikData.", StatusCodes.Status404NotFound);
@@ -43,15 +45,21 @@ internal sealed class DataEndpoint(string[]? exposedNames)
             return request.WritePageAsync("data");
 
         var key = request.GetQueryText("key", MaxKeyLength);
-        var range = key is null ? (Start: 0, End: state.Items.Count) : Seek(renderer, state, key);
+        var (database, tableId) = (DatabaseState.From(view?.Instance.State ?? state), view?.TableId ?? 0);
+        var index = request.GetQueryText("index", MaxKeyLength) is { } indexName ? Parse("index", () => IndexSeek.FindIndex(database, tableId, indexName)) : null;
+        var items = index?.Entries ?? state.Items;
+        (int Start, int End) range = key is null ? (0, items.Count) : Parse("key", () => index is null ? ItemSeek.FindRange(renderer, state, key) : IndexSeek.FindRange(index, key));
 
         // "from" and "next" are relative to the range, so writes before the range do not shift its pages.
-        var (rows, nextPosition) = renderer.ReadPage(state, int.CreateSaturating((long)range.Start + start), search, range.End);
+        var (rows, nextPosition) = renderer.ReadPage(items, int.CreateSaturating((long)range.Start + start), search, range.End);
         return request.WriteAsync(new JsonTree()
             .Add("selected", range.End - range.Start).Add("hasKeys", renderer.HasKeys).Add("isOrdered", state is TableState)
             .Add("count", state.Items.Count).Add("revision", state.Revision.ToString(CultureInfo.InvariantCulture)).Add("isOffline", !isOnline)
             .Add("from", start).Add("next", nextPosition - range.Start).Add("pageSize", ItemRenderer.RowsPerPage).AddList("columns", renderer.Columns)
-            .AddList("rows", rows.Select(row => ToJson(state.Items[row.Position]).Add("position", row.Position).AddList("cells", row.Cells))));
+            .Add("index", index is null ? null : IndexSeek.FormatId(index.Definition))
+            .AddList("indexes", database.Catalog.Indexes.Where(other => other.TableId == tableId)
+                .Select(static other => new JsonTree().Add("id", IndexSeek.FormatId(other)).Add("name", other.Name)))
+            .AddList("rows", rows.Select(row => ToJson(index is null ? items[row.Position] : items[row.Position].AsRow()).Add("position", row.Position).AddList("cells", row.Cells))));
     }
 
     // The name of a database exposes its own tables, but no collection whose name merely starts with the same text.
@@ -61,15 +69,15 @@ internal sealed class DataEndpoint(string[]? exposedNames)
         where exposedNames is null || exposedNames.Select(StoreId.From).Any(id => id == instance.StoreId || id == view.StoreId)
         select (view.StoreId.Name ?? view.Name, view);
 
-    private static (int Start, int End) Seek(ItemRenderer renderer, CollectionState state, string key)
+    private static T Parse<T>(string parameter, Func<T> parse)
     {
         try
         {
-            return ItemSeek.FindRange(renderer, state, key);
+            return parse();
         }
         catch (FormatException error)
         {
-            throw new BadHttpRequestException($"The key is not valid: {error.Message}.", error);
+            throw new BadHttpRequestException($"The {parameter} is not valid: {error.Message}.", error);
         }
     }
 

@@ -113,6 +113,23 @@ public sealed class DataBrowserTests
             Assert.Equal(HttpStatusCode.NotFound, (await Assert.ThrowsAsync<HttpRequestException>(() => GetAsync(app, "", hidden))).StatusCode);
     }
 
+    [Fact]
+    public async Task A_table_is_browsed_through_an_index()
+    {
+        await using var app = await StartAsync();
+        await using var club = app.Services.GetRequiredService<Network>().Collections.Database(
+            "whole", static schema => new IndexedClub(schema), new CollectionOptions { WriteTimeout = BusyMachine.Timeout });
+        await club.When.Online();
+        foreach (var (key, points) in (ValueTuple<int, int>[])[(1, 77), (2, 7), (3, 770), (4, 77)])
+            await club.People.SetAsync(key, new Person("Ann", points), cancellationToken: TestContext.Current.CancellationToken);
+
+        Assert.Equal(("2 1 4 3", "1 4", "4"), (await GetKeysAsync("index=Points"), await GetKeysAsync("index=Points&key=77"), await GetKeysAsync("index=Points&key=77&from=1")));
+        foreach (var query in (string[])["index=Name", "index=Points&key=x"])
+            Assert.Equal(HttpStatusCode.BadRequest, (await Assert.ThrowsAsync<HttpRequestException>(() => GetKeysAsync(query))).StatusCode);
+
+        async Task<string> GetKeysAsync(string query) => string.Join(' ', (await GetAsync(app, query, "whole/people")).Rows.Select(static row => row.Cells[0]));
+    }
+
     private static async Task<Page> GetAsync(WebApplication app, string query, string collection = "people")
     {
         using var client = app.GetTestClient();
@@ -146,7 +163,13 @@ public sealed class DataBrowserTests
 
     public sealed record Row(int Position, string[] Cells);
 
-    private sealed class Club(DatabaseSchema schema) : Database(schema)
+    private sealed class IndexedClub : Club
+    {
+        public IndexedClub(DatabaseSchema schema)
+            : base(schema) => schema.Index(People, static person => person.Points);
+    }
+
+    private class Club(DatabaseSchema schema) : Database(schema)
     {
         public Table<int, Person> People { get; } = schema.Table<int, Person>("people");
 

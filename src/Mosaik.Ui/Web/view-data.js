@@ -16,10 +16,10 @@ async function loadCollections() {
 }
 
 async function loadItems() {
-  const { collection, key, search, from } = route;
+  const { collection, index, key, search, from } = route;
   const url = sources.data.length > 1 && (await loadCollections()).get(collection) || sources.data[0];
-  const page = await request(url, { view: 'items', collection, key, search, from });
-  if (key && !isKnown(page.selected)) refuseOlderReplica();
+  const page = await request(url, { view: 'items', collection, index, key, search, from });
+  if (key && !isKnown(page.selected) || index && !page.index) refuseOlderReplica();
   return page;
 }
 
@@ -73,6 +73,11 @@ function renderGroups(browsable) {
   ];
 }
 
+function renderIndexChoice(page) {
+  return [{ name: 'Key' }, ...page.indexes.sort((a, b) => compareNames(a.name, b.name))].flatMap(({ id, name }) =>
+    [id === page.index ? h('strong', name) : h('a.button', { href: changeAddress({ index: id ?? null, key: null, from: null }) }, name), ' ']);
+}
+
 function renderItems(page) {
   const group = findCollection(route.collection), keyIndex = page.columns.indexOf('key');
   const rows = page.rows.map(row => ({ ...row, key: row.cells[keyIndex] ?? row.position }));
@@ -89,11 +94,13 @@ function renderItems(page) {
   ];
   const total = page.selected ?? page.count, end = page.next ?? total;
   const range = `${formatCount(Math.min(page.from + 1, end))}–${formatCount(end)} of ${formatCount(total)}`;
-  const keyField = (page.hasKeys || route.key) && ['key', page.isOrdered ? 'Key or prefix' : 'Key', 8192];
+  const chosenIndex = page.indexes?.find(index => index.id === page.index);
+  const keyField = (page.hasKeys || route.key) && ['key', chosenIndex ? `Value of ${chosenIndex.name}` : page.isOrdered ? 'Key or prefix' : 'Key', 8192];
   return [
     page.isOffline && renderAlert('This replica is offline, so the items may be stale.'),
     h('section.card', renderFacts([
       ['Type', group?.type], ['Items', formatCount(page.count)], ['Size', group && formatBytes(group.bytes)], ['Memory quota', group && renderQuotaShare(group)], ['Revision', page.revision],
+      ['Find by', page.indexes?.length ? renderIndexChoice(page) : null],
     ])),
     h('section.card', { key: 'items' },
       renderPager(route.search ? `${rows.length} found in ${range}` : range, [

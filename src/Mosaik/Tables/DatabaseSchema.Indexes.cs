@@ -23,14 +23,14 @@ public sealed partial class DatabaseSchema
         new(this, table, DeclareIndex(table, isUnique: false, ignoreAsciiCase, Resolve(table, member)));
 
     /// <summary>Declares a composite index on two members, which orders rows by each member in turn.</summary>
-    /// <inheritdoc cref="Index{TKey, TValue, T1}"/>
+    /// <inheritdoc cref="Index{TKey, TValue, T1}(Table{TKey, TValue}, Expression{Func{TValue, T1}}, bool)"/>
     public TableIndex<(T1, T2), TKey, TValue> Index<TKey, TValue, T1, T2>(
         Table<TKey, TValue> table, Expression<Func<TValue, T1>> first, Expression<Func<TValue, T2>> second, bool ignoreAsciiCase = false)
         where TKey : notnull =>
         new(this, table, DeclareIndex(table, isUnique: false, ignoreAsciiCase, Resolve(table, first), Resolve(table, second)));
 
     /// <summary>Declares a composite index on three members, which orders rows by each member in turn.</summary>
-    /// <inheritdoc cref="Index{TKey, TValue, T1}"/>
+    /// <inheritdoc cref="Index{TKey, TValue, T1}(Table{TKey, TValue}, Expression{Func{TValue, T1}}, bool)"/>
     public TableIndex<(T1, T2, T3), TKey, TValue> Index<TKey, TValue, T1, T2, T3>(
         Table<TKey, TValue> table, Expression<Func<TValue, T1>> first, Expression<Func<TValue, T2>> second,
         Expression<Func<TValue, T3>> third, bool ignoreAsciiCase = false)
@@ -38,7 +38,7 @@ public sealed partial class DatabaseSchema
         new(this, table, DeclareIndex(table, isUnique: false, ignoreAsciiCase, Resolve(table, first), Resolve(table, second), Resolve(table, third)));
 
     /// <summary>Declares a composite index on four members, which orders rows by each member in turn.</summary>
-    /// <inheritdoc cref="Index{TKey, TValue, T1}"/>
+    /// <inheritdoc cref="Index{TKey, TValue, T1}(Table{TKey, TValue}, Expression{Func{TValue, T1}}, bool)"/>
     public TableIndex<(T1, T2, T3, T4), TKey, TValue> Index<TKey, TValue, T1, T2, T3, T4>(
         Table<TKey, TValue> table, Expression<Func<TValue, T1>> first, Expression<Func<TValue, T2>> second,
         Expression<Func<TValue, T3>> third, Expression<Func<TValue, T4>> fourth, bool ignoreAsciiCase = false)
@@ -46,21 +46,21 @@ public sealed partial class DatabaseSchema
         new(this, table, DeclareIndex(table, isUnique: false, ignoreAsciiCase, Resolve(table, first), Resolve(table, second), Resolve(table, third), Resolve(table, fourth)));
 
     /// <summary>Declares a unique index (unique constraint) on a member. Rows with a null member are exempt.</summary>
-    /// <inheritdoc cref="Index{TKey, TValue, T1}"/>
+    /// <inheritdoc cref="Index{TKey, TValue, T1}(Table{TKey, TValue}, Expression{Func{TValue, T1}}, bool)"/>
     public UniqueIndex<T1, TKey, TValue> UniqueIndex<TKey, TValue, T1>(
         Table<TKey, TValue> table, Expression<Func<TValue, T1>> member, bool ignoreAsciiCase = false)
         where TKey : notnull =>
         new(this, table, DeclareIndex(table, isUnique: true, ignoreAsciiCase, Resolve(table, member)));
 
     /// <summary>Declares a unique index (unique constraint) on the combination of two members. Rows with a null member are exempt.</summary>
-    /// <inheritdoc cref="Index{TKey, TValue, T1}"/>
+    /// <inheritdoc cref="Index{TKey, TValue, T1}(Table{TKey, TValue}, Expression{Func{TValue, T1}}, bool)"/>
     public UniqueIndex<(T1, T2), TKey, TValue> UniqueIndex<TKey, TValue, T1, T2>(
         Table<TKey, TValue> table, Expression<Func<TValue, T1>> first, Expression<Func<TValue, T2>> second, bool ignoreAsciiCase = false)
         where TKey : notnull =>
         new(this, table, DeclareIndex(table, isUnique: true, ignoreAsciiCase, Resolve(table, first), Resolve(table, second)));
 
     /// <summary>Declares a unique index (unique constraint) on the combination of three members. Rows with a null member are exempt.</summary>
-    /// <inheritdoc cref="Index{TKey, TValue, T1}"/>
+    /// <inheritdoc cref="Index{TKey, TValue, T1}(Table{TKey, TValue}, Expression{Func{TValue, T1}}, bool)"/>
     public UniqueIndex<(T1, T2, T3), TKey, TValue> UniqueIndex<TKey, TValue, T1, T2, T3>(
         Table<TKey, TValue> table, Expression<Func<TValue, T1>> first, Expression<Func<TValue, T2>> second,
         Expression<Func<TValue, T3>> third, bool ignoreAsciiCase = false)
@@ -68,7 +68,7 @@ public sealed partial class DatabaseSchema
         new(this, table, DeclareIndex(table, isUnique: true, ignoreAsciiCase, Resolve(table, first), Resolve(table, second), Resolve(table, third)));
 
     /// <summary>Declares a unique index (unique constraint) on the combination of four members. Rows with a null member are exempt.</summary>
-    /// <inheritdoc cref="Index{TKey, TValue, T1}"/>
+    /// <inheritdoc cref="Index{TKey, TValue, T1}(Table{TKey, TValue}, Expression{Func{TValue, T1}}, bool)"/>
     public UniqueIndex<(T1, T2, T3, T4), TKey, TValue> UniqueIndex<TKey, TValue, T1, T2, T3, T4>(
         Table<TKey, TValue> table, Expression<Func<TValue, T1>> first, Expression<Func<TValue, T2>> second,
         Expression<Func<TValue, T3>> third, Expression<Func<TValue, T4>> fourth, bool ignoreAsciiCase = false)
@@ -76,6 +76,9 @@ public sealed partial class DatabaseSchema
         new(this, table, DeclareIndex(table, isUnique: true, ignoreAsciiCase, Resolve(table, first), Resolve(table, second), Resolve(table, third), Resolve(table, fourth)));
 
     private IndexMemberBinding Resolve<TKey, TValue, TMember>(Table<TKey, TValue> table, Expression<Func<TValue, TMember>> member)
+        where TKey : notnull => ResolveInValue<TKey, TValue, TMember>(table, member);
+
+    private IndexMemberBinding ResolveInValue<TKey, TValue, TMember>(Table<TKey, TValue> table, LambdaExpression member)
         where TKey : notnull
     {
         ArgumentNullException.ThrowIfNull(member);
@@ -96,6 +99,7 @@ public sealed partial class DatabaseSchema
         OptionCheck.Require(
             index.Definition.Encoded.Length <= IndexDefinition.MaxEncodedBytes, nameof(members),
             $"of the index {index.Name} must have at most 64 KiB of names and defaults. Index an integer instead of a very large enum");
+        index.CheckQueries();
         AddIndex(table, index);
         table.Codec.Indexes = [.. table.Codec.Indexes, index];
         return index;

@@ -35,6 +35,39 @@ internal static class IndexTypes
         (IndexType.Duration, new TimeSpan(13, 2, 0), "13:02", "13:62"),
     ];
 
+    /// <summary>Whether a local time can differ from the same instant in UTC on this machine.</summary>
+    public static bool HasLocalOffset => TimeZoneInfo.Local is var zone && (zone.BaseUtcOffset != TimeSpan.Zero || zone.SupportsDaylightSavingTime);
+
+    /// <inheritdoc cref="IndexMemberBinding.ComparesWallClock"/>
+    public static bool ComparesWallClock(Type type) => (Nullable.GetUnderlyingType(type) ?? type) == typeof(DateTime) && HasLocalOffset;
+
+    /// <summary>Returns the parts of a <see cref="DateTime"/>. The least and the greatest time are not readings of a clock, and have no meaningful kind.</summary>
+    public static (DateTimeKind Kind, long Ticks)? ReadClock(object? value) =>
+        value is DateTime time && time != DateTime.MinValue && time != DateTime.MaxValue ? (time.Kind, time.Ticks) : null;
+
+    /// <summary>Returns how a built-in type or an enum is indexed, or null for any other type.</summary>
+    public static IndexType? FindBuiltInType(Type type)
+    {
+        type = Nullable.GetUnderlyingType(type) ?? type;
+        return type.IsEnum ? IndexType.Enum : BuiltInTypes.TryGetValue(type, out var builtIn) ? builtIn.Type : null;
+    }
+
+    /// <summary>Returns the order that LINQ uses for an application's type, or null if the type is built in or has no order.</summary>
+    [UnconditionalSuppressMessage("Trimming", "IL2075", Justification = "Comparer<T>.Default keeps the interfaces that it uses.")]
+    [UnconditionalSuppressMessage("Trimming", "IL2090", Justification = "Comparer<T>.Default keeps the interfaces that it uses.")]
+    public static Comparison<object>? FindOwnOrder<T>()
+    {
+        var type = Nullable.GetUnderlyingType(typeof(T)) ?? typeof(T);
+        var isComparable = Array.Exists(type.GetInterfaces(), static contract =>
+            contract == typeof(IComparable) || (contract.IsGenericType && contract.GetGenericTypeDefinition() == typeof(IComparable<>)));
+        return isComparable && FindBuiltInType(type) is null ? static (left, right) => Comparer<T>.Default.Compare((T)left, (T)right) : null;
+    }
+
+    /// <summary>Whether a type is a record whose <c>Equals</c> the compiler has written. In case of doubt the answer is false, which only costs time.</summary>
+    [UnconditionalSuppressMessage("Trimming", "IL2070", Justification = "A trimmed method gives the answer false.")]
+    public static bool HasGeneratedEquality(Type type) =>
+        type.GetMethod(nameof(Equals), [type])?.IsDefined(typeof(CompilerGeneratedAttribute), inherit: false) == true;
+
     /// <summary>Writes a value of a built-in type or an enum. Returns false for any other value.</summary>
     public static bool TryWrite(ref PostcardWriter writer, object value, bool ignoresCase) => value switch
     {

@@ -41,11 +41,13 @@ public sealed partial class Table<TKey, TValue> : CollectionReader, IReadOnlyCol
         _writeTimeout = handle.Options.WriteTimeout;
         _maxCommandBytes = TableWriter.GetMaxCommandBytes(handle.Options);
         _runner = new TransactionRunner(View, _driver, handle.Collections.Context, _writeTimeout, _maxCommandBytes, ThrowIfDisposed);
+        var warnings = IndexTypes.HasLocalOffset ? new QueryWarnings(Instance.Group.NodeContext, StoreId) : null;
         Codec = new RowCodec<TKey, TValue>(StoreId, GetValueCodec<TValue>())
         {
-            TableName = DatabaseView?.Name ?? StoreId.Name ?? StoreId.ToString("S", null),
+            TableName = DatabaseView?.DeclaredName ?? StoreId.Name ?? StoreId.ToString("S", null),
             TableId = View.TableId,
             Replica = _driver,
+            OnLocalTime = warnings is null ? null : () => warnings.OnLocalTime("its key"),
         };
     }
 

@@ -11,7 +11,7 @@ public static partial class TableEnumerable
     /// <summary>Returns the rows whose indexed string starts with a prefix of at most 512 bytes, in index order.</summary>
     public static IndexSnapshot<string, TKey, TValue> StartingWith<TKey, TValue>(
         this IndexSnapshot<string, TKey, TValue> source, string prefix)
-        where TKey : notnull => source.WithStringPrefix(prefix);
+        where TKey : notnull => source.StartingWithText(prefix);
 
     /// <summary>Returns the rows of this node's replica whose indexed string starts with a prefix of at most 512 bytes, in index order.</summary>
     public static IndexSnapshot<string, TKey, TValue> StartingWith<TKey, TValue>(

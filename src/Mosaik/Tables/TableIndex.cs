@@ -1,11 +1,16 @@
+using Mosaik.Collections.Persistent;
+using Mosaik.Collections.Protocol;
+using Mosaik.Postcard;
+using Mosaik.Tables.Driver;
 using Mosaik.Tables.Protocol;
 
 namespace Mosaik.Collections;
 
-/// <summary>A secondary index, which finds and orders the rows of a table by members of their values. The handle is thread-safe.</summary>
+/// <summary>A secondary index, which finds and orders the rows of a table by members of their values or keys. The handle is thread-safe.</summary>
 /// <remarks>
 /// Synchronous reads use this node's replica, which may be stale. For a linearizable query, use <see cref="Database.GetSnapshotAsync"/>.
-/// Reads throw <see cref="CollectionOfflineException"/> while the index is being built, and after it was dropped.
+/// Reads throw <see cref="CollectionOfflineException"/> while the index is being built, and after it was dropped. A query throws
+/// <see cref="InvalidOperationException"/> if the index's answer would differ from the members' own <c>Equals</c> and <c>CompareTo</c>.
 /// </remarks>
 /// <typeparam name="TIndexKey">The type of the indexed member, or a tuple of the indexed members.</typeparam>
 /// <typeparam name="TKey">The type of the table's keys.</typeparam>
@@ -14,8 +19,10 @@ public class TableIndex<TIndexKey, TKey, TValue>
     where TKey : notnull
 {
     private readonly DatabaseSchema _schema;
+    private readonly QueryWarnings _warnings;
 
-    internal TableIndex(DatabaseSchema schema, Table<TKey, TValue> table, IndexBinding binding) => (_schema, Table, Binding) = (schema, table, binding);
+    internal TableIndex(DatabaseSchema schema, Table<TKey, TValue> table, IndexBinding binding) =>
+        (_schema, Table, Binding, _warnings) = (schema, table, binding, new(schema.Handle.View.Instance.Group.NodeContext, table.StoreId));
 
     internal Table<TKey, TValue> Table { get; }
 
@@ -37,7 +44,59 @@ public class TableIndex<TIndexKey, TKey, TValue>
     /// <inheritdoc cref="IndexSnapshot{TIndexKey, TKey, TValue}.Range"/>
     public IndexSnapshot<TIndexKey, TKey, TValue> Range(TIndexKey from, TIndexKey to) => Snapshot().Range(from, to);
 
+    /// <inheritdoc cref="IndexSnapshot{TIndexKey, TKey, TValue}.StartingWithText"/>
+    public IndexSnapshot<TIndexKey, TKey, TValue> StartingWithText(string prefix) => Snapshot().StartingWithText(prefix);
+
     internal IndexSnapshot<TIndexKey, TKey, TValue> Wrap(TableSnapshot<TKey, TValue> rows) => new(this, rows);
 
     internal byte[] EncodeKey(TIndexKey key, bool isBound = false) => Binding.EncodeKey(key, Definition.Members.Length, isBound, out _);
+
+    /// <summary>Throws if the index would answer a query differently from C#.</summary>
+    /// <param name="entries">All entries of the index.</param>
+    /// <param name="from">The leading members that a row must have, or the start of a range.</param>
+    /// <param name="count">The number of members in <paramref name="from"/>.</param>
+    /// <param name="to">The end of the range, if the query is a range.</param>
+    internal void CheckQuery<T>(Tree<StoredItem> entries, T from, int count, Optional<T> to = default)
+    {
+        if (Binding.Agreement is not { } agreement || Binding.GetValues(from, count) is not { } start)
+            return;
+        var end = to.HasValue ? Binding.GetValues(to.Value, count) : null;
+        if (to.HasValue && end is null)
+            return;
+        lock (agreement.SyncRoot)
+        {
+            agreement.Advance(entries);
+            var place = agreement.MixesLocalTimes(start, end) ? $"the index {Definition.Name}" : null;
+            if (place is not null)
+                _warnings.OnLocalTime(place);
+            if (!agreement.Agrees(start, end))
+                throw _warnings.Refuse(place is null ? QueryWarnings.DescribeOrder(Definition.Name) : QueryWarnings.DescribeLocalTime(place));
+        }
+
+        if (end is not null)
+            CheckOrder(entries); // each range of a misordered index costs a scan, which the operator must know
+    }
+
+    /// <summary>Reports entries that are not in the order of their members. The caller may not depend on the order, so this is only a suspicion.</summary>
+    internal void CheckOrder(Tree<StoredItem> entries)
+    {
+        if (Binding.Agreement is not { } agreement)
+            return;
+        lock (agreement.SyncRoot)
+        {
+            agreement.Advance(entries);
+            if (!agreement.IsOrdered)
+                _warnings.OnWrongOrder(Definition.Name);
+        }
+    }
+
+    /// <summary>Warns if no row has a prefix that ends with a whole string, although a longer string starts with that string.</summary>
+    internal void CheckWholeString(Tree<StoredItem> entries, byte[] prefix, int count)
+    {
+        if (_warnings.HasWarnedOfPrefix || Definition.Members[count - 1].Type != IndexType.String)
+            return;
+        var position = entries.FindPosition(prefix);
+        if (position < entries.Count && entries[position].KeyBytes is var next && !next.StartsWith(prefix) && next.StartsWith(prefix.AsSpan(..^1)))
+            _warnings.OnPartialString(Definition.Name);
+    }
 }

@@ -42,6 +42,9 @@ public class TableSnapshot<TKey, TValue> : IReadOnlyCollection<TableRow<TKey, TV
     /// <summary>Gets a change feed checkpoint. Watching from this checkpoint delivers the changes made after the snapshot.</summary>
     public TableCheckpoint Checkpoint { get; }
 
+    /// <summary>All rows or index entries, including those outside this range. Reading them is not recorded in a transaction.</summary>
+    internal Tree<StoredItem> Items => _rows;
+
     private bool HasSignedEnums => _codec.KeyEncoder.HasSignedEnums && _rows.Count > 0 && _rows[0] is not IndexEntry;
 
     /// <summary>Finds the row of a key.</summary>

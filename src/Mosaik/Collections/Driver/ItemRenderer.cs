@@ -1,4 +1,5 @@
 using Mosaik.Codecs.Json;
+using Mosaik.Collections.Persistent;
 using Mosaik.Collections.Protocol;
 using Mosaik.Postcard;
 using Mosaik.Postcard.Layouts;
@@ -41,9 +42,13 @@ internal sealed class ItemRenderer(IReadOnlyList<(string Role, string TypeName, 
     /// The page stops before the position <paramref name="end"/>.
     /// </summary>
     /// <returns>The rows with their positions, and the position at which the next page starts, or null at the end.</returns>
-    public (List<(int Position, string[] Cells)> Rows, int? Next) ReadPage(CollectionState state, int start, string search, int end = int.MaxValue)
+    public (List<(int Position, string[] Cells)> Rows, int? Next) ReadPage(CollectionState state, int start, string search, int end = int.MaxValue) =>
+        ReadPage(state.Items, start, search, end);
+
+    /// <summary>Returns the next page of a collection's items or of an index's entries.</summary>
+    public (List<(int Position, string[] Cells)> Rows, int? Next) ReadPage(Tree<StoredItem> items, int start, string search, int end)
     {
-        end = Math.Min(end, state.Items.Count);
+        end = Math.Min(end, items.Count);
         var matcher = new JsonSearch(search);
         List<(int, string[])> rows = [];
         var position = start;
@@ -52,7 +57,7 @@ internal sealed class ItemRenderer(IReadOnlyList<(string Role, string TypeName, 
         {
             if (position - start >= MaxScannedItems || scannedBytes >= MaxScannedBytes)
                 break;
-            var item = state.Items[position];
+            var item = items[position];
             string[] cells = [.. _transcoders.Select((transcoder, part) => FormatCell(transcoder, item.GetPart(part).ToArray()))];
             scannedBytes += item.Bytes.Length;
             if (Array.Exists(cells, matcher.IsMatch))

@@ -20,8 +20,8 @@ internal sealed class TableMachine(UniqueId signature, TableDriver driver)
 {
     public UniqueId Signature => signature; // a fingerprint of the table's definition
 
-    // All commands of a database have level 1, but a group rewinds its clock only at a higher level.
-    public int MaxFeatureLevel => driver.IsDatabase ? AgreedClock.RewindLevel : TableCommand.RangeLevel;
+    // Level 2 of a database has no command. It lets the group rewind its clock.
+    public int MaxFeatureLevel => driver.IsDatabase ? IndexDefinition.KeyMemberLevel : TableCommand.RangeLevel;
 
     public IStateSync StateSync { get; } =
         (driver.IsDatabase ? DatabaseKind.Instance.Sync : TableKind.Instance.Sync) with { RetainedCommands = driver.Limits.MaxRetainedCommands };
@@ -90,6 +90,8 @@ internal sealed class TableMachine(UniqueId signature, TableDriver driver)
 
     public int GetFeatureLevel(ReadOnlySpan<byte> command, IDatumCodec<byte[]> codec) => command switch
     {
+        [>= TableCommand.FirstDatabaseTag, ..] when driver.IsDatabase && TableCommand.Decode(command, isDatabase: true) is TableCommand.Declare declare =>
+            declare.Indexes.Max(static index => IndexDefinition.Decode(index)?.FeatureLevel) ?? 1,
         _ when driver.IsDatabase => 1,
         [>= TableCommand.FirstTagOfLevel4, ..] => 4,
         [>= TableCommand.FirstTagOfLevel3, ..] => 3,

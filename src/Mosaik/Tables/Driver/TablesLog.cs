@@ -35,4 +35,12 @@ internal static partial class TablesLog
 
     [LoggerMessage(5700, LogLevel.Warning, "Database '{Store:N}': this release may misread rows, because {Reason}. StrictnessLevel 2 refuses such a release.")]
     public static partial void TypeChanged(ILogger logger, StoreId store, string reason);
+
+    [LoggerMessage(5860, LogLevel.Warning, "Table '{Store:N}': a query can give other rows or another order than LINQ, because {Reason}. "
+        + "StrictnessLevel 2 refuses such queries.")]
+    public static partial void QueryMayDisagree(ILogger logger, StoreId store, string reason);
+
+    [LoggerMessage(5861, LogLevel.Warning, "Table '{Store:N}': StartingWith found no row in the index {Index}, although a longer string starts with its argument. "
+        + "On a composite index, StartingWith compares whole members. To search by the start of a string, call StartingWithText.")]
+    public static partial void PrefixMatchesWholeString(ILogger logger, StoreId store, string index);
 }

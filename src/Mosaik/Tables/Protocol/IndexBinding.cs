@@ -5,6 +5,7 @@ using Mosaik.Codecs.Protocol;
 using Mosaik.Collections;
 using Mosaik.Postcard;
 using Mosaik.Primitives;
+using Mosaik.Tables.Protocol.Databases;
 
 namespace Mosaik.Tables.Protocol;
 
@@ -18,8 +19,23 @@ internal abstract class IndexBinding(ulong tableId, bool isUnique, IndexMemberBi
 
     public string Name => Definition.Name;
 
+    public IndexMemberBinding[] Members => members;
+
+    /// <summary>Checks the queries, or is null if all members compare exactly like their index keys.</summary>
+    public IndexAgreement? Agreement { get; private set; }
+
     /// <summary>Whether all members are verbatim (<see cref="VerbatimMembers"/>), so that an explicit key always equals the deserialized members.</summary>
     public abstract bool IsVerbatim { get; }
+
+    /// <summary>Creates the <see cref="Agreement"/> if a member needs it. The method must precede the first query.</summary>
+    public void CheckQueries() => Agreement = Array.Exists(members, static member => member.HasOwnEquality || member.ComparesWallClock) ? new(this) : null;
+
+    /// <summary>Returns the leading members of a query's key, or null if the application's code throws for them.</summary>
+    public IndexValue[]? GetValues(object? key, int count) =>
+        IndexTypes.Probe<IndexValue[]>(() => [.. members.Take(count).Select((member, i) => member.Describe(count > 1 && key is ITuple tuple ? tuple[i] : key))]);
+
+    /// <summary>Returns the members of a row, or null if this release cannot read them. The status reports such rows.</summary>
+    public abstract IndexValue[]? ReadValues(IndexEntry entry);
 
     /// <summary>Encodes the leading members of a key. Several members are passed as a tuple.</summary>
     /// <param name="key">The member, or the tuple.</param>
@@ -62,11 +78,13 @@ internal abstract class IndexBinding(ulong tableId, bool isUnique, IndexMemberBi
         var writer = new PostcardWriter(stackalloc byte[256]);
         try
         {
-            Definition.WriteKey(json, ref writer);
+            Definition.WriteKey(sortKey: [], json, ref writer);
             var extractedLength = writer.Position;
             foreach (var member in members)
             {
-                if (member.WriteKey(member.GetLeaf(value, depth: 0), ref writer) == IndexKeyKind.Invalid
+                if (member.Member.IsInKey)
+                    writer.WriteByte(IndexKeyWriter.Invalid); // as extracted without a sort key
+                else if (member.WriteKey(member.GetLeaf(value, depth: 0), ref writer) == IndexKeyKind.Invalid
                     || !writer.Written[..extractedLength].StartsWith(writer.Written[extractedLength..]))
                     return member;
             }
@@ -86,8 +104,12 @@ internal abstract class IndexBinding(ulong tableId, bool isUnique, IndexMemberBi
 /// <inheritdoc/>
 internal sealed class IndexBinding<TValue>(ulong tableId, bool isUnique, IndexMemberBinding[] members, ValueCodec<TValue> codec) : IndexBinding(tableId, isUnique, members)
 {
-    public override bool IsVerbatim { get; } = Array.TrueForAll(members, static member => member.IsVerbatim)
-        && codec.Format.GetCodec<TValue>() is JsonDatumCodec<TValue> json && VerbatimMembers.HasStandardContracts(json.Options);
+    public override bool IsVerbatim { get; } = Array.TrueForAll(members, member => member.Member.IsInKey
+        || (member.IsVerbatim && codec.Format.GetCodec<TValue>() is JsonDatumCodec<TValue> json && VerbatimMembers.HasStandardContracts(json.Options)));
+
+    public override IndexValue[]? ReadValues(IndexEntry entry) => IndexTypes.Probe(() => entry.KeyKind != IndexKeyKind.Invalid && codec.TryDecode(entry.Row.GetPart(1), out var value)
+        ? Array.ConvertAll(Members, member => member.Describe(member.GetMember(value), entry.Row))
+        : null);
 
     public override string? FindMismatch(ReadOnlySpan<byte> json)
     {
@@ -110,13 +132,42 @@ internal sealed class IndexBinding<TValue>(ulong tableId, bool isUnique, IndexMe
 /// <param name="Name">The C# name, such as "Order.Address.City".</param>
 /// <param name="Path">The properties from the row's value to the leaf.</param>
 /// <param name="KeyDepth">The number of properties that the application's lambda names. Further properties unwrap a strongly typed id.</param>
-/// <param name="Leaf">The contract that serializes the leaf.</param>
-internal sealed record IndexMemberBinding(IndexMember Member, string Name, JsonPropertyInfo[] Path, int KeyDepth, JsonTypeInfo Leaf)
+/// <param name="Leaf">The contract that serializes the leaf, or null for a member of the table's key, which has a built-in type.</param>
+internal sealed record IndexMemberBinding(IndexMember Member, string Name, JsonPropertyInfo[] Path, int KeyDepth, JsonTypeInfo? Leaf)
 {
     /// <summary>Whether the path and the leaf are verbatim (<see cref="VerbatimMembers"/>).</summary>
     public bool IsVerbatim { get; init; }
 
-    public IndexMemberBinding IgnoringCase() => this with { Member = Member with { IgnoresCase = Member.Type is IndexType.String or IndexType.Scalar } };
+    /// <summary>Whether the member's type may consider values equal whose index keys differ, or has a <see cref="Compare"/>.</summary>
+    public bool HasOwnEquality { get; init; }
+
+    /// <summary>The order that the member's type defines, or null if it has none or is a built-in type.</summary>
+    public Comparison<object>? Compare { get; init; }
+
+    /// <summary>Whether the member is a <see cref="DateTime"/>, and local times differ from UTC on this machine.</summary>
+    public bool ComparesWallClock { get; init; }
+
+    // The application has asked for this order, so it replaces the order of the type.
+    public IndexMemberBinding IgnoringCase() =>
+        Member.Type is IndexType.String or IndexType.Scalar ? this with { Member = Member with { IgnoresCase = true }, Compare = null } : this;
+
+    /// <summary>Returns what the application's lambda would return for a row's value.</summary>
+    public object? GetMember(object? value) => Member.IsInKey ? null : Path.Take(KeyDepth).Aggregate(value, static (owner, step) => owner is null ? null : step.Get?.Invoke(owner));
+
+    /// <summary>Pairs a value of the member with its index key. For a row, a member of the table's key is extracted from the row.</summary>
+    public IndexValue Describe(object? value, TableItem? row = null)
+    {
+        var writer = new PostcardWriter([]);
+        try
+        {
+            _ = row is not null && Member.IsInKey ? KeyFieldPath.WriteKey(Member, row.KeyBytes, ref writer) : WriteKey(GetLeaf(value, KeyDepth), ref writer);
+            return new(value, writer.Written.ToArray(), HasOwnEquality ? value?.GetHashCode() ?? 0 : 0, IndexTypes.ReadClock(value));
+        }
+        finally
+        {
+            writer.Dispose();
+        }
+    }
 
     /// <summary>Follows the path from the object at a depth. Returns null if an object on the path is null.</summary>
     public object? GetLeaf(object? value, int depth)
@@ -126,7 +177,7 @@ internal sealed record IndexMemberBinding(IndexMember Member, string Name, JsonP
         return value;
     }
 
-    public byte[] Serialize(object? leaf) => leaf is null ? [.. "null"u8] : JsonSerializer.SerializeToUtf8Bytes(leaf, Leaf);
+    public byte[] Serialize(object? leaf) => leaf is null || Leaf is null ? [.. "null"u8] : JsonSerializer.SerializeToUtf8Bytes(leaf, Leaf);
 
     public IndexKeyKind WriteKey(object? leaf, ref PostcardWriter writer) =>
         leaf is not null && IndexTypes.TryWrite(ref writer, leaf, Member.IgnoresCase) ? IndexKeyKind.Value : Member.WriteKey(Serialize(leaf), ref writer);

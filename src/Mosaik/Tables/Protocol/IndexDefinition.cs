@@ -5,7 +5,7 @@ using Mosaik.Primitives;
 namespace Mosaik.Tables.Protocol;
 
 /// <summary>
-/// The replicated definition of a secondary index, which extracts index keys from JSON values without the application's types
+/// The replicated definition of a secondary index, which extracts index keys from rows without the application's types
 /// (docs/protocol/index-keys.md). All replicas must extract the same keys, so any change in a result needs a new feature level.
 /// </summary>
 /// <remarks>No index key is a prefix of another key of the same index, and no member of a key starts with the byte ff.</remarks>
@@ -14,6 +14,9 @@ internal sealed class IndexDefinition
     public const int MaxMembers = 4;
     public const int MaxKeyBytes = MaxMembers * IndexKeyWriter.MaxMemberBytes;
     public const int MaxEncodedBytes = 64 * 1024;
+
+    /// <summary>The feature level of a database that has an index over a member of a table's key.</summary>
+    public const int KeyMemberLevel = 3;
 
     public IndexDefinition(ulong tableId, bool isUnique, params IndexMember[] members)
     {
@@ -41,6 +44,8 @@ internal sealed class IndexDefinition
 
     public byte[] Encoded { get; }
 
+    public int FeatureLevel => Array.Exists(Members, static member => member.IsInKey) ? KeyMemberLevel : 1;
+
     /// <summary>The JSON paths of the members, such as "Customer+Address.City". Several indexes can have the same name.</summary>
     public string Name => field ??= string.Join('+', Members.Select(static member => member.Name));
 
@@ -62,11 +67,11 @@ internal sealed class IndexDefinition
         return reader.IsAtEnd ? new(tableId, isUnique, members) : null;
     }
 
-    /// <summary>Appends the index key of a row's value. The method accepts any bytes, and never throws.</summary>
-    public IndexKeyKind WriteKey(scoped ReadOnlySpan<byte> json, ref PostcardWriter writer) => WriteKey(json, ref writer, out _);
+    /// <summary>Appends the index key of a row. The method accepts any bytes, and never throws.</summary>
+    public IndexKeyKind WriteKey(scoped ReadOnlySpan<byte> sortKey, scoped ReadOnlySpan<byte> json, ref PostcardWriter writer) => WriteKey(sortKey, json, ref writer, out _);
 
     /// <summary>Appends the index key. The key is <i>explicit</i> if it is valid, and assumes neither a default nor a time zone.</summary>
-    public IndexKeyKind WriteKey(scoped ReadOnlySpan<byte> json, ref PostcardWriter writer, out bool isExplicit)
+    public IndexKeyKind WriteKey(scoped ReadOnlySpan<byte> sortKey, scoped ReadOnlySpan<byte> json, ref PostcardWriter writer, out bool isExplicit)
     {
         isExplicit = true;
         Span<JsonLocation> locations = stackalloc JsonLocation[MaxMembers];
@@ -75,8 +80,12 @@ internal sealed class IndexDefinition
         for (var i = 0; i < Members.Length; i++)
         {
             var (start, length, missingDepth) = locations[i];
-            var memberKind = Members[i].WriteKey(missingDepth is { } depth ? Members[i].Path[depth].Default : json.Slice(start, length), ref writer);
+            var memberKind = Members[i].IsInKey
+                ? KeyFieldPath.WriteKey(Members[i], sortKey, ref writer)
+                : Members[i].WriteKey(missingDepth is { } depth ? Members[i].Path[depth].Default : json.Slice(start, length), ref writer);
             kind = memberKind > kind ? memberKind : kind;
+            if (Members[i].IsInKey)
+                continue;
             isExplicit &= missingDepth is null && memberKind != IndexKeyKind.Invalid && (Members[i].Type != IndexType.Timestamp || memberKind == IndexKeyKind.Null
                 || json.Slice(start, length) is [.., (byte)'Z', _] or [.., (byte)'+' or (byte)'-', _, _, (byte)':', _, _, _]);
         }
@@ -84,10 +93,11 @@ internal sealed class IndexDefinition
         return kind;
     }
 
+    /// <summary>Returns the index key of a value. The members of the table's key are invalid in it.</summary>
     public byte[] GetKey(ReadOnlySpan<byte> json, out IndexKeyKind kind)
     {
         var writer = new PostcardWriter(stackalloc byte[128]);
-        kind = WriteKey(json, ref writer);
+        kind = WriteKey(sortKey: [], json, ref writer);
         var key = writer.Written.ToArray();
         writer.Dispose();
         return key;

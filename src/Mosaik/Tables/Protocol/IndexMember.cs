@@ -16,6 +16,8 @@ internal sealed record IndexMember(IndexType Type, params IndexStep[] Path)
 {
     public const int MaxDepth = 8;
 
+    private const uint KeyMemberFlag = 16; // added to the encoded type
+
     private static readonly SearchValues<byte> TimestampCharacters = SearchValues.Create("0123456789-+:.TZ"u8);
 
     /// <summary>Whether ASCII letters in a string value are converted to lowercase.</summary>
@@ -26,11 +28,16 @@ internal sealed record IndexMember(IndexType Type, params IndexStep[] Path)
 
     public (byte[] Name, Int128 Value)[] EnumNames { get; init; } = [];
 
-    public string Name => Path is [] ? "value" : string.Join('.', Path.Select(static step => Encoding.UTF8.GetString(step.Name)));
+    /// <summary>The <see cref="KeyFieldPath"/> of a member of the table's key, whose <see cref="Path"/> is only its name. Otherwise empty.</summary>
+    public byte[] KeySteps { get; init; } = [];
+
+    public bool IsInKey => KeySteps.Length > 0;
+
+    public string Name => Path is [] ? IsInKey ? "key" : "value" : (IsInKey ? "key." : "") + string.Join('.', Path.Select(static step => Encoding.UTF8.GetString(step.Name)));
 
     public static IndexMember? Decode(ref PostcardReader reader)
     {
-        if (!reader.TryReadVariant((uint)IndexType.Scalar + 1, out var type) || !reader.TryReadBool(out var ignoresCase)
+        if (!reader.TryReadVariant(2 * KeyMemberFlag, out var type) || type % KeyMemberFlag > (uint)IndexType.Scalar || !reader.TryReadBool(out var ignoresCase)
             || !reader.TryReadBool(out var ignoresNameCase) || !reader.TryReadCount(2, out var depth) || depth > MaxDepth)
             return null;
         var path = new IndexStep[depth];
@@ -51,12 +58,13 @@ internal sealed record IndexMember(IndexType Type, params IndexStep[] Path)
             names[i] = (name.ToArray(), value);
         }
 
-        return new((IndexType)type, path) { IgnoresCase = ignoresCase, IgnoresNameCase = ignoresNameCase, EnumNames = names };
+        var member = new IndexMember((IndexType)(type % KeyMemberFlag), path) { IgnoresCase = ignoresCase, IgnoresNameCase = ignoresNameCase, EnumNames = names };
+        return type < KeyMemberFlag ? member : reader.TryReadBytes(out var steps) && !steps.IsEmpty ? member with { KeySteps = steps.ToArray() } : null;
     }
 
     public void Encode(ref PostcardWriter writer)
     {
-        writer.WriteVariant((uint)Type);
+        writer.WriteVariant((uint)Type + (IsInKey ? KeyMemberFlag : 0));
         writer.WriteBool(IgnoresCase);
         writer.WriteBool(IgnoresNameCase);
         writer.WriteCount(Path.Length);
@@ -72,6 +80,9 @@ internal sealed record IndexMember(IndexType Type, params IndexStep[] Path)
             writer.WriteBytes(name);
             writer.WriteInt128(value);
         }
+
+        if (IsInKey)
+            writer.WriteBytes(KeySteps);
     }
 
     /// <summary>Appends the key of the member's JSON value.</summary>

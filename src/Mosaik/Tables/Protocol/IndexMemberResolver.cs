@@ -23,13 +23,13 @@ internal sealed class IndexMemberResolver(JsonTypeInfo root, LambdaExpression la
     private JsonTypeInfo? _contract; // the contract at the end of the path; null if that property has its own converter
 
     public static MosaikConfigurationException Refuse(LambdaExpression member, string reason, string fix) =>
-        new("DatabaseSchema", $"cannot index the member {member} of {member.Parameters[0].Type.GetDisplayName()}, because {reason}. {fix}");
+        new("DatabaseSchema", $"cannot index the member {member} of {member.Parameters[^1].Type.GetDisplayName()}, because {reason}. {fix}");
 
     /// <exception cref="MosaikConfigurationException">The member cannot be indexed.</exception>
     public IndexMemberBinding Resolve<TMember>()
     {
         _contract = root;
-        var names = GetNames(lambda.Body);
+        var names = GetNames(lambda);
         foreach (var name in names)
             Descend(name);
         while (_contract is { PolymorphismOptions: null } wrapper && wrapper.HasProperties()
@@ -41,8 +41,13 @@ internal sealed class IndexMemberResolver(JsonTypeInfo root, LambdaExpression la
         var leaf = _contract ?? CreateConverterContract<TMember>(_cases[^1][0].Property);
         var member = IndexTypes.Describe(leaf, hasConverter: _contract?.HasCustomConverter() ?? true, Refuse);
         var binding = new IndexMemberBinding(member, string.Join('.', names.Prepend(root.Type.GetDisplayName())), [.. _path], names.Length, leaf);
+        var compare = IndexTypes.FindOwnOrder<TMember>();
         return binding with
         {
+            Compare = compare,
+            HasOwnEquality = compare is not null || IndexTypes.FindBuiltInType(leaf.Type) is null
+                || !_path.Skip(names.Length).All(static wrapped => IndexTypes.HasGeneratedEquality(wrapped.DeclaringType)),
+            ComparesWallClock = IndexTypes.ComparesWallClock(typeof(TMember)),
             IsVerbatim = VerbatimMembers.IsVerbatim(leaf) && _cases.SelectMany(static cases => cases).All(static step => VerbatimMembers.IsVerbatim(step.Owner, step.Property)),
             Member = member with
             {
@@ -52,18 +57,21 @@ internal sealed class IndexMemberResolver(JsonTypeInfo root, LambdaExpression la
         };
     }
 
-    private string[] GetNames(Expression? expression) => expression switch
+    /// <summary>Returns the C# names on a lambda's path.</summary>
+    public static string[] GetNames(LambdaExpression lambda) => GetNames(lambda, lambda.Body);
+
+    private static string[] GetNames(LambdaExpression lambda, Expression? expression) => expression switch
     {
         ParameterExpression => [],
-        MemberExpression { Member.Name: "Value", Expression: { } owner } when Nullable.GetUnderlyingType(owner.Type) is not null => GetNames(owner),
-        MemberExpression access => [.. GetNames(access.Expression), access.Member.Name],
-        UnaryExpression { NodeType: ExpressionType.Convert } cast when Nullable.GetUnderlyingType(cast.Type) == cast.Operand.Type => GetNames(cast.Operand),
+        MemberExpression { Member.Name: "Value", Expression: { } owner } when Nullable.GetUnderlyingType(owner.Type) is not null => GetNames(lambda, owner),
+        MemberExpression access => [.. GetNames(lambda, access.Expression), access.Member.Name],
+        UnaryExpression { NodeType: ExpressionType.Convert } cast when Nullable.GetUnderlyingType(cast.Type) == cast.Operand.Type => GetNames(lambda, cast.Operand),
         UnaryExpression { NodeType: ExpressionType.Convert or ExpressionType.TypeAs } =>
-            throw Refuse("the lambda contains a cast", "Use the member's own type, and declare a member of a subclass in the base class"),
+            throw Refuse(lambda, "the lambda contains a cast", "Use the member's own type, and declare a member of a subclass in the base class"),
         MethodCallExpression { Method.Name: "ToLower" or "ToUpper" or "ToLowerInvariant" or "ToUpperInvariant" } =>
-            throw Refuse("the replicas cannot call methods", "Remove the call, and pass ignoreAsciiCase: true"),
-        NewExpression => throw Refuse("the lambda creates an object", "Pass one lambda for each member"),
-        _ => throw Refuse("the lambda is not a path of members, such as o => o.Address.City", UseStoredProperty),
+            throw Refuse(lambda, "the replicas cannot call methods", "Remove the call, and pass ignoreAsciiCase: true"),
+        NewExpression => throw Refuse(lambda, "the lambda creates an object", "Pass one lambda for each member"),
+        _ => throw Refuse(lambda, "the lambda is not a path of members, such as o => o.Address.City", UseStoredProperty),
     };
 
     private void Descend(string name)

@@ -32,11 +32,21 @@ internal sealed class RowCodec<TKey, TValue>(StoreId store, ValueCodec<TValue> v
     /// </summary>
     public TableKeyEncoder KeyEncoder { get => field ??= TableKeyEncoder.Create<TKey>(); set; }
 
+    /// <summary>Receives each use of a key that contains a local <see cref="DateTime"/>. It is null if local times equal UTC.</summary>
+    public Action? OnLocalTime { get; init; }
+
     public byte[] EncodeSortKey(TKey key) => EncodeBound(key).SortKey;
 
     /// <summary>Encodes a key for use as the start or end of a key range.</summary>
-    public KeyBound EncodeBound(TKey key) =>
-        key is null ? throw new ArgumentNullException(nameof(key)) : KeyEncoder.EncodeBound(CanonicalCodec<TKey>.Instance.Converter.Encode(in key));
+    public KeyBound EncodeBound(TKey key)
+    {
+        if (key is null)
+            throw new ArgumentNullException(nameof(key));
+        var bytes = CanonicalCodec<TKey>.Instance.Converter.Encode(in key);
+        if (OnLocalTime is not null && KeyEncoder.HasLocalTime(bytes))
+            OnLocalTime();
+        return KeyEncoder.EncodeBound(bytes);
+    }
 
     /// <summary>
     /// Encodes a write that sets a row. Unknown fields in <paramref name="originalRow"/>, which another application version has written, are

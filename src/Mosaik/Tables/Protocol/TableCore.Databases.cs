@@ -92,7 +92,7 @@ internal sealed partial class TableCore
             foreach (var index in write.Kind == WriteKind.Set ? GetTable(write).Indexes : [])
             {
                 var key = new PostcardWriter(buffer);
-                if (index.IsEnforced && index.Definition.WriteKey(write.Value, ref key) == IndexKeyKind.Value)
+                if (index.IsEnforced && index.Definition.WriteKey(write.WithoutId().SortKey, write.Value, ref key) == IndexKeyKind.Value)
                 {
                     var hash = default(HashCode);
                     hash.Add(index.Definition.Id);

@@ -77,6 +77,25 @@ internal sealed class TableKeyEncoder
         }
     }
 
+    /// <summary>Whether an application's key has a <see cref="DateTime"/> of the local kind, which postcard marks with a suffix.</summary>
+    public bool HasLocalTime(ReadOnlySpan<byte> key)
+    {
+        var suffix = "+00:00"u8;
+        if (_converters is null || key.IndexOf(suffix) < 0)
+            return false;
+        scoped var reader = new PostcardReader(key);
+        var writer = new PostcardWriter(stackalloc byte[128]);
+        var hasLocalTime = false;
+        foreach (var field in _fields)
+        {
+            hasLocalTime |= field.Write(ref reader, ref writer, null) && field.TypeName is "timestamp" or "nullable [timestamp]"
+                && key[..^reader.Remaining].EndsWith(suffix);
+        }
+
+        writer.Dispose();
+        return hasLocalTime;
+    }
+
     /// <summary>Returns the range of sort keys that start with a prefix. A string prefix omits its two-byte terminator.</summary>
     public (KeyBound From, KeyBound To) GetPrefixRange<TPrefix>(TPrefix prefix)
     {

@@ -12,11 +12,20 @@ internal sealed class IndexAudit(IndexBinding[] indexes)
     private readonly IndexBinding[] _indexes = Array.FindAll(indexes, static index => !index.IsVerbatim);
     private ulong _checkedRevision; // keeping the checked state instead would keep its removed rows in memory
 
-    public bool IsNeeded => _indexes.Length > 0;
+    public bool IsNeeded => _indexes.Length > 0 || Array.Exists(indexes, static index => index.Agreement is not null);
 
     /// <summary>Checks the rows that were written since the last call that returned null.</summary>
     public SchemaProblem? FindMissedRow(DatabaseState state, CancellationToken cancellationToken)
     {
+        // This spares the next query the work, and releases the removed rows of an index that nobody queries.
+        foreach (var index in indexes)
+        {
+            if (index.Agreement is not { } agreement || state.FindIndex(index.Definition.Id) is not { } current)
+                continue;
+            lock (agreement.SyncRoot)
+                agreement.Advance(current.Entries);
+        }
+
         foreach (var index in state.Revision == _checkedRevision ? [] : _indexes)
         {
             var tableId = index.Definition.TableId;

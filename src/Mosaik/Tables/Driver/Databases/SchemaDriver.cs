@@ -152,6 +152,7 @@ internal sealed partial class SchemaDriver(SchemaRegistry registry, DatabaseView
             var (startedAt, historyDiscarded) = (Context.Now, driver.HistoryDiscarded);
             var catalog = GetCatalog();
             var guardRefusal = await Guard.CheckAsync(catalog, _stopSource.Token).ConfigureAwait(false);
+            guardRefusal ??= await ActivateIndexLevelAsync().ConfigureAwait(false);
             if ((PlanUnsealing() ?? CheckDeclaration(catalog, guardRefusal, readiness)) is { } declaration)
             {
                 await driver.ExecuteAsync(declaration, historyDiscarded, _stopSource.Token).ConfigureAwait(false);
@@ -168,6 +169,22 @@ internal sealed partial class SchemaDriver(SchemaRegistry registry, DatabaseView
             _stopSource.Token.ThrowIfCancellationRequested();
             TablesLog.DeclarationInterrupted(logger, Instance.StoreId, error.Message);
             return RetryDelay;
+        }
+    }
+
+    /// <summary>Returns why the members cannot build this release's indexes yet, or null.</summary>
+    private async Task<SchemaProblem?> ActivateIndexLevelAsync()
+    {
+        try
+        {
+            await Instance.Group.ActivateFeatureLevelAsync(indexes.Max(static index => (int?)index.Definition.FeatureLevel) ?? 1, _stopSource.Token).ConfigureAwait(false);
+            return null;
+        }
+        catch (GroupOfflineException error) when (error.Reason == OfflineReason.UpgradePending)
+        {
+            return new(
+                SchemaProblemKind.Refused, $"an index over a member of a key needs a newer version of Mosaik on all members: {error.Message.TrimEnd('.')}",
+                "Upgrade the library in one release, and add the index in the next");
         }
     }
 

@@ -40,7 +40,7 @@ internal abstract class IndexEntry(TableItem row) : StoredItem
     public static IndexEntry Create(IndexDefinition definition, TableItem row)
     {
         var writer = new PostcardWriter(stackalloc byte[128]);
-        var kind = definition.WriteKey(row.GetPart(1), ref writer);
+        var kind = definition.WriteKey(row.KeyBytes, row.GetPart(1), ref writer);
         var key = writer.Written;
         var length = HeaderBytes + key.Length + row.KeyBytes.Length;
         IndexEntry entry = length switch
@@ -65,7 +65,7 @@ internal abstract class IndexEntry(TableItem row) : StoredItem
     public static int Measure(IndexDefinition definition, TableItem row, out bool isExplicit)
     {
         var writer = new PostcardWriter(stackalloc byte[128]);
-        definition.WriteKey(row.GetPart(1), ref writer, out isExplicit);
+        definition.WriteKey(row.KeyBytes, row.GetPart(1), ref writer, out isExplicit);
         var length = HeaderBytes + writer.Position + row.KeyBytes.Length;
         writer.Dispose();
         return Overhead + length switch { <= 16 => 16, <= 24 => 24, <= 32 => 32, <= 48 => 48, <= MaxInlineBytes => MaxInlineBytes, _ => ArrayOverhead + length };

@@ -1,0 +1,236 @@
+using System.Globalization;
+using System.Text.Json;
+using System.Text.Json.Serialization;
+using Mosaik.Collections;
+using Mosaik.Primitives;
+using Mosaik.Testing;
+using Mosaik.Tests.Networking;
+
+namespace Mosaik.Tests.Tables;
+
+/// <summary>An index gives the answer of LINQ over the same rows, and refuses exactly the queries for which it cannot.</summary>
+[Collection(nameof(IndexCorpusTests))] // the time zone belongs to the process
+public sealed class IndexAgreementTests : IDisposable
+{
+    private const int MayDisagree = 5860, WholeString = 5861;
+
+    private static readonly DatumFormat Format = DatumFormat.Json(new JsonSerializerOptions
+    {
+        Converters =
+        {
+            new TextConverter<Invoice>(static id => $"INV-{id.Number}", static text => new(int.Parse(text[4..], CultureInfo.InvariantCulture))),
+            new TextConverter<Money>(static money => FormattableString.Invariant($"{money.Amount} EUR"), static text => new(decimal.Parse(text[..^4], CultureInfo.InvariantCulture))),
+        },
+    });
+
+    private readonly SimulatedWorld _world = new();
+    private readonly ListLogger _logs = new();
+    private readonly string? _originalZone = Environment.GetEnvironmentVariable("TZ");
+
+    public void Dispose()
+    {
+        SetZone(_originalZone);
+        _world.Dispose();
+    }
+
+    [Fact]
+    public void A_range_is_refused_exactly_if_it_would_be_wrong() => _world.Run(async () =>
+    {
+        var database = await OpenAsync<Invoice>();
+        var (random, answered, refused) = (new Random(1), 0, 0);
+        List<DatabaseSnapshot> snapshots = [];
+        for (var step = 0; step < 150; step++)
+        {
+            if (random.Next(3) == 0)
+                await database.Rows.RemoveAsync(random.Next(5));
+            else
+                await database.Rows.SetAsync(random.Next(5), new(new(random.Next(1, 12))));
+            snapshots.Add(database.Snapshot());
+            var snapshot = snapshots[step % 4 == 0 ? random.Next(snapshots.Count) : step];
+            var (from, to) = (random.Next(1, 12), random.Next(1, 14));
+            var numbers = snapshot.Of(database.Rows).Select(static row => row.Value.Member.Number).ToArray();
+            var expected = numbers.Where(number => number >= from && number < to).Order();
+            var byText = numbers.Where(number => string.CompareOrdinal($"{number}", $"{from}") >= 0 && string.CompareOrdinal($"{number}", $"{to}") < 0)
+                .OrderBy(static number => $"{number}", StringComparer.Ordinal);
+            if (expected.SequenceEqual(byText))
+            {
+                Assert.Equal(expected, snapshot.Range(database.Index, new(from), new(to)).Select(static row => row.Value.Member.Number));
+                answered++;
+            }
+            else
+            {
+                Assert.Throws<InvalidOperationException>(() => snapshot.Range(database.Index, new(from), new(to)));
+                refused++;
+            }
+
+            Assert.Equal(numbers.Count(number => number == from), snapshot.Matching(database.Index, new(from)).Count);
+        }
+
+        Assert.True(answered > 20 && refused > 20, $"{answered} and {refused}");
+    });
+
+    [Fact]
+    public void A_query_of_a_consistent_index_reads_few_rows() => _world.Run(async () =>
+    {
+        var database = await OpenAsync<Invoice>(2, [.. Enumerable.Range(100, 800).Select(static number => new Invoice(number))]);
+        Assert.Equal(100, database.Index.Range(new(200), new(300)).Count);
+        await database.Rows.SetAsync(-1, new(new(250)));
+        var before = TextConverter<Invoice>.ReadCount;
+        Assert.Equal((101, 2), (database.Index.Range(new(200), new(300)).Count, database.Index.Matching(new(250)).Count));
+        Assert.InRange(TextConverter<Invoice>.ReadCount - before, 1, 10);
+    });
+
+    [Fact]
+    public void A_transaction_checks_its_own_writes() => _world.Run(async () =>
+    {
+        var database = await OpenAsync<Invoice>(0, new Invoice(9));
+        await Assert.ThrowsAsync<InvalidOperationException>(async () => await database.TransactAsync(t =>
+        {
+            t.Set(database.Rows, 1, new(new(10)));
+            return t.Range(database.Index, new(1), new(5)).Count;
+        }));
+        Assert.Empty(database.Index.Range(new(1), new(5)));
+    });
+
+    [Fact]
+    public void A_lookup_is_refused_while_an_equal_value_has_another_spelling() => _world.Run(async () =>
+    {
+        var emails = await OpenAsync<Email>(0, new("Ann"), new("bob"));
+        Assert.Equal((1, 1), (emails.Index.Matching(new("Ann")).Count, emails.Unique.Find(new("bob"))?.Key));
+        Assert.Empty(emails.Index.Matching(new("eve")));
+        Assert.Contains("Equals", Assert.Throws<InvalidOperationException>(() => emails.Index.Matching(new("ann"))).Message, StringComparison.Ordinal);
+        await Assert.ThrowsAsync<InvalidOperationException>(async () => await emails.TransactAsync(t => t.Find(emails.Unique, new("ANN"))?.Key));
+        await emails.Rows.SetAsync(2, new(new("ann")));
+        Assert.Throws<InvalidOperationException>(() => emails.Index.Matching(new("Ann")));
+        await emails.Rows.RemoveAsync(0);
+        Assert.Single(emails.Index.Matching(new("ann")));
+
+        var prices = await OpenAsync<Money>(0, new(9.5m), new(9.50m), new(20));
+        Assert.Single(prices.Index.Matching(new(20)));
+        Assert.Throws<InvalidOperationException>(() => prices.Index.Matching(new(9.5m)));
+    });
+
+    [Theory, InlineData(0), InlineData(2)]
+    public void A_wrong_order_is_a_suspicion_because_the_caller_may_ignore_it(int level) => _world.Run(async () =>
+    {
+        var database = await OpenAsync<Invoice>(level, new(9), new(10));
+        Assert.Equal(1, database.Index.Matching(new(10)).Single().Key);
+        Assert.Equal(0, CountEvents(MayDisagree));
+        for (var i = 0; i < 2; i++)
+            Assert.Equal(level == 2, Record.Exception(() => database.Index.Snapshot().Last()) is InvalidOperationException);
+        Assert.Equal(level == 2 ? 0 : 1, CountEvents(MayDisagree));
+        await database.Rows.RemoveAsync(1);
+        Assert.Equal(0, database.Index.Snapshot().Last().Key);
+    });
+
+    [Theory]
+    [InlineData(DateTimeKind.Utc, DateTimeKind.Utc, "agrees"), InlineData(DateTimeKind.Local, DateTimeKind.Local, "agrees")]
+    [InlineData(DateTimeKind.Utc, DateTimeKind.Unspecified, "agrees")]
+    [InlineData(DateTimeKind.Local, DateTimeKind.Unspecified, "refused"), InlineData(DateTimeKind.Unspecified, DateTimeKind.Local, "refused")]
+    [InlineData(DateTimeKind.Utc, DateTimeKind.Local, "warns"), InlineData(DateTimeKind.Local, DateTimeKind.Utc, "warns")]
+    public void Local_times_are_not_silently_compared_with_other_kinds(DateTimeKind stored, DateTimeKind asked, string outcome) => _world.Run(async () =>
+    {
+        SetZone("America/New_York");
+        var day = new DateTime(2030, 1, 2, 0, 0, 0, asked);
+        var isShifted = TimeZoneInfo.Local.GetUtcOffset(day) != TimeSpan.Zero; // Windows keeps the machine's zone
+        DateTime[] times = [default, .. Enumerable.Range(0, 72).Select(hour => new DateTime(2030, 1, 1, 0, 30, 0, stored).AddHours(hour))];
+        var (lenient, strict) = (await OpenAsync(0, times), await OpenAsync(2, times));
+        Assert.Equal(isShifted && outcome == "refused", Record.Exception(() => lenient.Index.Range(day, day.AddDays(1))) is InvalidOperationException);
+        Assert.Equal(isShifted && outcome != "agrees", Record.Exception(() => strict.Index.Range(day, day.AddDays(1))) is InvalidOperationException);
+        Assert.Equal(isShifted && outcome != "agrees" ? 1 : 0, CountEvents(MayDisagree));
+        Assert.Equal(72, lenient.Index.Range(day.AddDays(-9), day.AddDays(9)).Count);
+        if (outcome == "agrees")
+            Assert.Equal(Enumerable.Range(25, 24), strict.Index.Range(day, day.AddDays(1)).Select(static row => row.Key));
+    });
+
+    [Fact]
+    public void A_local_time_in_a_key_is_reported() => _world.Run(async () =>
+    {
+        SetZone("America/New_York");
+        var (day, isShifted) = (new DateTime(2030, 1, 2, 0, 0, 0, DateTimeKind.Local), IndexTypes.HasLocalOffset);
+        var strict = (await StartAsync(2)).Table<(string, DateTime, int), int>("days");
+        await strict.SetAsync(("+00:00", day.ToUniversalTime(), 1), 1);
+        Assert.Equal(isShifted, Record.Exception(() => strict.Find(("a", day, 1))) is InvalidOperationException);
+        var lenient = (await StartAsync(0)).Table<DateTime, int>("days");
+        await lenient.SetAsync(day, 1);
+        Assert.Equal((1, isShifted ? 1 : 0), (lenient.Find(day)?.Value, CountEvents(MayDisagree)));
+    });
+
+    [Fact]
+    public void A_composite_index_is_searched_by_whole_strings_or_by_their_start() => _world.Run(async () =>
+    {
+        var database = await OpenAsync<string?>(2, "acme", "ace", "ad", null);
+        Assert.Equal([1, 0], database.Composite.StartingWithText("ac").Select(static row => row.Key));
+        Assert.Equal((1, 0, 1), (database.Composite.StartingWith("ace").Count, database.Composite.StartingWith("b").Count, database.Composite.StartingWith((string?)null).Count));
+        Assert.Equal(0, CountEvents(WholeString));
+        Assert.Empty(database.Composite.StartingWith("ac"));
+        Assert.Empty(database.Composite.StartingWith("a"));
+        Assert.Equal(1, CountEvents(WholeString));
+        var numbers = await OpenAsync(0, 1);
+        Assert.Throws<InvalidOperationException>(() => numbers.Composite.StartingWithText("1"));
+    });
+
+    private static void SetZone(string? zone)
+    {
+        Environment.SetEnvironmentVariable("TZ", zone);
+        TimeZoneInfo.ClearCachedData();
+    }
+
+    private int CountEvents(int id) => _logs.Lines.Count(entry => entry.Id == id);
+
+    private async Task<NetworkCollections> StartAsync(int level) =>
+        (await _world.StartAsync($"indexes-{Guid.NewGuid()}", new() { Replicas = 1, StrictnessLevel = level, LoggerFactory = _logs })).Collections;
+
+    private async Task<Indexed<T>> OpenAsync<T>(int level = 0, params T[] members)
+    {
+        var database = (await StartAsync(level)).Database("d", static schema => new Indexed<T>(schema));
+        await database.TransactAsync(t => members.Index().ToList().ForEach(member => t.Set(database.Rows, member.Index, new(member.Item))));
+        return database;
+    }
+
+    private sealed record Row<T>(T Member, int Rank = 0);
+
+    private sealed class Indexed<T> : Database
+    {
+        public Indexed(DatabaseSchema schema)
+            : base(schema)
+        {
+            Rows = schema.Table<int, Row<T>>("rows", new() { Format = Format });
+            Index = schema.Index(Rows, row => row.Member);
+            Composite = schema.Index(Rows, row => row.Member, row => row.Rank);
+            Unique = typeof(T) == typeof(Email) ? schema.UniqueIndex(Rows, row => row.Member) : null!; // the other tests store duplicates
+        }
+
+        public Table<int, Row<T>> Rows { get; }
+        public TableIndex<T, int, Row<T>> Index { get; }
+        public TableIndex<(T, int), int, Row<T>> Composite { get; }
+        public UniqueIndex<T, int, Row<T>> Unique { get; }
+    }
+
+    private readonly record struct Invoice(int Number) : IComparable<Invoice>
+    {
+        public int CompareTo(Invoice other) => Number.CompareTo(other.Number);
+    }
+
+    private readonly record struct Money(decimal Amount);
+
+    private sealed record Email(string Value)
+    {
+        public bool Equals(Email? other) => StringComparer.OrdinalIgnoreCase.Equals(Value, other?.Value);
+
+        public override int GetHashCode() => StringComparer.OrdinalIgnoreCase.GetHashCode(Value);
+    }
+
+    private sealed class TextConverter<T>(Func<T, string> write, Func<string, T> read) : JsonConverter<T>
+    {
+        public static int ReadCount { get; private set; }
+
+        public override T Read(ref Utf8JsonReader reader, Type typeToConvert, JsonSerializerOptions options)
+        {
+            ReadCount++;
+            return read(reader.GetString()!);
+        }
+
+        public override void Write(Utf8JsonWriter writer, T value, JsonSerializerOptions options) => writer.WriteStringValue(write(value));
+    }
+}
