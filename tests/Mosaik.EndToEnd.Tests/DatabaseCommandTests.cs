@@ -53,6 +53,30 @@ public sealed class DatabaseCommandTests : IAsyncDisposable
         Assert.Equal((1, 2), ((await shop.Stock.GetAsync("tea"))?.Value, (await standalone.GetAsync("tea"))?.Value));
     }
 
+    [Fact]
+    public async Task An_operator_queries_an_index_and_moves_the_database_through_CSV()
+    {
+        var shop = await OpenAsync(await StartAsync("a"));
+        await shop.Customers.SetAsync(("us", 1), new("=1"));
+        await shop.Stock.SetAsync("007", -3, TimeSpan.FromDays(1));
+        await RunAsync(1, "lacks value.Email", "table", "set", "main/customers", """["eu", 1]""", "{}");
+        Assert.Equal(AnnLine, await RunAsync(0, "", "table", "export", "main/customers", "-", "--index", "Email", "--match", "ann"));
+        await RunAsync(1, "its indexes are Email", "table", "dump", "main/customers", "--index", "Name");
+        await RunAsync(2, "--delimiter needs --csv", "table", "export", "main/customers", "-", "--delimiter", ";");
+
+        await RunAsync(0, "exported 3 rows of 2 tables at revision", "database", "export", "main", PathOf("export"), "--csv", "--delimiter", ";");
+        Assert.Equal("key.Item1;key.Item2;'Email\n\"eu\";1;\"ann\"\n\"us\";1;\"'=1\"\n", await File.ReadAllTextAsync(PathOf("export/customers.csv")));
+        await RunAsync(1, "already exists", "database", "export", "main", PathOf("export"));
+        var expiresAt = shop.Stock.Find("007")?.ExpiresAt;
+        await shop.Customers.ClearAsync();
+        await shop.Stock.ClearAsync();
+        await RunAsync(1, "pass --csv", "table", "import", "main/stock", PathOf("export/stock.csv"));
+        await RunAsync(0, "imported 1 item", "table", "import", "main/stock", PathOf("export/stock.csv"), "--csv");
+        await RunAsync(0, "imported 2 items", "table", "import", "main/customers", PathOf("export/customers.csv"), "--csv", "--column", "Email=Email", "--null", "");
+        var stock = await shop.Stock.GetAsync("007");
+        Assert.Equal((-3, expiresAt, ("us", 1)), (stock?.Value, stock?.ExpiresAt, (await shop.ByEmail.GetAsync("=1"))?.Key));
+    }
+
     [Theory, InlineData(false), InlineData(true)]
     public async Task Only_what_no_member_declares_can_be_dropped(bool hasSecret)
     {

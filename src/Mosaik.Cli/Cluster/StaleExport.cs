@@ -47,11 +47,12 @@ internal static class StaleExport
         var shape = CollectionShape.Parse(content.Description, static type => new RawType(type));
         if (shape is null || shape.Kind != kind || items.Exists(item => item.Parts.Length < shape.Types.Length))
             throw new ToolException($"'{name}' is a {content.Description}, which this command cannot export");
-        shape.ApplyLayout(LayoutRecord.Parse(content.Layout)); // the serialization schema of those types
+        var layout = LayoutRecord.Parse(content.Layout); // the serialization schema of those types
+        shape.ApplyLayout(layout);
         await parseResult.InvocationConfiguration.Error.WriteLineAsync(
             $"warning: the data may be stale. It is the copy on {session.GetNodeName(source.Node)}, "
             + $"which has applied {source.CommitIndex} of its {source.LastLogPosition.Index} log entries, and no leader has confirmed it");
-        ItemExport.Write(parseResult, items.Select(shape.ToRow), items.Count, cancellation);
+        ItemExport.Write(parseResult, shape, layout, items.Select(shape.ToRow), items.Count, cancellation);
         return true;
     }
 }

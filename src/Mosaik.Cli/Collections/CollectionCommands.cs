@@ -2,6 +2,7 @@ using System.CommandLine;
 using System.CommandLine.Parsing;
 using Mosaik.Cli.Cluster;
 using Mosaik.Cli.Commands;
+using Mosaik.Cli.Csv;
 using Mosaik.Cli.Databases;
 using Mosaik.Cli.Groups;
 using Mosaik.Cli.Values;
@@ -66,6 +67,18 @@ internal static class CollectionCommands
     {
         Description = "Selects rows by key: the start of a string key, the value of the key's first member, or its leading members as a JSON array or object. "
             + "Default: all keys.",
+    };
+
+    private static readonly Option<string> IndexOption = new("--index")
+    {
+        HelpName = "NAME|ID",
+        Description = "Reads a table of a database in the order of the index with the name or id that 'mosaik database show' prints. Default: key order.",
+    };
+
+    private static readonly Option<string> MatchOption = new("--match")
+    {
+        HelpName = "VALUE",
+        Description = "Selects rows through --index: by the value of the index's first member, or by its leading members as a JSON array. Default: all rows.",
     };
 
     private static readonly Option<string> SearchOption = new("--search")
@@ -141,6 +154,10 @@ internal static class CollectionCommands
             command.Options.Add(option);
         if (kind == "table" && verb.Name is "set" or "dump" or "export")
             command.Options.Add(verb.IsWrite ? TtlOption : PrefixOption);
+        foreach (var option in kind == "table" && (verb == Dump || verb == Export) ? (Option[])[IndexOption, MatchOption] : [])
+            command.Options.Add(option);
+        if (kind == "table" && (verb == Export || verb == Import))
+            CsvOptions.AddTo(command, verb == Export ? CsvOptions.ExportOptions : CsvOptions.ImportOptions);
         if (verb == Dump)
             command.Options.Add(SearchOption);
         if (verb == Export)
@@ -172,6 +189,10 @@ internal static class CollectionCommands
         var isStaleExport = result.GetResult(StaleExport.From) is not null;
         if (isStaleExport && (result.GetResult(PrefixOption) is not null || result.GetResult(MemberOption) is { Implicit: false }))
             result.AddError("--from cannot be used with --prefix or --member");
+        if (result.GetResult(IndexOption) is not null && (isStaleExport || result.GetResult(PrefixOption) is not null))
+            result.AddError("--index cannot be used with --from or --prefix");
+        if (result.GetResult(MatchOption) is not null && result.GetResult(IndexOption) is null)
+            result.AddError("--match needs --index");
         if (kind == "set" && GetArgumentType(result, "ELEMENT")?.Name == FloatType)
             result.AddError($"--value {FloatType} is not supported for the elements of a set; use an integer type or string");
         foreach (var argument in arguments)
@@ -224,6 +245,9 @@ internal static class CollectionCommands
         {
             Database = path is null ? null : database,
             Prefix = parseResult.GetValue(PrefixOption),
+            Index = parseResult.GetValue(IndexOption),
+            Match = parseResult.GetValue(MatchOption),
+            Errors = stderr,
             Lifetime = parseResult.GetValue(TtlOption) ?? RowLifetime.Unlimited,
         }.Open(shape);
         await using var readerScope = collection.Reader.ConfigureAwait(false);
@@ -240,6 +264,7 @@ internal static class CollectionCommands
         var values = Array.ConvertAll(arguments, a => parseResult.GetRequiredValue(a));
         if (import is not null)
         {
+            import.Csv = CsvOptions.Read(parseResult) is { } csv ? new CsvImport(file!, new(shape, layout), csv, stderr) : null; // an import has a file
             await collection.ImportAsync(import, cancellation).ConfigureAwait(false);
             var skippedText = import.ExpiredCount == 0 ? "" : $", and skipped {import.ExpiredCount} that had expired";
             var noun = import.ImportedCount == 1 ? "item" : "items";
@@ -250,7 +275,7 @@ internal static class CollectionCommands
         else if (verb == Watch)
             await printer.WatchAsync(cancellation).ConfigureAwait(false);
         else if (verb == Export)
-            ItemExport.Write(parseResult, collection.ExportedRows, collection.Reader.State.Items.Count, cancellation);
+            ItemExport.Write(parseResult, shape, layout, collection.ExportedRows, collection.Reader.State.Items.Count, cancellation);
         else if (verb == Dump)
             printer.PrintAll(context.ParseResult.GetValue(SearchOption));
         else
@@ -274,7 +299,7 @@ internal static class CollectionCommands
             catch (OperationCanceledException) when (!cancellation.IsCancellationRequested)
             {
                 // A collection that needs a quorum may have lost it. An export then falls back to the most complete copy on any member.
-                var canExportWithoutLeader = verb == Export && safety != Safety.Available && parseResult.GetValue(PrefixOption) is null;
+                var canExportWithoutLeader = verb == Export && safety != Safety.Available && (parseResult.GetValue(PrefixOption) ?? parseResult.GetValue(IndexOption)) is null;
                 if (canExportWithoutLeader && await TryStaleExportAsync().ConfigureAwait(false))
                     return false;
                 throw CreateOfflineError(title, maxWait);

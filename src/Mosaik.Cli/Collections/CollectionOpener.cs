@@ -13,6 +13,15 @@ internal sealed record CollectionOpener(NetworkCollections Collections, string N
     /// <summary>The key prefix that selects the table rows to read, or null to read all rows.</summary>
     public string? Prefix { get; init; }
 
+    /// <summary>The name or id of the index through which table rows are read, or null to read them in key order.</summary>
+    public string? Index { get; init; }
+
+    /// <summary>The leading members of the <see cref="Index"/> that select the rows, or null to read all rows.</summary>
+    public string? Match { get; init; }
+
+    /// <summary>Receives warnings.</summary>
+    public TextWriter Errors { get; init; } = TextWriter.Null;
+
     /// <summary>The time to live of a table row written by <c>mosaik table set</c>.</summary>
     public RowLifetime Lifetime { get; init; }
 

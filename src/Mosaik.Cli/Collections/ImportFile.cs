@@ -72,6 +72,9 @@ internal sealed class ImportFile(Stream content, string displayName) : IDisposab
         yield return line.WrittenMemory;
     }
 
+    /// <summary>Reads the file from its start as text. The reader throws <see cref="DecoderFallbackException"/> for invalid bytes.</summary>
+    public TextReader OpenText() => new StreamReader(content, SkipByteOrderMark(), detectEncodingFromByteOrderMarks: false, BlockBytes, leaveOpen: true);
+
     public void Dispose() => content.Dispose();
 
     private static Stream CreateTemporaryStream()
@@ -90,16 +93,22 @@ internal sealed class ImportFile(Stream content, string displayName) : IDisposab
         }
     }
 
+    private Encoding SkipByteOrderMark()
+    {
+        var start = new byte[3];
+        content.Position = 0;
+        _ = content.ReadAtLeast(start, start.Length, throwOnEndOfStream: false);
+        var isUtf16 = start is [0xff, 0xfe, _] or [0xfe, 0xff, _];
+        content.Position = isUtf16 ? 2 : start is [0xef, 0xbb, 0xbf] ? 3 : 0;
+        return isUtf16
+            ? new UnicodeEncoding(bigEndian: start[0] == 0xfe, byteOrderMark: false, throwOnInvalidBytes: true)
+            : new UTF8Encoding(encoderShouldEmitUTF8Identifier: false, throwOnInvalidBytes: true);
+    }
+
     private IEnumerable<ReadOnlyMemory<byte>> ReadBlocks()
     {
         var block = new byte[BlockBytes];
-        content.Position = 0;
-        _ = content.ReadAtLeast(block, 3, throwOnEndOfStream: false);
-        var isUtf16 = block is [0xff, 0xfe, ..] or [0xfe, 0xff, ..];
-        var utf8MarkLength = block is [0xef, 0xbb, 0xbf, ..] ? 3 : 0;
-        content.Position = isUtf16 ? 2 : utf8MarkLength; // skip the byte order mark
-        var utf16 = new UnicodeEncoding(bigEndian: block[0] == 0xfe, byteOrderMark: false, throwOnInvalidBytes: true);
-        using var transcoded = isUtf16 ? Encoding.CreateTranscodingStream(content, utf16, Encoding.UTF8, leaveOpen: true) : null;
+        using var transcoded = SkipByteOrderMark() is UnicodeEncoding utf16 ? Encoding.CreateTranscodingStream(content, utf16, Encoding.UTF8, leaveOpen: true) : null;
         while ((transcoded ?? content).Read(block) is > 0 and var length)
             yield return block.AsMemory(0, length);
     }

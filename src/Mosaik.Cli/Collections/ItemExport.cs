@@ -1,13 +1,16 @@
 using System.Buffers;
 using System.CommandLine;
 using System.Text;
+using Mosaik.Cli.Csv;
 using Mosaik.Cli.DataDirectories;
 using Mosaik.Cli.Groups;
 using Mosaik.Codecs.Json;
+using Mosaik.Postcard.Layouts;
+using Mosaik.Quic;
 
 namespace Mosaik.Cli.Collections;
 
-/// <summary>Writes the items of a collection as JSON Lines.</summary>
+/// <summary>Writes the items of a collection as JSON Lines, or the rows of a table as CSV.</summary>
 internal static class ItemExport
 {
     private const int BufferBytes = 256 * 1024;
@@ -18,34 +21,43 @@ internal static class ItemExport
     public static Argument<string> OptionalDestinationArgument { get; } = CreateOptionalDestination();
 
     /// <summary>Writes the rows to the <see cref="DestinationArgument"/>. A canceled export leaves no file behind.</summary>
-    public static void Write(ParseResult parseResult, IEnumerable<TextRow> rows, int estimatedCount, CancellationToken cancellation)
+    public static void Write(ParseResult parseResult, CollectionShape shape, Layout? layout, IEnumerable<TextRow> rows, int estimatedCount, CancellationToken cancellation)
     {
         var path = parseResult.GetValue(DestinationArgument) ?? parseResult.GetValue(OptionalDestinationArgument) ?? "-";
         var (output, stderr) = (parseResult.InvocationConfiguration.Output, parseResult.InvocationConfiguration.Error);
-        var printsToTerminal = path == "-" && !Console.IsOutputRedirected; // a progress bar would garble the output
-        var count = 0;
-        using (var progress = new ProgressBar(printsToTerminal ? TextWriter.Null : stderr, estimatedCount))
-        {
-            var lines = rows.Select(row =>
-            {
-                cancellation.ThrowIfCancellationRequested();
-                progress.Report(++count);
-                var columns = row.Fields.Where(static column => column.Name != "index"); // the line order implies a list's indexes
-                return JsonText.EscapeForTerminal("{" + string.Join(',', columns.Select(static column => $"\"{column.Name}\":{column.Json}")) + "}");
-            });
-            if (path != "-")
-            {
-                WriteFile(path, lines);
-            }
-            else
-            {
-                foreach (var line in lines)
-                    output.WriteLine(line);
-            }
-        }
-
+        var csv = CsvOptions.Read(parseResult) is { } options ? new CsvExport(new(shape, layout), options) : null;
+        var count = Write(path, output, stderr, rows, estimatedCount, csv, cancellation);
+        if (csv is null && path.EndsWith(".csv", StringComparison.OrdinalIgnoreCase))
+            stderr.WriteLine("warning: the file contains JSON Lines; for CSV, run 'mosaik table export' with --csv");
         stderr.WriteLine($"exported {count} {(count == 1 ? "item" : "items")}");
     }
+
+    /// <summary>Writes the rows to a new file, or to <paramref name="output"/> if the path is "-". Returns their number.</summary>
+    public static int Write(string path, TextWriter output, TextWriter stderr, IEnumerable<TextRow> rows, int estimatedCount, CsvExport? csv, CancellationToken cancellation)
+    {
+        var printsToTerminal = path == "-" && !Console.IsOutputRedirected; // a progress bar would garble the output
+        var count = csv is null ? 0 : -1; // the header is not an item
+        using var progress = new ProgressBar(printsToTerminal ? TextWriter.Null : stderr, estimatedCount);
+        var lines = (csv?.Format(rows, cancellation) ?? rows.Select(static row => JsonText.EscapeForTerminal(FormatJson(row)))).Select(line =>
+        {
+            cancellation.ThrowIfCancellationRequested();
+            progress.Report(++count);
+            return printsToTerminal && csv is not null ? UntrustedText.Sanitize(line.TrimStart('\ufeff')) : line; // CSV cannot escape what a terminal would obey
+        });
+        if (path != "-")
+        {
+            WriteFile(path, lines);
+            return count;
+        }
+
+        foreach (var line in lines)
+            output.WriteLine(line);
+        return count;
+    }
+
+    // The line order implies a list's indexes.
+    public static string FormatJson(TextRow row) =>
+        "{" + string.Join(',', row.Fields.Where(static column => column.Name != "index").Select(static column => $"\"{column.Name}\":{column.Json}")) + "}";
 
     private static Argument<string> CreateOptionalDestination()
     {

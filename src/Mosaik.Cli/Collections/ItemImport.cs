@@ -1,15 +1,19 @@
 using System.Text;
 using System.Text.Json;
+using Mosaik.Cli.Csv;
 using Mosaik.Codecs.Json;
 using Mosaik.Collections;
 using Mosaik.Primitives;
 
 namespace Mosaik.Cli.Collections;
 
-/// <summary>Imports a JSON Lines file into a collection. All lines are validated before any item is written.</summary>
+/// <summary>Imports a JSON Lines or CSV file into a collection. All lines are validated before any item is written.</summary>
 internal sealed class ItemImport(ImportFile file, TextWriter stderr)
 {
     private const int BatchBytes = 1024 * 1024;
+
+    /// <summary>Converts the file to JSON, or is null if the file has JSON Lines.</summary>
+    public CsvImport? Csv { get; set; }
 
     public int ImportedCount { get; private set; }
 
@@ -81,12 +85,11 @@ internal sealed class ItemImport(ImportFile file, TextWriter stderr)
 
     private IEnumerable<(int Line, List<TItem> Items)> ReadBatches<TItem>(string[] fields, Func<JsonElement, TItem> readItem, CancellationToken cancellation)
     {
-        int lineNumber = 0, batchStartLine = 0, bytesLeft = 0;
+        int batchStartLine = 0, bytesLeft = 0;
         var items = new List<TItem>();
-        foreach (var line in file.ReadLines())
+        foreach (var (lineNumber, line) in Csv?.ReadItems() ?? file.ReadLines().Select(static (line, i) => (i + 1, line)))
         {
             cancellation.ThrowIfCancellationRequested();
-            lineNumber++;
             if (line.Length <= ImportFile.MaxLineBytes && !line.Span.ContainsAnyExcept(" \t\r"u8))
                 continue; // a blank line
             bytesLeft -= line.Length;
@@ -106,7 +109,8 @@ internal sealed class ItemImport(ImportFile file, TextWriter stderr)
             catch (FormatException error)
             {
                 var outcome = ImportedCount == 0 ? "nothing was imported" : $"the file has changed, and the lines before line {batchStartLine} were imported";
-                throw new ToolException($"line {lineNumber} of {file.DisplayName}: {error.Message}; {outcome}");
+                var hint = lineNumber == 1 && line.Span.TrimStart(" \t"u8) is not [(byte)'{' or (byte)'[', ..] ? "; to import CSV into a table, pass --csv" : "";
+                throw new ToolException($"line {lineNumber} of {file.DisplayName}: {error.Message}{hint}; {outcome}");
             }
         }
 

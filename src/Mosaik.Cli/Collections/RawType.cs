@@ -18,11 +18,13 @@ internal sealed class RawType(string wireName) : TextType<RawBytes>(wireName, wi
     /// </summary>
     public JsonTranscoder Transcoder { get; set; } = JsonTranscoder.Opaque;
 
+    public static bool IsBase64(string text) => text.StartsWith(Base64Prefix, StringComparison.Ordinal);
+
     public override RawBytes Parse(string text)
     {
         try
         {
-            if (!Transcoder.IsJsonString && text.StartsWith(Base64Prefix, StringComparison.Ordinal))
+            if (!Transcoder.IsJsonString && IsBase64(text))
                 return FromBase64(text[Base64Prefix.Length..]);
             var isPlainText = Transcoder.IsJsonString || Transcoder == JsonTranscoder.Opaque; // Opaque stands for an unknown type
             using var json = JsonText.Parse(isPlainText ? JsonText.Quote(text) : text);

@@ -6,7 +6,9 @@ using Mosaik.Collections;
 using Mosaik.Postcard;
 using Mosaik.Postcard.Layouts;
 using Mosaik.Primitives;
+using Mosaik.Quic;
 using Mosaik.Tables.Protocol;
+using Mosaik.Tables.Protocol.Databases;
 
 namespace Mosaik.Cli.Collections;
 
@@ -18,6 +20,7 @@ internal sealed class TextTableAdapter<TKey, TValue>(Table<TKey, TValue> table, 
     where TValue : notnull
 {
     private KeyTextParser _keyParser = null!; // ApplyLayout runs before any row is read
+    private RequiredMembers? _requiredMembers; // null unless the values have a JSON schema
 
     public override IEnumerable<TextRow> Rows => SelectedRows.Select(CreateRow);
 
@@ -29,6 +32,8 @@ internal sealed class TextTableAdapter<TKey, TValue>(Table<TKey, TValue> table, 
     {
         get
         {
+            if (opener.Index is { } index)
+                return SelectByIndex(index);
             var rows = table.Snapshot();
             if (opener.Prefix is not { } text)
                 return rows;
@@ -62,6 +67,8 @@ internal sealed class TextTableAdapter<TKey, TValue>(Table<TKey, TValue> table, 
         if (keyType is RawType)
             table.Codec.KeyEncoder = new TableKeyEncoder(keyLayout, type);
         _keyParser = new KeyTextParser(keyLayout, type);
+        if (JsonLayout.ExtractSchema(layout) is { } schema)
+            _requiredMembers = new(schema, warning => opener.Errors.WriteLine(UntrustedText.SanitizeLine($"warning: {warning}")));
     }
 
     public override TextRow? Find(string key) => table.Find(ParseKey(key)) is { } row ? CreateRow(row) : null;
@@ -70,7 +77,7 @@ internal sealed class TextTableAdapter<TKey, TValue>(Table<TKey, TValue> table, 
     {
         var key = ParseKey(arguments[0]);
         if (verb == "set")
-            return await table.SetAsync(key, valueType.Parse(arguments[1]), opener.Lifetime, cancellation).ConfigureAwait(false);
+            return await table.SetAsync(key, ParseValue(key, arguments[1]), opener.Lifetime, cancellation).ConfigureAwait(false);
         await table.RemoveAsync(key, cancellation).ConfigureAwait(false);
         return table.Revision;
     }
@@ -104,6 +111,38 @@ internal sealed class TextTableAdapter<TKey, TValue>(Table<TKey, TValue> table, 
         if (ScalarText.NormalizeTime(json, needsZone: true) is { } time)
             return RowLifetime.Until(time.GetDateTimeOffset());
         throw new FormatException($"'{TextField.ExpiryFieldName}' must be a time with a zone, such as \"2030-01-31T12:00:00Z\"");
+    }
+
+    private IEnumerable<TableRow<TKey, TValue>> SelectByIndex(string name)
+    {
+        var view = table.DatabaseView ?? throw new ToolException("--index needs a table of a database, named DATABASE/TABLE; a standalone table has no indexes");
+        try
+        {
+            var index = IndexSeek.FindIndex(view.ReadDatabase(), view.TableId, name);
+            var (start, end) = IndexSeek.FindRange(index, opener.Match);
+            if (index.InvalidCount > 0 && opener.Match is not null)
+                opener.Errors.WriteLine($"warning: the index cannot read its members in {index.InvalidCount} of the rows, so no value matches those rows");
+            return Enumerable.Range(start, end - start).Select(position => new TableRow<TKey, TValue>(index.Entries[position].AsRow(), table.Codec.ValueCodec, bypassesDecodeCache: true));
+        }
+        catch (FormatException error)
+        {
+            throw new ToolException($"the index cannot be queried: {error.Message}");
+        }
+    }
+
+    private TValue ParseValue(TKey key, string text)
+    {
+        var value = valueType.Parse(text);
+        try
+        {
+            if (value is RawBytes json && !RawType.IsBase64(text))
+                _requiredMembers?.Check(json.Bytes, table.Find(key) is { Value: RawBytes stored } ? stored.Bytes : default);
+            return value;
+        }
+        catch (FormatException error)
+        {
+            throw new ToolException($"{error.Message}; nothing was written");
+        }
     }
 
     private TKey ParseKey(string text)
@@ -151,7 +190,10 @@ internal sealed class TextTableAdapter<TKey, TValue>(Table<TKey, TValue> table, 
         var key = keyType.Read(item, "key");
         try
         {
-            return (key, table.Codec.EncodeSet(table.Codec.EncodeSortKey(key), key, valueType.Read(item, "value"), ReadLifetime(item)));
+            var value = valueType.Read(item, "value");
+            if (value is RawBytes json && item.TryGetProperty("value", out _))
+                _requiredMembers?.Check(json.Bytes);
+            return (key, table.Codec.EncodeSet(table.Codec.EncodeSortKey(key), key, value, ReadLifetime(item)));
         }
         catch (Exception error) when (error is TableLimitException or ArgumentException or CollectionEncodingException)
         {

@@ -2,6 +2,7 @@ using System.CommandLine;
 using Mosaik.Cli.Cluster;
 using Mosaik.Cli.Collections;
 using Mosaik.Cli.Commands;
+using Mosaik.Cli.Csv;
 using Mosaik.Cli.Groups;
 using Mosaik.Monitoring.Driver;
 using Mosaik.Monitoring.Protocol.Analysis;
@@ -27,15 +28,23 @@ internal static class DatabaseCommands
         Description = "Drops only this index of the table, with the name or id that 'mosaik database show' prints. Default: the table, with all rows and indexes.",
     };
 
-    public static Command Create() => new("database", "Lists and drops the tables and indexes of a database. For rows, use 'mosaik table' with DATABASE/TABLE.")
+    public static Command Create() => new("database", "Lists, exports and drops the tables and indexes of a database. For rows, use 'mosaik table' with DATABASE/TABLE.")
     {
         Complete(
             new("show", "Lists the tables and indexes, and the members that declare them.") { Name },
             "the database was read", static parseResult => parseResult.GetRequiredValue(Name), ShowAsync),
+        CreateExport(),
         Complete(
             new("drop", "Deletes a table or an index that no member declares.") { Table, Index, ClusterCommands.Yes },
             "the drop was confirmed; it may or may not have been applied", static parseResult => GetPath(parseResult).Database, DropAsync),
     };
+
+    private static Command CreateExport()
+    {
+        var command = new Command("export", "Writes all tables at one revision to a new directory, with one file per table.") { Name, DatabaseExport.Destination };
+        CsvOptions.AddTo(command, CsvOptions.ExportOptions);
+        return Complete(command, "the export was written", static parseResult => parseResult.GetRequiredValue(Name), DatabaseExport.RunAsync);
+    }
 
     private static Command Complete(
         Command command, string interruptedBefore, Func<ParseResult, string> getName, Func<CommandContext, RawDatabase, CancellationToken, Task> run)

@@ -75,8 +75,9 @@ internal static class ExportCommand
 
         if (state.Schema is { } schema)
             (shape, layout) = (ParseShape(schema.Description), schema.Layout);
-        shape.ApplyLayout(layout is null ? null : LayoutRecord.Parse(layout));
-        ItemExport.Write(parseResult, state.Items.Select(shape.ToRow), state.Count, cancellation);
+        var types = layout is null ? null : LayoutRecord.Parse(layout);
+        shape.ApplyLayout(types);
+        ItemExport.Write(parseResult, shape, types, state.Items.Select(shape.ToRow), state.Count, cancellation);
 
         CollectionShape ParseShape(string description) => CollectionShape.Parse(description, static name => new RawType(name))
             ?? throw new ToolException($"{title} is a state machine, not a collection; use 'mosaik group backup'");

@@ -162,7 +162,7 @@ internal static partial class JobsCommand
         var shape = new CollectionShape(QueueType.Instance, [new RawType(queue.Identity.Type)]);
         var state = queue.Read(QueueType.Export);
         shape.ApplyLayout(await queue.Group.GetPeerLayoutAsync());
-        ItemExport.Write(context.ParseResult, state.Items.Select(shape.ToRow), state.Count, cancellation);
+        ItemExport.Write(context.ParseResult, shape, layout: null, state.Items.Select(shape.ToRow), state.Count, cancellation);
     }
 
     private static async Task PrintRunningOrDeadAsync(CommandContext context, JobDriver queue, bool showsDeadLetters)

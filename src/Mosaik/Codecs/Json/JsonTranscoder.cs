@@ -19,6 +19,9 @@ internal abstract class JsonTranscoder
     /// <summary>Whether every value is a JSON string. If so, the quotation marks can be omitted in user input and output.</summary>
     public virtual bool IsJsonString => false;
 
+    /// <summary>The schema and the index of the type in it, or null if the type is not described.</summary>
+    public virtual (Layout Layout, int Type)? Root => null;
+
     /// <summary>Whether a type name denotes a serialization format (JSON or custom) instead of a postcard type.</summary>
     public static bool IsFormatName(string typeName) => typeName.StartsWith("format::", StringComparison.Ordinal);
 
@@ -68,6 +71,8 @@ internal abstract class JsonTranscoder
 
     private sealed class StoredJsonTranscoder(Layout? schema) : JsonTranscoder
     {
+        public override (Layout Layout, int Type)? Root => schema is null ? null : (schema, schema.Roles[0].Type);
+
         public override string? ReadTypeName(ReadOnlySpan<byte> bytes)
         {
             var discriminator = schema?.Nodes[schema.Roles[0].Type] is { Kind: NodeKind.Union } union ? union.Name : "$type";
@@ -112,6 +117,8 @@ internal abstract class JsonTranscoder
 
     private sealed class PostcardTranscoder(Layout layout, int typeIndex) : JsonTranscoder
     {
+        public override (Layout Layout, int Type)? Root => (layout, typeIndex);
+
         public override bool IsJsonString => layout.Nodes[typeIndex] is var node && (node.IsEnum || JsonScalarConverter.Find(node) is { IsJsonString: true });
 
         public override string? ReadTypeName(ReadOnlySpan<byte> bytes) =>

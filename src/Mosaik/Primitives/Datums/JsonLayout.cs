@@ -33,6 +33,9 @@ internal sealed class JsonLayout(bool recordsDefaults)
     /// <summary>Values of <see cref="LayoutMember.Tag"/> for a record's members. A computed member is never deserialized.</summary>
     public const ulong OptionalTag = 0, RequiredTag = 1, ComputedTag = 2;
 
+    /// <summary>The <see cref="LayoutNode.Size"/> of an option whose property is not nullable in C#, although the serializer accepts null.</summary>
+    public const int AnnotatedNotNull = 1;
+
     /// <summary>Values of <see cref="LayoutNode.Size"/> for a record, which specify how it handles unknown properties.</summary>
     public const int SkipsUnknown = 0, KeepsUnknown = 1, RejectsUnknown = 2;
 
@@ -93,6 +96,9 @@ internal sealed class JsonLayout(bool recordsDefaults)
     /// <summary>Extracts the full schema that <see cref="Extend"/> embedded in a layout. Returns null if there is none.</summary>
     public static Layout? ExtractSchema(Layout? layout) =>
         layout?.FindRole(RoleName)?.Default is { } encoded && Layout.Decode(encoded) is { Roles.Length: 1 } schema ? schema : null;
+
+    /// <summary>Whether a property is a non-nullable constructor parameter without a default. The flag has no other use in a JSON schema.</summary>
+    public static bool IsExpected(LayoutMember property) => property.MayBeAbsent;
 
     [UnconditionalSuppressMessage("Trimming", "IL2075", Justification = "The trimmer keeps the fields of an enum.")]
     private static LayoutNode? DescribeEnum(JsonTypeInfo type)
@@ -203,7 +209,7 @@ internal sealed class JsonLayout(bool recordsDefaults)
         return type.Kind switch
         {
             JsonTypeInfoKind.None => new(NodeKind.Scalar, name, [], Size: allowsNamedLiterals ? UsesNames : 0),
-            JsonTypeInfoKind.Object when type.HasProperties() => DescribeRecord(type, name),
+            JsonTypeInfoKind.Object when type.HasProperties() => AddNullability(type, DescribeRecord(type, name)),
             _ when !type.Type.IsAssignableTo(typeof(System.Collections.IEnumerable)) => null,
             JsonTypeInfoKind.Dictionary => new(NodeKind.Map, "", [CreateKeyMember(), CreateElementMember()]),
             _ => new(NodeKind.Sequence, "", [CreateElementMember()]),
@@ -212,6 +218,23 @@ internal sealed class JsonLayout(bool recordsDefaults)
         LayoutMember CreateKeyMember() => CreateMember("", type.Options.FindContract(type.KeyType), isNullable: false);
         LayoutMember CreateElementMember() => CreateMember("", type.GetElementContract(), AllowsNull(type.ElementType));
     }
+
+    // The serializer enforces neither of these marks, so only the CLI reads them.
+    private LayoutNode AddNullability(JsonTypeInfo type, LayoutNode record) => record with
+    {
+        Members = [.. record.Members.Select(member =>
+        {
+            if (member.Tag == ComputedTag || type.FindProperty(member.Name) is not { IsSetNullable: false } property)
+                return member;
+            var isOmitted = property.PropertyType.IsValueType && (property.GetIgnoreCondition() ?? type.Options.DefaultIgnoreCondition) == JsonIgnoreCondition.WhenWritingDefault;
+            var isExpected = property.AssociatedParameter is { HasDefaultValue: false, IsMemberInitializer: false, IsNullable: false } && !isOmitted && !type.IsIgnored(property);
+            if (_nodes[member.Type] is not { Kind: NodeKind.Option } option)
+                return member with { MayBeAbsent = isExpected };
+            if (_optionNodeIndexes.TryAdd(~member.Type, _nodes.Count)) // the complement stands for the marked form of an option
+                _nodes.Add(option with { Size = AnnotatedNotNull });
+            return member with { Type = _optionNodeIndexes[~member.Type], MayBeAbsent = isExpected };
+        })],
+    };
 
     private LayoutNode DescribeUnion(JsonTypeInfo type, JsonPolymorphismOptions polymorphism)
     {

@@ -1,0 +1,218 @@
+using System.Text;
+using System.Text.Json.Nodes;
+using CsvHelper;
+using Mosaik.Cli.Collections;
+using Mosaik.Codecs.Json;
+using Mosaik.Quic;
+
+namespace Mosaik.Cli.Csv;
+
+/// <summary>Reads a CSV file as the lines of a JSON Lines import (docs/operations/cli.md#csv).</summary>
+internal sealed class CsvImport
+{
+    private const int MaxTitleRows = 20, MaxQuotedLength = 60;
+
+    private readonly ImportFile _file;
+    private readonly CsvTable _table;
+    private readonly CsvOptions _options;
+    private readonly char _delimiter;
+    private readonly CsvRecord _header;
+    private readonly CsvColumn[][] _targets; // for each cell of the header; an id can fill both the key and a member of the value
+
+    /// <exception cref="ToolException">The file has no header that fits the table.</exception>
+    public CsvImport(ImportFile file, CsvTable table, CsvOptions options, TextWriter stderr)
+    {
+        (_file, _table, _options) = (file, table, options);
+        (_delimiter, _header) = FindHeader();
+        _targets = Array.ConvertAll(_header.Cells, cell => FindTargets(GetName(cell)));
+        if (FindHeaderProblem() is { } problem)
+            throw new ToolException($"line {_header.Line} of {file.DisplayName}: {problem}; nothing was imported");
+        if (_header.Line > 1)
+            stderr.WriteLine($"the header is in line {_header.Line}, so the earlier lines are skipped");
+        if (ListMissing(static column => !column.IsIgnored) is [_, ..] missing)
+            stderr.WriteLine(UntrustedText.SanitizeLine($"warning: the file has no column for {missing}, so each imported row has the default there, even if it replaces a row"));
+    }
+
+    /// <summary>Enumerates the rows as JSON objects.</summary>
+    /// <exception cref="ToolException">A row is invalid.</exception>
+    public IEnumerable<(int Line, ReadOnlyMemory<byte> Json)> ReadItems()
+    {
+        var cells = new CsvCellReader(_options, _delimiter);
+        var keyLines = new Dictionary<string, int>(StringComparer.Ordinal);
+        foreach (var record in ReadRecords(_delimiter).Where(record => record.Line > _header.Line))
+        {
+            string json;
+            try
+            {
+                var item = ReadItem(record, cells);
+                var key = item[CsvTable.KeyField]?.ToJsonString() ?? "";
+                if (!keyLines.TryAdd(key, record.Line))
+                    throw new FormatException($"the row has the same key as line {keyLines[key]}");
+                json = JsonText.Write(writer => item.WriteTo(writer));
+            }
+            catch (Exception error) when (error is FormatException or InvalidOperationException)
+            {
+                throw new ToolException($"line {record.Line} of {_file.DisplayName}: {error.Message}; nothing was imported");
+            }
+
+            yield return (record.Line, Encoding.UTF8.GetBytes(json));
+        }
+    }
+
+    private static string GetName(Cell header) => header.Text is [CsvTable.TextMarker, .. var name] ? name : header.Text.Trim();
+
+    // PostgreSQL writes placed_at, and a person writes "Placed at", for the member PlacedAt.
+    private static bool AreSimilar(string left, string right) =>
+        left.Where(IsSignificant).Select(char.ToUpperInvariant).SequenceEqual(right.Where(IsSignificant).Select(char.ToUpperInvariant));
+
+    private static bool IsSignificant(char character) => character is not ('_' or '-' or ' ');
+
+    private static string Quote(string text) => $"'{(text.Length <= MaxQuotedLength ? text : text[..MaxQuotedLength] + "…")}'";
+
+    private static string FormatNames(IEnumerable<CsvColumn> columns) => string.Join(", ", columns.Select(static column => column.Name));
+
+    private (char, CsvRecord) FindHeader()
+    {
+        var keys = _table.Columns.FindAll(static column => column.IsKey);
+        char[] delimiters = _options.Delimiter is { } given ? [given] : [',', ';', '\t', '|'];
+        var headers =
+            from delimiter in delimiters
+            from record in ReadRecords(delimiter).Take(MaxTitleRows)
+            where !record.IsMalformed && record.Cells.Count(static cell => cell.Text is not "") > 1
+                && !keys.Except(record.Cells.SelectMany(cell => FindTargets(GetName(cell)))).Any()
+            orderby record.Line
+            select (delimiter, record);
+        if (headers.ToList() is [var header, ..])
+            return header;
+        var first = ReadRecords(delimiters[0]).FirstOrDefault() is { } start ? $"starts with {Quote(string.Join(delimiters[0], start.Cells.Select(static cell => cell.Text)))}" : "is empty";
+        throw new ToolException(
+            $"{_file.DisplayName} has no header row that names {FormatNames(keys)}; it {first}. The table's columns are {FormatNames(_table.Columns)}. "
+            + $"Add the header, or map its names, as in --column id={keys[0].Name}; nothing was imported");
+    }
+
+    private CsvColumn? FindColumn(string name)
+    {
+        var columns = _table.Columns.Append(CsvTable.Expiry).ToList();
+        return columns.Find(column => column.Name == name) ?? (columns.FindAll(column => AreSimilar(column.Name, name)) is [var only] ? only : null);
+    }
+
+    private CsvColumn[] FindTargets(string name)
+    {
+        var members = _options.Mappings.Where(mapping => AreSimilar(mapping.Name, name)).Select(static mapping => mapping.Member).ToList();
+        var mapped = members.Select(FindColumn).OfType<CsvColumn>().ToList();
+        if (name is "" || members.Contains("", StringComparer.Ordinal) || mapped.Exists(static column => !column.IsKey))
+            return [.. mapped];
+        var own = FindColumn(name) ?? (members is [] && _table.KeepsUnknownMembers ? CsvTable.CreateMemberColumn(name) : null);
+        return own is null || (own.IsKey && mapped is not []) ? [.. mapped] : [.. mapped, own];
+    }
+
+    private string? FindHeaderProblem()
+    {
+        var names = Array.ConvertAll(_header.Cells, GetName);
+        foreach (var (name, member) in _options.Mappings)
+        {
+            if (!Array.Exists(names, other => AreSimilar(name, other)))
+                return $"the header lacks the column {Quote(name)}, which --column names";
+            if (member is not "" && FindColumn(member) is null)
+                return $"--column names the member {Quote(member)}, but the table's columns are {FormatNames(_table.Columns)}";
+        }
+
+        if (names.Where((name, i) => name is not "" && _targets[i] is [] && !Array.Exists(_options.Mappings, mapping => AreSimilar(mapping.Name, name))).FirstOrDefault() is { } unknown)
+            return $"the column {Quote(unknown)} is none of {FormatNames(_table.Columns)}; map it with --column \"{unknown}=MEMBER\", or skip it with --column \"{unknown}=\"";
+        if (_targets.SelectMany(static columns => columns).CountBy(static column => column.Name, StringComparer.Ordinal).FirstOrDefault(static count => count.Value > 1).Key is { } repeated)
+            return $"several columns stand for {repeated}";
+        return ListMissing(static column => column.IsRequired) is [_, ..] missing ? $"the header lacks a column for {missing}, which a row requires" : null;
+    }
+
+    private string ListMissing(Func<CsvColumn, bool> filter) => FormatNames(_table.Columns.Except(_targets.SelectMany(static columns => columns)).Where(filter));
+
+    private JsonObject ReadItem(CsvRecord record, CsvCellReader reader)
+    {
+        if (record.IsMalformed)
+            throw new FormatException("a quotation mark is misplaced or not closed; enclose the whole cell in quotation marks, and double those inside it");
+        if (record.Cells.Select(static cell => cell.Text).SequenceEqual(_header.Cells.Select(static cell => cell.Text), StringComparer.Ordinal))
+            throw new FormatException("the row repeats the header");
+        var hasUnnamedCell = record.Cells.Where((cell, i) => cell.Text is not "" && (i >= _targets.Length || GetName(_header.Cells[i]) is "")).Any();
+        if (hasUnnamedCell || record.Cells.Length <= Array.FindLastIndex(_header.Cells, static cell => GetName(cell) is not ""))
+            throw new FormatException($"the row has {record.Cells.Length} cells, which do not match the header's named columns; quote each cell that contains the separator");
+
+        var item = new JsonObject();
+        if (_table.HasValueMembers)
+            item[CsvTable.ValueField] = new JsonObject();
+        foreach (var (header, cell, columns) in _header.Cells.Zip(record.Cells, _targets))
+        {
+            foreach (var column in cell is { IsQuoted: false, Text: CsvTable.DefaultMarker } ? [] : columns)
+            {
+                try
+                {
+                    var parent = column.Path[..^1].Aggregate((JsonNode)item, static (owner, name) => owner[name] ??= new JsonObject());
+                    parent[column.Path[^1]] = ReadCell(header, cell, column, reader);
+                }
+                catch (FormatException error)
+                {
+                    throw new FormatException($"in the column {GetName(header)}, {(cell.Text is "" ? "the empty cell" : Quote(cell.Text))} {error.Message}", error);
+                }
+            }
+        }
+
+        return item;
+    }
+
+    private JsonNode? ReadCell(Cell header, Cell cell, CsvColumn column, CsvCellReader reader)
+    {
+        // A file that pads its header after or before the separators pads its cells too.
+        var isPadded = !cell.IsQuoted && !header.IsQuoted && header.Text.AsSpan().Trim().Length < header.Text.Length;
+        var text = isPadded ? cell.Text.Trim() : cell.Text;
+        var isText = column.Kind is CellKind.Text or CellKind.Any or CellKind.Bytes;
+        if (_options.Null is null && text is "" && cell.IsQuoted && isText && column.IsNullable && Array.TrueForAll(_header.Cells, static name => name.IsQuoted))
+            throw new FormatException("is ambiguous, because the file quotes every cell; pass --null \"\" to read it as null, or --null NULL to read it as empty text");
+        var isNull = (_options.Null is { } marker ? text == marker : text is "" && !cell.IsQuoted) || (!isText && string.IsNullOrWhiteSpace(text));
+        if (isNull && !column.IsNullable)
+            throw new FormatException($"stands for null, but a row requires {column.Name}{(isText ? "; pass --null NULL to read empty cells as empty text" : "")}");
+        var isEscaped = header.Text.StartsWith(CsvTable.TextMarker) && text.StartsWith(CsvTable.TextMarker);
+        return isNull ? null : reader.Read(column.Kind, isEscaped ? text[1..] : text);
+    }
+
+    /// <summary>Enumerates the records that have any text.</summary>
+    private IEnumerable<CsvRecord> ReadRecords(char delimiter)
+    {
+        var dialect = CsvReaderOptions.Default with { Separator = delimiter, HasHeader = false, TrackLineNumbers = true, MaxRecordSize = ImportFile.MaxLineBytes };
+        using var text = _file.OpenText();
+        using var parser = CsvReader.Create(text, dialect, leaveOpen: true);
+        while (ReadRecord(parser) is { } record)
+        {
+            if (!Array.TrueForAll(record.Cells, static cell => string.IsNullOrWhiteSpace(cell.Text)))
+                yield return record;
+        }
+    }
+
+    private CsvRecord? ReadRecord(CsvReader parser)
+    {
+        try
+        {
+            if (!parser.Read())
+                return null;
+        }
+        catch (Exception error) when (error is DecoderFallbackException or CsvFormatException)
+        {
+            throw new ToolException(error is CsvFormatException
+                ? $"{_file.DisplayName} has a row of more than 32 MiB, or a quotation mark that is not closed; nothing was imported"
+                : $"{_file.DisplayName} is not text in the encoding UTF-8 or UTF-16; save it as \"CSV UTF-8\"; nothing was imported");
+        }
+
+        // The parser recovers from wrong quoting, which a title may have, but a row must not.
+        var (cells, isMalformed) = (new Cell[parser.FieldCount], false);
+        for (var i = 0; i < cells.Length; i++)
+        {
+            var (text, raw) = (parser.GetString(i), Encoding.UTF8.GetString(parser.GetRawSpan(i)));
+            cells[i] = new(text, IsQuoted: raw.TrimStart(' ').StartsWith('"'));
+            isMalformed |= cells[i].IsQuoted && raw != $"\"{text.Replace("\"", "\"\"", StringComparison.Ordinal)}\"";
+        }
+
+        return new((int)parser.LineNumber, cells, isMalformed);
+    }
+
+    private sealed record CsvRecord(int Line, Cell[] Cells, bool IsMalformed);
+
+    private readonly record struct Cell(string Text, bool IsQuoted);
+}

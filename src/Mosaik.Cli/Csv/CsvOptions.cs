@@ -1,0 +1,96 @@
+using System.CommandLine;
+using System.CommandLine.Parsing;
+
+namespace Mosaik.Cli.Csv;
+
+/// <summary>The dialect of a CSV file (docs/operations/cli.md#csv). A null property means that the command line has not specified it.</summary>
+internal sealed record CsvOptions
+{
+    private static readonly Option<bool> CsvOption = new("--csv") { Description = "Uses CSV with a header row instead of JSON Lines." };
+
+    private static readonly Option<string> DelimiterOption = CreateChoice(
+        "--delimiter", "The separator of CSV cells. Default: a comma for an export, and the separator of the header row for an import.", ",", ";", "|", "tab");
+
+    private static readonly Option<string> DecimalOption = CreateChoice(
+        "--decimal", "The decimal separator of CSV numbers. Default: a point for an export. An import refuses an ambiguous number.", "point", "comma");
+
+    private static readonly Option<bool> VerbatimOption = new("--verbatim")
+    {
+        Description = "Writes CSV for a program such as PostgreSQL: without a byte order mark, and without the apostrophes that keep text as text in a spreadsheet.",
+    };
+
+    private static readonly Option<string> DateOrderOption = CreateChoice(
+        "--date-order", "The order of day and month in CSV dates such as 01/02/2030. Default: an ambiguous date is refused.", "dmy", "mdy");
+
+    private static readonly Option<string> TimeZoneOption = new("--time-zone")
+    {
+        HelpName = "ZONE",
+        Description = "The time zone of CSV times without an offset, such as UTC or Europe/Berlin. Default: such a time is refused where an offset is needed.",
+    };
+
+    private static readonly Option<string> NullOption = new("--null")
+    {
+        HelpName = "TEXT",
+        Description = "The CSV cell that stands for null, with or without quotation marks. Default: an empty cell without quotation marks.",
+    };
+
+    private static readonly Option<string[]> ColumnOption = new("--column")
+    {
+        HelpName = "NAME=MEMBER",
+        Description = "Reads a CSV column into a member of another name, such as id=key, or skips the column if MEMBER is empty. Can be repeated.",
+    };
+
+    public static Option[] ExportOptions => [CsvOption, DelimiterOption, DecimalOption, VerbatimOption];
+
+    public static Option[] ImportOptions => [CsvOption, DelimiterOption, DecimalOption, DateOrderOption, TimeZoneOption, NullOption, ColumnOption];
+
+    public char? Delimiter { get; init; }
+
+    public char? DecimalSeparator { get; init; }
+
+    public bool IsVerbatim { get; init; }
+
+    public bool? IsDayFirst { get; init; }
+
+    public TimeZoneInfo? TimeZone { get; init; }
+
+    public string? Null { get; init; }
+
+    public (string Name, string Member)[] Mappings { get; init; } = [];
+
+    public static void AddTo(Command command, Option[] options)
+    {
+        foreach (var option in options)
+            command.Options.Add(option);
+        command.Validators.Add(result =>
+        {
+            if (!IsGiven(result, CsvOption) && Array.Find(options, option => IsGiven(result, option)) is { } dependent)
+                result.AddError($"{dependent.Name} needs --csv");
+            if (result.GetResult(ColumnOption)?.Tokens.FirstOrDefault(static token => token.Value.LastIndexOf('=') < 1) is { } mapping)
+                result.AddError($"--column must have the form NAME=MEMBER, or NAME= to skip a column, but is '{mapping.Value}'");
+            if (result.GetResult(TimeZoneOption)?.Tokens is [var zone] && !TimeZoneInfo.TryFindSystemTimeZoneById(zone.Value, out _))
+                result.AddError($"--time-zone must name a time zone such as UTC or Europe/Berlin, but is '{zone.Value}'");
+        });
+    }
+
+    /// <summary>Returns null unless the command line asks for CSV.</summary>
+    public static CsvOptions? Read(ParseResult parseResult) => !parseResult.GetValue(CsvOption) ? null : new()
+    {
+        Delimiter = parseResult.GetValue(DelimiterOption) switch { null => null, "tab" => '\t', var text => text[0] },
+        DecimalSeparator = parseResult.GetValue(DecimalOption) switch { null => null, "comma" => ',', _ => '.' },
+        IsVerbatim = parseResult.GetValue(VerbatimOption),
+        IsDayFirst = parseResult.GetValue(DateOrderOption) is { } order ? order == "dmy" : null,
+        TimeZone = parseResult.GetValue(TimeZoneOption) is { } zone ? TimeZoneInfo.FindSystemTimeZoneById(zone) : null,
+        Null = parseResult.GetValue(NullOption),
+        Mappings = Array.ConvertAll(parseResult.GetValue(ColumnOption) ?? [], static text => (text[..text.LastIndexOf('=')], text[(text.LastIndexOf('=') + 1)..])),
+    };
+
+    private static bool IsGiven(CommandResult result, Option option) => result.GetResult(option) is { Implicit: false };
+
+    private static Option<string> CreateChoice(string name, string description, params string[] values)
+    {
+        var option = new Option<string>(name) { Description = description, HelpName = name == "--delimiter" ? "CHARACTER|tab" : string.Join('|', values) };
+        option.AcceptOnlyFromAmong(values);
+        return option;
+    }
+}

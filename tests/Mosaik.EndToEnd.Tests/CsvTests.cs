@@ -1,0 +1,141 @@
+using System.Text;
+using System.Text.Json;
+using Mosaik.Cli;
+using Mosaik.Cli.Collections;
+using Mosaik.Cli.Csv;
+using Mosaik.Codecs.Protocol;
+using Mosaik.Postcard;
+using Mosaik.Postcard.Layouts;
+using Mosaik.Primitives;
+using Mosaik.Tables.Protocol;
+
+namespace Mosaik.EndToEnd.Tests;
+
+/// <summary>A CSV file gives the same rows in every dialect, or a message that names the cause. The tests need no network.</summary>
+public sealed class CsvTests
+{
+    private const string Header = "key,Name,Credit,Joined,Note\n";
+    private const string Ann = """{"key":1,"value":{"Name":"Zoë","Credit":1234.5,"Joined":"2030-01-31","Note":null}}""";
+
+    private enum Tier { Free, Gold }
+
+    [Theory]
+    [InlineData(Header + "1,Zoë,1234.5,2030-01-31,")]
+    [InlineData("\ufeffsep=;\r\nCustomers;;;;\r\n;;;;\r\nKEY;name;Credit;Joined;Note\r\n\r\n1;Zoë;1.234,5;31.01.2030;\r\n;;;;\r\n")]
+    [InlineData("The \"best\" customers\nkey\tName\tCredit\tJoined\tNote\t\n1\tZoë\t1 234,5\t1/31/2030 12:00 AM\t\t")]
+    [InlineData("key, Name, Credit, Joined, Note\r1.0, Zoë, 1234.5, 31 Jan 2030, \r")]
+    [InlineData(Header + "1,\"Zoë\",\"1,234.5\",\"January 31, 2030\",")]
+    public void Dialects_give_the_same_row(string file) => Assert.Equal([Ann], Import<int, Customer>(file));
+
+    [Theory]
+    [InlineData(Header + "1,a,1,01/02/2030,", "line 2 of 'f': in the column Joined, '01/02/2030' is ambiguous", "--date-order")]
+    [InlineData(Header + "1,a,1,31/01/30,", "Joined", "four digits")]
+    [InlineData(Header + "1,a,\"1,234\",2030-01-31,", "'1,234' is ambiguous", "--decimal")]
+    [InlineData(Header + "1,a,1.234,2030-01-31,\n2,\"a\nb\",\"1,5\",2030-01-31,", "line 3", "both 1.234 and 1,5")]
+    [InlineData("key;Name;Credit;Joined\n1;a;1.234;2030-01-31", "'1.234' is ambiguous", "--decimal")]
+    [InlineData(Header + "1.000,a,1,2030-01-31,", "'1.000' is ambiguous", "--decimal")]
+    [InlineData(Header + "1E+09,a,1,2030-01-31,", "key", "dropped digits")]
+    [InlineData(Header + "1,a,5 EUR,2030-01-31,", "Credit", "not a number")]
+    [InlineData(Header + "1,a,1,5,2030-01-31,x", "6 cells", "quote each cell")]
+    [InlineData(Header + "1,a,1", "3 cells", "header")]
+    [InlineData(Header + "1,a,1,2030-01-31,\"x\n2,b,1,2030-01-31,", "line 2", "not closed")]
+    [InlineData(Header + "1,,1,2030-01-31,", "requires Name", "--null")]
+    [InlineData(Header + "1,a,,2030-01-31,", "requires Credit", "empty cell")]
+    [InlineData(Header + "1,a,1,2030-01-31,\n01,b,1,2030-01-31,", "line 3", "same key as line 2")]
+    [InlineData("key,Name,Note\n1,a,", "lacks a column for Credit, Joined", "nothing was imported")]
+    [InlineData("key,Name,Credit,Joined,Nte\n", "'Nte' is none of", "--column")]
+    [InlineData("key,Name,name,Credit,Joined\n", "several columns stand for Name", "line 1")]
+    [InlineData("1,a,1,2030-01-31,", "no header row", "--column id=key")]
+    [InlineData("\"key\",\"Name\",\"Credit\",\"Joined\",\"Note\"\n\"1\",\"a\",\"1\",\"2030-01-31\",\"\"", "quotes every cell", "--null")]
+    public void A_refusal_names_the_cause(string file, string cause, string fix)
+    {
+        var message = Assert.Throws<ToolException>(() => Import<int, Customer>(file)).Message;
+        Assert.True(message.Contains(cause, StringComparison.Ordinal) && message.Contains(fix, StringComparison.Ordinal), message);
+    }
+
+    [Fact]
+    public void Options_decide_ambiguous_spellings_and_map_columns()
+    {
+        CsvOptions options = new() { DecimalSeparator = ',', IsDayFirst = false, Null = "NULL", Mappings = [("id", "key"), ("Kunde", "Name"), ("old", "")] };
+        Assert.Equal(
+            ["""{"key":1000,"value":{"Name":"","Credit":1.234,"Joined":"2030-01-02","Note":null}}"""],
+            Import<int, Customer>("id;Kunde;old;Credit;Joined;Note\n1.000;;x;1,234;01/02/2030;NULL", options));
+        Assert.Contains("--time-zone", Assert.Throws<ToolException>(() => Import<int, DateTimeOffset>("key,value\n1,2030-01-31 12:00")).Message, StringComparison.Ordinal);
+        var zone = TimeZoneInfo.CreateCustomTimeZone("west", TimeSpan.FromHours(-3.5), null, null);
+        Assert.Equal(["""{"key":1,"value":"2030-01-31T13:00:00-03:30"}"""], Import<int, DateTimeOffset>("key,value\n1,31/1/2030 1:00 PM", new() { TimeZone = zone }));
+    }
+
+    [Fact]
+    public void A_file_of_PostgreSQL_is_read_verbatim() => Assert.Equal(
+        ["""{"key":7,"value":{"Id":7,"Text":"'90s","IsPaid":true,"PlacedAt":"2030-01-31T12:00:00.5Z","Tier":1,"Photo":"/wA=","Tags":["a"],"Weight":1E-07}}"""],
+        Import<long, Order>(
+            "id,text,is_paid,placed_at,tier,photo,tags,weight\n7,'90s,t,2030-01-31 12:00:00.5+00,gold,\\xff00,\"[\"\"a\"\"]\",1e-07\n", new() { Mappings = [("id", "key")] }));
+
+    [Theory, InlineData(false), InlineData(true)]
+    public void An_export_round_trips_and_keeps_text_as_text(bool isVerbatim)
+    {
+        string?[] texts = ["=1+1", "+49 30", "-x", "@a", "\t=1", "007", "1-2", "MARCH1", "TRUE", "'", "'=1", "", null, " ", @"\D", "a,\"b\"\r\nc", "Zoë"];
+        string[] lines =
+        [
+            .. texts.Select(static (text, i) => $$"""{"key":{"Item1":"{{i:000}}","Item2":{{-i}}},"value":{{JsonSerializer.Serialize(
+                new Order(long.MaxValue - i, text, true, DateTime.UnixEpoch.AddTicks(i), Tier.Gold, i == 0 ? [] : null, ["=x"], i / 7.0))}}}"""),
+            """{"key":{"Item1":"old","Item2":0},"value":{"Id":1,"IsPaid":false},"expiresAt":"2099-01-31T12:00:00Z"}""",
+        ];
+        var rows = lines.Select(static line => new TextRow([.. JsonElement.Parse(line).EnumerateObject().Select(static field => new TextField(field.Name, "", field.Value.GetRawText()))]));
+        var (shape, layout) = Describe<(string, int), Order>();
+        var records = new CsvExport(new(shape, layout), new() { IsVerbatim = isVerbatim }).Format(rows, CancellationToken.None).ToArray();
+        var mark = isVerbatim ? "" : "'";
+        Assert.Equal($"{(isVerbatim ? "" : "\ufeff")}{mark}key.Item1,key.Item2,{mark}Id,{mark}Text,IsPaid,PlacedAt,Tier,{mark}Photo,Tags,Weight,row.expiresAt", records[0]);
+        Assert.Equal($"\"{mark}000\",0,{mark}9223372036854775807,\"{mark}=1+1\",true,\"1970-01-01T00:00:00Z\",1,\"{mark}\",\"[\"\"=x\"\"]\",0,", records[1]);
+        Assert.All(texts[..12].Index(), text => Assert.Contains($",\"{mark}{text.Item}\",true", records[text.Index + 1], StringComparison.Ordinal));
+
+        // A spreadsheet saves only the quotation marks that are necessary.
+        var saved = records.Select(record => isVerbatim ? record : record.Replace("\"'\"", "'", StringComparison.Ordinal).Replace("\"'\\D\"", "'\\D", StringComparison.Ordinal));
+        var imported = Import<(string, int), Order>(string.Join('\n', saved));
+        Assert.Equal(lines.Length, imported.Length);
+        Assert.All(lines.Zip(imported), static pair => Assert.True(JsonElement.DeepEquals(JsonElement.Parse(pair.First), JsonElement.Parse(pair.Second)), pair.ToString()));
+    }
+
+    [Theory]
+    [InlineData("""{"Note":"called"}""", "", "refused value.Name")]
+    [InlineData("""{"Name":"a","Joined":"2030-01-31"}""", """{"Credit":250}""", "refused value.Credit")]
+    [InlineData("""{"Name":"a","Joined":"2030-01-31"}""", "", "warned value.Credit")]
+    [InlineData("""{"Name":"a","Credit":1,"Joined":"2030-01-31"}""", """{"Note":"x"}""", "warned value.Note (it was \"x\")")]
+    [InlineData("""{"Name":"a","Credit":1,"Joined":"2030-01-31"}""", """{"Note":null}""", "accepted")]
+    [InlineData("""{"Name":"a","Credit":1,"Joined":"2030-01-31","Friends":[{"Credit":1}]}""", "", "refused value.Friends[0].Name")]
+    public void A_row_that_lacks_a_required_member_is_refused(string value, string stored, string expected)
+    {
+        var outcome = "accepted";
+        var members = new RequiredMembers(JsonLayout.ExtractSchema(Describe<int, Customer>().Layout)!, warning => outcome = $"warned {warning[warning.IndexOf("value.", StringComparison.Ordinal)..]}");
+        if (Record.Exception(() => members.Check(Encoding.UTF8.GetBytes(value), Encoding.UTF8.GetBytes(stored))) is FormatException error)
+            outcome = $"refused {error.Message["the row lacks ".Length..].Split(',')[0]}";
+        Assert.Equal(expected, outcome);
+    }
+
+    private static (CollectionShape Shape, Layout? Layout) Describe<TKey, TValue>()
+    {
+        var layout = ValueCodec.Create<TValue>(DatumFormat.Json(), "t").CreateLayout([("key", LayoutUse.Key, PostcardSerializer.Default.GetConverter<TKey>())]);
+        var shape = new CollectionShape(TableKind.Instance, [new RawType(WireNames.Of<TKey>()), new RawType(DatumFormat.Json().WireName!)]);
+        shape.ApplyLayout(layout);
+        return (shape, layout);
+    }
+
+    /// <summary>Returns the lines that an export of the imported rows would have.</summary>
+    private static string[] Import<TKey, TValue>(string text, CsvOptions? options = null)
+    {
+        var (shape, layout) = Describe<TKey, TValue>();
+        using var file = new ImportFile(new MemoryStream(Encoding.UTF8.GetBytes(text)), "'f'");
+        return [.. new CsvImport(file, new(shape, layout), options ?? new(), TextWriter.Null).ReadItems().Select(line => Normalize(JsonElement.Parse(line.Json.Span)))];
+
+        string Normalize(JsonElement item) => ItemExport.FormatJson(new(
+        [
+            .. shape.Types.Cast<RawType>().Zip(shape.Kind.Roles, (type, role) => type.ToField(role, type.Read(item, role))),
+            .. item.EnumerateObject().Where(static field => field is { Name: TextField.ExpiryFieldName, Value.ValueKind: JsonValueKind.String })
+                .Select(static field => new TextField(field.Name, "", field.Value.GetRawText())),
+        ]));
+    }
+
+    private sealed record Customer(string Name, decimal Credit, DateOnly Joined, string? Note, Customer[]? Friends = null);
+
+    private sealed record Order(long Id, string? Text, bool IsPaid, DateTime PlacedAt, Tier Tier, byte[]? Photo, string[]? Tags, double Weight);
+}
