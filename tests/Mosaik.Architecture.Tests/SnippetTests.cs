@@ -70,8 +70,12 @@ public sealed partial class SnippetTests
 
     /// <summary>The service template consists of the files of the Shop sample, which the build analyzes with the other samples.</summary>
     [Fact]
-    public async Task The_node_template_compiles() => SourceText.AssertNone(await CompileAndAnalyzeAsync(
-        await File.ReadAllTextAsync(Repository.PathOf("src", "Mosaik.Templates", "templates", "mosaik-node", "Program.cs"))));
+    public async Task The_analyzer_reports_nothing_in_the_node_template()
+    {
+        // The template needs the JSON source generator, so eng/scenarios/install-packages checks that it compiles.
+        var code = await File.ReadAllTextAsync(Repository.PathOf("src", "Mosaik.Templates", "templates", "mosaik-node", "Program.cs"));
+        SourceText.AssertNone(Describe(await CreateCompilation([code]).WithAnalyzers([new MosaikAnalyzer()]).GetAnalyzerDiagnosticsAsync()));
+    }
 
     private static string[] Compile(params string[] code) => Describe(Generate(code, out var problems).GetDiagnostics().Concat(problems));
 
