@@ -19,7 +19,7 @@ public sealed class KeyIndexTests : IDisposable
 
     public void Dispose() => _world.Dispose();
 
-    [Fact]
+    [Fact, Slow]
     public void Every_type_of_member_is_found_and_ordered() => _world.Run(async () =>
     {
         var collections = await StartAsync();
@@ -74,6 +74,33 @@ public sealed class KeyIndexTests : IDisposable
         Assert.Equal([1, 0], numbers);
         await shop.Rows.RemoveAsync(new(1, new("Ann")));
         Assert.Equal((null, 0), (shop.ByCustomer.Find(("ann", "a")), shop.ByCustomer.Find(("Bob", "a"))?.Key.Number));
+    });
+
+    [Fact, Slow]
+    public void A_rolling_update_adds_the_index_and_a_rollback_keeps_it_enforced() => _world.Run(async () =>
+    {
+        var nodes = new Network[3];
+        var releases = new Orders[3];
+        for (var i = 0; i < 3; i++)
+            await ReplaceAsync(i, static schema => new Orders(schema));
+        await releases[0].Rows.SetAsync(new(1, new("Ann")), new("a", Level.High));
+        for (var i = 0; i < 3; i++)
+        {
+            await ReplaceAsync(i, static schema => new Shop(schema));
+            await releases[i].When.Online();
+            Assert.Equal(1, (await ((Shop)releases[i]).ByCustomer.GetAsync(("ann", "a")))?.Key.Number);
+        }
+
+        await ReplaceAsync(0, static schema => new Orders(schema));
+        await Assert.ThrowsAsync<DuplicateKeyException>(async () => await releases[0].Rows.SetAsync(new(2, new("ann")), new("a", Level.Low)));
+
+        async Task ReplaceAsync(int index, Func<DatabaseSchema, Orders> create)
+        {
+            if (nodes[index] is { } old)
+                await old.DisposeAsync();
+            nodes[index] = await _world.StartAsync("indexes", new() { Replicas = 3 });
+            releases[index] = nodes[index].Collections.Database("d", create);
+        }
     });
 
     [Fact]
