@@ -27,6 +27,7 @@ public sealed partial class SystemTests
         ["src/Mosaik.Relay/Driver/RelayServerValidator.cs"] = "explains why binding a port is denied",
         ["src/Mosaik.Quic/Driver/Timers/TimerResolutionRequest.cs"] = "requests high-resolution timers",
         ["src/Mosaik.Cli/Consoles/SystemConsole.cs"] = "chooses how the standard streams and signals are used",
+        ["src/Mosaik.Cli/Databases/DatabaseExport.cs"] = "creates a directory that only its owner can read",
         ["src/Mosaik/Network.Running.cs"] = "delays process termination on Windows, to allow a graceful shutdown",
         ["src/Mosaik.Hosting/Driver/SecondInstance.cs"] = "finds the owner of a file lock through procfs",
     };

@@ -46,7 +46,7 @@ internal static class DatabaseExport
                 var (shape, layout) = (new CollectionShape(TableKind.Instance, [new RawType(table.KeyType), new RawType(table.ValueType)]), Layout.Decode(table.Layout));
                 shape.ApplyLayout(layout);
                 var csv = CsvOptions.Read(context.ParseResult) is { } options ? new CsvExport(new(shape, layout), options) : null;
-                var file = Path.Combine(temporary, GetFileName(table.Name) + (csv is null ? ".jsonl" : ".csv"));
+                var file = Path.Combine(temporary, GetFileName(state.Catalog.GetDisplayName(table)) + (csv is null ? ".jsonl" : ".csv"));
                 rowCount += ItemExport.Write(file, TextWriter.Null, stderr, rows.Items.Select(shape.ToRow), rows.Count, csv, cancellation);
                 tableCount++;
             }

@@ -119,7 +119,7 @@ internal sealed class LayoutGuard(GroupContext context, GroupLayouts localLayout
             if (!claim.KeysMayGrow)
                 _fixedKeyMembers.Add(peer.Id);
 
-            // A newcomer may refuse its own release. If this record listed that release, the next attempt would look like a rollback.
+            // A joining node may refuse its own release. If this record listed that release, the next attempt would look like a rollback.
             var isNewcomer = claim.Progress < local.Progress;
             var mayRefuseItself = isNewcomer && FindJsonChange(claim.Data, Record.Layout) is not null;
             Record = Record.Merge(mayRefuseItself ? JsonHistory.RemoveSchemasFrom(claim.Data) : claim.Data, isNewcomer);
