@@ -115,6 +115,17 @@ public sealed class SettingsTests
     }
 
     [Fact]
+    public async Task The_prometheus_endpoint_has_a_configuration_key()
+    {
+        using var host = Hosts.Build(static s => s.AddMosaik("shop", Hosts.FastShutdown), "PrometheusEndpoint=127.0.0.1:0");
+        await host.StartAsync(TestContext.Current.CancellationToken);
+        using var client = new HttpClient();
+        var url = new Uri($"http://{host.Services.GetRequiredService<Network>().PrometheusEndpoint}/metrics");
+        Assert.Contains("mosaik_", await client.GetStringAsync(url, TestContext.Current.CancellationToken), StringComparison.Ordinal);
+        await Hosts.StopAsync(host);
+    }
+
+    [Fact]
     public async Task The_settings_of_a_migrated_collection_apply_to_it_as_a_source()
     {
         var lines = new CapturedLog();

@@ -192,6 +192,7 @@ internal sealed class NodeStarter(IServiceProvider provider, NodeRegistration re
             RelayOnly = settings.RelayOnly,
             PortMapping = settings.PortMapping,
             PortGuessing = settings.PortGuessing,
+            PrometheusEndpoint = settings.PrometheusEndpoint,
             ReportsHealth = true,
             LoggerFactory = provider.GetService<ILoggerFactory>(),
             MeterFactory = provider.GetService<IMeterFactory>(),

@@ -17,7 +17,7 @@ internal sealed class NodeSettings(SettingsSection section)
         "Relays", "RelayToken", "RelayOnly", "ClusterId", "MemoryQuota", "DiskQuota",
         "Backup", "RestoreFrom", "BackupRetention", "BackupInterval", "BackupKey", "PreviousBackupKey",
         "PortMapping", "PortGuessing", "Tags", "ShutdownTimeout", "ElectionTimeout", "MaxDatagramSize", "CongestionControl", "DataDirectory", "Name",
-        "Groups", "Collections", "Locks", "Networks", "Allow", "StrictnessLevel",
+        "Groups", "Collections", "Locks", "Networks", "Allow", "StrictnessLevel", "PrometheusEndpoint",
     ];
 
     /// <summary>
@@ -29,7 +29,7 @@ internal sealed class NodeSettings(SettingsSection section)
     public Allowances Allow { get; } = section.GetList(nameof(Allow), ReadAllowance).Aggregate(Allowances.None, static (all, next) => all | next);
 
     /// <summary>
-    /// <c>1</c> makes the node refuse suspected mistakes, about which it otherwise warns. See docs/compatibility.md#strictness-levels. Default: <c>0</c>,
+    /// <c>1</c> or <c>2</c> makes the node refuse suspected mistakes, about which it otherwise warns. See docs/compatibility.md#strictness-levels. Default: <c>0</c>,
     /// or for a keyed node the level of the default node.
     /// </summary>
     public int? StrictnessLevel { get; } = section.GetValue(nameof(StrictnessLevel), ReadStrictnessLevel, null);
@@ -63,6 +63,12 @@ internal sealed class NodeSettings(SettingsSection section)
 
     /// <summary>The machine on which this replica runs. Set it in a container. See docs/operations/deployments.md#zones. Default: the host name.</summary>
     public string? Host { get; } = section.GetValue<string?>(nameof(Host), ReadHost, null);
+
+    /// <summary>
+    /// The address at which the node serves its metrics without authentication, such as <c>0.0.0.0:9464</c>. See docs/operations/monitoring.md#prometheus.
+    /// Default: none.
+    /// </summary>
+    public IPEndPoint? PrometheusEndpoint { get; } = section.GetValue<IPEndPoint?>(nameof(PrometheusEndpoint), NetworkOptions.ParseBindAddress, null);
 
     /// <summary>The id of the existing cluster. The replica never starts empty or becomes ready outside that cluster.</summary>
     public string? ClusterId { get; } = section.GetValue<string?>(nameof(ClusterId), ReadClusterId, null);
