@@ -69,3 +69,21 @@ groups:
           severity: warning
         annotations:
           summary: A node does not confirm writes to the cache {{ $labels.cache }}, and may serve stale values.
+
+      - alert: MosaikCallsFailing
+        expr: >
+          sum by (network, function) (rate(mosaik_functions_calls{role="caller", outcome=~"failed|not_started|unknown"}[5m]))
+          > 0.05 * sum by (network, function) (rate(mosaik_functions_calls{role="caller"}[5m]))
+        for: 10m
+        labels:
+          severity: warning
+        annotations:
+          summary: More than 5% of the calls of {{ $labels.function }} fail. Its handlers throw, are overloaded or are missing.
+
+      - alert: MosaikTransactionsSlow
+        expr: histogram_quantile(0.9, sum by (network, name, le) (rate(mosaik_collections_table_transaction_duration_bucket[5m]))) > 1
+        for: 10m
+        labels:
+          severity: warning
+        annotations:
+          summary: A tenth of the transactions of {{ $labels.name }} take over a second. Compare their conflicts and the commit latency.

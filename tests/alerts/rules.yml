@@ -96,3 +96,27 @@ tests:
       - { expr: *firing, eval_time: 3m, exp_samples: [] }
       - { expr: *firing, eval_time: 5m, exp_samples: [{ labels: '{alertname="MosaikMessagesDropped"}', value: 1 }] }
       - { expr: *firing, eval_time: 20m, exp_samples: [] }
+
+  - name: Failed calls alert, and typed errors do not
+    interval: 1m
+    input_series:
+      - series: mosaik_functions_calls{network="n", instance="a", function="quote", role="caller", outcome="error"}
+        values: 0+100x40
+      - series: mosaik_functions_calls{network="n", instance="a", function="quote", role="caller", outcome="not_started"}
+        values: 0+1x20 20+20x19
+    promql_expr_test:
+      - { expr: *firing, eval_time: 20m, exp_samples: [] }
+      - { expr: *firing, eval_time: 40m, exp_samples: [{ labels: '{alertname="MosaikCallsFailing"}', value: 1 }] }
+
+  - name: Slow transactions alert
+    interval: 1m
+    input_series:
+      - series: mosaik_collections_table_transaction_duration_bucket{network="n", name="main", le="1"}
+        values: 0+100x20 2000+50x19
+      - series: mosaik_collections_table_transaction_duration_bucket{network="n", name="main", le="2.5"}
+        values: 0+100x40
+      - series: mosaik_collections_table_transaction_duration_bucket{network="n", name="main", le="+Inf"}
+        values: 0+100x40
+    promql_expr_test:
+      - { expr: *firing, eval_time: 20m, exp_samples: [] }
+      - { expr: *firing, eval_time: 40m, exp_samples: [{ labels: '{alertname="MosaikTransactionsSlow"}', value: 1 }] }

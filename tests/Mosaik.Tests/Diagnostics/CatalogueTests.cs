@@ -120,12 +120,16 @@ public sealed class CatalogueTests : IDisposable
         Assert.True(queries.Length > 20, $"only {queries.Length} queries were found");
         foreach (var (query, legend) in queries)
         {
-            var names = Regex.Matches(query, "mosaik_[a-z_]+").Select(static m => m.Value).ToArray();
+            var names = Regex.Matches(query, @"(mosaik_[a-z_]+?)(_bucket|_count)?\{").Select(static m => m.Groups[1].Value).ToArray();
             Assert.NotEmpty(names);
             Assert.All(names, name => Assert.Contains(name, listed));
 
-            // A legend may use only the metric's labels and "instance", which every collector adds.
-            var labels = names.SelectMany(name => listed[name].Labels.Split(", ")).Append("instance").ToArray();
+            // A legend may use only the metric's labels, those that the reference lists once for all metrics, and "instance", which every collector adds.
+            var labels = names.SelectMany(name => listed[name].Labels.Split(", ")).Append("instance").ToList();
+            if (labels.Contains("group") || labels.Contains("stream"))
+                labels.Add("name");
+            if (query.Contains("_bucket", StringComparison.Ordinal))
+                labels.Add("le");
             Assert.All(Regex.Matches(legend, "{{([a-z]+)}}").Select(static m => m.Groups[1].Value), label => Assert.Contains(label, labels));
             Assert.All(
                 Regex.Matches(query, @"\b(?:by|on) \(([a-z, ]+)\)").SelectMany(static m => m.Groups[1].Value.Split(", ")),
@@ -137,7 +141,8 @@ public sealed class CatalogueTests : IDisposable
     public void The_alert_rules_use_what_is_recorded()
     {
         var listed = MetricTable.Read().Keys.Select(static name => name.Replace('.', '_')).ToHashSet();
-        var used = Regex.Matches(File.ReadAllText(Repository.PathOf("docs", "alerts.yaml")), "mosaik_[a-z_]+").Select(static m => m.Value).ToArray();
+        var used = Regex.Matches(File.ReadAllText(Repository.PathOf("docs", "alerts.yaml")), @"(mosaik_[a-z_]+?)(_bucket)?\b")
+            .Select(static m => m.Groups[1].Value).ToArray();
         Assert.True(used.Length > 7, $"only {used.Length} names were found");
         Assert.All(used, name => Assert.Contains(name, listed));
     }

@@ -49,6 +49,9 @@ internal sealed class CollectionMetrics : ISnapshotSyncObserver
         return amount => counter.Add(amount, _labels);
     }
 
+    /// <summary>Returns a function that records a duration in seconds with this collection's labels.</summary>
+    public Action<TimeSpan> AddHistogram(GuardedHistogram histogram) => duration => histogram.Record(duration.TotalSeconds, _labels);
+
     /// <summary>Returns a function that records a gauge with this collection's labels, and with a value for one more label.</summary>
     public Action<string, long> AddGauge(GuardedGauge gauge, string label) => (labelValue, amount) =>
     {

@@ -4,6 +4,7 @@ using Microsoft.Extensions.Logging;
 using Mosaik.Collections;
 using Mosaik.Collections.Driver;
 using Mosaik.Collections.Protocol;
+using Mosaik.Diagnostics;
 using Mosaik.Groups;
 using Mosaik.Groups.Driver;
 using Mosaik.Groups.Protocol.Histories;
@@ -63,6 +64,12 @@ internal sealed class TableDriver
             context.Meter.CreateCounter<long>("mosaik.collections.table.expired", null, "Rows that expired on this replica."));
         RecordConflicts = instance.Metrics.AddCounter(context.Meter.CreateCounter<long>(
             "mosaik.collections.table.conflicts", null, "Attempts of this node's transactions that were rejected because of a conflict."));
+        RecordCommit = instance.Metrics.AddHistogram(context.Meter.CreateHistogram(
+            "mosaik.collections.table.commit.duration", "s", "Time until a batch of this node's writes is committed and applied here.",
+            tags: null, GuardedHistogram.CommitBuckets));
+        RecordTransaction = instance.Metrics.AddHistogram(context.Meter.CreateHistogram(
+            "mosaik.collections.table.transaction.duration", "s", "Duration of this node's transactions, including their retries and failures.",
+            tags: null, GuardedHistogram.CommitBuckets));
     }
 
     /// <summary>Identifies this process as the owner of a lease and of ephemeral rows.</summary>
@@ -86,6 +93,10 @@ internal sealed class TableDriver
     public List<ReadOnlyMemory<byte>> CopiedValues { get; } = [];
 
     public Action<long> RecordConflicts { get; }
+
+    public Action<TimeSpan> RecordCommit { get; }
+
+    public Action<TimeSpan> RecordTransaction { get; }
 
     public TableLimits Limits => _instance.Options.StateMachineSettings as TableLimits ?? TableLimits.Default;
 

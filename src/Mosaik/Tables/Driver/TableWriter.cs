@@ -154,6 +154,7 @@ internal sealed partial class TableWriter(TableDriver driver, CollectionInstance
             if (expectsReply && reply is null) // the local replica no longer has the reply, so the outcomes are unknown
                 throw CreateOfflineException(OfflineOutcome.Unknown, OfflineReason.Overwritten);
             LastCommitLatency = Context.Now - startedAt;
+            driver.RecordCommit(LastCommitLatency);
             lock (SyncRoot)
             {
                 Calls.PostponeTimeouts(startedAt + LastCommitLatency); // a commit is progress, so the waiting calls' timeouts restart

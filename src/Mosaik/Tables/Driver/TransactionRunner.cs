@@ -115,6 +115,7 @@ internal sealed partial class TransactionRunner(
             state = null;
             if (waiter is not null)
                 driver.Contention.LeaveQueue(waiter);
+            driver.RecordTransaction(context.Now - (deadline - writeTimeout));
         }
 
         [MethodImpl(MethodImplOptions.NoInlining)]
