@@ -48,6 +48,32 @@ public sealed class DrainTests
         Assert.True(service.WasFinishedAtStop);
     }
 
+    [Fact]
+    public async Task A_stopping_service_can_call_a_local_function_after_its_drain_has_timed_out()
+    {
+        var service = new Service();
+        using var host = Hosts.Build(services =>
+        {
+            services.AddSingleton(service).Configure<HostOptions>(static options => options.ShutdownTimeout = BusyMachine.Timeout);
+            services.AddMosaik("shop", Hosts.FastShutdown).AddFunction(Work).AddHandler<Handler>(new() { DrainTimeout = TimeSpan.FromMilliseconds(1) });
+            services.AddHostedService<FinalCaller>();
+        });
+        await host.StartAsync();
+        var endless = host.Services.GetRequiredService<Caller<string, ValueTuple>>().CallAsync("a").AsTask();
+        await service.Started.Task.WaitAsync(BusyMachine.Timeout);
+
+        await host.StopAsync(); // throws if the final call fails
+
+        Assert.Equal(CallOutcome.Unknown, (await Assert.ThrowsAsync<FunctionException>(() => endless)).Outcome);
+    }
+
+    private sealed class FinalCaller(Caller<string, ValueTuple> caller) : IHostedService
+    {
+        public Task StartAsync(CancellationToken cancellationToken) => Task.CompletedTask;
+
+        public Task StopAsync(CancellationToken cancellationToken) => caller.CallAsync("final", cancellationToken).AsTask();
+    }
+
     private sealed class Service : IHostedService
     {
         public TaskCompletionSource Started { get; } = new(TaskCreationOptions.RunContinuationsAsynchronously);
@@ -69,7 +95,7 @@ public sealed class DrainTests
 
     private sealed class Handler(Service service) : IFunctionHandler<string>, IWorker<string>
     {
-        public Task HandleAsync(string request, CallContext context) => UseServiceAsync(context.CancellationToken);
+        public Task HandleAsync(string request, CallContext context) => request == "final" ? Task.CompletedTask : UseServiceAsync(context.CancellationToken);
 
         public Task RunAsync(Job<string> job, CancellationToken cancellationToken) => UseServiceAsync(cancellationToken);
 

@@ -14,7 +14,7 @@ internal abstract class HandlerDriver(FunctionServer server, UniqueId id, string
     private readonly List<IncomingCall> _calls = [];
     private readonly Completion _drained = new(server.Context.Scheduler), _earlierCallsFinished = new(server.Context.Scheduler);
     private HashSet<IncomingCall>? _earlierCalls; // those that were running when the handler began to drain
-    private bool _isLocalOnly;
+    private bool _isLocalOnly, _hasDrainTimedOut;
     private TimeSpan? _drainDeadline;
     private long _servedCount, _failedCount, _refusedCount, _countedBytes;
 
@@ -127,15 +127,7 @@ internal abstract class HandlerDriver(FunctionServer server, UniqueId id, string
     public void Interrupt()
     {
         RefuseAll();
-        var reply = CallReply.Explain(ReplyStatus.Interrupted, "The handler stopped before the call had finished.");
-        foreach (var call in _calls)
-        {
-            call.Cancel();
-            call.Completion?.TrySetResult(reply);
-            call.Session?.EnqueueReply(call, reply);
-            call.Session?.Flush(isAlone: false);
-        }
-
+        Interrupt(_calls);
         _earlierCallsFinished.TrySetResult();
         _drained.TrySetResult();
     }
@@ -201,6 +193,18 @@ internal abstract class HandlerDriver(FunctionServer server, UniqueId id, string
             FunctionsLog.ConcurrencyLimited(Context.Logger, name, limit);
     }
 
+    private static void Interrupt(IEnumerable<IncomingCall> calls)
+    {
+        var reply = CallReply.Explain(ReplyStatus.Interrupted, "The handler stopped before the call had finished.");
+        foreach (var call in calls)
+        {
+            call.Cancel();
+            call.Completion?.TrySetResult(reply);
+            call.Session?.EnqueueReply(call, reply);
+            call.Session?.Flush(isAlone: false);
+        }
+    }
+
     private async Task WaitOrInterruptAsync(Completion completion, CancellationToken cancellationToken)
     {
         TimeSpan remaining;
@@ -213,9 +217,17 @@ internal abstract class HandlerDriver(FunctionServer server, UniqueId id, string
         }
         catch (OperationCanceledException)
         {
-            FunctionsLog.DrainTimedOut(Context.Logger, name, GetSnapshot().Running);
+            if (!Interlocked.Exchange(ref _hasDrainTimedOut, true))
+                FunctionsLog.DrainTimedOut(Context.Logger, name, GetSnapshot().Running);
             lock (server.Lock)
-                Interrupt();
+            {
+                // Until the handler stops, requests and services that are still running may call it locally.
+                if (Admission.IsStopping)
+                    Interrupt();
+                else
+                    Interrupt(_calls.Where(call => _earlierCalls?.Contains(call) == true));
+                _earlierCallsFinished.TrySetResult();
+            }
         }
     }
 
