@@ -174,7 +174,9 @@ internal abstract class HandlerDriver(FunctionServer server, UniqueId id, string
             Context.Budget.RunningCalls.Set(ref _countedBytes, Admission.RunningBytes);
             if (!call.IsCanceled && reply.HasValue)
                 Admission.Limit.OnSucceeded(call.StartedAt, call.Concurrency, now);
-            else if (call.IsCanceled && Admission.Limit.OnAbandoned(call.StartedAt, now))
+            else
+                Admission.Limit.OnFailed(call.StartedAt, now);
+            if (call.IsCanceled && Admission.Limit.OnAbandoned(call.StartedAt, now))
                 loweredLimit = Admission.Limit.Value;
             call.Completion?.TrySetResult(reply);
             call.Session?.EnqueueReply(call, reply);

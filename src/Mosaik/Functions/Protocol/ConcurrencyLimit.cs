@@ -18,7 +18,7 @@ internal sealed class ConcurrencyLimit
     private const int MinAbandonedCalls = BatchSize / 2;
 
     private (int Count, TimeSpan Total, TimeSpan Shortest, long Running) _batch, _lastBatch;
-    private TimeSpan _lowestMean = TimeSpan.MaxValue, _abandonedAfter, _limitedAt, _reachedAt, _retryAt;
+    private TimeSpan _lowestMean = TimeSpan.MaxValue, _abandonedAfter, _limitedAt, _reachedAt, _retryAt, _grownAt, _wastedTime;
     private int _abandonedCount;
     private bool _isConfirmed;
 
@@ -42,6 +42,7 @@ internal sealed class ConcurrencyLimit
         if (startedAt < _limitedAt)
             return;
         var duration = now - startedAt;
+        _wastedTime = TimeMath.Max(TimeSpan.Zero, _wastedTime - duration);
         _batch = (_batch.Count + 1, _batch.Total + duration, _batch.Count == 0 ? duration : TimeMath.Min(_batch.Shortest, duration), _batch.Running + running);
         if (_batch.Count < BatchSize)
             return;
@@ -51,10 +52,25 @@ internal sealed class ConcurrencyLimit
         if (!IsActive)
             return;
         if (!_isConfirmed && mean > _abandonedAfter * 0.75)
-            (Value, _retryAt) = (int.MaxValue, now + (4 * _abandonedAfter));
+            Lift(now);
         else if (mean < TimeMath.Max(_abandonedAfter / 2, _lowestMean * 1.25))
-            Value = (int)Math.Min((long)Value + (mean < _abandonedAfter / 4 ? BatchSize : 1), int.MaxValue);
+            Grow(mean < _abandonedAfter / 4 ? BatchSize : 1, now);
+        else if (now - _grownAt > 4 * _abandonedAfter)
+            Grow(1 + (Value / 8), now); // the calls may have become long without any queue
         _isConfirmed = true;
+    }
+
+    /// <summary>
+    /// Records a call that has ended without a result, even an abandoned one. Lifts a limit whose slots are mostly occupied by such calls,
+    /// because they may be waiting for nested calls that the limit blocks.
+    /// </summary>
+    public void OnFailed(TimeSpan startedAt, TimeSpan now)
+    {
+        if (!IsActive || startedAt < _limitedAt)
+            return;
+        _wastedTime += now - startedAt;
+        if (_wastedTime / Value > _abandonedAfter)
+            Lift(now);
     }
 
     /// <summary>Records a call that its caller has canceled, or that has timed out. Returns true if the limit has been lowered.</summary>
@@ -66,8 +82,12 @@ internal sealed class ConcurrencyLimit
         if (!isQueued || startedAt < _limitedAt || ++_abandonedCount < MinAbandonedCalls || now < _retryAt)
             return false;
         Value = (int)Math.Max(1, _lastBatch.Running / BatchSize / 2);
-        (_abandonedAfter, _limitedAt, _reachedAt, _isConfirmed) = (duration, now, now, false);
-        (_batch, _lastBatch, _abandonedCount) = (default, default, 0);
+        (_abandonedAfter, _limitedAt, _reachedAt, _grownAt, _isConfirmed) = (duration, now, now, now, false);
+        (_batch, _lastBatch, _abandonedCount, _wastedTime) = (default, default, 0, TimeSpan.Zero);
         return true;
     }
+
+    private void Grow(int calls, TimeSpan now) => (Value, _grownAt) = ((int)Math.Min((long)Value + calls, int.MaxValue), now);
+
+    private void Lift(TimeSpan now) => (Value, _retryAt) = (int.MaxValue, now + (4 * _abandonedAfter));
 }
