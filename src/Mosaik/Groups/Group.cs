@@ -184,7 +184,7 @@ public partial class Group<TCommand, TQuery, TResult> : IAsyncDisposable, IDispo
     /// <exception cref="DatumTooLargeException">
     /// The serialized command exceeds <see cref="GroupOptions.MaxCommandBytes"/>.
     /// </exception>
-    /// <exception cref="QuotaExceededException">The commands that are already waiting have used up the node's memory quota.</exception>
+    /// <exception cref="QuotaExceededException">The commands that are already waiting have used up the node's memory.</exception>
     public ValueTask<LogIndex> ExecuteAsync(TCommand command, CancellationToken cancellationToken = default) =>
         SubmitSingleAsync(command, SubmitMode.WaitForCommit, retry: default, cancellationToken);
 

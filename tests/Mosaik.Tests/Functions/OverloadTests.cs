@@ -1,3 +1,4 @@
+using Mosaik.Bench.Overload;
 using Mosaik.Functions;
 using Mosaik.Tests.Networking;
 using static Mosaik.Tests.Functions.FunctionWorld;
@@ -123,7 +124,7 @@ public sealed class OverloadTests
             Assert.InRange(handlers.Sum(static handler => handler.Driver.GetSnapshot().Refused), 1, 80); // a refused request is uploaded again only when it fits
             Assert.Equal(0, w.A.Functions.Subsystem.Server.Context.Budget.RunningCalls.Bytes);
         },
-        handlers: new() { MemoryQuota = "2MiB" });
+        handlers: new() { ResourceProbe = new FixedHeap(6) });
 
     [Fact]
     public void Waiting_calls_of_all_functions_share_the_memory_quota() => Run(
@@ -131,9 +132,43 @@ public sealed class OverloadTests
         {
             var request = new byte[3_000_000];
             var waiting = Enumerable.Range(0, 5).Select(_ => FailsAsync(w.Client.Functions.Caller(Upload).CallAsync(request), CallOutcome.NotStarted, "No known node")).ToArray();
-            Assert.True((await FailsAsync(w.Client.Functions.Caller(OtherUpload).CallAsync(request), CallOutcome.NotStarted, "MemoryQuota")).IsSafeToRepeat);
+            Assert.True((await FailsAsync(w.Client.Functions.Caller(OtherUpload).CallAsync(request), CallOutcome.NotStarted, "memory limit")).IsSafeToRepeat);
             await Task.WhenAll(waiting);
             await FailsAsync(w.Client.Functions.Caller(OtherUpload).CallAsync(request), CallOutcome.NotStarted, "No known node");
         },
-        client: new() { MemoryQuota = "16MiB" });
+        client: new() { ResourceProbe = new FixedHeap(48) });
+
+    [Theory, InlineData(false), InlineData(true)]
+    public void A_small_quota_neither_refuses_nor_delays_calls_that_fit_the_heap(bool hasHeapLimit)
+    {
+        var options = new NetworkOptions { MemoryQuota = "2MiB", ResourceProbe = hasHeapLimit ? new FixedHeap(1024) : null };
+        Run(
+            async w =>
+            {
+                w.A.Functions.Serve(Upload, async (request, _) =>
+                {
+                    await w.DelayAsync(10);
+                    return request.Length;
+                });
+                var budget = w.Client.Functions.Subsystem.Server.Context.Budget;
+                var (request, spareBytes) = (new byte[1_000_000], budget.SpareBytes);
+                var calls = Task.WhenAll(Enumerable.Range(0, 20).Select(_ => w.Client.Functions.Caller(Upload).CallAsync(request).AsTask()));
+                var spareBytesDuringCalls = budget.SpareBytes;
+                Assert.InRange(await w.MeasureAsync(calls), 10, 15);
+                Assert.Equal(spareBytes, spareBytesDuringCalls); // the caches keep their room
+            },
+            options,
+            options);
+    }
+
+    [Fact]
+    public void A_quick_call_with_a_short_timeout_is_not_shed_because_other_calls_are_long() => Run(async w =>
+    {
+        w.Serve(w.A, new() { MaxConcurrentCalls = 1 });
+        var caller = await w.ConnectAsync(1);
+        await CallManyAsync(caller, 2, 10_000);
+        var running = caller.CallAsync(1000);
+        Assert.Equal("a", await w.Client.Functions.Caller(Sleep, new() { Timeout = TimeSpan.FromSeconds(5) }).CallAsync(10));
+        await running;
+    });
 }

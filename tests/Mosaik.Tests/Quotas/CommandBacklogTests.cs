@@ -1,3 +1,4 @@
+using Mosaik.Bench.Overload;
 using Mosaik.Groups;
 using Mosaik.Primitives;
 using Mosaik.Testing;
@@ -35,9 +36,22 @@ public sealed class CommandBacklogTests : IDisposable
         Assert.InRange((await group.QueryAsync(default)).Result, 1, 9);
     });
 
+    [Theory, InlineData(false), InlineData(true)]
+    public void A_small_quota_refuses_no_burst_that_fits_the_heap(bool hasHeapLimit) => _world.Run(async () =>
+    {
+        var node = await _world.StartAsync("shop", new() { Replicas = 1, MemoryQuota = "8MiB", ResourceProbe = hasHeapLimit ? new FixedHeap(1024) : null });
+        var group = node.Groups.Join(GroupKey.FromSecret("backlog"), static () => new Counter());
+        await group.When.Online();
+        await Task.WhenAll(Enumerable.Range(0, 20).Select(_ => group.ExecuteAsync(Megabyte).AsTask()));
+
+        var (table, value) = (node.Collections.Table<int, string>("rows"), new string('x', 100_000));
+        await table.SetAsync(0, value);
+        await Task.WhenAll(Enumerable.Range(0, 200).Select(_ => table.SetAsync(0, value).AsTask()));
+    });
+
     private async Task<Group<byte[], Unit, int>> JoinAsync()
     {
-        var node = await _world.StartAsync("shop", new() { Replicas = 1, MemoryQuota = "16MiB" });
+        var node = await _world.StartAsync("shop", new() { Replicas = 1, ResourceProbe = new FixedHeap(48) });
         var group = node.Groups.Join(GroupKey.FromSecret("backlog"), static () => new Counter());
         await group.When.Online();
         return group;

@@ -167,9 +167,8 @@ internal sealed partial class CallerDriver(FunctionClient client, CallerKey key,
         client.ScheduleTick(call.Deadline);
         if (!TryCountBytes(call))
         {
-            var reason = $"This node's unfinished calls use {Context.PendingMemory}. "
-                + "Make fewer calls concurrently, or raise MemoryQuota or the memory limit of the process.";
-            FailWithoutResult(call, "was refused, because its request does not fit in the memory quota", reason);
+            var reason = $"This node's unfinished calls use {Context.PendingMemory}. Make fewer calls concurrently, or raise the memory limit of the process.";
+            FailWithoutResult(call, "was refused, because its request does not fit in memory", reason);
         }
         else if (!_core.TryAdd(call, maxWaitingCalls))
         {

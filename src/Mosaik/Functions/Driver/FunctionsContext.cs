@@ -38,10 +38,10 @@ internal sealed class FunctionsContext(ProtocolsSubsystem protocols, ILogger log
     public required string SharedName { get; init; }
 
     /// <summary>The memory of the calls that this node's handlers run.</summary>
-    public Usage RunningMemory => new(Budget.RunningCalls.Bytes, CallMemory.GetRunningLimit(Budget.SharedCallBytes));
+    public Usage RunningMemory => new(Budget.RunningCalls.Bytes, CallMemory.GetRunningLimit(Budget.MaxWorkBytes));
 
     /// <summary>The memory of the requests of this node's unfinished calls.</summary>
-    public Usage PendingMemory => new(Budget.PendingCalls.Bytes, CallMemory.GetPendingLimit(Budget.SharedCallBytes));
+    public Usage PendingMemory => new(Budget.PendingCalls.Bytes, CallMemory.GetPendingLimit(Budget.MaxWorkBytes));
 
     public LocalNode Node { get; } = protocols.Node;
 

@@ -61,8 +61,11 @@ internal sealed class CallQueue
             (_exceededTimeout, _cancellationCount) = (TimeSpan.Zero, 0);
     }
 
-    /// <summary>Whether the wait has left a call less time than calls usually need. A call that has hardly waited always gets its attempt.</summary>
-    public bool IsTooLate(RoutedCall call, TimeSpan now) => call.HasWaitedLong(now) && call.Deadline - now <= UsualDuration;
+    /// <summary>
+    /// Whether the wait has left a call less time than calls usually need. A call always gets its attempt if it has hardly waited, or if it has
+    /// never had that much time, because its caller then expects it to be quicker than the others.
+    /// </summary>
+    public bool IsTooLate(RoutedCall call, TimeSpan now) => call.HasWaitedLong(now) && call.Deadline - now <= UsualDuration && call.Timeout > UsualDuration;
 
     /// <summary>Records that a call has failed because of its wait.</summary>
     public void OnWaitedTooLong(RoutedCall call, bool isCanceled)

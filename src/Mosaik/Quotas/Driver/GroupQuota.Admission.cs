@@ -37,11 +37,11 @@ internal sealed partial class GroupQuota
 
     public QuotaExceededException? CheckBacklog(long waitingBytes)
     {
-        if (waitingBytes <= QuotaRules.GetMaxBacklogBytes(Budget.MemoryQuota, Budget.Memory))
+        if (waitingBytes <= Budget.MaxWorkBytes)
             return null;
         return Report(new QuotaExceededException(
             $"A write to {context.GroupId:N} was refused, because {Usage.FormatBytes(waitingBytes)} of earlier writes are still waiting, and the "
-            + "memory quota of this node has no room for more. Retry later, or limit the number of concurrent writes."));
+            + "heap of this node has no room for more. Retry later, or limit the number of concurrent writes."));
     }
 
     /// <summary>Submits a write if it fits within the quotas, and reserves the capacity until the write completes.</summary>

@@ -19,7 +19,7 @@ internal sealed class NodeBudget : INodeQuotas
     private readonly QuotaSetting _diskSetting;
     private readonly bool _hasDefaultMemoryQuota, _hasDefaultDiskQuota;
     private readonly Lock _relaxationLock = new();
-    private long _inFlightBytes, _memoryLimit, _untrackedHeapBytes, _diskLimit, _fileBytes, _freeDiskBytes, _relaxedMemoryLimit;
+    private long _inFlightBytes, _memoryLimit, _untrackedHeapBytes, _diskLimit, _fileBytes, _freeDiskBytes, _relaxedMemoryLimit, _workLimit;
     private volatile bool _isMemoryRelaxed, _isDiskRelaxed;
 
     /// <summary>A null quota setting selects the default quota. The optional probe measures the heap and the disk.</summary>
@@ -30,6 +30,7 @@ internal sealed class NodeBudget : INodeQuotas
         var defaultMemoryQuota = memory is null && probe is not null ? QuotaRules.GetDefaultMemoryQuota(probe.HeapLimit) : Usage.Unlimited;
         MemoryQuota = memory?.GetLimitBytes(probe?.HeapLimit, QuotaRules.MaxHeapPercent) ?? defaultMemoryQuota;
         _memoryLimit = _relaxedMemoryLimit = MemoryQuota;
+        _workLimit = probe is null ? Usage.Unlimited : QuotaRules.GetWorkLimit(MemoryQuota, probe.HeapLimit, untrackedHeapBytes: 0);
         (_hasDefaultMemoryQuota, _hasDefaultDiskQuota) = (memory is null, disk is null);
         _diskSetting = disk ?? new(Bytes: null, Percent: 100);
         _diskLimit = _diskSetting.GetLimitBytes(capacity: null, maxPercent: 100);
@@ -92,8 +93,11 @@ internal sealed class NodeBudget : INodeQuotas
     /// <summary>The size of the requests of the function calls that this node has made, and that have not finished.</summary>
     public ByteCounter PendingCalls { get; }
 
-    /// <summary>The memory that function calls may use: the part that the data leaves free. Calls displace evictable data, but never writes.</summary>
-    public long SharedCallBytes => Math.Max(MemoryLimit - NonEvictableBytes - IncomingState.Bytes, MemoryLimit / 8);
+    /// <summary>
+    /// The memory for function calls, and for a group's waiting writes: what the data leaves of <see cref="QuotaRules.GetWorkLimit"/>. The
+    /// minimum lets calls and removals continue at a full quota.
+    /// </summary>
+    public long MaxWorkBytes => Math.Max(WorkLimit - NonEvictableBytes - IncomingState.Bytes, (Probe?.HeapLimit ?? 0) / 8);
 
     /// <summary>The part of <see cref="State"/> that the groups have loaded or fetched at their start, which no quota has admitted here.</summary>
     public ByteCounter InitialState { get; }
@@ -126,7 +130,10 @@ internal sealed class NodeBudget : INodeQuotas
     public long MaxQueueBytes => MemoryQuota < Usage.Unlimited ? MemoryQuota / 4 * 3 : long.MaxValue;
 
     /// <summary>The part of the memory quota that remains for caches, retained logs and deserialized values.</summary>
-    public long SpareBytes => Math.Max(MemoryLimit - NonEvictableBytes - IncomingState.Bytes - CallBytes, QuotaRules.GetMinSpareBytes(MemoryLimit));
+    public long SpareBytes =>
+        Math.Max(Math.Min(MemoryLimit, WorkLimit - CallBytes) - NonEvictableBytes - IncomingState.Bytes, QuotaRules.GetMinSpareBytes(MemoryLimit));
+
+    private long WorkLimit => Volatile.Read(ref _workLimit);
 
     private long MemoryLimit => Volatile.Read(ref _memoryLimit);
 
@@ -161,6 +168,7 @@ internal sealed class NodeBudget : INodeQuotas
         var limit = MemoryQuota < Usage.Unlimited ? QuotaRules.GetMemoryLimit(MemoryQuota, heapLimit, untrackedBytes) : MemoryQuota;
         Volatile.Write(ref _untrackedHeapBytes, limit < MemoryQuota ? untrackedBytes : 0);
         Volatile.Write(ref _memoryLimit, limit);
+        Volatile.Write(ref _workLimit, QuotaRules.GetWorkLimit(MemoryQuota, heapLimit, untrackedBytes));
         Volatile.Write(ref _relaxedMemoryLimit, QuotaRules.GetMemoryLimit(heapLimit, heapLimit, untrackedBytes));
         UpdateRelaxation();
         MaxReserveBytes = QuotaRules.GetMaxReserveBytes(Memory.Limit, heapLimit, untrackedBytes);

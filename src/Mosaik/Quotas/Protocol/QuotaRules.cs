@@ -16,7 +16,7 @@ internal static class QuotaRules
     /// </summary>
     public const int DiskAmplification = 5;
 
-    private const long DiskReserve = 64 << 20, HeapReserve = 96 << 20, MinBacklogBytes = 8 << 20;
+    private const long DiskReserve = 64 << 20, HeapReserve = 96 << 20;
 
     /// <summary>
     /// Returns the default memory quota, which is between one third and 62% of the heap limit. The remainder is reserved for the
@@ -76,10 +76,11 @@ internal static class QuotaRules
     };
 
     /// <summary>
-    /// Returns how much memory a group's waiting writes may use if they add nothing to the quota's counters. The minimum lets removals continue
-    /// at a full quota, and keeps the group's pipeline filled.
+    /// Returns the limit for the data together with unfinished work, such as function calls and waiting writes. A quota below the default
+    /// limits only the data, because such work must not fail while the heap has room for it.
     /// </summary>
-    public static long GetMaxBacklogBytes(long memoryQuota, Usage memory) => Math.Max(memory.FreeBytes, Math.Max(MinBacklogBytes, memoryQuota / 8));
+    public static long GetWorkLimit(long quota, long heapLimit, long untrackedHeapBytes) =>
+        quota < Usage.Unlimited ? GetMemoryLimit(Math.Max(quota, GetDefaultMemoryQuota(heapLimit)), heapLimit, untrackedHeapBytes) : quota;
 
     /// <summary>Caps the reserve of a memory limit that is near <see cref="MaxHeapPercent"/>, so that handlers cannot exhaust the heap.</summary>
     public static long GetMaxReserveBytes(long limit, long heapLimit, long untrackedHeapBytes) =>
