@@ -19,11 +19,15 @@ internal sealed class LocalWorkQueue
 {
     private const BindingFlags AnyMember = BindingFlags.Public | BindingFlags.NonPublic | BindingFlags.Static | BindingFlags.Instance;
 
+    private static readonly TimeSpan WatchInterval = TimeSpan.FromMilliseconds(200);
+
     private readonly FieldInfo _localsOfThread;
     private readonly object _locals;
     private readonly StealOldest _stealOldest;
     private readonly MethodInfo _executeTask;
     private object? _previousLocals;
+    private ITimer? _watchdog;
+    private volatile bool _wasBlocked;
 
     private LocalWorkQueue(FieldInfo localsOfThread, object locals, StealOldest stealOldest, MethodInfo executeTask) =>
         (_localsOfThread, _locals, _stealOldest, _executeTask) = (localsOfThread, locals, stealOldest, executeTask);
@@ -63,16 +67,44 @@ internal sealed class LocalWorkQueue
     {
         _previousLocals = _localsOfThread.GetValue(null);
         _localsOfThread.SetValue(null, _locals);
+        _watchdog = StartWatchdog();
     }
 
-    public void Detach() => _localsOfThread.SetValue(null, _previousLocals);
+    public void Detach()
+    {
+        _watchdog?.Dispose();
+        _localsOfThread.SetValue(null, _previousLocals);
+    }
 
     /// <summary>Removes the oldest work, or returns null if there is none.</summary>
     public IThreadPoolWorkItem? Dequeue()
     {
-        var hasMissed = false; // only a competing thread causes a miss
+        _wasBlocked = false;
+        var hasMissed = false; // only the watchdog causes a miss, and it then takes all the work
         return _stealOldest(ref hasMissed) is { } work ? new WorkItem(work, _executeTask) : null;
     }
+
+#pragma warning disable RS0030 // a blocked simulation cannot help itself
+    /// <summary>Passes the work to the pool if the current thread stays blocked, as in <c>Task.WaitAll</c>, because it may be waiting for that work.</summary>
+    private ITimer StartWatchdog()
+    {
+        var thread = Thread.CurrentThread;
+        return TimeProvider.System.CreateTimer(_ => Check(), state: null, WatchInterval, WatchInterval);
+
+        void Check()
+        {
+            var isBlocked = thread.ThreadState.HasFlag(ThreadState.WaitSleepJoin);
+            if (!isBlocked || !_wasBlocked)
+            {
+                _wasBlocked = isBlocked;
+                return;
+            }
+
+            while (Dequeue() is { } work)
+                ThreadPool.UnsafeQueueUserWorkItem(work, preferLocal: false);
+        }
+    }
+#pragma warning restore RS0030
 
     private sealed class WorkItem(object work, MethodInfo executeTask) : IThreadPoolWorkItem
     {

@@ -14,6 +14,15 @@ public sealed class SimulatedWaitTests : IDisposable
 
     public void Dispose() => _world.Dispose();
 
+    [Fact]
+    public void A_test_can_block_on_work_that_it_has_handed_to_the_pool() => _world.Run(async () =>
+    {
+        await _world.DelayAsync(Hour);
+        using var finished = new ManualResetEventSlim();
+        _ = Task.Run(finished.Set);
+        Assert.True(finished.Wait(BusyMachine.Timeout));
+    });
+
     [Theory, MemberData(nameof(Waits))]
     public void A_handler_is_canceled_on_the_thread_of_the_simulation(string wait) => _world.Run(async () =>
     {
