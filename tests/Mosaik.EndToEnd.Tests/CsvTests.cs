@@ -97,13 +97,14 @@ public sealed class CsvTests
     }
 
     [Theory]
-    [InlineData("""{"Note":"called"}""", "", "refused value.Name")]
+    [InlineData("""{"Note":"called"}""", """{"Name":"a"}""", "refused value.Name")]
+    [InlineData("""{"Credit":1,"Joined":"2030-01-31"}""", "", "warned value.Name")]
     [InlineData("""{"Name":"a","Joined":"2030-01-31"}""", """{"Credit":250}""", "refused value.Credit")]
     [InlineData("""{"Name":"a","Joined":"2030-01-31"}""", "", "warned value.Credit")]
     [InlineData("""{"Name":"a","Credit":1,"Joined":"2030-01-31"}""", """{"Note":"x"}""", "warned value.Note (it was \"x\")")]
     [InlineData("""{"Name":"a","Credit":1,"Joined":"2030-01-31"}""", """{"Note":null}""", "accepted")]
-    [InlineData("""{"Name":"a","Credit":1,"Joined":"2030-01-31","Friends":[{"Credit":1}]}""", "", "refused value.Friends[0].Name")]
-    public void A_row_that_lacks_a_required_member_is_refused(string value, string stored, string expected)
+    [InlineData("""{"Name":"a","Credit":1,"Joined":"2030-01-31","Friends":[{"Credit":1,"Joined":"2030-01-31"}]}""", "", "warned value.Friends[0].Name")]
+    public void A_row_is_refused_if_it_erases_a_member_without_a_default(string value, string stored, string expected)
     {
         var outcome = "accepted";
         var members = new RequiredMembers(JsonLayout.ExtractSchema(Describe<int, Customer>().Layout)!, warning => outcome = $"warned {warning[warning.IndexOf("value.", StringComparison.Ordinal)..]}");

@@ -16,7 +16,7 @@ internal sealed class RequiredMembers(Layout schema, Action<string> warn)
     /// <summary>Checks a value, and warns once about the members that are only suspicious.</summary>
     /// <param name="value">The value.</param>
     /// <param name="stored">The value that an operator replaces by hand, or no bytes.</param>
-    /// <exception cref="FormatException">The value would have null in a non-nullable member, or would erase a stored member that has no default.</exception>
+    /// <exception cref="FormatException">The value would erase a stored member that has no default.</exception>
     public void Check(ReadOnlyMemory<byte> value, ReadOnlyMemory<byte> stored = default)
     {
         using var json = TryParse(value);
@@ -67,14 +67,14 @@ internal sealed class RequiredMembers(Layout schema, Action<string> warn)
             _ => [],
         };
 
-        // An export of an older row lacks the members that were added later. A number is then zero, as the application has always read it.
+        // An export of an older row lacks the members that were added later, and so does an older script. Only the loss of a stored value is refused.
         IEnumerable<(string, bool, string)> FindInMember(LayoutMember member)
         {
             var (value, previous, memberPath) = (GetMember(json, member.Name), GetMember(stored, member.Name), $"{path}.{member.Name}");
             if (value.ValueKind != JsonValueKind.Undefined)
                 return FindMissing(value, previous, member.Type, memberPath);
             var isErased = previous.ValueKind is not (JsonValueKind.Undefined or JsonValueKind.Null or JsonValueKind.False) && previous.GetRawText() != "0";
-            var isRefused = JsonLayout.IsExpected(member) && (isErased || schema.Nodes[member.Type].Kind == NodeKind.Option);
+            var isRefused = JsonLayout.IsExpected(member) && isErased;
             return isErased || JsonLayout.IsExpected(member) ? [(memberPath, isRefused, isErased ? $" (it was {previous.GetRawText()})" : "")] : [];
         }
     }

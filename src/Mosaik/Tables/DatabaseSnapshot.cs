@@ -78,7 +78,7 @@ public sealed class DatabaseSnapshot : IDatabaseReader
         where TKey : notnull
     {
         var rows = GetRows(table);
-        RunningFunction.FindAttempt(table.Codec.Replica)?.OnOutsideRead(table.StoreId, query: null);
+        RunningFunction.FindAttempt(table.Codec.Replica)?.OnOutsideRead(table.StoreId);
         return rows.Find(table.Codec.EncodeSortKey(key));
     }
 

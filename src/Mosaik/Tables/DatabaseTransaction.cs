@@ -15,8 +15,11 @@ public sealed class DatabaseTransaction : IDatabaseReader
     private readonly TransactionAttempt _attempt;
     private readonly DatabaseState _state;
 
-    internal DatabaseTransaction(Database database, TransactionAttempt attempt) =>
+    internal DatabaseTransaction(Database database, TransactionAttempt attempt)
+    {
         (_database, _attempt, _state) = (database, attempt, DatabaseState.From(attempt.CommittedState));
+        attempt.RefusesUnsavedChanges = true; // the functions of a TableTransaction have always been able to discard a change
+    }
 
     /// <inheritdoc/>
     public TableSnapshot<TKey, TValue> Of<TKey, TValue>(Table<TKey, TValue> table)
@@ -41,6 +44,8 @@ public sealed class DatabaseTransaction : IDatabaseReader
         var state = _database.GetIndexState(index, _state);
         if (index.EncodeUniqueKey(key) is not { } encodedKey)
             return null;
+        if (index.Binding.Agreement is not null || index.Binding.HasWallClockTime(key))
+            index.CheckQuery(_attempt.PeekEntries(state.Definition), key, index.Definition.Members.Length);
         if (!state.IsEnforced)
             index.RequireUnique(Of(index).WithPrefix(encodedKey).Rows);
         return _attempt.FindUnique(state, encodedKey) is { } item ? In(index.Table).CreateRow(item) : null;

@@ -101,7 +101,7 @@ public sealed class IndexSnapshot<TIndexKey, TKey, TValue> : IReadOnlyCollection
     // The byte ff does not occur in UTF-8, and starts neither a member of an index key nor a sort key.
     internal IndexSnapshot<TIndexKey, TKey, TValue> WithPrefix(byte[] prefix) => Between(prefix, [.. prefix, byte.MaxValue]);
 
-    private IndexSnapshot<TIndexKey, TKey, TValue> Between(byte[] from, byte[] to) => _index.Wrap(Rows.Between(from, to, _index.Id));
+    private IndexSnapshot<TIndexKey, TKey, TValue> Between(byte[] from, byte[] to) => _index.Wrap(Rows.Between(from, to));
 
     private byte[] EncodeEntry(TIndexKey indexKey, TKey key) => [.. _index.EncodeKey(indexKey), .. _index.Table.Codec.EncodeSortKey(key)];
 

@@ -41,9 +41,8 @@ internal static class IndexTypes
     /// <inheritdoc cref="IndexMemberBinding.ComparesWallClock"/>
     public static bool ComparesWallClock(Type type) => (Nullable.GetUnderlyingType(type) ?? type) == typeof(DateTime) && HasLocalOffset;
 
-    /// <summary>Returns the parts of a <see cref="DateTime"/>. The least and the greatest time are not readings of a clock, and have no meaningful kind.</summary>
-    public static (DateTimeKind Kind, long Ticks)? ReadClock(object? value) =>
-        value is DateTime time && time != DateTime.MinValue && time != DateTime.MaxValue ? (time.Kind, time.Ticks) : null;
+    /// <summary>Returns the kind of a <see cref="DateTime"/>. The least and the greatest time are not readings of a clock, and have no meaningful kind.</summary>
+    public static DateTimeKind? GetKind(object? value) => value is DateTime time && time != DateTime.MinValue && time != DateTime.MaxValue ? time.Kind : null;
 
     /// <summary>Returns how a built-in type or an enum is indexed, or null for any other type.</summary>
     public static IndexType? FindBuiltInType(Type type)

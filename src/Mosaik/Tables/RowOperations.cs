@@ -51,23 +51,14 @@ internal readonly struct RowOperations<TKey, TValue>(TransactionAttempt attempt,
     public TableRow<TKey, TValue> CreateRow(TableItem item)
     {
         var row = new TableRow<TKey, TValue>(item, codec.ValueCodec, bypassesDecodeCache: true);
-        if (!codec.Inspector.IsMutable)
-            return row;
-        if (attempt.SharedValues is null)
+        if (codec.Inspector.IsMutable)
             attempt.Track(new(table, item, row, codec.Inspector));
-        else
-            Share(item, row);
         return row;
     }
-
-    // This is a separate method, because its closure would be allocated for every row.
-    private void Share(TableItem item, TableRow<TKey, TValue> row) => attempt.Share(table, item, row, () => row.Value);
 
     // A row object would show the time to live, for which a chained transaction must wait.
     private TValue Decode(TableItem item, TKey key)
     {
-        if (attempt.SharedValues is not null)
-            return CreateRow(item).Value;
         var value = codec.ValueCodec.Decode(item.GetPart(1), key); // part 1 of a row is its value
         if (codec.Inspector.IsMutable && value is not null)
             attempt.Track(new(table, item, value, codec.Inspector));

@@ -37,7 +37,6 @@ public sealed partial class Table<TKey, TValue>
         var result = default(TResult);
         await _runner.RunAsync(attempt =>
         {
-            attempt.RefusesUnsavedChanges = false; // released programs modify a copy for their result, for example to hide a password
             attempt.OnReturned(result = transaction(CreateTransaction(attempt)));
             RunningFunction.ThrowIfUnfinished(result, attempt.Store);
         }, cancellationToken).ConfigureAwait(false);

@@ -51,26 +51,34 @@ public class TableIndex<TIndexKey, TKey, TValue>
 
     internal byte[] EncodeKey(TIndexKey key, bool isBound = false) => Binding.EncodeKey(key, Definition.Members.Length, isBound, out _);
 
-    /// <summary>Throws if the index would answer a query differently from C#.</summary>
+    /// <summary>Throws if the index would select other rows than C#.</summary>
     /// <param name="entries">All entries of the index.</param>
     /// <param name="from">The leading members that a row must have, or the start of a range.</param>
     /// <param name="count">The number of members in <paramref name="from"/>.</param>
     /// <param name="to">The end of the range, if the query is a range.</param>
     internal void CheckQuery<T>(Tree<StoredItem> entries, T from, int count, Optional<T> to = default)
     {
-        if (Binding.Agreement is not { } agreement || Binding.GetValues(from, count) is not { } start)
+        var hasWallClockTime = Binding.HasWallClockTime(from) || (to.HasValue && Binding.HasWallClockTime(to.Value));
+        if ((Binding.Agreement is null && !hasWallClockTime) || Binding.GetValues(from, count) is not { } start)
             return;
         var end = to.HasValue ? Binding.GetValues(to.Value, count) : null;
         if (to.HasValue && end is null)
             return;
+        if (hasWallClockTime && LocalTimeCheck.Run(Binding, entries, start, end) is (IsMixed: true, var isWrong))
+        {
+            var place = $"the index {Definition.Name}";
+            _warnings.OnLocalTime(place);
+            if (isWrong)
+                throw _warnings.Refuse(QueryWarnings.DescribeLocalTime(place));
+        }
+
+        if (Binding.Agreement is not { } agreement)
+            return;
         lock (agreement.SyncRoot)
         {
             agreement.Advance(entries);
-            var place = agreement.MixesLocalTimes(start, end) ? $"the index {Definition.Name}" : null;
-            if (place is not null)
-                _warnings.OnLocalTime(place);
             if (!agreement.Agrees(start, end))
-                throw _warnings.Refuse(place is null ? QueryWarnings.DescribeOrder(Definition.Name) : QueryWarnings.DescribeLocalTime(place));
+                throw _warnings.Refuse(QueryWarnings.DescribeOrder(Definition.Name));
         }
 
         if (end is not null)

@@ -54,7 +54,7 @@ public sealed class TableRow<TKey, TValue> : IDecodedRow
 
     internal TableItem Item { get; }
 
-    object? IDecodedRow.DecodedValue { get => _value; set => _value = value; }
+    object? IDecodedRow.DecodedValue => _value;
 
     /// <summary>Deconstructs the row into its key and its value.</summary>
     /// <param name="key">The key.</param>

@@ -100,9 +100,7 @@ public class TableSnapshot<TKey, TValue> : IReadOnlyCollection<TableRow<TKey, TV
 
     /// <summary>Enumerates the rows from the last to the first, without buffering them.</summary>
     /// <returns>The rows, in descending key order.</returns>
-    public IEnumerable<TableRow<TKey, TValue>> Reverse() => this is QueryList query
-        ? new QueryList(this, _span, !_isDescending, query.Keys)
-        : Create(_rows, _span, _codec, Checkpoint, _read, !_isDescending);
+    public IEnumerable<TableRow<TKey, TValue>> Reverse() => Create(_rows, _span, _codec, Checkpoint, _read, !_isDescending);
 
     /// <inheritdoc/>
     public IEnumerator<TableRow<TKey, TValue>> GetEnumerator()
@@ -144,9 +142,9 @@ public class TableSnapshot<TKey, TValue> : IReadOnlyCollection<TableRow<TKey, TV
     }
 
     /// <summary>Returns the index entries from one encoded key, inclusive, to another, exclusive.</summary>
-    internal TableSnapshot<TKey, TValue> Between(byte[] from, byte[] to, ulong? indexId = null) => Between(new KeyBound(from, []), new KeyBound(to, []), indexId);
+    internal TableSnapshot<TKey, TValue> Between(byte[] from, byte[] to) => Between(new KeyBound(from, []), new KeyBound(to, []));
 
-    private TableSnapshot<TKey, TValue> Between(KeyBound from, KeyBound to, ulong? indexId = null)
+    private TableSnapshot<TKey, TValue> Between(KeyBound from, KeyBound to)
     {
         if (_read is not null && _span == _read.Span)
         {
@@ -157,9 +155,7 @@ public class TableSnapshot<TKey, TValue> : IReadOnlyCollection<TableRow<TKey, TV
             }
         }
 
-        var span = RowSpan.Between(_rows.IndexOf(from), _rows.IndexOf(to));
-        var isQuery = this is RowList and not QueryList && _span == RowSpan.Between(0, _rows.Count) && (indexId is not null || !_codec.KeyEncoder.HasSignedEnums);
-        return isQuery ? new QueryList(this, span, _isDescending, (indexId ?? _codec.TableId, from.SortKey, to.SortKey)) : WithSpan(_span.Intersect(span));
+        return Slice(_rows.IndexOf(from), _rows.IndexOf(to));
     }
 
     private TableSnapshot<TKey, TValue> Split(int count, bool takesFirst, bool fromEnd)
@@ -186,9 +182,7 @@ public class TableSnapshot<TKey, TValue> : IReadOnlyCollection<TableRow<TKey, TV
         }
     }
 
-    private void CheckOutsideRead() => RunningFunction.FindAttempt(_codec.Replica)?.OnOutsideRead(
-        _codec.ValueCodec.Store,
-        this is QueryList { Keys: var (id, from, to) } ? new(id, new(from, to, (uint)_span.Count, Checkpoint.TableRevision), _codec.ValueCodec.Store) : null);
+    private void CheckOutsideRead() => RunningFunction.FindAttempt(_codec.Replica)?.OnOutsideRead(_codec.ValueCodec.Store);
 
     private void Record(RowSpan span, bool isCountOnly = false)
     {
@@ -227,9 +221,8 @@ public class TableSnapshot<TKey, TValue> : IReadOnlyCollection<TableRow<TKey, TV
 
         lock (_read.SyncRoot)
         {
-            return attempt.OnRowRead(_read, sortKey, row, expectedWrites, _codec.ValueCodec.Store) is { } item
-                ? new RowOperations<TKey, TValue>(attempt, _codec, _read.TableId).CreateRow(item)
-                : null;
+            attempt.OnRowRead(_read, sortKey, row, expectedWrites, _codec.ValueCodec.Store);
+            return row is null ? null : new RowOperations<TKey, TValue>(attempt, _codec, _read.TableId).CreateRow(row);
         }
     }
 
@@ -239,7 +232,7 @@ public class TableSnapshot<TKey, TValue> : IReadOnlyCollection<TableRow<TKey, TV
 
     // LINQ seeks in an IList instead of enumerating it, even after Select. A transaction's range must not be a list, because LINQ reads the
     // Count of a list even for First and Any, and the transaction would then depend on the whole range.
-    private class RowList(Tree<StoredItem> rows, RowSpan span, RowCodec<TKey, TValue> codec, TableCheckpoint checkpoint, bool isDescending)
+    private sealed class RowList(Tree<StoredItem> rows, RowSpan span, RowCodec<TKey, TValue> codec, TableCheckpoint checkpoint, bool isDescending)
         : TableSnapshot<TKey, TValue>(rows, span, codec, checkpoint, read: null, isDescending), IList<TableRow<TKey, TValue>>
     {
         public bool IsReadOnly => true;
@@ -271,12 +264,5 @@ public class TableSnapshot<TKey, TValue> : IReadOnlyCollection<TableRow<TKey, TV
         public void Clear() => throw CreateReadOnlyException();
 
         private static NotSupportedException CreateReadOnlyException() => new("A snapshot is read-only. Write to the table instead.");
-    }
-
-    // The result of a query outside a transaction. It keeps its bounds, so that a transaction that evaluates the query can validate it.
-    private sealed class QueryList(TableSnapshot<TKey, TValue> source, RowSpan span, bool isDescending, (ulong Id, byte[] From, byte[] To) keys)
-        : RowList(source._rows, span, source._codec, source.Checkpoint, isDescending)
-    {
-        public (ulong Id, byte[] From, byte[] To) Keys => keys;
     }
 }

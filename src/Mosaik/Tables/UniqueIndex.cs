@@ -1,6 +1,5 @@
 using Mosaik.Groups;
 using Mosaik.Tables.Protocol;
-using Mosaik.Tables.Protocol.Databases;
 
 namespace Mosaik.Collections;
 
@@ -40,8 +39,13 @@ public sealed class UniqueIndex<TIndexKey, TKey, TValue> : TableIndex<TIndexKey,
         return new TableRow<TKey, TValue>(item, Table.Codec.ValueCodec, bypassesDecodeCache: true);
     }
 
-    internal TableRow<TKey, TValue>? Find(IndexSnapshot<TIndexKey, TKey, TValue> rows, TIndexKey key) =>
-        EncodeUniqueKey(key) is { } encodedKey ? RequireUnique(rows.WithPrefix(encodedKey).Rows).FirstOrDefault() : null;
+    internal TableRow<TKey, TValue>? Find(IndexSnapshot<TIndexKey, TKey, TValue> rows, TIndexKey key)
+    {
+        if (EncodeUniqueKey(key) is not { } encodedKey)
+            return null;
+        CheckQuery(rows.Rows.Items, key, Definition.Members.Length);
+        return RequireUnique(rows.WithPrefix(encodedKey).Rows).FirstOrDefault();
+    }
 
     /// <summary>Refuses to choose among duplicates, which could sign a user in to another user's account.</summary>
     internal TableSnapshot<TKey, TValue> RequireUnique(TableSnapshot<TKey, TValue> matches) => matches.Count <= 1
@@ -51,13 +55,6 @@ public sealed class UniqueIndex<TIndexKey, TKey, TValue> : TableIndex<TIndexKey,
             $"the unique index {Definition.Name} is not enforced, and several rows have this key. List the rows with Matching, and remove all but one");
 
     /// <summary>Returns null if a member is null. Such a key must not find an arbitrary row, such as any user who has no reset token.</summary>
-    internal byte[]? EncodeUniqueKey(TIndexKey key)
-    {
-        var encodedKey = Binding.EncodeKey(key, Definition.Members.Length, isBound: false, out var hasNull);
-
-        // A transaction finds a unique key without opening the index, so the check uses the replica's latest state.
-        if (!hasNull && Binding.Agreement is not null && DatabaseState.From(Database.Instance.PublishedState).FindIndex(Id) is { } index)
-            CheckQuery(index.Entries, key, Definition.Members.Length);
-        return hasNull ? null : encodedKey;
-    }
+    internal byte[]? EncodeUniqueKey(TIndexKey key) =>
+        Binding.EncodeKey(key, Definition.Members.Length, isBound: false, out var hasNull) is var encodedKey && !hasNull ? encodedKey : null;
 }

@@ -50,11 +50,10 @@ public sealed class IndexAgreementTests : IDisposable
             var (from, to) = (random.Next(1, 12), random.Next(1, 14));
             var numbers = snapshot.Of(database.Rows).Select(static row => row.Value.Member.Number).ToArray();
             var expected = numbers.Where(number => number >= from && number < to).Order();
-            var byText = numbers.Where(number => string.CompareOrdinal($"{number}", $"{from}") >= 0 && string.CompareOrdinal($"{number}", $"{to}") < 0)
-                .OrderBy(static number => $"{number}", StringComparer.Ordinal);
+            var byText = numbers.Where(number => string.CompareOrdinal($"{number}", $"{from}") >= 0 && string.CompareOrdinal($"{number}", $"{to}") < 0).Order();
             if (expected.SequenceEqual(byText))
             {
-                Assert.Equal(expected, snapshot.Range(database.Index, new(from), new(to)).Select(static row => row.Value.Member.Number));
+                Assert.Equal(expected, snapshot.Range(database.Index, new(from), new(to)).Select(static row => row.Value.Member.Number).Order());
                 answered++;
             }
             else
@@ -78,6 +77,54 @@ public sealed class IndexAgreementTests : IDisposable
         var before = TextConverter<Invoice>.ReadCount;
         Assert.Equal((101, 2), (database.Index.Range(new(200), new(300)).Count, database.Index.Matching(new(250)).Count));
         Assert.InRange(TextConverter<Invoice>.ReadCount - before, 1, 10);
+    });
+
+    [Fact]
+    public void A_misordered_index_answers_with_the_right_rows_and_scans_only_the_queried_prefix() => _world.Run(async () =>
+    {
+        var database = await OpenAsync<Invoice>(0, new(9), new(10));
+        await database.TransactAsync(t => Enumerable.Range(10, 200).ToList().ForEach(key => t.Set(database.Rows, key, new(new(key), Rank: 1))));
+        Assert.Equal(202, database.Index.Range(new(0), new(999)).Count);
+        var before = TextConverter<Invoice>.ReadCount;
+        Assert.Throws<InvalidOperationException>(() => database.Index.Range(new(9), new(100)));
+        Assert.InRange(TextConverter<Invoice>.ReadCount - before, 1, 10);
+        Assert.Single(database.ByRank.StartingWith(0), static row => row.Key == 0);
+        before = TextConverter<Invoice>.ReadCount;
+        Assert.Equal(2, database.ByRank.Range((0, new(0)), (0, new(99))).Count);
+        Assert.InRange(TextConverter<Invoice>.ReadCount - before, 1, 10);
+    });
+
+    [Fact]
+    public void Indexes_of_built_in_types_keep_no_summaries() => _world.Run(async () =>
+    {
+        SetZone("America/New_York");
+        await CheckAsync("a");
+        await CheckAsync<decimal?>(1);
+        await CheckAsync(Guid.Empty);
+        await CheckAsync(DayOfWeek.Monday);
+        await CheckAsync(DateTime.UnixEpoch);
+        await CheckAsync(DateTimeOffset.UnixEpoch);
+        await CheckAsync(DateOnly.MinValue);
+
+        async Task CheckAsync<T>(T member) => Assert.True((await OpenAsync(0, member)).Index.Binding is { Agreement: null } binding && !binding.HasWallClockTime(member));
+    });
+
+    [Fact]
+    public void A_lookup_ignores_the_order_of_its_type() => _world.Run(async () =>
+        Assert.Single((await OpenAsync<Label>(0, new("a"), new("b"))).Index.Matching(new("b"))));
+
+    [Fact]
+    public void A_unique_lookup_checks_the_rows_that_it_reads() => _world.Run(async () =>
+    {
+        var emails = await OpenAsync<Email>(0, new Email("Ann"));
+        var earlier = emails.Snapshot();
+        Assert.Equal(0, await emails.TransactAsync(t =>
+        {
+            t.Set(emails.Rows, 0, new(new("ann")));
+            return t.Find(emails.Unique, new("ann"))?.Key;
+        }));
+        Assert.Equal(0, earlier.Find(emails.Unique, new("Ann"))?.Key);
+        Assert.Throws<InvalidOperationException>(() => earlier.Find(emails.Unique, new("ann")));
     });
 
     [Fact]
@@ -126,8 +173,8 @@ public sealed class IndexAgreementTests : IDisposable
     [Theory]
     [InlineData(DateTimeKind.Utc, DateTimeKind.Utc, "agrees"), InlineData(DateTimeKind.Local, DateTimeKind.Local, "agrees")]
     [InlineData(DateTimeKind.Utc, DateTimeKind.Unspecified, "agrees")]
-    [InlineData(DateTimeKind.Local, DateTimeKind.Unspecified, "refused"), InlineData(DateTimeKind.Unspecified, DateTimeKind.Local, "refused")]
-    [InlineData(DateTimeKind.Utc, DateTimeKind.Local, "warns"), InlineData(DateTimeKind.Local, DateTimeKind.Utc, "warns")]
+    [InlineData(DateTimeKind.Local, DateTimeKind.Unspecified, "refused"), InlineData(DateTimeKind.Unspecified, DateTimeKind.Local, "warns")]
+    [InlineData(DateTimeKind.Utc, DateTimeKind.Local, "warns"), InlineData(DateTimeKind.Local, DateTimeKind.Utc, "instants")]
     public void Local_times_are_not_silently_compared_with_other_kinds(DateTimeKind stored, DateTimeKind asked, string outcome) => _world.Run(async () =>
     {
         SetZone("America/New_York");
@@ -136,8 +183,8 @@ public sealed class IndexAgreementTests : IDisposable
         DateTime[] times = [default, .. Enumerable.Range(0, 72).Select(hour => new DateTime(2030, 1, 1, 0, 30, 0, stored).AddHours(hour))];
         var (lenient, strict) = (await OpenAsync(0, times), await OpenAsync(2, times));
         Assert.Equal(isShifted && outcome == "refused", Record.Exception(() => lenient.Index.Range(day, day.AddDays(1))) is InvalidOperationException);
-        Assert.Equal(isShifted && outcome != "agrees", Record.Exception(() => strict.Index.Range(day, day.AddDays(1))) is InvalidOperationException);
-        Assert.Equal(isShifted && outcome != "agrees" ? 1 : 0, CountEvents(MayDisagree));
+        Assert.Equal(isShifted && (outcome is "warns" or "refused"), Record.Exception(() => strict.Index.Range(day, day.AddDays(1))) is InvalidOperationException);
+        Assert.Equal(isShifted && (outcome is "warns" or "refused") ? 1 : 0, CountEvents(MayDisagree));
         Assert.Equal(72, lenient.Index.Range(day.AddDays(-9), day.AddDays(9)).Count);
         if (outcome == "agrees")
             Assert.Equal(Enumerable.Range(25, 24), strict.Index.Range(day, day.AddDays(1)).Select(static row => row.Key));
@@ -198,12 +245,14 @@ public sealed class IndexAgreementTests : IDisposable
             Rows = schema.Table<int, Row<T>>("rows", new() { Format = Format });
             Index = schema.Index(Rows, row => row.Member);
             Composite = schema.Index(Rows, row => row.Member, row => row.Rank);
+            ByRank = schema.Index(Rows, row => row.Rank, row => row.Member);
             Unique = typeof(T) == typeof(Email) ? schema.UniqueIndex(Rows, row => row.Member) : null!; // the other tests store duplicates
         }
 
         public Table<int, Row<T>> Rows { get; }
         public TableIndex<T, int, Row<T>> Index { get; }
         public TableIndex<(T, int), int, Row<T>> Composite { get; }
+        public TableIndex<(int, T), int, Row<T>> ByRank { get; }
         public UniqueIndex<T, int, Row<T>> Unique { get; }
     }
 
@@ -213,6 +262,14 @@ public sealed class IndexAgreementTests : IDisposable
     }
 
     private readonly record struct Money(decimal Amount);
+
+    // All labels have one rank and one hash code, so each lookup reads the rows.
+    private readonly record struct Label(string Text) : IComparable<Label>
+    {
+        public int CompareTo(Label other) => 0;
+
+        public override int GetHashCode() => 0;
+    }
 
     private sealed record Email(string Value)
     {

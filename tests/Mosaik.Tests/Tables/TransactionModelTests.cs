@@ -18,21 +18,20 @@ public sealed class TransactionModelTests : IDisposable
     public void A_transaction_gives_the_result_of_a_dictionary_or_writes_nothing(TransactionApi api) => _world.Run(async () =>
     {
         var (strict, lenient) = (await Bank.OpenAsync(_world, api, strictnessLevel: 2), await Bank.OpenAsync(_world, api));
-        var (acceptedCount, provenCount) = (0, 0);
+        var (acceptedCount, wrongCount) = (0, 0);
         for (var seed = 0; seed < Seeds; seed++)
         {
-            var (expected, keepsViews) = (RunModel(seed), seed % 2 == 0);
+            var expected = RunModel(seed);
             var (strictResult, lenientResult) = (await RunAsync(strict, seed), await RunAsync(lenient, seed));
             Assert.True(strictResult is null || (strictResult == expected && lenientResult == expected), $"Seed {seed}: {strictResult}, {lenientResult}, {expected}");
 
-            // By default, an outdated view is only a warning. An outdated object never loses a change.
-            Assert.True(keepsViews || lenientResult is null || lenientResult.Value.Rows == expected.Rows, $"Seed {seed}: {lenientResult}, {expected}");
+            Assert.True(lenientResult is not null, $"Seed {seed}: the default level has refused a function that saves all its changes");
             acceptedCount += strictResult is null ? 0 : 1;
-            provenCount += lenientResult is null ? 1 : 0;
+            wrongCount += lenientResult == expected ? 0 : 1;
         }
 
         Assert.InRange(acceptedCount, Seeds / 3, Seeds - 30);
-        Assert.InRange(provenCount, 10, Seeds - acceptedCount);
+        Assert.InRange(wrongCount, 10, Seeds - acceptedCount);
     });
 
     private static async Task<(string Output, string Rows)?> RunAsync(Bank bank, int seed)

@@ -14,16 +14,16 @@ public sealed class TransactionRuleTests : IDisposable
     public void Dispose() => _world.Dispose();
 
     [Theory, MemberData(nameof(Apis))]
-    public void A_lost_update_fails_the_transaction(TransactionApi api) => _world.Run(async () =>
+    public void A_lost_update_fails_the_transaction_at_the_strictest_level(TransactionApi api) => _world.Run(async () =>
     {
-        var (bank, clock) = (await Bank.OpenAsync(_world, api), 0);
-        await FailsAsync(bank, "t.Update", t => Transfer(t, 1, 1));
+        var bank = await Bank.OpenAsync(_world, api, strictnessLevel: 2);
+        await FailsAsync(bank, "t.Update", static t => Transfer(t, 1, 1));
         await FailsAsync(bank, "t.Update", static t =>
         {
             Account[] copies = [t.GetRequired(1), t.GetRequired(1)];
             Array.ForEach(copies, copy => t.Set(1, copy.Deposit(-3)));
         });
-        await FailsAsync(bank, "t.Update", static t =>
+        await FailsAsync(bank, "lacks the", static t =>
         {
             var view = t.Open();
             for (var i = 0; i < 2; i++)
@@ -37,14 +37,13 @@ public sealed class TransactionRuleTests : IDisposable
                 t.Update(2, static house => house.Deposit(1));
             }
         });
-        await bank.RunAsync(t => Transfer(t, 1, 2));
+        await bank.RunAsync(static t => Transfer(t, 1, 2));
         Assert.Equal("1=70 2=130", bank.Balances);
         Assert.Empty(bank.Warnings);
 
-        void Transfer(Bank.Operations t, int from, int to)
+        static void Transfer(Bank.Operations t, int from, int to)
         {
             var (source, target) = (t.GetRequired(from), t.GetRequired(to));
-            source.Stamp = target.Stamp = ++clock; // differs in each run
             t.Set(from, source.Deposit(-30));
             t.Set(to, target.Deposit(30));
         }
@@ -53,7 +52,7 @@ public sealed class TransactionRuleTests : IDisposable
     [Fact]
     public void A_kept_view_of_immutable_values_loses_no_update() => _world.Run(async () =>
     {
-        var store = (await Bank.OpenAsync(_world, TransactionApi.Database)).Database;
+        var store = (await Bank.OpenAsync(_world, TransactionApi.Database, strictnessLevel: 2)).Database;
         await store.Stock.SetAsync(1, 10);
         await Assert.ThrowsAsync<InvalidOperationException>(() => store.TransactAsync(t =>
         {
@@ -62,6 +61,25 @@ public sealed class TransactionRuleTests : IDisposable
                 t.Set(store.Stock, 1, stock.Single().Value - quantity);
         }).AsTask());
         Assert.Equal(10, store.Snapshot().GetRequired(store.Stock, 1));
+    });
+
+    [Theory, MemberData(nameof(Apis))]
+    public void A_function_may_deliberately_write_a_change_of_an_older_version(TransactionApi api) => _world.Run(async () =>
+    {
+        var (bank, runs) = (await Bank.OpenAsync(_world, api), 0);
+        await bank.RunAsync(t =>
+        {
+            runs++;
+            var (original, draft) = (t.GetRequired(1), t.GetRequired(1));
+            t.Set(1, draft.Deposit(-500));
+            if (t.Open().Rows().Sum(static row => row.Value.Balance) < 0)
+                t.Set(1, original.Deposit(-1)); // a declined payment costs only a fee
+            var (opening, total) = (t.Open(), 0);
+            for (var amount = 3; amount <= 4; amount++)
+                t.Set(2, new() { Balance = opening.Find(2)!.Balance - (total += amount) });
+        });
+        Assert.Equal((1, "1=99 2=93"), (runs, bank.Balances));
+        Assert.Contains(bank.Warnings, static warning => warning.Contains("older version", StringComparison.Ordinal));
     });
 
     [Theory, MemberData(nameof(Apis))]
@@ -124,7 +142,7 @@ public sealed class TransactionRuleTests : IDisposable
     [Theory, MemberData(nameof(Apis))]
     public void A_change_that_no_write_contains_is_reported(TransactionApi api) => _world.Run(async () =>
     {
-        var bank = await Bank.OpenAsync(_world, api, strictnessLevel: api == TransactionApi.StandaloneTable ? 2 : 0);
+        var bank = await Bank.OpenAsync(_world, api, strictnessLevel: api == TransactionApi.Database ? 0 : 2);
         await FailsAsync(bank, "did not write", static t => t.Find(1)?.Deposit(1));
         await FailsAsync(bank, "did not write", static t => t.GetRequired(1).Deposit(1));
         await FailsAsync(bank, "did not write", static t => t.Open().Rows().First().Value.Deposit(1));
@@ -132,9 +150,14 @@ public sealed class TransactionRuleTests : IDisposable
     });
 
     [Theory, InlineData(TransactionApi.DatabaseTable), InlineData(TransactionApi.StandaloneTable)]
-    public void A_table_may_return_a_modified_copy(TransactionApi api) => _world.Run(async () =>
+    public void A_table_may_discard_or_return_a_modified_copy(TransactionApi api) => _world.Run(async () =>
     {
         var bank = await Bank.OpenAsync(_world, api);
+        await bank.RunAsync(static t =>
+        {
+            if (t.GetRequired(1).Deposit(-500) is { Balance: >= 0 } account)
+                t.Set(1, account);
+        });
         Assert.Equal(101, await bank.Accounts.TransactAsync(static t => t.GetRequired(1).Deposit(1).Balance));
         Assert.Contains("did not write", Assert.Single(bank.Warnings), StringComparison.Ordinal);
     });
@@ -161,42 +184,53 @@ public sealed class TransactionRuleTests : IDisposable
     });
 
     [Theory, MemberData(nameof(Apis))]
-    public void An_insert_that_relies_on_an_outside_query_validates_the_query(TransactionApi api) => _world.Run(async () =>
+    public void An_async_void_method_that_does_not_write_may_outlive_the_function(TransactionApi api) => _world.Run(async () =>
     {
-        var bank = await Bank.OpenAsync(_world, api);
-        var errors = await Task.WhenAll(BookAsync(10, room: 1), BookAsync(11, room: 1), BookAsync(20, room: 2));
-        Assert.Equal([false, true, false], errors.Select(static error => error is InvalidOperationException));
-        Assert.Equal("1=100 2=100 10=0 20=0", bank.Balances);
-        Assert.Contains("does not belong", Assert.Single(bank.Warnings), StringComparison.Ordinal);
+        var (bank, logged) = (await Bank.OpenAsync(_world, api), 0);
+        await bank.RunAsync(Transfer);
+        await _world.DelayAsync(TimeSpan.FromSeconds(2));
+        Assert.Equal((2, "1=70 2=130"), (logged, bank.Balances));
+        Assert.Contains("synchronous", Assert.Single(bank.Warnings), StringComparison.Ordinal);
+        await FailsAsync(await Bank.OpenAsync(_world, api, strictnessLevel: 2), "synchronous", Transfer);
 
-        // A cleanup chooses its rows outside the transaction, and tolerates that they are outdated.
-        var booked = bank.Accounts.Range(10, 100);
-        await bank.Accounts.SetAsync(30, new());
-        await bank.RunAsync(t => booked.ToList().ForEach(row => t.Remove(row.Key)));
-        Assert.Equal("1=100 2=100 30=0", bank.Balances);
+        void Transfer(Bank.Operations t)
+        {
+            Log();
+            t.Update(1, static account => account.Deposit(-30));
+            Log();
+            t.Update(2, static account => account.Deposit(30));
+        }
+
+#pragma warning disable MA0155 // applications log like this
+        async void Log()
+        {
+            await _world.DelayAsync(TimeSpan.FromSeconds(1));
+            logged++;
+        }
+#pragma warning restore MA0155
+    });
+
+    [Theory, MemberData(nameof(Apis))]
+    public void A_query_from_outside_the_transaction_is_suspected(TransactionApi api) => _world.Run(async () =>
+    {
+        // A job copies the rows of one snapshot in batches, which insert into the snapshot's range.
+        var bank = await Bank.OpenAsync(_world, api);
+        var rows = bank.Accounts.Range(0, 100);
+        foreach (var batch in Enumerable.Range(0, 2))
+            await bank.RunAsync(t => rows.Skip(batch).Take(1).ToList().ForEach(row => t.Add(row.Key + 10, row.Value)));
+        Assert.Equal("1=100 2=100 11=100 12=100", bank.Balances);
+        Assert.Contains("does not belong", Assert.Single(bank.Warnings), StringComparison.Ordinal);
 
         var strict = await Bank.OpenAsync(_world, api, strictnessLevel: 2);
         var snapshot = strict.Accounts.Snapshot();
         await FailsAsync(strict, "does not belong", _ => snapshot.Find(1));
-
-        async Task<Exception?> BookAsync(int key, int room)
+        IEnumerable<TableRow<int, Account>> room = api == TransactionApi.Database ? strict.Database.ByOwner.Matching(1) : strict.Accounts.Range(10, 20);
+        var bookings = room.Where(static row => row.Value.Balance == 0);
+        await FailsAsync(strict, "does not belong", t =>
         {
-            IEnumerable<TableRow<int, Account>> rows = api == TransactionApi.Database ? bank.Database.ByOwner.Matching(room) : bank.Accounts.Range(10 * room, 10 * (room + 1));
-            var active = rows.Where(static row => row.Value.Balance == 0);
-            try
-            {
-                await bank.RunAsync(t =>
-                {
-                    if (!active.Any())
-                        t.Add(key, new() { Owner = room });
-                });
-                return null;
-            }
-            catch (InvalidOperationException error)
-            {
-                return error;
-            }
-        }
+            if (!bookings.Any())
+                t.Add(10, new() { Owner = 1 });
+        });
     });
 
     [Fact]

@@ -1,3 +1,4 @@
+using System.Runtime.ExceptionServices;
 using Mosaik.Primitives;
 using Mosaik.Quotas.Driver;
 using Mosaik.Tables.Protocol;
@@ -12,7 +13,8 @@ namespace Mosaik.Tables.Driver;
 /// </summary>
 /// <remarks>
 /// An <c>async void</c> method, such as an async lambda that was converted to an <see cref="Action"/>, reports its start and its end to the
-/// synchronization context. That reveals the method behind any number of wrappers.
+/// synchronization context. That reveals the method behind any number of wrappers. An unfinished method fails the transaction only if the
+/// method itself has written, because the commit could have half of its writes. Any other method may be harmless, such as one that logs.
 /// </remarks>
 internal sealed class RunningFunction(TransactionAttempt attempt, TableDriver driver, GroupQuota group, TaskScheduler scheduler, bool refusesSuspicions)
     : SynchronizationContext, IGuardedFunction
@@ -22,7 +24,10 @@ internal sealed class RunningFunction(TransactionAttempt attempt, TableDriver dr
     private readonly TableDriver _driver = driver;
     private TransactionMistake? _violation;
     private int _runningOperations;
-    private volatile bool _hasInterruptedOperation;
+    private AsyncLocal<object?>? _visibleWrite; // an async method restores the value when it returns to its caller, which reveals its writes
+    private object? _lastWrite;
+    private bool _hasAsynchronousWrite;
+    private volatile bool _hasInterruptedOperation, _mayBeRefused, _hasReturned;
 
     public GroupQuota Group => group;
 
@@ -51,10 +56,16 @@ internal sealed class RunningFunction(TransactionAttempt attempt, TableDriver dr
         {
             SetSynchronizationContext(_outerContext);
             TransactionGuard.Running = outerFunction;
+            _hasReturned = true;
+            MarkWrite(null);
         }
 
-        if (Volatile.Read(ref _runningOperations) > 0 || _hasInterruptedOperation)
+        var isUnfinished = Volatile.Read(ref _runningOperations) > 0 || _hasInterruptedOperation;
+        _mayBeRefused = isUnfinished && _hasAsynchronousWrite;
+        if (_mayBeRefused)
             _violation ??= new(MistakeKind.Asynchronous, _attempt.Store);
+        else if (isUnfinished)
+            _attempt.Suspect(new(MistakeKind.Asynchronous, _attempt.Store));
         if (_violation is not null)
             throw _violation.ToException();
     }
@@ -63,17 +74,27 @@ internal sealed class RunningFunction(TransactionAttempt attempt, TableDriver dr
 
     public void OnDirectWrite() => OnBypassed(MistakeKind.DirectWrite);
 
-    public override void OperationStarted() => Interlocked.Increment(ref _runningOperations);
+    public override void OperationStarted()
+    {
+        _outerContext?.OperationStarted();
+        if (Interlocked.Increment(ref _runningOperations) == 1 && !_hasReturned && _visibleWrite is null)
+            (_visibleWrite, _attempt.OnWrite) = (new(), OnWrite);
+    }
 
-    public override void OperationCompleted() => Interlocked.Decrement(ref _runningOperations);
+    public override void OperationCompleted()
+    {
+        Interlocked.Decrement(ref _runningOperations);
+        _outerContext?.OperationCompleted();
+    }
 
     public override void Post(SendOrPostCallback d, object? state)
     {
-        // An async void method posts its continuations and its exception. The transaction's caller gets an exception already, so the
-        // method's own exception stays in a task instead of terminating the process.
+        // An async void method posts its continuations and its exception. If the transaction's caller gets an exception already, the
+        // method's own exception stays in a task. Otherwise it is unhandled, as it would be without this context.
         if (Volatile.Read(ref _runningOperations) > 0)
             _hasInterruptedOperation = true;
-        if (_outerContext is not null && !_hasInterruptedOperation)
+        var mayBeRefused = _mayBeRefused;
+        if (_outerContext is not null && !mayBeRefused)
         {
             _outerContext.Post(d, state);
             return;
@@ -81,12 +102,36 @@ internal sealed class RunningFunction(TransactionAttempt attempt, TableDriver dr
 
         _ = scheduler.StartApplicationCode(() =>
         {
-            d(state);
+            try
+            {
+                d(state);
+            }
+            catch (Exception error) when (!mayBeRefused)
+            {
+                base.Post(_ => ExceptionDispatchInfo.Throw(error), state: null);
+            }
+
             return Task.CompletedTask;
         });
     }
 
     public override SynchronizationContext CreateCopy() => this;
+
+    private void OnWrite()
+    {
+        if (Volatile.Read(ref _runningOperations) == 0)
+            return;
+        _mayBeRefused = true;
+        MarkWrite(new());
+    }
+
+    private void MarkWrite(object? write)
+    {
+        if (_visibleWrite is null)
+            return;
+        _hasAsynchronousWrite |= _visibleWrite.Value != _lastWrite;
+        _visibleWrite.Value = _lastWrite = write;
+    }
 
     // Released programs make these calls in the transactions of standalone tables.
     private void OnBypassed(MistakeKind kind)

@@ -17,7 +17,6 @@ internal sealed class IndexAgreement(IndexBinding binding)
 
     private readonly IndexMemberBinding[] _members = binding.Members;
     private readonly Dictionary<(int Member, int ValueHash), Spelling> _spellings = [];
-    private readonly Dictionary<(int Member, DateTimeKind Kind), int> _kindCounts = [];
     private readonly Dictionary<StoredItem, IndexValue[]?> _recentRows = []; // a row is read again as the neighbor of the next row
     private Tree<StoredItem> _entries;
     private (StoredItem First, StoredItem Second)? _disorder;
@@ -37,7 +36,6 @@ internal sealed class IndexAgreement(IndexBinding binding)
         if ((_disorder is var (first, second) && !(Contains(first) && Contains(second))) || _spellings.Count > (2L * _members.Length * previous.Count) + SpareHashes)
         {
             _spellings.Clear();
-            _kindCounts.Clear();
             (previous, _disorder) = (default, null);
         }
 
@@ -57,59 +55,43 @@ internal sealed class IndexAgreement(IndexBinding binding)
         bool Contains(StoredItem entry) => Locate(entry.KeyBytes) is var position && position < entries.Count && StoredItem.CompareKeys(entries[position], entry) == 0;
     }
 
-    /// <summary>Whether a query and the rows have local times beside times of another kind. C# ignores the kind, and an index does not.</summary>
-    public bool MixesLocalTimes(IndexValue[] from, IndexValue[]? to)
-    {
-        for (var i = 0; i < from.Length; i++)
-        {
-            if (HasKind(i, DateTimeKind.Local, from, to) && (HasKind(i, DateTimeKind.Utc, from, to) || HasKind(i, DateTimeKind.Unspecified, from, to)))
-                return true;
-        }
-
-        return false;
-    }
-
-    /// <summary>Returns whether the index answers a query as C# would. If the summaries cannot prove that, the method reads all rows.</summary>
+    /// <summary>Returns the positions of the entries that the index returns for a query.</summary>
+    /// <param name="entries">All entries of the index.</param>
     /// <param name="from">The leading members that a row must have, or the inclusive start of a range.</param>
     /// <param name="to">The exclusive end of the range, or null.</param>
-    public bool Agrees(IndexValue[] from, IndexValue[]? to)
+    public static (int Start, int End) Locate(Tree<StoredItem> entries, IndexValue[] from, IndexValue[]? to)
     {
         byte[] fromKey = [.. from.SelectMany(static value => value.Key)];
-        var start = Locate(fromKey);
-        var end = Locate(to is null ? [.. fromKey, byte.MaxValue] : to.SelectMany(static value => value.Key).ToArray());
+        byte[] toKey = to is null ? [.. fromKey, byte.MaxValue] : [.. to.SelectMany(static value => value.Key)];
+        return (entries.FindPosition(RowProbe.FromSortKey(fromKey), out _), entries.FindPosition(RowProbe.FromSortKey(toKey), out _));
+    }
 
-        // With a UTC time among them, the application compares instants, as the index does.
-        var usesWallClock = Enumerable.Range(0, from.Length).Select(i =>
-            HasKind(i, DateTimeKind.Local, from, to) && HasKind(i, DateTimeKind.Unspecified, from, to) && !HasKind(i, DateTimeKind.Utc, from, to)).ToArray();
-        var isProven = !usesWallClock.Contains(true) && HasOneSpelling(from)
-            && (to is null || (IsOrdered && Separates(start, from) && Separates(end, to)));
+    /// <summary>
+    /// Returns whether the index selects the same rows as C#, in any order. If the summaries cannot prove that, the method reads all rows that
+    /// have the leading members on which both bounds agree.
+    /// </summary>
+    public bool Agrees(IndexValue[] from, IndexValue[]? to)
+    {
+        var (start, end) = Locate(_entries, from, to);
+        var isProven = HasOneSpelling(from) && (to is null || (IsOrdered && Separates(start, from) && Separates(end, to)));
         var agrees = isProven || Scan();
         _recentRows.Clear();
         return agrees;
 
         bool Separates(int position, IndexValue[] bound) =>
-            (FindNeighbor(position - 1, -1) is not (_, var before) || Compare(before, bound, usesWallClock) < 0)
-            && (FindNeighbor(position, 1) is not (_, var after) || Compare(after, bound, usesWallClock) >= 0);
+            (FindNeighbor(position - 1, -1) is not (_, var before) || Compare(before, bound) < 0)
+            && (FindNeighbor(position, 1) is not (_, var after) || Compare(after, bound) >= 0);
 
         bool Scan()
         {
-            var position = -1;
-            IndexValue[]? previous = null;
-            foreach (var entry in _entries)
-            {
-                var isReturned = ++position >= start && position < end;
-                if (binding.ReadValues((IndexEntry)entry) is not { } row)
-                    continue;
-                var order = Compare(row, from, usesWallClock);
-                if (isReturned != (to is null ? order == 0 : order >= 0 && Compare(row, to, usesWallClock) < 0))
-                    return false;
-                if (isReturned && to is not null && previous is not null && CompareNeighbors(previous, row) > 0)
-                    return false;
-                previous = isReturned ? row : null;
-            }
-
-            return true;
+            var (first, last) = Locate(_entries, [.. from.TakeWhile((value, i) => !_members[i].HasOwnEquality && CompareKeys(value, (to ?? from)[i]) == 0)], to: null);
+            int[] edges = [start - 1, start, end - 1, end]; // a wrong answer usually shows here, which spares the other rows
+            return edges.Where(position => position >= first && position < last).Concat(Enumerable.Range(first, last - first)).All(position =>
+                binding.ReadValues((IndexEntry)_entries[position]) is not { } row || IsSelected(row) == (position >= start && position < end));
         }
+
+        // A lookup uses only Equals, because CompareTo may rank different values equally.
+        bool IsSelected(IndexValue[] row) => to is null ? Compare(row, from, usesOrder: false) == 0 : Compare(row, from) >= 0 && Compare(row, to) < 0;
     }
 
     private static int CompareKeys(IndexValue left, IndexValue right) => left.Key.AsSpan().SequenceCompareTo(right.Key);
@@ -121,9 +103,6 @@ internal sealed class IndexAgreement(IndexBinding binding)
         return hash.ToHashCode();
     }
 
-    private bool HasKind(int member, DateTimeKind kind, IndexValue[] from, IndexValue[]? to) => _members[member].ComparesWallClock
-        && (_kindCounts.GetValueOrDefault((member, kind)) > 0 || from[member].Clock?.Kind == kind || to?[member].Clock?.Kind == kind);
-
     private bool HasOneSpelling(IndexValue[] query) => query.Index().All(member =>
         !_spellings.TryGetValue((member.Index, member.Item.Hash), out var spelling) || (!spelling.HasOthers && spelling.KeyHash == GetKeyHash(member.Item)));
 
@@ -131,8 +110,6 @@ internal sealed class IndexAgreement(IndexBinding binding)
     {
         foreach (var (i, value) in row.Index())
         {
-            if (value.Clock is var (kind, _))
-                CollectionsMarshal.GetValueRefOrAddDefault(_kindCounts, (i, kind), out _) += sign;
             if (!_members[i].HasOwnEquality || value.Value is null)
                 continue;
             var keyHash = GetKeyHash(value);
@@ -162,27 +139,22 @@ internal sealed class IndexAgreement(IndexBinding binding)
         return i < first.Length && _members[i].Compare is not null ? Compare(i, first[i], second[i]) : -1;
     }
 
-    private int Compare(IndexValue[] row, IndexValue[] query, bool[] usesWallClock)
+    private int Compare(IndexValue[] row, IndexValue[] query, bool usesOrder = true)
     {
         var order = 0;
         for (var i = 0; order == 0 && i < query.Length; i++)
-        {
-            order = usesWallClock[i] && (row[i].Clock, query[i].Clock) is ({ } left, { } right) && left.Kind != right.Kind
-                ? left.Ticks.CompareTo(right.Ticks)
-                : Compare(i, row[i], query[i]);
-        }
-
+            order = Compare(i, row[i], query[i], usesOrder);
         return order;
     }
 
-    private int Compare(int member, IndexValue left, IndexValue right)
+    private int Compare(int member, IndexValue left, IndexValue right, bool usesOrder = true)
     {
         var keyOrder = CompareKeys(left, right);
         if (keyOrder == 0 || !_members[member].HasOwnEquality || left.Value is not { } first || right.Value is not { } second)
             return keyOrder;
 
         // A type may refuse to compare two values, such as amounts in different currencies. Only the keys order those.
-        var order = IndexTypes.Probe<object>(() => first.Equals(second) ? 0 : _members[member].Compare?.Invoke(first, second));
+        var order = IndexTypes.Probe<object>(() => first.Equals(second) ? 0 : usesOrder ? _members[member].Compare?.Invoke(first, second) : null);
         return order as int? ?? keyOrder;
     }
 
@@ -220,5 +192,4 @@ internal sealed class IndexAgreement(IndexBinding binding)
 /// <param name="Value">The value that the application's lambda returns. It is null for a member of the table's key.</param>
 /// <param name="Key">The member's part of the index key.</param>
 /// <param name="Hash">The hash code of the value.</param>
-/// <param name="Clock">The kind and the ticks of a date and time, or null.</param>
-internal readonly record struct IndexValue(object? Value, byte[] Key, int Hash, (DateTimeKind Kind, long Ticks)? Clock);
+internal readonly record struct IndexValue(object? Value, byte[] Key, int Hash);

@@ -28,7 +28,10 @@ internal abstract class IndexBinding(ulong tableId, bool isUnique, IndexMemberBi
     public abstract bool IsVerbatim { get; }
 
     /// <summary>Creates the <see cref="Agreement"/> if a member needs it. The method must precede the first query.</summary>
-    public void CheckQueries() => Agreement = Array.Exists(members, static member => member.HasOwnEquality || member.ComparesWallClock) ? new(this) : null;
+    public void CheckQueries() => Agreement = Array.Exists(members, static member => member.HasOwnEquality) ? new(this) : null;
+
+    /// <summary>Whether a query's key needs the <see cref="LocalTimeCheck"/>.</summary>
+    public bool HasWallClockTime<T>(T key) => Array.Exists(members, static member => member.ComparesWallClock) && IsWallClockTime(key);
 
     /// <summary>Returns the leading members of a query's key, or null if the application's code throws for them.</summary>
     public IndexValue[]? GetValues(object? key, int count) =>
@@ -99,6 +102,17 @@ internal abstract class IndexBinding(ulong tableId, bool isUnique, IndexMemberBi
 
     /// <summary>Explains why the index would miss a row, or returns null. A row that cannot be deserialized has no value to compare.</summary>
     public abstract string? FindMismatch(ReadOnlySpan<byte> json);
+
+    private static bool IsWallClockTime(object? key)
+    {
+        for (var i = 0; key is ITuple tuple && i < tuple.Length; i++)
+        {
+            if (IsWallClockTime(tuple[i]))
+                return true;
+        }
+
+        return IndexTypes.GetKind(key) is DateTimeKind.Local or DateTimeKind.Unspecified;
+    }
 }
 
 /// <inheritdoc/>
@@ -161,7 +175,7 @@ internal sealed record IndexMemberBinding(IndexMember Member, string Name, JsonP
         try
         {
             _ = row is not null && Member.IsInKey ? KeyFieldPath.WriteKey(Member, row.KeyBytes, ref writer) : WriteKey(GetLeaf(value, KeyDepth), ref writer);
-            return new(value, writer.Written.ToArray(), HasOwnEquality ? value?.GetHashCode() ?? 0 : 0, IndexTypes.ReadClock(value));
+            return new(value, writer.Written.ToArray(), HasOwnEquality ? value?.GetHashCode() ?? 0 : 0);
         }
         finally
         {

@@ -46,7 +46,7 @@ internal sealed class KeyMemberResolver(Layout layout, LambdaExpression lambda)
             EnumNames = [.. node.Members.Where(_ => node.IsEnum).Select(member =>
                 (Encoding.UTF8.GetBytes(member.Name), lastStep == KeyFieldPath.SignedEnum ? (Int128)unchecked((long)member.Tag) : (Int128)member.Tag))],
         };
-        return new(definition, definition.Name, Path: [], KeyDepth: 0, Leaf: null) { IsVerbatim = true, ComparesWallClock = IndexTypes.ComparesWallClock(type) };
+        return new(definition, definition.Name, Path: [], KeyDepth: 0, Leaf: null) { IsVerbatim = true };
     }
 
     // The key's type was validated when its table was declared, so every node has an order.

@@ -1,7 +1,3 @@
-using System.Runtime.InteropServices;
-using System.Text.Json;
-using Mosaik.Collections.Protocol;
-
 namespace Mosaik.Tables.Protocol;
 
 /// <summary>
@@ -9,29 +5,14 @@ namespace Mosaik.Tables.Protocol;
 /// example, a transfer loads one account twice, or a range is read again after a write. Writes are identified by their positions in the attempt.
 /// </summary>
 /// <remarks>
-/// Such a write is only suspicious, because setting a flag twice loses nothing. The runner therefore repeats the function with
-/// <see cref="TransactionAttempt.SharedValues"/>, where each such row is one current object, as in a dictionary. A different result proves the loss.
+/// Such a write is only suspicious. A correct function can undo its first write with a changed older copy, or subtract a running total from
+/// the original value, and makes the same calls.
 /// </remarks>
 internal sealed class LostUpdateDetector(TransactionAttempt attempt)
 {
     private readonly List<Overwrite> _overwrites = [];
     private readonly Dictionary<int, TableItem?> _staleReads = []; // for a write, the older version that a range has returned afterwards
     private readonly HashSet<int> _readWrites = []; // the writes that the function has read back
-
-    /// <summary>Returns whether the second of three runs, which has shared the row's value, disagrees with the other two runs.</summary>
-    public static bool IsProven(TableItem? first, TableItem? shared, TableItem? last, bool isJson)
-    {
-        if (first is null || last is null)
-            return false;
-        if (shared is null)
-            return true;
-        if (!isJson)
-            return first.Bytes.SequenceEqual(last.Bytes) && !shared.Bytes.SequenceEqual(last.Bytes);
-        return Disagrees(Parse(first), Parse(shared), Parse(last));
-
-        static JsonElement Parse(TableItem row) =>
-            JsonElement.Parse(row.GetPart(1), new() { MaxDepth = int.MaxValue, AllowTrailingCommas = true, CommentHandling = JsonCommentHandling.Skip });
-    }
 
     public void OnStaleRead(int missedWrite, TableItem? row) => _staleReads[missedWrite] = row;
 
@@ -44,36 +25,16 @@ internal sealed class LostUpdateDetector(TransactionAttempt attempt)
     public void OnOverwritten(int replacedWrite, SavedValue save, object? value, SavedValue? earlierSave) =>
         _overwrites.Add(new(replacedWrite, save, value, earlierSave));
 
-    /// <summary>Returns the suspicious rows by the keys with which they are sent, or null.</summary>
-    public Dictionary<byte[], ValueInspector>? FindSuspects(ValueTracker? values)
+    /// <summary>Returns the first suspicious write as a mistake, or null.</summary>
+    public TransactionMistake? FindLostUpdate(ValueTracker? values)
     {
-        Dictionary<byte[], ValueInspector>? suspects = null;
         foreach (var overwrite in _overwrites)
         {
             if (IsSuspicious(overwrite, values))
-                (suspects ??= new(EncodedKeyComparer.Instance))[attempt.GetWrite(overwrite.ReplacedWrite).SortKey] = overwrite.Save.Inspector;
+                return new(MistakeKind.LostUpdate, overwrite.Save.Inspector.Store);
         }
 
-        return suspects;
-    }
-
-    // A member that differs between the first and the last run, such as a timestamp, proves nothing.
-    private static bool Disagrees(JsonElement first, JsonElement shared, JsonElement last)
-    {
-        if (AreEqual(first, last))
-            return !AreEqual(shared, last);
-        if (first.ValueKind != last.ValueKind || shared.ValueKind != last.ValueKind)
-            return false;
-        if (last.ValueKind == JsonValueKind.Array)
-        {
-            return first.GetArrayLength() == last.GetArrayLength() && (shared.GetArrayLength() != last.GetArrayLength()
-                || first.EnumerateArray().Zip(shared.EnumerateArray(), last.EnumerateArray()).Any(static runs => Disagrees(runs.First, runs.Second, runs.Third)));
-        }
-
-        return last.ValueKind == JsonValueKind.Object && last.EnumerateObject().Any(member => first.TryGetProperty(member.Name, out var firstMember)
-            && (!shared.TryGetProperty(member.Name, out var sharedMember) || Disagrees(firstMember, sharedMember, member.Value)));
-
-        static bool AreEqual(JsonElement left, JsonElement right) => JsonMarshal.GetRawUtf8Value(left).SequenceEqual(JsonMarshal.GetRawUtf8Value(right));
+        return null;
     }
 
     private bool IsSuspicious(Overwrite overwrite, ValueTracker? values)

@@ -153,7 +153,7 @@ internal sealed class RangeRead(Tree<StoredItem> rows, KeyBound from, KeyBound t
             return true;
         throw new InvalidOperationException(
             "A range of a transaction was read after the transaction's function had returned, and the commit has not validated those rows. "
-            + "Read the rows inside the function, for example with ToList.");
+            + "This exception does not undo the commit. Read the rows inside the function, for example with ToList.");
     }
 
     private KeyBound GetBound(long point)

@@ -94,6 +94,7 @@ internal sealed partial class TransactionAttempt(TableState state, StoreId store
         TableLimits.ValidateCommandSize(store, _commandBytes + write.CountBytes(), maxCommandBytes);
         _commandBytes += write.CountBytes();
         _writes.Add(write);
+        OnWrite?.Invoke();
         if (write.Kind == WriteKind.RemoveRange)
             (_removals ??= []).Add(write.Range);
         else if (write.Kind != WriteKind.Enqueue)

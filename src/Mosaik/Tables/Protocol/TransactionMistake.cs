@@ -4,7 +4,7 @@ namespace Mosaik.Tables.Protocol;
 
 /// <summary>
 /// A way in which a transaction's function can get another result than the same code on plain dictionaries (docs/guides/tables.md#rules-for-the-function).
-/// A proven mistake fails the transaction. A suspected mistake is a warning, or fails the transaction at <see cref="StrictnessLevel"/>.
+/// Correct programs make the same calls, so most mistakes are only suspected. Such a mistake is a warning, or fails the transaction at <see cref="StrictnessLevel"/>.
 /// </summary>
 /// <param name="Kind">The mistake.</param>
 /// <param name="Store">The table, or the database if the table is unknown.</param>
@@ -33,9 +33,6 @@ internal sealed record TransactionMistake(MistakeKind Kind, StoreId Store)
         MistakeKind.OutsideSnapshot => (
             $"read the table {Store:N} through a query or snapshot that does not belong to the transaction",
             "Such rows may be outdated. Compose the query from the function's argument. If outdated rows are acceptable, call ToList before TransactAsync."),
-        MistakeKind.OutdatedQuery => (
-            $"evaluated a query of the table {Store:N} that does not belong to the transaction, and inserted into its range, which has changed since",
-            "Compose the query from the function's argument, so that the transaction validates it."),
         MistakeKind.DirectRead => (
             $"read {Store:N} directly, so the commit could not validate the read",
             "Read through the function's argument. For several tables, use the database's TransactAsync, as in t.Find(table, key) or t.Of(table)."),
@@ -63,7 +60,6 @@ internal enum MistakeKind
     LostUpdate,
     StaleRange,
     OutsideSnapshot,
-    OutdatedQuery,
     DirectRead,
     DirectWrite,
     Asynchronous,

@@ -9,8 +9,6 @@ internal abstract class ValueInspector
 {
     public abstract StoreId Store { get; }
 
-    public abstract bool IsJson { get; }
-
     /// <summary>Whether an object differs from the bytes that it was decoded from, or was encoded to.</summary>
     public abstract bool IsModified(object value, ReadOnlySpan<byte> stored);
 
@@ -25,8 +23,6 @@ internal sealed class ValueInspector<TValue>(ValueCodec<TValue> codec) : ValueIn
     public bool IsMutable { get; } = RuntimeHelpers.IsReferenceOrContainsReferences<TValue>() && !Immutability.IsImmutable(typeof(TValue));
 
     public override StoreId Store => codec.Store;
-
-    public override bool IsJson => codec is JsonValueCodec<TValue>;
 
     public override bool IsModified(object value, ReadOnlySpan<byte> stored)
     {

@@ -108,5 +108,5 @@ internal readonly record struct SavedValue(int WriteIndex, byte[] Encoded, Value
 internal interface IDecodedRow
 {
     /// <summary>The object that the row has returned as its value, or null.</summary>
-    object? DecodedValue { get; set; }
+    object? DecodedValue { get; }
 }
