@@ -7,13 +7,11 @@ internal sealed class ShopDatabase : Database
     public ShopDatabase(DatabaseSchema schema) : base(schema)
     {
         Stock = schema.Table<string, int>("stock");
-        Deliveries = schema.Table<long, int>("delivered");
         Orders = schema.Table<long, Order>("orders");
         OrderIds = schema.Sequence(Orders);
     }
 
     public Table<string, int> Stock { get; }
-    public Table<long, int> Deliveries { get; }
     public Table<long, Order> Orders { get; }
     public TableSequence OrderIds { get; }
 }

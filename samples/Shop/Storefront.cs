@@ -80,14 +80,11 @@ internal sealed class Restocker(ShopDatabase db, News news) : IWorker<Delivery>
 {
     public async Task RunAsync(Job<Delivery> job, CancellationToken cancellationToken)
     {
-        await db.TransactAsync(t =>
+        await db.TransactOnceAsync(job, t => // a second run would erase the sales since the first run
         {
-            if (t.ContainsKey(db.Deliveries, job.Number)) // a second run would erase the sales since the first run
-                return;
-            t.Set(db.Deliveries, job.Number, job.Value.Count, TimeSpan.FromDays(7));
             foreach (var row in t.Of(db.Stock))
                 t.Set(db.Stock, row.Key, job.Value.Count);
-        }, cancellationToken);
+        }, cancellationToken: cancellationToken);
         await news.SendAsync($"delivered: {job.Value.Count} of everything", cancellationToken);
     }
 }
