@@ -30,6 +30,12 @@ internal sealed partial class UnavailableHandler(ILoggerFactory loggers) : IExce
 
     public async Task InvokeAsync(HttpContext context, RequestDelegate next)
     {
+        if (context.Features.Get<HeldResponse>() is not null) // an error page runs the pipeline again, and the outer call owns its response
+        {
+            await next(context).ConfigureAwait(false);
+            return;
+        }
+
         CallerWrites.Track();
         var body = context.Features.Get<IHttpResponseBodyFeature>();
         try

@@ -52,6 +52,40 @@ public sealed class RepeatedWorkTests : ClusterHosts
             string.Join(", ", _runs.Order(StringComparer.Ordinal)));
     }
 
+    [Fact, Slow]
+    public async Task Sequences_backfills_and_transactions_of_jobs_take_effect_once()
+    {
+        var cluster = new TestCluster { RepeatsWork = true };
+        var host = await StartAsync("Testing", builder =>
+        {
+            builder.Configuration["Mosaik:StrictnessLevel"] = "2";
+            AddShop(builder).UseReadYourWritesInWorkers().AddDatabase<Ledger>("ledger").AddWorkQueue<int>("entries").AddWorker<Bookkeeper>();
+            cluster.AddReplica(builder.Services);
+        });
+        await cluster.WaitUntilIdleAsync();
+        var ledger = Get<Ledger>(host);
+        await Get<WorkQueue<int>>(host).EnqueueAsync(10);
+        await Get<WorkQueue<int>>(host).EnqueueAsync(10);
+        await cluster.WaitUntilIdleAsync();
+        Assert.Equal(2, await ledger.BackfillAsync("raise", ledger.Entries, static (_, row) => row.Value + 1));
+        Assert.Equal([(1L, 11), (2L, 11)], ledger.Entries.Select(static row => (row.Key, row.Value)));
+    }
+
+    private sealed class Ledger : Database
+    {
+        public Ledger(DatabaseSchema schema) : base(schema) => Ids = schema.Sequence(Entries = schema.Table<long, int>("entries"));
+
+        public Table<long, int> Entries { get; }
+
+        public TableSequence Ids { get; }
+    }
+
+    private sealed class Bookkeeper(Ledger ledger) : IWorker<int>
+    {
+        public async Task RunAsync(Job<int> job, CancellationToken cancellationToken) =>
+            await ledger.TransactOnceAsync(job, t => t.Add(ledger.Entries, t.Next(ledger.Ids), job.Value), cancellationToken: cancellationToken);
+    }
+
     private sealed class Recorder(ConcurrentQueue<string> runs) : IWorker<string>
     {
         public async Task RunAsync(Job<string> job, CancellationToken cancellationToken) => runs.Enqueue(job.Value switch

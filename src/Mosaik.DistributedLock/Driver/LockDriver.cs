@@ -1,4 +1,5 @@
 using Microsoft.Extensions.Logging;
+using Mosaik.Collections;
 using Mosaik.Collections.Driver;
 using Mosaik.DistributedLock.Protocol;
 using Mosaik.Groups;
@@ -25,6 +26,7 @@ internal sealed class LockDriver : SessionDriver<LockCommand, int>, IAsyncDispos
     {
         LeaseDuration = lease;
         Logger = logger;
+        Collections = network.Collections;
         UnscopedReads = Context.Policy.UsesReadYourWrites ? new() : null;
         _session = new LockSessionCore(network.Random.NextUInt64(), lease);
         var group = network.Groups.Join(key, new Machine(this), options);
@@ -35,6 +37,8 @@ internal sealed class LockDriver : SessionDriver<LockCommand, int>, IAsyncDispos
     public TimeSpan LeaseDuration { get; }
 
     public ILogger Logger { get; }
+
+    public NetworkCollections Collections { get; }
 
     /// <summary>The reads of the holders that have no read scope of their own, or null without read-your-writes.</summary>
     public ReadProfile? UnscopedReads { get; }

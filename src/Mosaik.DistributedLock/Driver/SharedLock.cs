@@ -65,7 +65,7 @@ internal class SharedLock(LockDriver driver, string name, AccessRequest? access 
         if (handle is null)
             return null;
         handle.ReadScope = scope;
-        await scope.RestartAsync(cancellationToken).ConfigureAwait(false);
+        await driver.Collections.RestartAsync(scope, cancellationToken).ConfigureAwait(false);
         return handle;
     }
 

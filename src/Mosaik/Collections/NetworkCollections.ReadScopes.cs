@@ -18,8 +18,8 @@ public sealed partial class NetworkCollections
     /// </summary>
     /// <remarks>
     /// In a request, job, function handler or hub method with read-your-writes, the call applies to the rest of that work, unless the work
-    /// allows stale reads. Elsewhere it applies to the rest of the calling async method, including the methods that it calls. Each collection
-    /// that is read costs one round trip to its leader. Without a quorum, the read throws <see cref="CollectionOfflineException"/>.
+    /// allows stale reads. Each collection that is read costs one round trip to its leader. Without a quorum, the read throws
+    /// <see cref="CollectionOfflineException"/>. Outside such work, reads throw only in the rest of the calling async method and in the methods that it calls.
     /// </remarks>
     /// <param name="cancellationToken">Cancels the wait.</param>
     /// <param name="kindOfWork">
@@ -32,12 +32,28 @@ public sealed partial class NetworkCollections
         ArgumentNullException.ThrowIfNull(kindOfWork);
         if (!_readProfiles.TryGetValue(kindOfWork, out var profile))
             profile = _readProfiles.Count < MaxReadProfiles ? _readProfiles.GetOrAdd(kindOfWork, static _ => new()) : _sharedReadProfile;
-        return RestartAsync(ReadScope.GetOrBegin(profile), cancellationToken);
+        return RestartOrThrowAsync(ReadScope.GetOrBegin(profile), cancellationToken);
 
-        static async Task RestartAsync(ReadScope scope, CancellationToken token)
+        async Task RestartOrThrowAsync(ReadScope scope, CancellationToken token)
         {
-            await scope.RestartAsync(token).ConfigureAwait(false);
+            scope.ToleratesOutages = false;
+            await RestartAsync(scope, token).ConfigureAwait(false);
             token.ThrowIfCancellationRequested();
         }
+    }
+
+    /// <summary>
+    /// Restarts a scope, and never throws. An implicit scope ends with the async method that began it, so this method also awaits the
+    /// collections that the node reads outside any scope.
+    /// </summary>
+    internal Task RestartAsync(ReadScope scope, CancellationToken cancellationToken)
+    {
+        var restart = scope.RestartAsync(cancellationToken);
+        var cannotBlock = _context.Scheduler != TaskScheduler.Default; // a simulation runs the node on the reader's thread
+        if (!scope.IsImplicit && !cannotBlock)
+            return restart;
+        var barriers = Services.GetInstances<CollectionInstance>().Select(static instance => instance.ReadBarrier);
+        var wait = scope.WaitAsync([.. barriers.Where(barrier => cannotBlock || barrier.RestartUnscopedReads())], cancellationToken);
+        return restart.IsCompleted ? wait : Task.WhenAll(restart, wait);
     }
 }

@@ -22,7 +22,7 @@ public sealed class ErrorStatusTests
     private static readonly Method<string, string> Unary = new(MethodType.Unary, "Errors", "Unary", Text, Text);
     private static readonly Method<string, string> Streaming = new(MethodType.ServerStreaming, "Errors", "Streaming", Text, Text);
 
-    [Theory, InlineData("earlier service"), InlineData("later service"), InlineData("delegate"), InlineData("page")]
+    [Theory, InlineData("earlier service"), InlineData("later service"), InlineData("delegate"), InlineData("page"), InlineData("page and middleware")]
     public async Task The_exception_handler_of_the_application_runs_first(string style)
     {
         var builder = CreateBuilder(HttpProtocols.Http1);
@@ -37,9 +37,16 @@ public sealed class ErrorStatusTests
         _ = style switch
         {
             "delegate" => app.UseExceptionHandler(static errors => errors.Run(RespondAsync)),
-            "page" => app.UseExceptionHandler("/error"),
+            "page" or "page and middleware" => app.UseExceptionHandler("/error"),
             _ => app.UseExceptionHandler(),
         };
+        if (style == "page and middleware")
+        {
+            app.Use(static (context, next) => context.Request.Path.StartsWithSegments("/throw", StringComparison.Ordinal, out var rest)
+                ? throw CreateError(rest.ToString()[1..]) : next(context));
+            app.UseMosaikExceptionHandler();
+        }
+
         app.Map("/error", RespondAsync);
         app.MapGet("/throw/{name}", static void (string name) => throw CreateError(name));
         await app.StartAsync();

@@ -57,6 +57,7 @@ public sealed class ReadScopeSourceTests : IAsyncDisposable
         var worker = manualQueue.ProcessAsync((_, _) => Stock.ReportAsync(), cancellationToken: stop.Token);
         Node.Functions.Serve(Served, (_, _) => Stock.Read());
         Node.Functions.Serve(Empty, static (_, _) => 0);
+        await AssertFreeAsync(async () => await (await Locks.AcquireLockAsync("a")).DisposeAsync());
         List<(string Name, Func<Task<int>> Read)> sources =
         [
             ("lock", () => ReadUnderAsync(() => Locks.AcquireLockAsync("a"))),
@@ -65,6 +66,7 @@ public sealed class ReadScopeSourceTests : IAsyncDisposable
             ("semaphore", () => ReadUnderAsync(() => Locks.AcquireSemaphoreAsync("a", 2))),
             ("read lock", () => ReadUnderAsync(() => Locks.AcquireReadLockAsync("a"))),
             ("write lock", () => ReadUnderAsync(() => Locks.AcquireWriteLockAsync("a"))),
+            ("lock in an async helper", () => ReadUnderAsync(async () => await Locks.AcquireLockAsync("a"))),
             ("lock after a read", () => ReadTwiceAsync(outlivesRequest: false)),
             ("lock that outlives its request", () => ReadTwiceAsync(outlivesRequest: true)),
             ("hosted job", () => Stock.AfterAsync(queue.EnqueueAsync(0).AsTask())),
@@ -73,6 +75,7 @@ public sealed class ReadScopeSourceTests : IAsyncDisposable
             ("served function", () => Node.Functions.Caller(Served, Patient).CallAsync(0).AsTask()),
             ("reply", () => ReadAfterAsync(() => Node.Functions.Caller(Empty, Patient).CallAsync(0).AsTask())),
             ("public call", () => ReadAfterAsync(() => Node.Collections.RestartReadScopeAsync())),
+            ("public call in an async helper", () => ReadAfterAsync(async () => await Node.Collections.RestartReadScopeAsync())),
         ];
         foreach (var transport in (HttpTransportType[])[HttpTransportType.WebSockets, HttpTransportType.LongPolling])
         {

@@ -10,7 +10,7 @@ using Mosaik.Primitives;
 var (data, members) = args is ["--data", var directory, .. var rest] ? (directory, rest) : (null, args);
 
 // Values are JSON, so their types can change from release to release.
-var options = new NetworkOptions { DataDirectory = data, Format = DatumFormat.Json(NodeJson.Default), StrictnessLevel = 1 };
+var options = new NetworkOptions { DataDirectory = data, Format = DatumFormat.Json(NodeJson.Default), StrictnessLevel = 2 };
 await using var network = await Network.StartAsync("MosaikNode1", options);
 Console.WriteLine($"join with: {network.Local.Address}");
 

@@ -36,6 +36,9 @@ internal sealed class ReadBarrier(CollectionInstance instance, GroupsContext con
     private TimeSpan _lastRoundTime, _mayOverlapAt;
     private long _appliedRound; // the number of a round whose index this replica has applied
     private volatile Outage? _outage;
+    private long _unscopedStartRound = -1; // the StartRound of the reads outside any scope
+    private bool _isReadUnscoped;
+    private volatile bool _hasFinishedUnscopedRead;
 
     /// <summary>Every round with a higher number starts after this property was read.</summary>
     public static long LastStartedRound => Volatile.Read(ref RoundCounter);
@@ -108,14 +111,40 @@ internal sealed class ReadBarrier(CollectionInstance instance, GroupsContext con
     }
 
     /// <summary>Like <see cref="TryWaitAsync"/>, but blocks and throws. It does not hold a thread to repeat a wait that has just failed.</summary>
-    public void Wait()
+    public void Wait(bool throwsOnFailure)
     {
         instance.ThrowIfFailed();
         var failure = _outage is { } outage && context.Now - outage.DetectedAt < BlockingRetryDelay
             ? outage.Error
             : NodeWork.Block(() => TryWaitAsync(CancellationToken.None));
-        if (failure is not null)
-            throw new CollectionOfflineException<Unit>(instance.StoreId, default, failure.Reason, instance.Group.MissingVoters, failure);
+        if (failure is not null && throwsOnFailure)
+            throw new CollectionOfflineException<Unit>(instance.StoreId, default, failure.Reason, instance.Group.MissingVoters, failure) { IsFromReadScope = true };
+    }
+
+    /// <summary>
+    /// Requires the reads outside any scope to see the writes so far. Returns whether there have been such reads, in which case the caller
+    /// must await a round for them. Otherwise, the first such read waits itself.
+    /// </summary>
+    public bool RestartUnscopedReads()
+    {
+        lock (_lock)
+        {
+            _unscopedStartRound = LastStartedRound;
+            return _isReadUnscoped;
+        }
+    }
+
+    /// <summary>Precedes a read outside any scope. It may be unrelated to the restart, so only the first one blocks, and it tolerates outages.</summary>
+    public void OnUnscopedRead()
+    {
+        if (_hasFinishedUnscopedRead)
+            return;
+        long startRound;
+        lock (_lock)
+            (_isReadUnscoped, startRound) = (true, _unscopedStartRound);
+        if (MustWait(startRound))
+            Wait(throwsOnFailure: false);
+        _hasFinishedUnscopedRead = true;
     }
 
     // The index alone is not enough: under Safety.Available, an offline member may have a divergent log with the same indexes.

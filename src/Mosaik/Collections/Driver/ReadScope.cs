@@ -19,41 +19,57 @@ internal sealed class ReadScope : IDisposable
     private volatile ReadProfile? _profile; // null while stale reads are allowed
     private long _startRound;
     private int _userCount = 1;
+    private volatile bool _toleratesOutages;
 
     public static ReadScope? Current => IsInUse ? Ambient.Value : null;
 
     public long StartRound => Volatile.Read(ref _startRound);
 
+    /// <summary>Whether the scope covers only the method that began it, which may be a helper of the code that reads.</summary>
+    public bool IsImplicit { get; private init; }
+
+    /// <summary>
+    /// Whether a read returns local data if no leader confirms it, unless a lock retains the scope. This is for code that works without a
+    /// quorum, and has no class that could allow stale reads.
+    /// </summary>
+    public bool ToleratesOutages { get => _toleratesOutages; set => _toleratesOutages = value; }
+
+    private bool HasEnded => Volatile.Read(ref _userCount) == 0;
+
     /// <summary>Starts a scope for the rest of the calling async method. The scope takes effect with <see cref="PrepareAsync"/>.</summary>
     /// <param name="startRound">An earlier value of <see cref="ReadBarrier.LastStartedRound"/> to which the scope is backdated, or null.</param>
-    public static ReadScope Begin(long? startRound = null)
-    {
-        IsInUse = true;
-        return Ambient.Value = new ReadScope { _startRound = startRound ?? ReadBarrier.LastStartedRound };
-    }
+    public static ReadScope Begin(long? startRound = null) => Enter(new() { _startRound = startRound ?? ReadBarrier.LastStartedRound });
 
     /// <summary>
     /// Returns the caller's scope, so that it can be restarted. A caller outside any scope, such as a background service, gets a scope for the
     /// rest of its async method, which has no effect before the restart. An async method cannot do that on behalf of its caller.
     /// </summary>
     /// <param name="profile">The profile of a new scope.</param>
-    public static ReadScope GetOrBegin(ReadProfile profile) => Current is { } scope && Volatile.Read(ref scope._userCount) > 0 ? scope : BeginInactive(profile);
+    /// <param name="toleratesOutages">The <see cref="ToleratesOutages"/> of a new scope.</param>
+    public static ReadScope GetOrBegin(ReadProfile profile, bool toleratesOutages = false) =>
+        Current is { HasEnded: false } scope ? scope : BeginInactive(profile, toleratesOutages);
 
     /// <summary>Like <see cref="GetOrBegin"/>, but the scope lasts at least until the result is disposed, even if its request ends earlier.</summary>
     /// <param name="profile">The profile of a new scope, or null to return null instead of a new scope.</param>
     public static ReadScope? Retain(ReadProfile? profile) =>
-        Current is { } scope && scope.TryAddUser() ? scope : profile is null ? null : BeginInactive(profile);
+        Current is { } scope && scope.TryAddUser() ? scope : profile is null ? null : BeginInactive(profile, toleratesOutages: false);
 
     /// <summary>Returns when the barrier's replica is current enough for the caller's scope, if there is a scope.</summary>
     /// <exception cref="CollectionOfflineException">No leader confirmed the state in time.</exception>
     public static void Enforce(ReadBarrier barrier)
     {
-        if (Current is not { _profile: { } profile } scope)
+        var scope = Current;
+        if (scope?._profile is not { } profile)
+        {
+            if (scope is null or { HasEnded: true })
+                barrier.OnUnscopedRead();
             return;
+        }
+
         var mustWait = barrier.MustWait(scope.StartRound);
         profile.RecordRead(barrier, mustWait); // before blocking, so that the next request already waits without a thread
         if (mustWait)
-            barrier.Wait();
+            barrier.Wait(throwsOnFailure: !scope.ToleratesOutages || Volatile.Read(ref scope._userCount) > 1);
     }
 
     /// <summary>Attributes the following reads to a profile, and waits for the reads that it predicts. Null allows stale reads.</summary>
@@ -80,6 +96,13 @@ internal sealed class ReadScope : IDisposable
         return profile.AfterRestart.Predict() is [_, ..] barriers ? WaitAsync(barriers, cancellationToken) : Task.CompletedTask;
     }
 
+    /// <summary>Never throws, because a failed wait must not fail work that turns out to read nothing. A read detects the failure itself.</summary>
+    public async Task WaitAsync(ReadBarrier[] barriers, CancellationToken cancellationToken)
+    {
+        Task waits = Task.WhenAll(barriers.Where(barrier => barrier.MustWait(StartRound)).Select(barrier => barrier.TryWaitAsync(cancellationToken).AsTask()));
+        await waits.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+    }
+
     /// <summary>Ends the scope unless it is still retained, also for the tasks and timers that have captured it. Each user calls this once.</summary>
     public void Dispose()
     {
@@ -87,11 +110,14 @@ internal sealed class ReadScope : IDisposable
             SwitchTo(null);
     }
 
-    private static ReadScope BeginInactive(ReadProfile profile)
+    // Every replica is current enough for round -1.
+    private static ReadScope BeginInactive(ReadProfile profile, bool toleratesOutages) =>
+        Enter(new() { _startRound = -1, _profile = profile.AfterRestart, IsImplicit = true, ToleratesOutages = toleratesOutages });
+
+    private static ReadScope Enter(ReadScope scope)
     {
-        var scope = Begin(startRound: -1); // every replica is current enough for this round
-        scope._profile = profile.AfterRestart;
-        return scope;
+        IsInUse = true;
+        return Ambient.Value = scope;
     }
 
     private bool TryAddUser()
@@ -103,13 +129,6 @@ internal sealed class ReadScope : IDisposable
         }
 
         return false;
-    }
-
-    // A failed wait must not fail work that turns out to read nothing. A read detects the failure itself.
-    private async Task WaitAsync(ReadBarrier[] barriers, CancellationToken cancellationToken)
-    {
-        Task waits = Task.WhenAll(barriers.Where(barrier => barrier.MustWait(StartRound)).Select(barrier => barrier.TryWaitAsync(cancellationToken).AsTask()));
-        await waits.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
     }
 
     private void SwitchTo(ReadProfile? profile)

@@ -51,6 +51,9 @@ public abstract class CollectionOfflineException : MosaikException
     /// <summary>Gets the reason why the call failed.</summary>
     public OfflineReason Reason { get; }
 
+    /// <summary>Whether a local read has failed only because its read scope needs a leader's confirmation.</summary>
+    internal bool IsFromReadScope { get; init; }
+
     /// <summary>Returns the usual exception text, without the generic type argument in the type name.</summary>
     /// <returns>The string representation.</returns>
     public override string ToString() => typeof(CollectionOfflineException).FullName + base.ToString()[GetType().ToString().Length..];

@@ -3,7 +3,7 @@ using Mosaik.Collections.Driver;
 
 namespace Mosaik.Functions.Driver;
 
-/// <summary>Gives handlers and callers their read scopes, on a node with read-your-writes.</summary>
+/// <summary>Gives handlers and callers their read scopes, on a node with read-your-writes. Functions need no quorum, so these scopes tolerate outages.</summary>
 internal static class FunctionReadScopes
 {
     private static readonly ConditionalWeakTable<CallerDriver, ReadProfile> CallerProfiles = [];
@@ -18,6 +18,7 @@ internal static class FunctionReadScopes
         async ValueTask<TResponse> RunAsync(TRequest request, CallContext call)
         {
             using var scope = ReadScope.Begin();
+            scope.ToleratesOutages = true;
             await scope.PrepareAsync(profile, call.CancellationToken).ConfigureAwait(false);
             return await handler(request, call).ConfigureAwait(false);
         }
@@ -27,6 +28,6 @@ internal static class FunctionReadScopes
     public static void OnCalling(CallerDriver driver)
     {
         if (driver.Context.UsesReadYourWrites)
-            ReadScope.GetOrBegin(CallerProfiles.GetValue(driver, static _ => new()));
+            ReadScope.GetOrBegin(CallerProfiles.GetValue(driver, static _ => new()), toleratesOutages: true);
     }
 }

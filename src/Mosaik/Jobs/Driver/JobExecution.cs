@@ -1,4 +1,5 @@
 using System.Diagnostics.CodeAnalysis;
+using Mosaik.Collections;
 using Mosaik.Groups;
 using Mosaik.Jobs.Driver.Outbox;
 using Mosaik.Jobs.Protocol;
@@ -12,7 +13,8 @@ namespace Mosaik.Jobs.Driver;
 /// Runs the application's handler for one attempt of a work queue job, and reports the result to the queue.
 /// <list type="bullet">
 /// <item>A job that fails is retried with backoff, up to its attempt limit.</item>
-/// <item>A job whose handler is canceled, or hits a full queue or quota, is <c>Returned</c> without a failure. A timeout is a failure.</item>
+/// <item>A job whose handler is canceled, hits a full queue or quota, or cannot read current data, is <c>Returned</c> without a failure.
+/// A timeout is a failure.</item>
 /// <item>A job that cannot be deserialized is <c>Declined</c> and redelivered, because another release may be able to read it.</item>
 /// </list>
 /// </summary>
@@ -84,7 +86,7 @@ internal sealed class JobExecution(JobDriver driver, LocalAttempt attempt, JobWo
     {
         null => false,
         AggregateException { InnerExceptions: [_, ..] causes } => causes.All(IsBackpressure),
-        WorkQueueFullException or QuotaExceededException => true,
+        WorkQueueFullException or QuotaExceededException or CollectionOfflineException { IsFromReadScope: true } => true,
         _ => IsBackpressure(error.InnerException),
     };
 

@@ -38,7 +38,8 @@ internal static partial class JobsLog
     public static partial void ScheduleChanged(ILogger logger, string queue, string name, string change);
 
     [LoggerMessage(9122, LogLevel.Warning,
-        "Work queue {Queue}: the handler of job {Job} was refused by a full queue or a quota. The job runs again in {Delay}, and the attempt is not counted.")]
+        "Work queue {Queue}: the handler of job {Job} was refused by a full queue or a quota, or could not read current data. "
+        + "The job runs again in {Delay}, and the attempt is not counted.")]
     public static partial void Backpressure(ILogger logger, Exception error, string queue, long job, TimeSpan delay);
 
     [LoggerMessage(9123, LogLevel.Error, "Work queue {Queue}: job {Job} is discarded in consumer group {ConsumerGroup}, because its last attempt has failed.")]
