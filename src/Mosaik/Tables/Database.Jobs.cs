@@ -34,8 +34,6 @@ public abstract partial class Database
     {
         ArgumentNullException.ThrowIfNull(job);
         ArgumentNullException.ThrowIfNull(transaction);
-        if (transaction.Method.IsDefined(typeof(AsyncStateMachineAttribute), inherit: false))
-            throw new ArgumentException("The function of a transaction must be synchronous. Await other work before or after TransactOnceAsync.", nameof(transaction));
         var recordLifetime = lifetime ?? DefaultJobRecordLifetime;
         ArgumentOutOfRangeException.ThrowIfLessThanOrEqual(recordLifetime, TimeSpan.Zero, nameof(lifetime));
         step ??= "";

@@ -64,6 +64,78 @@ public sealed class TransactOnceTests : IDisposable
     });
 
     [Fact]
+    public void A_recreated_queue_repeats_numbers_but_not_jobs() => _world.Run(async () =>
+    {
+        var (node, shop) = await StartAsync();
+        for (var total = 1; total <= 2; total++)
+        {
+            await using var queue = node.Jobs.WorkQueue<int>("jobs");
+            await queue.EnqueueAsync(1);
+            _ = queue.ProcessAsync(async (job, _) => await shop.TransactOnceAsync(job, shop.Increment));
+            await _world.DelayAsync(TimeSpan.FromSeconds(5));
+            Assert.Equal(total, shop.Total);
+        }
+    });
+
+    [Fact]
+    public void A_job_keeps_its_record_on_a_new_member_and_after_a_restore() => _world.Run(async () =>
+    {
+        var store = Directory.CreateTempSubdirectory();
+        var options = new NetworkOptions { Replicas = 1, Backup = new Uri(store.FullName).AbsoluteUri };
+        List<bool> results = [];
+        try
+        {
+            var (first, shop) = await StartAsync(options);
+            await first.Jobs.WorkQueue<int>("jobs").EnqueueAsync(1);
+            await FailOnceAsync(first, shop);
+            var (second, copy) = await StartAsync(options);
+            await FailOnceAsync(second, copy);
+            await second.DisposeAsync();
+            await first.DisposeAsync();
+            (first, shop) = await StartAsync(options with { RestoreFrom = options.Backup });
+            await FailOnceAsync(first, shop);
+            Assert.Equal([true, false, false], results);
+            await first.DisposeAsync();
+        }
+        finally
+        {
+            store.Delete(recursive: true);
+        }
+
+        async Task FailOnceAsync(Network node, Shop shop)
+        {
+            var queue = node.Jobs.WorkQueue<int>("jobs");
+            await queue.When.Online();
+            await queue.RequeueAllAsync(JobState.DeadLetter);
+            using var stop = new CancellationTokenSource();
+            _ = queue.ProcessAsync(async (job, _) =>
+            {
+                results.Add(await shop.TransactOnceAsync(job, shop.Increment));
+                await job.FailAsync("The mail server is down.");
+            }, cancellationToken: stop.Token);
+            await _world.DelayAsync(TimeSpan.FromSeconds(5));
+            await stop.CancelAsync();
+        }
+    });
+
+    [Fact]
+    public void An_asynchronous_function_writes_nothing_and_leaves_no_record() => _world.Run(async () =>
+    {
+        var (_, shop) = await StartAsync();
+        var job = new Job<int>(1) { Number = 1 };
+        var error = await Record.ExceptionAsync(async () => await shop.TransactOnceAsync(job, IncrementAndYield));
+        Assert.Contains("must be synchronous", error?.Message, StringComparison.Ordinal);
+        Assert.True(await shop.TransactOnceAsync(job, shop.Increment));
+        Assert.Equal(1, shop.Total);
+
+        async void IncrementAndYield(DatabaseTransaction transaction)
+        {
+            shop.Increment(transaction);
+            await Task.Yield();
+        }
+    });
+
+    [Fact]
     public void The_job_of_a_unit_test_is_identified_by_its_number_or_else_by_the_object() => _world.Run(async () =>
     {
         var (_, shop) = await StartAsync();
@@ -79,9 +151,9 @@ public sealed class TransactOnceTests : IDisposable
         Assert.Equal("5/714c4b9005d15591", Assert.Single(records).Key);
     });
 
-    private async Task<(Network Node, Shop Shop)> StartAsync()
+    private async Task<(Network Node, Shop Shop)> StartAsync(NetworkOptions? options = null)
     {
-        var node = await _world.StartAsync("shop", new NetworkOptions { Replicas = 1 });
+        var node = await _world.StartAsync("shop", options ?? new NetworkOptions { Replicas = 1 });
         return (node, node.Collections.Database("main", static schema => new Shop(schema)));
     }
 

@@ -55,8 +55,13 @@ internal sealed class JobExecution(JobDriver driver, LocalAttempt attempt, JobWo
         return execution;
     }
 
-    /// <summary>Identifies the job in all its attempts, together with its number. The body is included because a recreated queue repeats numbers.</summary>
-    public UniqueId ComputeJobIdentity() => ((UniqueId)driver.Group.Definition.IdWithoutSafety).Derive($"group {ConsumerGroup}").Derive(Job.Body.AsSpan());
+    /// <summary>
+    /// Identifies the job in all its attempts, together with its number. A recreated queue repeats numbers, but has another creation time,
+    /// whereas a restored queue keeps that time. The body is included because not every queue knows when it was created.
+    /// </summary>
+    public UniqueId ComputeJobIdentity() => ((UniqueId)driver.Group.Definition.IdWithoutSafety)
+        .Derive(FormattableString.Invariant($"created {driver.Group.When.Status.Current.Core.History?.CreatedAt ?? 0}"))
+        .Derive($"group {ConsumerGroup}").Derive(Job.Body.AsSpan());
 
     public ValueTask<bool> SettleAsync(Outcome outcome, TimeSpan delay = default, string error = "")
     {
