@@ -66,6 +66,19 @@ public abstract partial class Database
         }
     }
 
+    /// <summary>Removes the positions of a dropped table, so that a later table of the same name does not count as backfilled.</summary>
+    internal async Task ForgetBackfillsAsync(string table, CancellationToken cancellationToken)
+    {
+        if (ReadState().Catalog.FindTable(BookkeepingTable.Backfills) is null)
+            return;
+        var positions = await BackfillPositions.OpenAsync(cancellationToken).ConfigureAwait(false);
+        await TransactAsync(transaction =>
+        {
+            foreach (var row in transaction.Range(positions, $"{table}/", $"{table}0")) // the digit 0 follows the slash
+                transaction.Remove(positions, row.Key);
+        }, cancellationToken).ConfigureAwait(false);
+    }
+
     private static bool TryUpdateRow<TKey, TValue>(
         DatabaseTransaction transaction, Table<TKey, TValue> table, TKey key, Func<DatabaseTransaction, TableRow<TKey, TValue>, TValue> update)
         where TKey : notnull

@@ -8,6 +8,7 @@ public sealed class BackfillTests : IDisposable
     private const int RowCount = 600;
 
     private readonly SimulatedWorld _world = new();
+    private readonly List<Network> _nodes = [];
 
     public void Dispose() => _world.Dispose();
 
@@ -58,11 +59,42 @@ public sealed class BackfillTests : IDisposable
         Assert.Equal((RowCount / 2, revision), (shop.Rows.Count, shop.Rows.Find(1)?.Revision));
     });
 
+    [Fact]
+    public void Dropping_a_table_forgets_only_its_own_backfills() => _world.Run(async () =>
+    {
+        var node = await _world.StartAsync("shop", new NetworkOptions { Replicas = 1 });
+        await using var raw = node.Collections.OpenRawDatabase("main", options: null);
+        Assert.Equal((1, 1), (await BackfillAsync("rows"), await BackfillAsync("rows0")));
+        Assert.True(await raw.DropAsync([Assert.Single(raw.ReadState().Catalog.Tables, static table => table.Name == "rows").Id], default));
+        Assert.Equal((1, 0), (await BackfillAsync("rows"), await BackfillAsync("rows0")));
+
+        async Task<int> BackfillAsync(string table)
+        {
+            await using var shop = node.Collections.Database("main", schema => new Shop(schema, table));
+            await shop.Rows.SetAsync(1, 0);
+            return (int)await shop.BackfillAsync("add", shop.Rows, static (_, row) => row.Value + 1);
+        }
+    });
+
+    [Fact, Slow]
+    public void The_survivors_complete_a_backfill_whose_leader_crashes() => _world.Run(async () =>
+    {
+        var shops = await StartAsync(replicas: 3);
+        _world.Links.Default = new() { MinLatency = TimeSpan.FromMilliseconds(4), MaxLatency = TimeSpan.FromMilliseconds(6) };
+        var leader = shops.FindIndex(static shop => shop.Instance.Group.When.Status.Current.IsLeader);
+        var calls = shops.ConvertAll(static shop => shop.BackfillAsync("add", shop.Rows, static (_, row) => row.Value + 1).AsTask());
+        while (shops[leader].Rows.Find(0)?.Value != 1)
+            await _world.DelayAsync(TimeSpan.FromMilliseconds(1));
+        _world.Crash(_nodes[leader]);
+        await Task.WhenAll(calls.Where((_, i) => i != leader));
+        Assert.All(await shops[(leader + 1) % 3].Rows.GetSnapshotAsync(), static row => Assert.Equal(1, row.Value));
+    });
+
     private async Task<List<Shop>> StartAsync(int replicas)
     {
-        List<Shop> shops = [];
         for (var i = 0; i < replicas; i++)
-            shops.Add((await _world.StartAsync("shop", new NetworkOptions { Replicas = replicas })).Collections.Database("main", static schema => new Shop(schema)));
+            _nodes.Add(await _world.StartAsync("shop", new NetworkOptions { Replicas = replicas }));
+        var shops = _nodes.ConvertAll(static node => node.Collections.Database("main", static schema => new Shop(schema)));
         foreach (var shop in shops)
             await shop.When.Online();
         await shops[0].Rows.TransactAsync(static t =>
@@ -70,8 +102,8 @@ public sealed class BackfillTests : IDisposable
         return shops;
     }
 
-    private sealed class Shop(DatabaseSchema schema) : Database(schema)
+    private sealed class Shop(DatabaseSchema schema, string table = "rows") : Database(schema)
     {
-        public Table<int, int> Rows { get; } = schema.Table<int, int>("rows");
+        public Table<int, int> Rows { get; } = schema.Table<int, int>(table);
     }
 }

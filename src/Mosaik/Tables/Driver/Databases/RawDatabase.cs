@@ -29,7 +29,8 @@ internal sealed class RawDatabase(DatabaseSchema schema, NetworkCollections coll
         var catalog = ReadState().Catalog;
         var lineage = SchemaRegistry.Of(Instance).GetLineage(catalog);
         Dictionary<ulong, CatalogTable> sources = [];
-        foreach (var table in ids.Select(id => catalog.FindTable(id)).OfType<CatalogTable>())
+        var tables = ids.Select(id => catalog.FindTable(id)).OfType<CatalogTable>().ToList();
+        foreach (var table in tables)
         {
             if (lineage.FindSource(table.Id) is { } source && !ids.Contains(source.Id))
                 sources[source.Id] = sources.GetValueOrDefault(source.Id, source).WithNote(TableNotes.DroppedCopy, table.Name);
@@ -38,6 +39,8 @@ internal sealed class RawDatabase(DatabaseSchema schema, NetworkCollections coll
         var declaration = new TableCommand.Declare(catalog.Version, [.. sources.Values.OrderBy(static table => table.Id)], [], ids);
         await Driver.ExecuteAsync(declaration, Driver.HistoryDiscarded, cancellationToken).ConfigureAwait(false);
         catalog = ReadState().Catalog;
+        foreach (var table in tables.FindAll(table => catalog.FindTable(table.Id) is null))
+            await ForgetBackfillsAsync(table.Name, cancellationToken).ConfigureAwait(false);
         return Array.TrueForAll(ids, id => catalog.FindTable(id) is null && catalog.FindIndex(id) is null);
     }
 }
