@@ -26,6 +26,23 @@ public static class JsonChanges
     [IntendedChange("Credit")]
     public sealed record Replaced(string Email, int Points);
 
+    public sealed record Person(string First, string Last);
+
+    public sealed record RenamedPerson(string GivenName, string FamilyName);
+
+    public sealed record Stamped(string Email, int Credit)
+    {
+        public long Stamp { get; set; } = Environment.ProcessId;
+    }
+
+    /// <summary>The same program as <see cref="Stamped"/>, in a process whose clock has advanced between two reads of the default.</summary>
+    public sealed record StampedAgain(string Email, int Credit)
+    {
+        private static long Clock;
+
+        public long Stamp { get; set; } = Interlocked.Increment(ref Clock);
+    }
+
     public sealed record OnlyEmail(string Email);
 
     public sealed record Widened(string Email, long Credit);

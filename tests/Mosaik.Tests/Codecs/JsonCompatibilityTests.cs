@@ -85,6 +85,11 @@ public sealed class JsonCompatibilityTests : IDisposable
     }
 
     [Fact]
+    public void Each_renamed_property_gets_its_own_former_name() =>
+        Assert.Equal([("First", "GivenName"), ("Last", "FamilyName")], Compare<Person, RenamedPerson>()
+            .Where(static change => change.Kind == JsonChangeKind.Renamed).Select(static change => (change.Present?.Name, change.Absent?.Name)));
+
+    [Fact]
     public void Only_literal_defaults_are_compared() =>
         Assert.Equal(["Rate", "Tier", "Limit"], Compare<Rates, OtherRates>().Select(static change => change.Absent?.Name));
 

@@ -24,7 +24,6 @@ public sealed class DatabaseTypeChangeTests : IDisposable
     public void A_release_that_misreads_a_row_is_refused_and_can_be_rolled_back() => _world.Run(async () =>
     {
         await StartAsync(strictnessLevel: 0);
-        await AssertRefusedAsync<Renamed>("value.EmailAddress");
         await AssertRefusedAsync<WithId>("value.PublicId");
         await AssertRefusedAsync<NeedsCountry>("value.Country");
         await AssertRefusedAsync<Retyped>("value.Credit");
@@ -53,6 +52,41 @@ public sealed class DatabaseTypeChangeTests : IDisposable
         Assert.Equal(strictnessLevel == 0, Node.CheckReadiness().IsReady);
         var finding = Assert.Single(Node.Local.Findings.GetFindings(), finding => finding.Code == (strictnessLevel == 0 ? "schema-changed" : "schema-refused"));
         Assert.Contains("[FormerName(\"Credit\")]", finding.Fix, StringComparison.Ordinal);
+    });
+
+    [Theory, InlineData(false), InlineData(true)]
+    public void A_replaced_property_is_refused_only_if_a_unique_index_would_lose_its_rows(bool isUnique) => _world.Run(async () =>
+    {
+        await StartAsync(strictnessLevel: 0);
+        await DeployAsync<Customer>(isUnique ? static (schema, rows) => schema.UniqueIndex(rows, row => row.Email) : null);
+        await DeployAsync<Renamed>();
+        Assert.Equal(!isUnique, Node.CheckReadiness().IsReady);
+        var finding = Assert.Single(Node.Local.Findings.GetFindings(), finding => finding.Code == (isUnique ? "schema-refused" : "schema-changed"));
+        Assert.Contains("[FormerName(\"", finding.Fix, StringComparison.Ordinal);
+        Assert.Contains("[IntendedChange(\"", finding.Fix, StringComparison.Ordinal);
+    });
+
+    [Fact]
+    public void A_restart_is_not_refused_for_a_default_that_only_now_appears_to_vary() => _world.Run(async () =>
+    {
+        await StartAsync(strictnessLevel: 0);
+        await DeployAsync<Stamped>();
+        await DeployAsync<StampedAgain>();
+        Assert.True(Node.CheckReadiness().IsReady);
+        Assert.Contains(Node.Local.Findings.GetFindings(), static finding => finding.Code == "schema-changed");
+    });
+
+    // The remaining members may be unique by themselves.
+    [Theory, InlineData(false), InlineData(true)]
+    public void A_removed_member_of_a_composite_unique_index_is_only_suspected(bool usesKey) => _world.Run(async () =>
+    {
+        await StartAsync(strictnessLevel: 0);
+        await DeployAsync<WithUserName>((schema, rows) => _ = usesKey
+            ? schema.UniqueIndex(rows, (key, _) => key, (_, row) => row.UserName)
+            : (object)schema.UniqueIndex(rows, row => row.Email, row => row.UserName));
+        await DeployAsync<Customer>();
+        Assert.True(Node.CheckReadiness().IsReady);
+        Assert.Contains(Node.Local.Findings.GetFindings(), static finding => finding.Code == "schema-changed");
     });
 
     [Fact]

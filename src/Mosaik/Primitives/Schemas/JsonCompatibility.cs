@@ -142,6 +142,7 @@ internal sealed class JsonCompatibility
         var gained = _reader.Places.Where(place => place is { IsIgnored: false, IsIntended: false, Step: not (JsonStep.Subclass or JsonStep.Key) }
             && _writer.Find(place.Path, IgnoresCase) is null && !Array.Exists(between, later => later.Find(place.Path, IgnoresCase) is not null)).ToList();
         var (byParent, byName) = (gained.ToLookup(static place => place.Parent), gained.ToLookup(static place => place.Name, StringComparer.Ordinal));
+        HashSet<JsonPlace?> paired = [];
         foreach (var lost in _writer.Places.Where(place => !place.IsIgnored && place.Step != JsonStep.Key && _reader.Lacks(place, IgnoresCase)))
         {
             if (_reader.Find(lost.Parent?.Path, IgnoresCase) is not { IsIntended: false } owner)
@@ -150,7 +151,8 @@ internal sealed class JsonCompatibility
                 AddUnreadable(lost, $"This release lacks {lost.Path}, and cannot read a value that has it", "Keep it");
             if (lost.Step == JsonStep.Subclass || Array.Exists(between, later => later.HasDropped(lost, IgnoresCase)))
                 continue;
-            var sibling = byParent[owner].FirstOrDefault(place => place.TypeText == lost.TypeText) ?? byParent[owner].FirstOrDefault();
+            var sibling = byParent[owner].MinBy(place => (place.TypeText != lost.TypeText, paired.Contains(place)));
+            paired.Add(sibling);
             if ((sibling ?? (lost.Step == JsonStep.Property ? byName[lost.Name].FirstOrDefault() : null)) is { } added)
             {
                 AddReplacement(lost, added, isRename: sibling?.Step == JsonStep.Property && lost.Step == JsonStep.Property);
@@ -164,7 +166,7 @@ internal sealed class JsonCompatibility
         }
     }
 
-    // Two unrelated changes look like a rename. But no release intends to replace a stored value with a null that its own type forbids.
+    // Two unrelated changes look like a rename, so the schemas alone prove no mistake.
     private void AddReplacement(JsonPlace lost, JsonPlace added, bool isRename)
     {
         var fix = isRename ? $"Keep the stored name with [FormerName(\"{lost.Name}\")] or [JsonPropertyName]" : "Restore the earlier structure";
@@ -174,7 +176,6 @@ internal sealed class JsonCompatibility
         {
             Present = lost,
             Absent = isRename ? added : null,
-            IsProvable = isRename && added.Default == JsonDefaults.ForbiddenNull,
         });
     }
 

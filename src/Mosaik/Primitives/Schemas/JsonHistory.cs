@@ -98,7 +98,7 @@ internal sealed class JsonHistory(ImmutableArray<Layout> schemas, Layout current
                 {
                     changes.Add(change with
                     {
-                        IsProvable = change.IsProvable && isNew,
+                        IsProvable = change.IsProvable && isNew && !MayVaryAlready(change, running),
                         IsOngoing = isRunning && !change.NeedsValue,
                         NeedsValue = change is { NeedsValue: true, Absent: { } absent } && !hasUnknownPast && !Array.Exists(writers, writer => writer.Lacks(absent, reader.IgnoresCase)),
                     });
@@ -113,6 +113,10 @@ internal sealed class JsonHistory(ImmutableArray<Layout> schemas, Layout current
 
         return [.. changes.OrderBy(static change => change.NeedsValue).DistinctBy(static change => (change.Cause, change.IsProvable))];
     }
+
+    // A default from a coarse clock or a random number may look constant at one start of a program, and vary at the next.
+    private static bool MayVaryAlready(JsonChange change, JsonSchema running) =>
+        change.Kind == JsonChangeKind.VaryingDefault && running.Find(change.Absent?.Path) is { Default: null, IsRequired: false, IsIgnored: false };
 
     private static Layout WithRoles(Layout layout, ImmutableArray<LayoutMember> roles) => new(layout.Nodes.SetItem(0, layout.Nodes[0] with { Members = roles }));
 

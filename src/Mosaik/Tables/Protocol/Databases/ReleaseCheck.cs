@@ -24,15 +24,16 @@ internal static class ReleaseCheck
         if (JsonHistory.Read(local)?.Current is not { } schema || JsonHistory.Read(stored) is not { } history || schema.Equals(history.Current))
             return [];
         var (release, running) = (JsonSchema.FromLayout(schema), JsonSchema.FromLayout(history.Current));
-        var orphans = uniqueIndexes.Where(index => IsOrphaned(index, release) && !IsOrphaned(index, running)).Select(index => new JsonChange(
+        var (indexes, isNew) = (uniqueIndexes.ToList(), history.IsNewRelease(schema));
+        var orphans = indexes.Where(index => CountConstantMembers(index, release) > CountConstantMembers(index, running)).Select(index => new JsonChange(
             JsonChangeKind.OrphanedIndex,
-            $"The unique index {index.Name} is still enforced, but this release does not write its property, so new rows would be duplicates of each other",
+            $"The unique index {index.Name} is still enforced, but this release does not write its property, so new rows could be duplicates of each other",
             "Deploy a release that keeps the property without the index, and remove the index with 'mosaik database drop'")
         {
-            IsProvable = history.IsNewRelease(schema),
+            IsProvable = isNew && CountConstantMembers(index, release) == index.Members.Length, // other members may still tell the rows apart
             IsOngoing = true,
         });
-        return [.. orphans, .. history.FindChanges(schema)];
+        return [.. orphans, .. history.FindChanges(schema).Select(change => isNew && LosesUniqueValues(change, indexes) ? change with { IsProvable = true } : change)];
     }
 
     /// <summary>Whether <see cref="Check"/> could refuse a change, so that the release must wait for it.</summary>
@@ -90,11 +91,17 @@ internal static class ReleaseCheck
         }
     }
 
+    // The release would read null where its type forbids it, and could store a second time the values that an index has kept unique.
+    private static bool LosesUniqueValues(JsonChange change, List<IndexDefinition> indexes) =>
+        change is { Kind: JsonChangeKind.Renamed, NeedsValue: false, Present: { } lost, Absent: { Default: JsonDefaults.ForbiddenNull } added }
+        && lost.TypeText == added.TypeText && indexes.SelectMany(static index => index.Members)
+            .Any(member => !member.IsInKey && $"value.{member.Name}.".StartsWith($"{lost.Path}.", StringComparison.Ordinal));
+
     // An index gives a missing member its default. If that is null or unknown, the row is exempt from the index.
-    private static bool IsOrphaned(IndexDefinition index, JsonSchema schema)
+    private static int CountConstantMembers(IndexDefinition index, JsonSchema schema)
     {
-        var defaults = index.Members.Select(member => FindAppliedDefault(member, schema)).OfType<byte[]>().ToList();
-        return defaults.Count > 0 && defaults.TrueForAll(static json => json.Length > 0 && !json.AsSpan().SequenceEqual("null"u8));
+        var defaults = index.Members.Where(static member => !member.IsInKey).Select(member => FindAppliedDefault(member, schema)).OfType<byte[]>().ToList();
+        return defaults.TrueForAll(static json => json.Length > 0 && !json.AsSpan().SequenceEqual("null"u8)) ? defaults.Count : 0;
     }
 
     private static byte[]? FindAppliedDefault(IndexMember member, JsonSchema schema)
