@@ -209,7 +209,7 @@ internal sealed class JsonLayout(bool recordsDefaults)
         return type.Kind switch
         {
             JsonTypeInfoKind.None => new(NodeKind.Scalar, name, [], Size: allowsNamedLiterals ? UsesNames : 0),
-            JsonTypeInfoKind.Object when type.HasProperties() => AddNullability(type, DescribeRecord(type, name)),
+            JsonTypeInfoKind.Object when type.HasProperties() => recordsDefaults ? DescribeRecord(type, name) : AddNullability(type, DescribeRecord(type, name)),
             _ when !type.Type.IsAssignableTo(typeof(System.Collections.IEnumerable)) => null,
             JsonTypeInfoKind.Dictionary => new(NodeKind.Map, "", [CreateKeyMember(), CreateElementMember()]),
             _ => new(NodeKind.Sequence, "", [CreateElementMember()]),
@@ -219,7 +219,7 @@ internal sealed class JsonLayout(bool recordsDefaults)
         LayoutMember CreateElementMember() => CreateMember("", type.GetElementContract(), AllowsNull(type.ElementType));
     }
 
-    // The serializer enforces neither of these marks, so only the CLI reads them.
+    // The serializer enforces neither of these marks, so only the CLI reads them, and a history omits them.
     private LayoutNode AddNullability(JsonTypeInfo type, LayoutNode record) => record with
     {
         Members = [.. record.Members.Select(member =>
