@@ -110,8 +110,8 @@ public static class SchemaAssert
             steps.Add($"The rollout adds the {store.Name}.");
             if (store.IsUnexplained && dropped.Find(old => old.Name.StartsWith(store.Name[..(store.Name.LastIndexOf('/') + 1)], StringComparison.Ordinal)) is { } replaced)
             {
-                problems.Add($"The {store.Name} would start empty, and the rows of the {replaced.Name} would stay unused. If this is a rename, declare it in the "
-                    + "table's TableOptions. Otherwise set TableOptions.AllowEmptyStart.");
+                problems.Add($"The {store.Name} would start empty, and the rows of the {replaced.Name} would stay unused. If this is a rename, set "
+                    + "TableOptions.FormerName to the old name. Otherwise set TableOptions.AllowEmptyStart.");
             }
 
             return store;

@@ -62,7 +62,7 @@ internal sealed partial class CsvCellReader(CsvOptions options, char delimiter)
         {
             "TRUE" or "T" or "YES" or "Y" or "1" => true,
             "FALSE" or "F" or "NO" or "N" or "0" => false,
-            _ => throw new FormatException("is not true or false"),
+            _ => throw new FormatException("is not true or false; in a spreadsheet of another language, replace such words with 1 and 0"),
         },
         CellKind.Bytes when cell.StartsWith(@"\x", StringComparison.Ordinal) => Convert.ToBase64String(Convert.FromHexString(cell.AsSpan(2))),
         CellKind.Date or CellKind.Time or CellKind.Instant => ReadTime(cell.Trim(), kind),
