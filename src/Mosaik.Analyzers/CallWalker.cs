@@ -66,19 +66,26 @@ internal sealed class CallWalker
         }
     }
 
-    // An initial value matters only if neither the creation nor its constructor replaces it.
-    private void FollowInitializers(IObjectCreationOperation creation, INamedTypeSymbol type, Frame frame)
+    // An initial value matters only if neither the creating code nor a constructor replaces it.
+    private void FollowInitializers(IObjectCreationOperation creation, INamedTypeSymbol? type, Frame frame)
     {
-        foreach (var member in type.GetMembers())
+        for (; type is not null && type.IsInSource(); type = type.BaseType)
         {
-            if (member is not (IFieldSymbol or IPropertySymbol) || member.IsStatic || _source.GetInitializer(member) is not { } value)
-                continue;
-            var isReplaced = creation.Initializer?.Mentions(member) is true
-                || (creation.Constructor is { } constructor && _source.GetBody(constructor)?.Mentions(member) is true);
-            if (!isReplaced && TryEnter(member))
-                Walk(new Frame(member, value, frame, creation));
+            foreach (var member in type.GetMembers())
+            {
+                if (member is not (IFieldSymbol or IPropertySymbol) || member.IsStatic || _source.GetInitializer(member) is not { } value)
+                    continue;
+                var isReplaced = creation.Initializer?.Mentions(member) is true || IsUsedByConstructor(creation.Constructor, member, 0)
+                    || (creation.GetReceivingLocal() is { } local && creation.FindReads(local).Exists(read => read.Parent is { } part && part.IsAssigned() && member.IsSameAs(part.GetMember())));
+                if (!isReplaced && TryEnter(member))
+                    Walk(new Frame(member, value, frame, creation));
+            }
         }
     }
+
+    private bool IsUsedByConstructor(IMethodSymbol? constructor, ISymbol member, int depth) => depth < MaxDepth && constructor is not null && _source.GetBody(constructor) is { } body
+        && (body.Mentions(member) || body.Descendants().Any(each =>
+            each is IInvocationOperation { TargetMethod: { MethodKind: MethodKind.Constructor } chained } && IsUsedByConstructor(chained, member, depth + 1)));
 
     private bool TryEnter(ISymbol function) => _visited.Count < MaxFunctions && _visited.Add(function.OriginalDefinition);
 }

@@ -24,6 +24,7 @@ internal sealed class MosaikAnalyzer : DiagnosticAnalyzer
             start.RegisterOperationAction(method => StateMachineCheck.Run(method, source), OperationKind.MethodBody);
             start.RegisterOperationAction(function => RepeatedFunctionCheck.Run(function, source), OperationKind.DelegateCreation);
             start.RegisterOperationAction(handler => RetryCheck.Run(handler, source), OperationKind.CatchClause);
+            start.RegisterOperationAction(call => RetryCheck.RunOnPolicy(call, source), OperationKind.Invocation);
             start.RegisterOperationAction(call => StoredTypeCheck.Run(call, source), OperationKind.Invocation);
             start.RegisterOperationAction(ResultCheck.Run, OperationKind.Invocation);
         });

@@ -8,6 +8,10 @@ internal static class MosaikApi
 {
     public static bool IsTransaction(ITypeSymbol? type) => type is { Name: "TableTransaction" or "DatabaseTransaction" } && type.IsUnder("Mosaik");
 
+    /// <summary>Returns whether an operation calls a transaction's method of this name.</summary>
+    public static bool IsTransactionCall(IOperation? operation, string name) =>
+        operation is IInvocationOperation { TargetMethod: var method } && method.Name == name && IsTransaction(method.ContainingType);
+
     public static bool IsSqlTransaction(IMethodSymbol method) => method is { Name: "TransactAsync", ContainingType.Name: "MosaikOutboxExtensions" };
 
     /// <summary>Returns whether a member belongs to the library or its host integration.</summary>
@@ -30,7 +34,8 @@ internal static class MosaikApi
         var collection = operation switch
         {
             IInvocationOperation { TargetMethod.ContainingType.SpecialType: SpecialType.System_Object } => null,
-            IInvocationOperation call when !call.TargetMethod.IsInSource() && !call.Type.IsTask() && !call.TargetMethod.ReturnsVoid => call.GetReceiver(),
+            // A method that the application adds to its database may read through a transaction, also if another assembly declares it.
+            IInvocationOperation { TargetMethod: { ReturnsVoid: false } method } call when !call.Type.IsTask() && (Contains(method) || method.IsUnder("System")) => call.GetReceiver(),
             IPropertyReferenceOperation { Property.Name: not ("StoreId" or "GroupId" or "When" or "Completion" or "Name") } read when Contains(read.Property) => read.Instance,
             IConversionOperation { Parent: IForEachLoopOperation } enumerated => enumerated.Operand,
             _ => null,

@@ -111,14 +111,21 @@ internal sealed class RepeatedFunctionCheck(OperationAnalysisContext context, So
         // A helper may be a generator of ids or a cache, for which a repetition is harmless.
         MutationKind.Accumulation => frame == start || operation.Parent is IExpressionStatementOperation && frame.Function is IMethodSymbol { ReturnsVoid: true },
         MutationKind.KeyedInsertion or MutationKind.Removal => frame == start || frame.Function is IMethodSymbol { ReturnsVoid: true },
-        MutationKind.Assignment => frame == start && mutation.Target is ILocalReferenceOperation { Local: var local } && CanKeepValue(local),
+        MutationKind.Assignment => frame == start && mutation.Target is ILocalReferenceOperation { Local: var local } && CanKeepValue(local, operation),
         _ => false,
     };
 
     // If some path leaves a captured local unassigned, the caller can see the value of an attempt that was not committed.
-    private bool CanKeepValue(ILocalSymbol local) => start.Body.Syntax is BlockSyntax block
-        && start.Body.SemanticModel?.AnalyzeDataFlow(block) is { Succeeded: true } flow
-        && !flow.AlwaysAssigned.Any(local.IsSameAs) && flow.ReadOutside.Any(local.IsSameAs);
+    private bool CanKeepValue(ILocalSymbol local, IOperation assignment) =>
+        AnalyzeFlow(start.Body) is { } flow && !flow.AlwaysAssigned.Any(local.IsSameAs) && flow.ReadOutside.Any(local.IsSameAs) && !IsAssignedByUpdate(local, assignment);
+
+    // A transaction's Update calls its function or throws, which the compiler's flow analysis does not know.
+    private bool IsAssignedByUpdate(ILocalSymbol local, IOperation assignment) =>
+        assignment.GetEnclosingFunction() is IAnonymousFunctionOperation { Parent.Parent.Parent: { } call } update && MosaikApi.IsTransactionCall(call, "Update")
+        && call.Syntax.FirstAncestorOrSelf<StatementSyntax>()?.Parent == start.Body.Syntax && AnalyzeFlow(update.Body)?.AlwaysAssigned.Any(local.IsSameAs) is not false;
+
+    private static DataFlowAnalysis? AnalyzeFlow(IOperation body) =>
+        body.Syntax is BlockSyntax block && body.SemanticModel?.AnalyzeDataFlow(block) is { Succeeded: true } flow ? flow : null;
 
     private void CheckEscape(IOperation operation)
     {

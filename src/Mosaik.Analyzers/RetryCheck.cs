@@ -23,6 +23,24 @@ internal sealed class RetryCheck(OperationAnalysisContext context, SourceIndex s
         }
     }
 
+    /// <summary>Checks a call that runs a function under a policy or a pipeline of Polly.</summary>
+    public static void RunOnPolicy(OperationAnalysisContext context, SourceIndex source)
+    {
+        var call = (IInvocationOperation)context.Operation;
+        if (call.TargetMethod.Name is not ("ExecuteAsync" or "ExecuteAndCaptureAsync") || !call.TargetMethod.IsUnder("Polly") || call.GetReceiver() is not { } receiver)
+            return;
+        var check = new RetryCheck(context, source);
+        var policy = (receiver.GetVariable() is { } variable ? source.GetInitializer(variable) : null) ?? receiver;
+        if (check.Find(policy, check.RetriesIfTransient) is not null && check.Find(policy, ReadsOutcome) is null
+            && check.FindCumulativeWrite(call) is { } write && !check.ReadsFirst(call, write))
+            context.Report(Rules.UnsafeRetry, call, write.GetMember()?.Quote() ?? "a write");
+    }
+
+    // Polly 8 takes the condition in the argument of AddRetry, and Polly 7 before a method such as WaitAndRetryAsync.
+    private bool RetriesIfTransient(IOperation operation) => operation is IInvocationOperation { TargetMethod: var method } call && method.IsUnder("Polly")
+        && method.Name is "AddRetry" or "RetryAsync" or "RetryForeverAsync" or "WaitAndRetryAsync" or "WaitAndRetryForeverAsync"
+        && (method.Name is "AddRetry" ? call.Arguments.LastOrDefault() : call.GetReceiver()) is { } condition && Find(condition, IsTransientTest) is not null;
+
     private static bool CatchesUnknownOutcome(ICatchClauseOperation handler) => MosaikApi.Contains(handler.ExceptionType)
         ? handler.ExceptionType.Name is "MosaikException" or "CollectionOfflineException" or "GroupOfflineException" || (handler.ExceptionType is INamedTypeSymbol { Name: "FunctionException", Arity: 0 })
         : handler.ExceptionType.Name == "Exception" && handler.Descendants().Any(IsTransientTest);
@@ -49,16 +67,18 @@ internal sealed class RetryCheck(OperationAnalysisContext context, SourceIndex s
     // Code that reads the collection between two attempts can find out whether the first one has taken effect.
     private bool ReadsBeforeRetry(ITryOperation attempt, IOperation write)
     {
-        var collection = write.GetReceiver().GetVariable();
         var loop = GetLoop(attempt);
-        var firstRead = Find(attempt.Body, each => each.Syntax == write.Syntax || Reads(each));
-        return (firstRead is not null && Reads(firstRead)) || attempt.Catches.Any(handler => Find(handler, Reads) is not null)
-            || (loop is not null && loop.ChildOperations.Concat(attempt.Parent?.ChildOperations.AsEnumerable() ?? [])
-                .Any(part => !part.Syntax.Contains(attempt.Syntax) && Find(part, Reads) is not null));
+        return ReadsFirst(attempt.Body, write) || attempt.Catches.Any(Reads)
+            || (loop is not null && loop.ChildOperations.Concat(attempt.Parent?.ChildOperations.AsEnumerable() ?? []).Any(part => !part.Syntax.Contains(attempt.Syntax) && Reads(part)));
 
-        bool Reads(IOperation operation) => collection.IsSameAs(
-            (operation is IInvocationOperation { TargetMethod.Name: "GetAsync" or "GetSnapshotAsync" or "QueryAsync" } ? operation.GetReceiver() : MosaikApi.GetLocallyRead(operation)).GetVariable());
+        bool Reads(IOperation code) => Find(code, each => ReadsCollectionOf(write, each)) is not null;
     }
+
+    private bool ReadsFirst(IOperation code, IOperation write) =>
+        Find(code, each => each.Syntax == write.Syntax || ReadsCollectionOf(write, each)) is { } first && ReadsCollectionOf(write, first);
+
+    private static bool ReadsCollectionOf(IOperation write, IOperation operation) => write.GetReceiver().GetVariable().IsSameAs(
+        (operation is IInvocationOperation { TargetMethod.Name: "GetAsync" or "GetSnapshotAsync" or "QueryAsync" } ? operation.GetReceiver() : MosaikApi.GetLocallyRead(operation)).GetVariable());
 
     private static bool Leaves(IOperation? statement) => statement is IReturnOperation { Kind: OperationKind.Return } or IThrowOperation or IBranchOperation { BranchKind: BranchKind.Break };
 
@@ -91,7 +111,7 @@ internal sealed class RetryCheck(OperationAnalysisContext context, SourceIndex s
         "MapExtensions" => method.Name is "AddAsync",
         "Map" => call.GetArgument("update") is { } update && Find(update, IsArithmetic) is not null,
         "Table" or "Database" => method.Name is "TransactAsync" && call.GetArgument("transaction") is { } transaction
-            && Find(transaction, IsArithmetic) is not null && Find(transaction, CanSkipWrites) is null,
+            && Find(transaction, each => AccumulatesInRow(each, transaction)) is not null && Find(transaction, CanSkipWrites) is null,
         "Vec" => method.Name is not ("ClearAsync" or "TruncateAsync"),
         "Group" => call.GetArgument("id") is null && (call.GetArgument("options") is null || !MayBeIdempotent()),
         "WorkQueue" => method.Name is "EnqueueAsync" && call.GetArgument("options") is null,
@@ -102,13 +122,49 @@ internal sealed class RetryCheck(OperationAnalysisContext context, SourceIndex s
     // Options and function definitions are usually declared elsewhere, so any use of RetryPolicy.Idempotent or FunctionDefinition.Idempotent counts.
     private bool MayBeIdempotent() => source.FindNames("Idempotent").Any();
 
+    // Arithmetic on captured values alone has the same result in each attempt.
     private static bool IsArithmetic(IOperation operation) =>
         operation is IBinaryOperation { OperatorKind: BinaryOperatorKind.Add or BinaryOperatorKind.Subtract or BinaryOperatorKind.Multiply, Type.IsValueType: true }
-            or ICompoundAssignmentOperation or IIncrementOrDecrementOperation;
+            or ICompoundAssignmentOperation or IIncrementOrDecrementOperation
+        && (operation.GetEnclosingFunction() is not IAnonymousFunctionOperation { Symbol: var lambda }
+            || operation.Descendants().Any(each => lambda.IsSameAs(each.GetVariable()?.ContainingSymbol)));
 
-    // A transaction with a condition may recognize its own earlier commit. A condition that only throws rejects the request instead.
-    private static bool CanSkipWrites(IOperation operation) => operation is ISwitchOperation or IInvocationOperation { TargetMethod.Name: "ContainsKey" or "Add" }
-        || (operation is IConditionalOperation { Type: null } test && (test.WhenTrue is IBlockOperation block ? block.Operations.LastOrDefault() : test.WhenTrue) is not IThrowOperation);
+    // A row that is computed from other rows gets the same value again.
+    private bool AccumulatesInRow(IOperation operation, IOperation transaction) => operation is IInvocationOperation write && (MosaikApi.IsTransactionCall(write, "Update")
+        ? write.GetArgument("update") is { } update && Find(update, IsArithmetic) is not null
+        : MosaikApi.IsTransactionCall(write, "Set") && Find(transaction, each => ReadsRowOf(write, each)) is not null && Find(transaction, IsArithmetic) is not null);
+
+    private static bool ReadsRowOf(IInvocationOperation write, IOperation operation)
+    {
+        return operation is IInvocationOperation { TargetMethod.Name: "Find" or "TryGetValue" or "GetRequired" } read && MosaikApi.Contains(read.TargetMethod)
+            && Matches("table") && Matches("key");
+
+        bool Matches(string parameter) => read.GetArgument(parameter)?.Syntax.ToString() == write.GetArgument(parameter)?.Syntax.ToString();
+    }
+
+    // A transaction with a condition may recognize its own earlier commit, as does an insert of a key that the caller has chosen.
+    private bool CanSkipWrites(IOperation operation) => operation switch
+    {
+        ISwitchOperation or IInvocationOperation { TargetMethod.Name: "ContainsKey" } => true,
+        IInvocationOperation insert when MosaikApi.IsTransactionCall(insert, "Add") => !IsFromSequence(insert.GetArgument("key").Unwrap()),
+        IConditionalOperation { Type: null } test =>
+            (test.WhenTrue is IBlockOperation block ? block.Operations.LastOrDefault() : test.WhenTrue) is not IThrowOperation || !TestsForShortage(test.Condition),
+        _ => false,
+    };
+
+    private bool IsFromSequence(IOperation? key) => MosaikApi.IsTransactionCall(key is ILocalReferenceOperation id ? source.GetInitializer(id.Local).Unwrap() : key, "Next");
+
+    // A test for a missing row or a quantity can pass again after the commit, unlike a test of a status.
+    private static bool TestsForShortage(IOperation condition) => condition switch
+    {
+        IBinaryOperation { OperatorKind: BinaryOperatorKind.ConditionalOr } either => TestsForShortage(either.LeftOperand) && TestsForShortage(either.RightOperand),
+        IBinaryOperation { OperatorKind: BinaryOperatorKind.Equals } test =>
+            test.RightOperand.Unwrap() is ILiteralOperation { ConstantValue.Value: null or 0 },
+        IBinaryOperation test => test.OperatorKind
+            is BinaryOperatorKind.LessThan or BinaryOperatorKind.LessThanOrEqual or BinaryOperatorKind.GreaterThan or BinaryOperatorKind.GreaterThanOrEqual,
+        _ => condition is IUnaryOperation { Operand: IInvocationOperation { TargetMethod.Name: "TryGetValue" } }
+            or IIsPatternOperation { Pattern: IConstantPatternOperation { Value.ConstantValue: { HasValue: true, Value: null } } },
+    };
 
     private IOperation? Find(IOperation code, Func<IOperation, bool> matches) =>
         CallWalker.Find(new Frame(context.ContainingSymbol, code), source, matches, context.CancellationToken);

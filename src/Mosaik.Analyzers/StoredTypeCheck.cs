@@ -126,7 +126,7 @@ internal sealed class StoredTypeCheck(OperationAnalysisContext context, SourceIn
     private void Report(ISymbol subject, string problem)
     {
         // The options of a node can install converters and contracts for any type.
-        var customizesFormat = source.Types.Any(static type => type.IsOrInherits("Mosaik.Primitives.DatumFormat"))
+        var customizesFormat = source.Types.Any(static type => type.IsOrInherits("Mosaik.Primitives.DatumFormat") || type.IsOrInherits("System.Text.Json.Serialization.JsonConverterFactory"))
             || source.Types.SelectMany(GetConvertedTypes).Any(_visited.Contains)
             || source.FindNames("DefaultJsonTypeInfoResolver").Any();
         if (!customizesFormat)

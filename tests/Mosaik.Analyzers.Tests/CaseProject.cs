@@ -37,6 +37,16 @@ internal static class CaseProject
 
     public static Document Create(string code) => Empty.AddDocument("Case.cs", code);
 
+    /// <summary>Compiles a library whose source the analyzer cannot read.</summary>
+    public static async Task<MetadataReference> CompileAsync(string code)
+    {
+        var compilation = await Create(code).Project.WithAssemblyName("Library").GetCompilationAsync();
+        Assert.NotNull(compilation);
+        using var image = new MemoryStream();
+        Assert.True(compilation.Emit(image).Success);
+        return MetadataReference.CreateFromImage(image.ToArray());
+    }
+
     /// <summary>Returns the analyzer's findings. The document must compile, and the analyzer must not throw.</summary>
     public static async Task<ImmutableArray<Diagnostic>> AnalyzeAsync(Document document)
     {

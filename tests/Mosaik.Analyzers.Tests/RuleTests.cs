@@ -1,3 +1,4 @@
+using System.Globalization;
 using System.Text.RegularExpressions;
 
 namespace Mosaik.Analyzers.Tests;
@@ -23,6 +24,23 @@ public sealed partial class RuleTests
         var differences = expected.Except(actual).Select(each => $"Missing {each.Id}: {lines[each.Line]}")
             .Concat(actual.Except(expected).Select(each => $"Unexpected {each.Id}: {lines[each.Line]}"));
         Assert.True(expected.Order().SequenceEqual(actual.Order()), $"{actual.Count} findings instead of {expected.Count}:\n{string.Join('\n', differences)}");
+    }
+
+    [Fact, Slow]
+    public async Task A_method_that_another_assembly_adds_to_a_database_is_not_a_direct_read()
+    {
+        var library = await CaseProject.CompileAsync("""
+            public class Shop(DatabaseSchema schema) : Database(schema)
+            {
+                public Table<int, int> Prices { get; } = schema.Table<int, int>("prices");
+                public int GetPrice(IDatabaseReader reader) => reader.GetRequired(Prices, 1);
+            }
+            """);
+        var document = CaseProject.Create("class C { async Task M(Shop shop) => await shop.TransactAsync(t => shop.GetPrice(t) + shop.Prices.Sum(row => row.Value)); }");
+
+        var found = await CaseProject.AnalyzeAsync(document.Project.AddMetadataReference(library).Documents.Single(each => each.Id == document.Id));
+
+        Assert.StartsWith("A direct read of 'shop.Prices'", Assert.Single(found).GetMessage(CultureInfo.InvariantCulture), StringComparison.Ordinal);
     }
 
     [Fact]
