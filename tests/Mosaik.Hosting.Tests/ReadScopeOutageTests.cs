@@ -33,6 +33,22 @@ public sealed class ReadScopeOutageTests : ClusterHosts
         foreach (var table in tables)
             await table.When.Online().WaitAsync(TestContext.Current.CancellationToken);
         var stock = tables[0];
+
+        // A worker takes no job during an outage, so the job starts before it.
+        var (started, outage) = (new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously), new TaskCompletionSource());
+        using var stop = new CancellationTokenSource();
+        var queue = Get<WorkQueue<int>>(hosts[0]);
+        var worker = queue.ProcessAsync(
+            async (_, _) =>
+            {
+                started.TrySetResult();
+                await outage.Task;
+                Assert.Empty(stock);
+            },
+            new() { MaxAttempts = 1 },
+            stop.Token);
+        await queue.EnqueueAsync(0);
+        await started.Task.WaitAsync(BusyMachine.Timeout);
         await Task.WhenAll(tables[1].DisposeAsync().AsTask(), tables[2].DisposeAsync().AsTask());
         await stock.When.Online().Not().WaitAsync(TestContext.Current.CancellationToken).AsTask().WaitAsync(BusyMachine.Timeout);
 
@@ -42,13 +58,10 @@ public sealed class ReadScopeOutageTests : ClusterHosts
         await using (await Get<MosaikLockProvider>(hosts[0]).CreateLock("a").AcquireAsync())
             Assert.ThrowsAny<CollectionOfflineException>(() => stock.Count);
 
-        var (runs, secondAttempt) = (0, new TaskCompletionSource<int>(TaskCreationOptions.RunContinuationsAsynchronously));
-        using var stop = new CancellationTokenSource();
-        var queue = Get<WorkQueue<int>>(hosts[0]);
-        var worker = queue.ProcessAsync(
-            (job, _) => Task.FromResult(++runs == 1 ? stock.Count > 0 : secondAttempt.TrySetResult(job.Attempt)), new() { MaxAttempts = 1 }, stop.Token);
-        await queue.EnqueueAsync(0);
-        Assert.Equal(1, await secondAttempt.Task.WaitAsync(BusyMachine.Timeout));
+        outage.SetResult();
+        await BusyMachine.UntilAsync(() => queue.GetStatistics().ConsumerGroups[0].Running == 0);
+        var group = queue.GetStatistics().ConsumerGroups[0];
+        Assert.Equal((1, 0, 0), (group.Waiting + group.Delayed, group.DeadLetters, group.Completed));
         await stop.CancelAsync();
         await worker;
     }

@@ -1,9 +1,9 @@
-using Mosaik.Collections;
 using Mosaik.Collections.Persistent;
 using Mosaik.Collections.Protocol;
+using Mosaik.Tables.Protocol;
 using Mosaik.Tables.Protocol.Databases;
 
-namespace Mosaik.Tables.Protocol;
+namespace Mosaik.Collections;
 
 /// <summary>
 /// Checks a query with a local or unspecified <see cref="DateTime"/> against the kinds of the rows' times. An index compares instants, whereas
