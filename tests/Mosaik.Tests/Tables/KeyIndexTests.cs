@@ -65,7 +65,7 @@ public sealed class KeyIndexTests : IDisposable
         await shop.When.Online();
         Assert.Equal(IndexDefinition.KeyMemberLevel, shop.Instance.Group.When.Status.Current.Core.ActiveLevel);
         await Assert.ThrowsAsync<DuplicateKeyException>(async () => await old.Rows.SetAsync(new(2, new("ann")), new("a", Level.Low)));
-        int[] numbers = await shop.TransactAsync(t =>
+        var numbers = await shop.TransactAsync(t =>
         {
             t.Set(shop.Rows, new(0, new("ANN")), new("b", Level.Low));
             t.Set(shop.Rows, new(0, new("bob")), new("a", Level.Low));

@@ -71,7 +71,7 @@ public sealed class TransactOnceTests : IDisposable
         {
             await using var queue = node.Jobs.WorkQueue<int>("jobs");
             await queue.EnqueueAsync(1);
-            _ = queue.ProcessAsync(async (job, _) => await shop.TransactOnceAsync(job, shop.Increment));
+            _ = queue.ProcessAsync(async (job, token) => await shop.TransactOnceAsync(job, shop.Increment, cancellationToken: token));
             await _world.DelayAsync(TimeSpan.FromSeconds(5));
             Assert.Equal(total, shop.Total);
         }
@@ -108,9 +108,9 @@ public sealed class TransactOnceTests : IDisposable
             await queue.When.Online();
             await queue.RequeueAllAsync(JobState.DeadLetter);
             using var stop = new CancellationTokenSource();
-            _ = queue.ProcessAsync(async (job, _) =>
+            _ = queue.ProcessAsync(async (job, token) =>
             {
-                results.Add(await shop.TransactOnceAsync(job, shop.Increment));
+                results.Add(await shop.TransactOnceAsync(job, shop.Increment, cancellationToken: token));
                 await job.FailAsync("The mail server is down.");
             }, cancellationToken: stop.Token);
             await _world.DelayAsync(TimeSpan.FromSeconds(5));

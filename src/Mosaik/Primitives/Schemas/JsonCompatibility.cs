@@ -15,7 +15,7 @@ internal sealed class JsonCompatibility
     private static readonly string[][] Widenings = Array.ConvertAll(
         [
             Integers, UnsignedIntegers, "Byte Int16", "UInt16 Int32", "Byte UInt16 UInt32 Int64", "SByte Int16 Int32 Int64 Decimal", "Byte UInt16 UInt32 UInt64 Decimal",
-            "SByte Int16 Int32 Double", "Byte UInt16 UInt32 Double", "Byte UInt16 Int32", "Half Single Double", "DateTime DateTimeOffset String", "DateTimeOffset DateTime",
+            "SByte Int16 Int32 Double", "Byte UInt16 UInt32 Double", "Half Single Double", "DateTime DateTimeOffset String", "DateTimeOffset DateTime",
             "DateOnly DateTime String", "TimeOnly TimeSpan String", "Guid String", "Char String", "Uri String", "Version String",
         ],
         static names => names.Split(' '));

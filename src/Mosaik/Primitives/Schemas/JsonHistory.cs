@@ -85,7 +85,7 @@ internal sealed class JsonHistory(ImmutableArray<Layout> schemas, Layout current
         foreach (var i in Enumerable.Range(0, schemas.Length).Reverse().OrderByDescending(i => schemas[i].Equals(current)))
         {
             var isRunning = schemas[i].Equals(current);
-            JsonSchema[] between = isRunning ? [] : writers[(i + 1)..];
+            var between = isRunning ? [] : writers[(i + 1)..];
             var accepted = new Lazy<HashSet<string>>(() => [.. between.SelectMany(later => JsonCompatibility.GetCauses(later, writers[i]))]);
             foreach (var change in JsonCompatibility.Compare(reader, writers[i], between).Where(change => isRunning || change.Kind != JsonChangeKind.RemovedRequired))
             {

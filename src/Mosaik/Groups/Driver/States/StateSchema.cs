@@ -61,7 +61,7 @@ internal sealed class StateSchema
             throw new InvalidDataException("The snapshot is not a typed snapshot that this version of Mosaik can read. Run the release that saved it.");
         if (header.SequenceEqual(Header.Span))
             return;
-        var local = CreateSchema(_storedPaths.Concat(_ignoredPaths.Union(_intendedPaths).Order(StringComparer.Ordinal)).Concat(EnumLines), this);
+        var local = CreateSchema(_storedPaths.Concat(_ignoredPaths.Union(_intendedPaths, StringComparer.Ordinal).Order(StringComparer.Ordinal)).Concat(EnumLines), this);
 
         // The header has no types, so the other kinds of change appear only when the state is decoded.
         if (JsonCompatibility.Compare(local, CreateSchema(lines, local: null)).Find(static change => change.Kind != JsonChangeKind.Unreadable) is { } change)
