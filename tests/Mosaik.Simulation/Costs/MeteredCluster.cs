@@ -1,5 +1,6 @@
 using System.Net;
 using Microsoft.Extensions.Logging;
+using Mosaik.FileSystem;
 using Mosaik.Quic;
 using Mosaik.Quotas.Driver;
 using Mosaik.Quotas.Protocol;
@@ -7,22 +8,25 @@ using Mosaik.Testing;
 
 namespace Mosaik.Simulation.Costs;
 
-/// <summary>Three replicas with default limits, real QUIC and data directories, in virtual time and without faults. It counts their work.</summary>
+/// <summary>A service with three voters, default limits, real QUIC and data directories, in virtual time. It counts the work of its nodes.</summary>
 internal sealed class MeteredCluster : ILoggerFactory, ILogger
 {
     private const int Replicas = 3;
 
     private static readonly TimeSpan DiskLatency = TimeSpan.FromMilliseconds(1);
 
-    private readonly SimulationRandom _random = new(1);
+    private readonly SimulationRandom _random;
     private readonly SimulationScheduler _scheduler = new();
     private readonly InMemoryDatagramNetwork _network;
     private readonly CountingDisk _disks;
+    private readonly List<InMemoryHost> _hosts = [];
     private long _fsyncs, _simulatorBytes;
+    private int _starts;
     private string? _firstError;
 
-    public MeteredCluster()
+    public MeteredCluster(ulong seed = 1)
     {
+        _random = new SimulationRandom(seed);
         _network = new InMemoryDatagramNetwork(_scheduler.TimeProvider, _random.Stream("net"));
         _disks = new CountingDisk("", () => _fsyncs++);
 
@@ -33,7 +37,17 @@ internal sealed class MeteredCluster : ILoggerFactory, ILogger
     public static IReadOnlyList<string> CounterNames { get; } = ["bytes", "datagrams", "fsyncs", "steps", "tasks"];
 
     /// <summary>The number of nodes that evaluate the health every few seconds, as hosted nodes do. That is much of an idle node's work.</summary>
-    public int HealthReporters { get; init; } = Replicas;
+    public int HealthReporters { get; init; } = int.MaxValue;
+
+    /// <summary>The number of nodes that <see cref="Run"/> starts.</summary>
+    public int Instances { get; init; } = Replicas;
+
+    /// <summary>Returns the volume of a node. The default volumes discard their data, so their nodes cannot restart.</summary>
+    public Func<int, IDisk>? Volumes { get; init; }
+
+    public InMemoryDatagramNetwork Datagrams => _network;
+
+    public IReadOnlyList<InMemoryHost> Hosts => _hosts;
 
     public List<Network> Nodes { get; } = [];
 
@@ -52,8 +66,8 @@ internal sealed class MeteredCluster : ILoggerFactory, ILogger
     public T Run<T>(NetworkOptions options, Func<Task<T>> scenario) => _scheduler.Run(
         async () =>
         {
-            while (Nodes.Count < Replicas)
-                Nodes.Add(await StartNodeAsync(options));
+            while (Nodes.Count < Instances)
+                await StartNodeAsync(Nodes.Count, options);
             var result = await scenario();
             if (_firstError is not null)
                 throw new InvalidOperationException($"A node has logged an error: {_firstError}");
@@ -61,6 +75,34 @@ internal sealed class MeteredCluster : ILoggerFactory, ILogger
             return result;
         },
         TimeSpan.FromHours(25), "the scenario");
+
+    /// <summary>Starts the next node, or restarts a stopped one on its host and volume.</summary>
+    public async Task<Network> StartNodeAsync(int number, NetworkOptions options)
+    {
+        if (number == _hosts.Count)
+            _hosts.Add(_network.AddHost());
+        var (host, name) = (_hosts[number], $"n{number}");
+        var seeds = Nodes.Where(static node => !node.Completion.IsCompleted).Take(Replicas);
+        var started = await Network.StartAsync("costs", options with
+        {
+            Replicas = Replicas,
+            DefaultName = name,
+            ReportsHealth = number < HealthReporters,
+            Discovery = new() { BootstrapPeers = [.. seeds.Select(static node => node.Local.Address)] },
+            BindAddresses = [new IPEndPoint(host.Address, 7400)],
+            SocketFactory = endPoint => new UnmeteredSocket(this, host.OpenSocket(endPoint)),
+            PortProbe = static (_, _) => Task.FromResult(false),
+            Disk = new() { Disk = Volumes?.Invoke(number) ?? _disks.OpenDirectory(name), Latency = () => DelayAsync(DiskLatency) },
+            ResourceProbe = new SmallContainer(),
+            TimeProvider = _scheduler.TimeProvider,
+            Scheduler = _scheduler,
+            Random = _random.Stream($"n{_starts++}"),
+            LoggerFactory = this,
+        });
+        if (number == Nodes.Count)
+            Nodes.Add(started);
+        return Nodes[number] = started;
+    }
 
     public Task DelayAsync(TimeSpan duration)
     {
@@ -84,27 +126,6 @@ internal sealed class MeteredCluster : ILoggerFactory, ILogger
     {
         if (logLevel >= LogLevel.Error)
             _firstError ??= $"{formatter(state, exception)} {exception}";
-    }
-
-    private ValueTask<Network> StartNodeAsync(NetworkOptions options)
-    {
-        var (host, name) = (_network.AddHost(), $"n{Nodes.Count}");
-        return Network.StartAsync("costs", options with
-        {
-            Replicas = Replicas,
-            DefaultName = name,
-            ReportsHealth = Nodes.Count < HealthReporters,
-            Discovery = new() { BootstrapPeers = [.. Nodes.Select(static node => node.Local.Address)] },
-            BindAddresses = [new IPEndPoint(host.Address, 7400)],
-            SocketFactory = endPoint => new UnmeteredSocket(this, host.OpenSocket(endPoint)),
-            PortProbe = static (_, _) => Task.FromResult(false),
-            Disk = new() { Disk = _disks.OpenDirectory(name), Latency = () => DelayAsync(DiskLatency) },
-            ResourceProbe = new SmallContainer(),
-            TimeProvider = _scheduler.TimeProvider,
-            Scheduler = _scheduler,
-            Random = _random.Stream(name),
-            LoggerFactory = this,
-        });
     }
 
     /// <summary>The resources from which a node derives its default quotas and limits. They are the same on every machine.</summary>

@@ -48,7 +48,7 @@ internal static class OperationCounts
 
     private static double[] Measure(Workload workload)
     {
-        using var cluster = new MeteredCluster();
+        using var cluster = new MeteredCluster { Instances = workload.Instances };
         return cluster.Run(new NetworkOptions(), async () =>
         {
             var caller = workload.Open(cluster);

@@ -29,7 +29,13 @@ internal sealed record Workload(string Name, int Callers, int Count, Func<Metere
         new("cache-write", 3, 200, OpenCache),
         new("cache-write-48", 48, 100, OpenCache),
         new("idle-second", 1, 240, OpenIdleGroups),
+        new("table-write-of-12", 12, 20, OpenTableWrites) { Instances = 12 },
+        new("job-of-12", 12, 10, OpenQueue) { Instances = 12 },
+        new("idle-second-of-12", 1, 30, OpenIdleGroups) { Instances = 12 },
     ];
+
+    /// <summary>The number of nodes, of which three vote.</summary>
+    public int Instances { get; init; } = 3;
 
     private static int GetKey(int caller, int operation) => (caller * KeysPerCaller) + (operation % KeysPerCaller);
 
