@@ -34,6 +34,7 @@ step      released-programs  mixed       code    clone,release            'eng/c
 step      released-tests     mixed       code    clone,release,released-builds  'eng/lib/isolate-network eng/compat tests'
 long_step mutants            background  code    clone,mutant-build       eng/mutation/run
 long_step soak               background  code    clone,checked-build      eng/soak
+long_step fleet              background  code    clone,checked-build      eng/fleet
 long_step large-cases        background  code    clone,analyzers          large_cases
 long_step native             build       code    clone,restore            'nice eng/platforms/native-aot'
 long_step packages           build       tree    clone,release            'nice eng/scenarios/install-packages'
@@ -42,6 +43,7 @@ long_step slowest-tests      clusters    code    clone,checked-build,release  's
 long_step store-drills       clusters    code    clone,release            eng/scenarios/backup-stores
 long_step released-slow-tests clusters   code    clone,release,released-builds  'eng/lib/isolate-network eng/compat tests --slow'
 long_step older-releases     clusters    code    clone,release,released-builds  'eng/compat nodes --older'
+long_step twelve-replicas    clusters    code    clone,release,released-builds  'eng/compat fleet'
 long_step kill-replicas      clusters    code    clone,release            'eng/scenarios/kill-replicas 1'
 long_step kill-workers       clusters    code    clone,release            eng/scenarios/kill-workers
 long_step lose-volumes       clusters    code    clone,release            'eng/scenarios/lose-volumes "" 3'

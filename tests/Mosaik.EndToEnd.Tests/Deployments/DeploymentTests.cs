@@ -21,6 +21,7 @@ public sealed class DeploymentTests : IDisposable
     private readonly Findings _findings = new();
     private readonly Cluster _cluster;
     private string?[] _idleVolumes = [null, null];
+    private int _instances = 3;
 
     public DeploymentTests() => _cluster = new Cluster(_findings);
 
@@ -90,6 +91,14 @@ public sealed class DeploymentTests : IDisposable
         _cluster.Settings = HasRecentRelease ? [Traffic.WithOrders] : [];
         var (first, second) = startsReleased ? (Released!, Current) : (Current, Released!); // skipped without it
         return RunAsync(first, () => _cluster.RollAsync(second), () => _cluster.RollAsync(first));
+    }
+
+    /// <summary>Nine of the replicas have no vote. Released ones bond with all members, and current ones only with the voters.</summary>
+    [Fact(Skip = "see eng/compat", SkipUnless = nameof(HasRecentRelease))]
+    public Task Twelve_replicas_are_upgraded_and_rolled_back()
+    {
+        _instances = 12;
+        return An_upgrade_and_a_rollback_lose_no_write(startsReleased: true);
     }
 
     [Fact(Skip = "see eng/compat", SkipUnless = nameof(HasRecentRelease))]
@@ -177,7 +186,7 @@ public sealed class DeploymentTests : IDisposable
 
     private async Task RunAsync(string program, params Func<Task>[] rounds)
     {
-        await _cluster.StartAsync(program, null, null, null);
+        await _cluster.StartAsync(program, new string?[_instances]);
         await using var traffic = new Traffic(_cluster, _findings);
         await traffic.ProgressAsync();
         foreach (var (number, round) in rounds.Index())
