@@ -66,7 +66,7 @@ run_postgres() (
 ) >>"$dir/postgres.log" 2>&1
 
 start_postgres() {
-    local options="-k '$postgres_data' -h 127.0.0.1" i
+    local options="-k '$postgres_data' -h 127.0.0.1 -c shared_buffers=1GB" i # the data of P4 outgrows the default of 128 MB
     mkdir -p "$dir" && mkdir "$postgres_data" && run_postgres initdb -D 1 --no-sync --auth trust --username postgres || return 1
     run_postgres pg_ctl start -D 1 -o "$options -p 7401 -c synchronous_standby_names='ANY 1 (*)'" || return 1
     head -n 1 "$postgres_data/1/postmaster.pid" >"$dir/postgres.pid"

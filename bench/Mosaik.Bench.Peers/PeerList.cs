@@ -43,6 +43,7 @@ public static class PeerList
         "netmq-producers" => new NetMqProducers(),
         "dotnext-member" => new DotNextMember(),
         "postgres-replica" => new PostgresReplica(),
+        "postgres-tpcc" => new PostgresTpccReplica(),
         "etcd-client" => new EtcdClientRole(),
         _ => null,
     };

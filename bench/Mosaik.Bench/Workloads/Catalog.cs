@@ -10,6 +10,7 @@ using Mosaik.Bench.Workloads.Jobs;
 using Mosaik.Bench.Workloads.Micro;
 using Mosaik.Bench.Workloads.Streams;
 using Mosaik.Bench.Workloads.Tables;
+using Mosaik.Bench.Workloads.Tpcc;
 using Mosaik.Bench.Workloads.Transport;
 using Mosaik.Bench.Workloads.Web;
 
@@ -26,7 +27,7 @@ internal static class Catalog
     [
         X1(), Q1(), Q2(), .. ColdStartWorkloads.All, .. StreamWorkloads.All, .. GroupWorkloads.All, .. CollectionWorkloads.All,
         .. DiskWorkloads.All, .. TableWorkloads.All, .. WebWorkloads.All,
-        .. JobWorkloads.All, ApplicationWorkload.Create(), .. RealWorldWorkloads.Create(),
+        .. JobWorkloads.All, ApplicationWorkload.Create(), .. RealWorldWorkloads.Create(), TpccWorkload.Create(),
     ];
 
     private static Workload X1() => new(
@@ -89,6 +90,7 @@ internal static class Catalog
     {
         QueueMember.Role => new QueueMember(),
         "mosaik-replica" => new DatabaseReplica(),
+        "mosaik-tpcc" => new CompanyReplica(),
         "quic-sink" => new QuicSink(),
         "quic-source" => new QuicSource(),
         "quic-echo-server" => new QuicEchoServer(),

@@ -9,7 +9,7 @@ namespace Mosaik.Bench.Workloads.Application;
 /// The warm-up takes much longer than a round, so the processes serve all rounds and variants, and are idle in between. A side without
 /// warm-up variants measures the first seconds of new processes instead.
 /// </remarks>
-internal sealed class ApplicationSide(string name, IReadOnlyList<string> warmUpVariants) : IWorkloadSide
+internal class ApplicationSide(string name, IReadOnlyList<string> warmUpVariants) : IWorkloadSide
 {
     private const double ColdStartSeconds = 10;
 
@@ -30,7 +30,8 @@ internal sealed class ApplicationSide(string name, IReadOnlyList<string> warmUpV
             return;
         var addresses = ClusterSide.FreeAddresses(3);
         _nodes.AddRange(addresses.Select(_ => Launch()));
-        await Task.WhenAll(_nodes.Select((node, i) => node.StartAsync(new NodeStart(addresses[i], string.Join(' ', addresses), 0, 0))));
+        await Task.WhenAll(_nodes.Select((node, i) => node.StartAsync(new NodeStart(addresses[i], string.Join(' ', addresses), 0, 0) { Variant = plan.Variant })));
+        await PrepareAsync(_nodes);
     }
 
     public async ValueTask<Sample> RunAsync(RunPlan plan)
@@ -40,7 +41,7 @@ internal sealed class ApplicationSide(string name, IReadOnlyList<string> warmUpV
         if (!_isWarm)
             await JitWarmUp.RepeatUntilIdleAsync(RunAllVariantsAsync);
         _isWarm = true;
-        return await MeasureAsync(plan.Variant, plan.Window.TotalSeconds);
+        return await CompleteAsync(_nodes, await MeasureAsync(plan.Variant, plan.Window.TotalSeconds));
     }
 
     // The JIT compilers of new processes keep working after the calls have ended, and would slow down the other system.
@@ -52,6 +53,12 @@ internal sealed class ApplicationSide(string name, IReadOnlyList<string> warmUpV
         _nodes.Clear();
         _isWarm = false;
     }
+
+    /// <summary>Runs when new processes have started, before their warm-up.</summary>
+    protected virtual Task PrepareAsync(IReadOnlyList<INode> nodes) => Task.CompletedTask;
+
+    /// <summary>Runs after each warm round, and returns the sample to report. The sample's details are the sums of all processes.</summary>
+    protected virtual Task<Sample> CompleteAsync(IReadOnlyList<INode> nodes, Sample sample) => Task.FromResult(sample);
 
     private async Task<Resources> RunAllVariantsAsync(MeasureRequest work)
     {
@@ -73,6 +80,8 @@ internal sealed class ApplicationSide(string name, IReadOnlyList<string> warmUpV
         {
             Resources = results.Aggregate(new Resources(CpuSeconds: Brokers.CpuSeconds(name) - serverCpu), static (sum, result) => sum.Plus(result.Resources)),
             Latency = results.Select(static result => result.Latency).MaxBy(static latency => latency?.P99),
+            Details = results[0].Details?.ToDictionary(
+                static detail => detail.Key, detail => results.Sum(result => result.Details?[detail.Key] ?? 0), StringComparer.Ordinal),
         };
     }
 }
