@@ -63,8 +63,6 @@ internal sealed class StatusPublisher(GroupContext context, LogGauge? logGauge)
         var after = before.WithCoreStatus(current);
         if (ReferenceEquals(after, before))
             return;
-        if (after.IsOnline && !before.IsOnline)
-            RaftWarmupLauncher.StartOnce(context, _tasks); // JIT-compiles the leader's code in the background
         if (after.IsLeader != before.IsLeader)
             ChangeLeadership(after.IsLeader);
         if (after.Committed != before.Committed)
