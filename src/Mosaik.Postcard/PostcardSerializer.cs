@@ -41,7 +41,7 @@ public sealed class PostcardSerializer
         _cache = new MultiProviderTypeCache
         {
             DelayedValueFactory = new DelayedConverterFactory(),
-            ValueBuilderFactory = context => new ConverterBuilder(_customConverters, context),
+            ValueBuilderFactory = context => new ConverterBuilder(this, _customConverters, context),
         };
     }
 

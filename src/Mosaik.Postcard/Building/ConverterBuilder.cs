@@ -13,7 +13,8 @@ namespace Mosaik.Postcard.Building;
 /// The builder uses the first available of: a converter registered with the serializer, a converter named by
 /// <see cref="PostcardConverterAttribute"/>, a built-in converter, and a converter generated from the shape.
 /// </remarks>
-internal sealed partial class ConverterBuilder(FrozenDictionary<Type, PostcardConverter> customConverters, ITypeShapeFunc converterCache)
+internal sealed partial class ConverterBuilder(
+    PostcardSerializer serializer, FrozenDictionary<Type, PostcardConverter> customConverters, ITypeShapeFunc converterCache)
     : TypeShapeVisitor, ITypeShapeFunc
 {
     private readonly Stack<string> _path = new();
@@ -65,12 +66,15 @@ internal sealed partial class ConverterBuilder(FrozenDictionary<Type, PostcardCo
     public override object? VisitUnionCase<TUnionCase, TUnion>(
         IUnionCaseShape<TUnionCase, TUnion> unionCaseShape, object? state = null)
     {
+        if (typeof(TUnionCase) != typeof(TUnion) && typeof(TUnion).IsDefined(typeof(DeferredCasesAttribute), inherit: false))
+            return new UnionCase<TUnionCase, TUnion>(unionCaseShape.Tag, unionCaseShape.Marshaler, () => serializer.GetConverter(unionCaseShape.UnionCaseType));
+
         // If the union's base type is also one of its cases, build an object converter directly. The cache would return the union
         // converter. UnionCaseState skips the check for unserialized private state, which here is only the union's tag.
         var converter = typeof(TUnionCase) == typeof(TUnion)
             ? (PostcardConverter<TUnionCase>)unionCaseShape.UnionCaseType.Accept(this, UnionCaseState)! // not null: every Visit method returns a converter
             : GetConverter(unionCaseShape.UnionCaseType);
-        return new UnionCase<TUnionCase, TUnion>(unionCaseShape.Tag, unionCaseShape.Marshaler, converter);
+        return new UnionCase<TUnionCase, TUnion>(unionCaseShape.Tag, unionCaseShape.Marshaler, () => converter);
     }
 
     public override object? VisitFunction<TFunction, TArgumentState, TResult>(

@@ -19,17 +19,20 @@ internal abstract class UnionCase<TUnion>(int tag)
 
 /// <summary>A union case that is represented by the type <typeparamref name="TCase"/>.</summary>
 internal sealed class UnionCase<TCase, TUnion>(
-    int tag, IMarshaler<TCase, TUnion> marshaler, PostcardConverter<TCase> converter) : UnionCase<TUnion>(tag)
+    int tag, IMarshaler<TCase, TUnion> marshaler, Func<PostcardConverter<TCase>> getConverter) : UnionCase<TUnion>(tag)
 {
-    public override PostcardConverter Converter => converter;
+    public override PostcardConverter Converter => CaseConverter;
+
+    // Threads that race here store equivalent converters.
+    private PostcardConverter<TCase> CaseConverter => field ??= getConverter();
 
     public override void Write(ref PostcardWriter writer, in TUnion value) =>
-        converter.Write(ref writer, marshaler.Unmarshal(value)!); // the case index guarantees a TCase
+        CaseConverter.Write(ref writer, marshaler.Unmarshal(value)!); // the case index guarantees a TCase
 
     public override bool TryRead(ref PostcardReader reader, bool isOutermost, [MaybeNullWhen(false)] out TUnion value)
     {
         value = default;
-        var isRead = isOutermost ? converter.TryReadOutermost(ref reader, out var caseValue) : converter.TryRead(ref reader, out caseValue);
+        var isRead = isOutermost ? CaseConverter.TryReadOutermost(ref reader, out var caseValue) : CaseConverter.TryRead(ref reader, out caseValue);
         if (!isRead)
             return false;
         value = marshaler.Marshal(caseValue)!; // not null, because the decoded case is not null

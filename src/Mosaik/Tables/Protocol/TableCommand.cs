@@ -11,7 +11,7 @@ namespace Mosaik.Tables.Protocol;
 /// A command in the Raft log of a replicated table (docs/protocol/tables.md#commands). The tags and the field order are part of the wire and
 /// storage formats. Newer commands need a feature level: a version of the command set that all members have agreed on.
 /// </summary>
-[GenerateShape]
+[GenerateShape, DeferredCases]
 [DerivedTypeShape(typeof(Batch), Tag = BatchTag)]
 [DerivedTypeShape(typeof(Expire), Tag = 1)]
 [DerivedTypeShape(typeof(Revoke), Tag = 2)]
