@@ -57,8 +57,11 @@ internal class ApplicationSide(string name, IReadOnlyList<string> warmUpVariants
     /// <summary>Runs when new processes have started, before their warm-up.</summary>
     protected virtual Task PrepareAsync(IReadOnlyList<INode> nodes) => Task.CompletedTask;
 
-    /// <summary>Runs after each warm round, and returns the sample to report. The sample's details are the sums of all processes.</summary>
+    /// <summary>Runs after each warm round, and returns the sample to report.</summary>
     protected virtual Task<Sample> CompleteAsync(IReadOnlyList<INode> nodes, Sample sample) => Task.FromResult(sample);
+
+    /// <summary>Returns the details of a sample, from the results of all processes.</summary>
+    protected virtual IReadOnlyDictionary<string, double>? MergeDetails(IEnumerable<MeasureResult> results) => null;
 
     private async Task<Resources> RunAllVariantsAsync(MeasureRequest work)
     {
@@ -80,8 +83,7 @@ internal class ApplicationSide(string name, IReadOnlyList<string> warmUpVariants
         {
             Resources = results.Aggregate(new Resources(CpuSeconds: Brokers.CpuSeconds(name) - serverCpu), static (sum, result) => sum.Plus(result.Resources)),
             Latency = results.Select(static result => result.Latency).MaxBy(static latency => latency?.P99),
-            Details = results[0].Details?.ToDictionary(
-                static detail => detail.Key, detail => results.Sum(result => result.Details?[detail.Key] ?? 0), StringComparer.Ordinal),
+            Details = MergeDetails(results),
         };
     }
 }

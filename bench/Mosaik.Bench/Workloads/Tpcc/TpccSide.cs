@@ -15,6 +15,11 @@ internal sealed class TpccSide(string name, IReadOnlyList<string> warmUpVariants
         _sizeMiB = (await AskAsync(nodes[1], TpccReplica.Size)).Operations / (double)(1 << 20);
     }
 
+    protected override IReadOnlyDictionary<string, double>? MergeDetails(IEnumerable<MeasureResult> results) => results
+        .SelectMany(static result => result.Details!) // each measurement has details
+        .GroupBy(static detail => detail.Key, static detail => detail.Value, StringComparer.Ordinal)
+        .ToDictionary(static values => values.Key, static values => values.Sum(), StringComparer.Ordinal);
+
     protected override async Task<Sample> CompleteAsync(IReadOnlyList<INode> nodes, Sample sample)
     {
         // The replicas take turns, because each has its own copy of the data. Both results always have details.
