@@ -34,7 +34,7 @@ internal sealed class MeteredCluster : ILoggerFactory, ILogger
         _network.Links.Default = new LinkConditions { MinLatency = TimeSpan.FromMicroseconds(200), MaxLatency = TimeSpan.FromMicroseconds(600) };
     }
 
-    public static IReadOnlyList<string> CounterNames { get; } = ["bytes", "datagrams", "fsyncs", "steps", "tasks"];
+    public static IReadOnlyList<string> CounterNames { get; } = ["bytes", "datagrams", "fsyncs", "steps", "tasks", "runs"];
 
     /// <summary>The number of nodes that evaluate the health every few seconds, as hosted nodes do. That is much of an idle node's work.</summary>
     public int HealthReporters { get; init; } = int.MaxValue;
@@ -53,13 +53,18 @@ internal sealed class MeteredCluster : ILoggerFactory, ILogger
 
     public TimeSpan Now => _scheduler.Now;
 
+    public TimeProvider Time => _scheduler.TimeProvider;
+
+    /// <summary>How often transaction functions have run. The workloads increment it.</summary>
+    public long FunctionRuns { get; set; }
+
     public long DiskBytes => _disks.Bytes;
 
     /// <summary>Returns the totals of all nodes, in the order of <see cref="CounterNames"/>.</summary>
     public long[] ReadCounters() =>
     [
         GC.GetAllocatedBytesForCurrentThread() - _simulatorBytes, _network.Sent, _fsyncs,
-        Nodes.SelectMany(static node => node.Groups.Drivers).Sum(static driver => driver.StepCount), _scheduler.Steps,
+        Nodes.SelectMany(static node => node.Groups.Drivers).Sum(static driver => driver.StepCount), _scheduler.Steps, FunctionRuns,
     ];
 
     /// <summary>Starts the nodes, runs the scenario and stops the nodes. It throws if a node has logged an error.</summary>

@@ -7,7 +7,6 @@ namespace Mosaik.Simulation.Costs;
 internal static class OperationCounts
 {
     private const double Tolerance = 0.1;
-    private const long MaxAllocatedBytes = 200 << 20;
 
     /// <summary>Fails the rows that have risen. With a reason, it records the rows that are new or beyond the tolerance instead.</summary>
     public static int Run(string path, string? reason)
@@ -55,14 +54,14 @@ internal static class OperationCounts
             await cluster.DelayAsync(TimeSpan.FromSeconds(40));
 
             // A garbage collection trims the array pools, depending on the real time and on the machine's free memory.
-            GC.TryStartNoGCRegion(MaxAllocatedBytes);
+            GC.TryStartNoGCRegion(workload.MaxAllocatedBytes);
             GC.WaitForPendingFinalizers();
             await RunCallersAsync(workload.Count / 2); // fills the pools and creates all keys
             var before = cluster.ReadCounters();
             await RunCallersAsync(workload.Count);
             var after = cluster.ReadCounters();
             if (GCSettings.LatencyMode != GCLatencyMode.NoGCRegion)
-                throw new InvalidOperationException($"The workload {workload.Name} must allocate less than {MaxAllocatedBytes >> 20} MiB.");
+                throw new InvalidOperationException($"The workload {workload.Name} must allocate less than {workload.MaxAllocatedBytes >> 20} MiB.");
             GC.EndNoGCRegion();
             return after.Zip(before, (end, start) => (double)(end - start) / workload.Count / workload.Callers).ToArray();
 

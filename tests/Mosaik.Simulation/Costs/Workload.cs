@@ -1,3 +1,4 @@
+using Mosaik.Collections;
 using Mosaik.Jobs;
 
 namespace Mosaik.Simulation.Costs;
@@ -14,6 +15,9 @@ internal sealed record Workload(string Name, int Callers, int Count, Func<Metere
 {
     private const int KeysPerCaller = 16;
 
+    /// <summary>The most that the warm-up and the measurement may allocate, because no garbage is collected meanwhile.</summary>
+    public long MaxAllocatedBytes { get; init; } = 200 << 20;
+
     public static IReadOnlyList<Workload> All { get; } =
     [
         new("stream-message", 1, 1000, static cluster => OpenStream(cluster, burst: 1)),
@@ -25,6 +29,7 @@ internal sealed record Workload(string Name, int Callers, int Count, Func<Metere
         new("current-read", 3, 200, OpenCurrentReads),
         new("transaction", 3, 200, OpenDatabase),
         new("hot-row-48", 48, 100, OpenHotRow),
+        new("tpcc-48", 48, 12, TpccCallers.Open) { MaxAllocatedBytes = 700 << 20 },
         new("job", 3, 200, OpenQueue),
         new("cache-write", 3, 200, OpenCache),
         new("cache-write-48", 48, 100, OpenCache),
@@ -74,10 +79,16 @@ internal sealed record Workload(string Name, int Callers, int Count, Func<Metere
     }
 
     private static Caller OpenDatabase(MeteredCluster cluster) =>
-        Repeat(cluster, ShopDatabase.Open, static (shop, key) => shop.TransactAsync(transaction => shop.Sell(transaction, key)));
+        Repeat(cluster, ShopDatabase.Open, (shop, key) => SellAsync(cluster, shop, key));
 
     private static Caller OpenHotRow(MeteredCluster cluster) =>
-        Repeat(cluster, ShopDatabase.Open, static (shop, _) => shop.TransactAsync(transaction => shop.Sell(transaction, 0)));
+        Repeat(cluster, ShopDatabase.Open, (shop, _) => SellAsync(cluster, shop, 0));
+
+    private static ValueTask<Revision> SellAsync(MeteredCluster cluster, ShopDatabase shop, int key) => shop.TransactAsync(transaction =>
+    {
+        cluster.FunctionRuns++;
+        shop.Sell(transaction, key);
+    });
 
     private static Caller OpenQueue(MeteredCluster cluster)
     {
