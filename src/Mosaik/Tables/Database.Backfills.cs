@@ -86,9 +86,10 @@ public abstract partial class Database
         if (transaction.Find(table, key) is not { } row)
             return false;
         var value = update(transaction, row);
-        var isUnchanged = value is not null && row.Item.GetPart(1).SequenceEqual(table.Codec.ValueCodec.Encode(value)); // part 1 of a row is its value
+        var encodedValue = value is null ? null : table.Codec.ValueCodec.Encode(value);
+        var isUnchanged = encodedValue is not null && row.Item.GetPart(1).SequenceEqual(encodedValue); // part 1 of a row is its value
         if (!isUnchanged && transaction.ContainsKey(table, key))
-            transaction.Set(table, key, value, RowLifetime.Unchanged);
+            transaction.SetEncoded(table, key, value, encodedValue);
         return true;
     }
 

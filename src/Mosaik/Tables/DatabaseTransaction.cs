@@ -151,6 +151,10 @@ public sealed class DatabaseTransaction : IDatabaseReader
         _attempt.AddWrite(_database.Driver.Outbox.CreateCancellation(queue, id));
     }
 
+    /// <summary>Replaces a row with a value that the caller has just encoded. The row keeps its time to live.</summary>
+    internal void SetEncoded<TKey, TValue>(Table<TKey, TValue> table, TKey key, TValue value, byte[]? encodedValue)
+        where TKey : notnull => In(table).Set(key, value, RowLifetime.Unchanged, encodedValue);
+
     // Throws unless the table belongs to this database, and is readable in the attempt's state.
     private ulong GetId<TKey, TValue>(Table<TKey, TValue> table)
         where TKey : notnull

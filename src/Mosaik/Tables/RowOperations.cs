@@ -20,7 +20,7 @@ internal readonly struct RowOperations<TKey, TValue>(TransactionAttempt attempt,
 
     public TValue GetRequired(TKey key) => TryGetValue(key, out var value) ? value : throw codec.CreateMissingRowException(key);
 
-    public void Set(TKey key, TValue value, RowLifetime lifetime) => Set(codec.EncodeBound(key), key, value, lifetime);
+    public void Set(TKey key, TValue value, RowLifetime lifetime, byte[]? encodedValue = null) => Set(codec.EncodeBound(key), key, value, lifetime, encodedValue);
 
     public void Add(TKey key, TValue value, RowLifetime lifetime)
     {
@@ -65,9 +65,9 @@ internal readonly struct RowOperations<TKey, TValue>(TransactionAttempt attempt,
         return value;
     }
 
-    private void Set(KeyBound bound, TKey key, TValue value, RowLifetime lifetime)
+    private void Set(KeyBound bound, TKey key, TValue value, RowLifetime lifetime, byte[]? encodedValue = null)
     {
-        var write = codec.EncodeSet(bound.SortKey, key, value, lifetime, attempt.FindOriginalRow(table, bound), out var encodedValue);
+        var write = codec.EncodeSet(bound.SortKey, key, value, lifetime, attempt.FindOriginalRow(table, bound), ref encodedValue);
         attempt.Set(table, write, codec.Inspector.IsMutable ? (object?)value : null, encodedValue, codec.Inspector);
     }
 }

@@ -1,4 +1,7 @@
+using System.Text.Json;
+using System.Text.Json.Serialization;
 using Mosaik.Collections;
+using Mosaik.Primitives;
 using Mosaik.Testing;
 
 namespace Mosaik.Tests.Tables;
@@ -60,6 +63,18 @@ public sealed class BackfillTests : IDisposable
     });
 
     [Fact]
+    public void A_backfill_encodes_a_changed_row_once() => _world.Run(async () =>
+    {
+        var converter = new CountingConverter();
+        var options = new CollectionOptions { Format = DatumFormat.Json(new JsonSerializerOptions { Converters = { converter } }) };
+        var shop = (await _world.StartAsync("shop", new NetworkOptions { Replicas = 1 })).Collections.Database("main", static schema => new Shop(schema), options);
+        await shop.Rows.SetAsync(1, 0);
+        var (writesBefore, runs) = (converter.Writes, 0);
+        await shop.BackfillAsync("add", shop.Rows, (_, _) => ++runs);
+        Assert.Equal(runs, converter.Writes - writesBefore);
+    });
+
+    [Fact]
     public void Dropping_a_table_forgets_only_its_own_backfills() => _world.Run(async () =>
     {
         var node = await _world.StartAsync("shop", new NetworkOptions { Replicas = 1 });
@@ -100,6 +115,19 @@ public sealed class BackfillTests : IDisposable
         await shops[0].Rows.TransactAsync(static t =>
             Enumerable.Range(0, RowCount).ToList().ForEach(key => t.Set(key, 0, key % 2 == 0 ? RowLifetime.Unlimited : TimeSpan.FromDays(1))));
         return shops;
+    }
+
+    private sealed class CountingConverter : JsonConverter<int>
+    {
+        public int Writes { get; private set; }
+
+        public override int Read(ref Utf8JsonReader reader, Type typeToConvert, JsonSerializerOptions options) => reader.GetInt32();
+
+        public override void Write(Utf8JsonWriter writer, int value, JsonSerializerOptions options)
+        {
+            Writes++;
+            writer.WriteNumberValue(value);
+        }
     }
 
     private sealed class Shop(DatabaseSchema schema, string table = "rows") : Database(schema)

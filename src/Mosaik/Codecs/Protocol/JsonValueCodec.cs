@@ -31,6 +31,8 @@ internal sealed class JsonValueCodec<T>(DatumFormat format, JsonDatumCodec<T> co
             return base.Encode(value, maxBytes);
         var escaped = codec.Encode(value, maxBytes, countsEscapesAsOneByte: true);
         var minimal = Limit(JsonEscapes.Minimize(escaped), maxBytes);
+        if (codec.IsProvenToRoundTrip(value, escaped))
+            return minimal;
         if (minimal == escaped || !TryDecode(minimal, out var copy))
             return Verify(value, Limit(escaped, maxBytes));
 

@@ -14,6 +14,7 @@ namespace Mosaik.Primitives;
 internal sealed class JsonDatumCodec<T>(JsonTypeInfo<T> type, JsonSerializerOptions readOptions) : IDatumCodec<T>
 {
     private readonly Lazy<bool> _isDeserializable = new(() => type.IsDeserializable());
+    private readonly Lazy<RoundTripProof?> _proof = new(() => RoundTripProof.Find(type), LazyThreadSafetyMode.PublicationOnly);
 
     /// <summary>The user's options.</summary>
     public JsonSerializerOptions Options => type.Options;
@@ -34,10 +35,13 @@ internal sealed class JsonDatumCodec<T>(JsonTypeInfo<T> type, JsonSerializerOpti
         // Check that a round trip loses no data. If the value cannot be deserialized locally at all, send it anyway, because the receiver
         // may use a different type. The receiver reports its own decoding errors.
         var bytes = Encode(datum, LimitedBuffer.GetLimit(writer));
-        if (_isDeserializable.Value && TryDecode(bytes, out var copy))
+        if (!IsProvenToRoundTrip(datum, bytes) && _isDeserializable.Value && TryDecode(bytes, out var copy))
             RoundTripVerifier.Verify(datum, copy, UnderlyingReadContract);
         writer.Write(bytes);
     }
+
+    /// <summary>Whether the value's type shows that its JSON loses no data. Otherwise only a decoded copy can show that.</summary>
+    public bool IsProvenToRoundTrip(T datum, ReadOnlySpan<byte> json) => !ChecksNames && _proof.Value?.Covers(datum, json) == true;
 
     /// <summary>Encodes a value with <see cref="JsonOutput.ToArray"/>, without the round-trip check.</summary>
     public byte[] Encode(T datum, int maxBytes = int.MaxValue, bool countsEscapesAsOneByte = false) =>

@@ -1,3 +1,4 @@
+using System.Diagnostics.CodeAnalysis;
 using Mosaik.Codecs.Protocol;
 using Mosaik.Collections;
 using Mosaik.Postcard;
@@ -52,18 +53,21 @@ internal sealed class RowCodec<TKey, TValue>(StoreId store, ValueCodec<TValue> v
     /// Encodes a write that sets a row. Unknown fields in <paramref name="originalRow"/>, which another application version has written, are
     /// preserved.
     /// </summary>
-    public RowWrite EncodeSet(byte[] sortKey, TKey key, TValue value, RowLifetime lifetime, TableItem? originalRow = null) =>
-        EncodeSet(sortKey, key, value, lifetime, originalRow, out _);
+    public RowWrite EncodeSet(byte[] sortKey, TKey key, TValue value, RowLifetime lifetime, TableItem? originalRow = null)
+    {
+        byte[]? encodedValue = null;
+        return EncodeSet(sortKey, key, value, lifetime, originalRow, ref encodedValue);
+    }
 
-    /// <summary>Also returns the value's own bytes, which lack the preserved fields.</summary>
-    public RowWrite EncodeSet(byte[] sortKey, TKey key, TValue value, RowLifetime lifetime, TableItem? originalRow, out byte[] encodedValue)
+    /// <summary>Also returns the value's own bytes, which lack the preserved fields. A caller that has already encoded the value passes them in.</summary>
+    public RowWrite EncodeSet(byte[] sortKey, TKey key, TValue value, RowLifetime lifetime, TableItem? originalRow, [NotNull] ref byte[]? encodedValue)
     {
         byte[] keyBytes, valueBytes;
         try
         {
             const int ValuePart = 1; // a stored row has two parts: the key and the value
             keyBytes = CanonicalCodec<TKey>.Instance.Encode(key);
-            valueBytes = encodedValue = valueCodec.Encode(value, TableLimits.MaxValueBytes);
+            valueBytes = encodedValue ??= valueCodec.Encode(value, TableLimits.MaxValueBytes);
             if (originalRow is not null)
                 valueBytes = valueCodec.PreserveUnknownMembers(originalRow.GetPart(ValuePart), valueBytes);
             foreach (var index in Indexes)

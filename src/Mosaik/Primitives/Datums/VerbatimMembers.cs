@@ -5,13 +5,12 @@ using System.Runtime.CompilerServices;
 using System.Text.Json;
 using System.Text.Json.Serialization;
 using System.Text.Json.Serialization.Metadata;
-using Mosaik.Primitives;
 
-namespace Mosaik.Tables.Protocol;
+namespace Mosaik.Primitives;
 
 /// <summary>
-/// Proves that a member is <i>verbatim</i>: no code of the application can change its value between the JSON and the getter. An index needs no
-/// deserialized rows to check such a member. In case of doubt the answer is false, which only costs time.
+/// Proves that a member is <i>verbatim</i>: no code of the application can change its value between the JSON and the getter. Neither an index
+/// nor a writer needs a deserialized copy to check such a member. In case of doubt the answer is false, which only costs time.
 /// </summary>
 internal static class VerbatimMembers
 {
