@@ -59,7 +59,8 @@ internal readonly struct RowOperations<TKey, TValue>(TransactionAttempt attempt,
     // A row object would show the time to live, for which a chained transaction must wait.
     private TValue Decode(TableItem item, TKey key)
     {
-        var value = codec.ValueCodec.Decode(item.GetPart(1), key); // part 1 of a row is its value
+        if (!item.TryDecodePart(1, codec.ValueCodec, out var value)) // part 1 of a row is its value
+            throw codec.ValueCodec.CreateDecodingException(item.GetPart(1), key);
         if (codec.Inspector.IsMutable && value is not null)
             attempt.Track(new(table, item, value, codec.Inspector));
         return value;

@@ -81,7 +81,7 @@ public sealed class TableRow<TKey, TValue> : IDecodedRow
     private TValue DecodeValue()
     {
         var isDecoded = _bypassesDecodeCache
-            ? _codec.TryDecode(Item.GetPart(ValuePart), out var value)
+            ? Item.TryDecodePart(ValuePart, _codec, out var value)
             : StoredItemReader.TryGetValue(Item, ValuePart, _codec, out value);
         return isDecoded ? value! : throw _codec.CreateDecodingException(Item.GetPart(ValuePart), Key); // decoding has set the value
     }

@@ -29,7 +29,7 @@ internal sealed class CollectionMachine(
     public UniqueId Signature => signature;
 
     /// <summary>The values that the replica has copied out of applied commands. The Raft log shares these bytes to save memory.</summary>
-    public List<ReadOnlyMemory<byte>> CopiedValues { get; } = replica.Core.CopiedValues = [];
+    public List<SharedValue> CopiedValues { get; } = replica.Core.CopiedValues = [];
 
     public long? StateBytes => replica.Core.HeapBytes;
 

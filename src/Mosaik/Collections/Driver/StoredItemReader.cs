@@ -40,7 +40,7 @@ internal static class StoredItemReader
     public static bool TryGetValue<T>(StoredItem item, int partIndex, ValueCodec<T> codec, [MaybeNullWhen(false)] out T value)
     {
         if (!RuntimeHelpers.IsReferenceOrContainsReferences<T>())
-            return codec.TryDecode(item.GetPart(partIndex), out value);
+            return item.TryDecodePart(partIndex, codec, out value);
         if (item.FindHot(isKey: false) is T hotValue)
         {
             value = hotValue;
@@ -102,7 +102,7 @@ internal static class StoredItemReader
         }
 
         var allocatedBefore = GC.GetAllocatedBytesForCurrentThread();
-        if (!codec.TryDecode(item.GetPart(partIndex), out value))
+        if (!item.TryDecodePart(partIndex, codec, out value))
             return false;
         AddToCache(codec.Cache, item, isKey: false, value, allocatedBefore);
         return true;
@@ -117,6 +117,8 @@ internal static class StoredItemReader
         if (value is null || cache is null)
             return;
         var allocatedBytes = GC.GetAllocatedBytesForCurrentThread() - allocatedBefore;
-        cache.Add(item, isKey, value, Math.Min(allocatedBytes, SizeCapBaseBytes + (SizeCapPerEncodedByte * item.Bytes.Length)));
+        if (allocatedBytes > SizeCapBaseBytes) // reading the bytes of a compressed item allocates
+            allocatedBytes = Math.Min(allocatedBytes, SizeCapBaseBytes + (SizeCapPerEncodedByte * item.Bytes.Length));
+        cache.Add(item, isKey, value, allocatedBytes);
     }
 }

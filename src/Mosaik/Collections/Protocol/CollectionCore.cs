@@ -1,6 +1,7 @@
 using System.Runtime.CompilerServices;
 using Mosaik.Codecs.Protocol;
 using Mosaik.Collections.Persistent;
+using Mosaik.Groups;
 
 namespace Mosaik.Collections.Protocol;
 
@@ -30,7 +31,7 @@ internal abstract partial class CollectionCore
     public int Count => Items.Count;
 
     /// <summary>If set, collects the bytes that items copy out of commands, so that the Raft log can share that memory.</summary>
-    public List<ReadOnlyMemory<byte>>? CopiedValues { get; set; }
+    public List<SharedValue>? CopiedValues { get; set; }
 
     public abstract uint SnapshotCommandTag { get; } // the highest valid command tag
 

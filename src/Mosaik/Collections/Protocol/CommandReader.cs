@@ -1,6 +1,7 @@
 using System.Runtime.CompilerServices;
 using System.Runtime.InteropServices;
 using Mosaik.Codecs.Protocol;
+using Mosaik.Groups;
 using Mosaik.Postcard;
 using Mosaik.Primitives;
 
@@ -47,7 +48,7 @@ internal ref struct CommandReader
     /// <summary>
     /// Optionally collects the copies made of item bytes, so that the Raft log can share them instead of storing the bytes twice.
     /// </summary>
-    public List<ReadOnlyMemory<byte>>? CopiedValues { get; init; }
+    public List<SharedValue>? CopiedValues { get; init; }
 
     public readonly bool ShouldApply => !_validateOnly && IsValid;
 

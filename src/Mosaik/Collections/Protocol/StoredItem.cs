@@ -1,4 +1,8 @@
+using System.Diagnostics.CodeAnalysis;
+using System.Runtime.CompilerServices;
 using Mosaik.Codecs.Decoding;
+using Mosaik.Codecs.Protocol;
+using Mosaik.Groups;
 using Mosaik.Postcard;
 
 namespace Mosaik.Collections.Protocol;
@@ -10,6 +14,9 @@ namespace Mosaik.Collections.Protocol;
 /// <remarks>The bytes are immutable. The base class caches the decoded key and value if decoding them allocates.</remarks>
 internal abstract class StoredItem : DecodedSlots
 {
+    /// <summary>The size of a buffer with which <see cref="GetPart"/> does not allocate.</summary>
+    public const int BufferBytes = SharedValue.BufferBytes;
+
     private const int VarintContinuationBit = 0x80;
 
     /// <summary>All parts, with their length prefixes.</summary>
@@ -25,9 +32,17 @@ internal abstract class StoredItem : DecodedSlots
         ReferenceEquals(left, right) || (left is not null && right is not null && left.Bytes.SequenceEqual(right.Bytes));
 
     /// <summary>Returns a part without its length prefix.</summary>
-    public ReadOnlySpan<byte> GetPart(int index)
+    /// <param name="index">The position of the part.</param>
+    /// <param name="buffer">Receives the part if the item has compressed it. Without enough room, the method allocates an array.</param>
+    public virtual ReadOnlySpan<byte> GetPart(int index, Span<byte> buffer = default) => FindPart(Bytes, index);
+
+    /// <summary>Decodes a new copy of a part. Returns false if the bytes cannot be decoded as the codec's type.</summary>
+    [SkipLocalsInit]
+    public bool TryDecodePart<T>(int index, ValueCodec<T> codec, [MaybeNullWhen(false)] out T value) =>
+        codec.TryDecode(GetPart(index, stackalloc byte[BufferBytes]), out value);
+
+    protected static ReadOnlySpan<byte> FindPart(ReadOnlySpan<byte> remainingBytes, int index)
     {
-        var remainingBytes = Bytes;
         while (true)
         {
             int length = remainingBytes[0];

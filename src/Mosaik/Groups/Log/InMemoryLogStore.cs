@@ -14,7 +14,7 @@ public sealed class InMemoryLogStore : ILogStore
     private const int SegmentLength = LogSegment.Capacity;
 
     private readonly List<LogSegment> _segments = [];
-    private readonly List<int> _sharedEntryScratch = [];
+    private readonly List<(int Gap, int Value)> _sharedEntryScratch = [];
 
     // A slot is an entry's zero-based position across all segments: slot n holds the log index _baseIndex + 1 + n. _baseIndex advances
     // only by whole segments, so the first segment may start with pruned slots.
@@ -132,7 +132,7 @@ public sealed class InMemoryLogStore : ILogStore
     /// Saves memory by rewriting applied entries to reference <paramref name="values"/>, which the state machine already stores, instead of
     /// keeping a second copy of those bytes in the log. Each entry consumes its own values from the front of the span.
     /// </summary>
-    internal void ShareValues(LogRange entries, ReadOnlySpan<ReadOnlyMemory<byte>> values)
+    internal void ShareValues(LogRange entries, ReadOnlySpan<SharedValue> values)
     {
         for (var slot = entries.Start.Value - 1 - _baseIndex; slot < entries.End.Value - _baseIndex && !values.IsEmpty; slot++)
         {

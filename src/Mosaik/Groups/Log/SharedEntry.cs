@@ -1,4 +1,5 @@
 using System.Buffers;
+using System.Runtime.CompilerServices;
 
 namespace Mosaik.Groups;
 
@@ -14,22 +15,23 @@ internal sealed class SharedEntry : MemoryManager<byte>
     /// <summary>The minimum average value size. For smaller values, a reference saves too little memory compared with a copy.</summary>
     private const int MinAverageValueBytes = 64;
 
-    private readonly ReadOnlyMemory<byte>[] _values;
+    private readonly SharedValue[] _values;
     private readonly int[] _gapLengths;
     private readonly byte[] _unsharedBytes;
     private readonly int _length;
 
-    private SharedEntry(ReadOnlySpan<byte> entry, ReadOnlyMemory<byte>[] values, int[] gapLengths, int unsharedLength)
+    private SharedEntry(ReadOnlySpan<byte> entry, SharedValue[] values, List<(int Gap, int Value)> lengths, int unsharedLength)
     {
         _values = values;
-        _gapLengths = gapLengths;
+        _gapLengths = new int[values.Length];
         _unsharedBytes = new byte[unsharedLength];
         _length = entry.Length;
         var unshared = _unsharedBytes.AsSpan();
         for (var i = 0; i < values.Length; i++)
         {
-            Write(ref unshared, entry[..gapLengths[i]]);
-            entry = entry[(gapLengths[i] + values[i].Length)..];
+            _gapLengths[i] = lengths[i].Gap;
+            Write(ref unshared, entry[..lengths[i].Gap]);
+            entry = entry[(lengths[i].Gap + lengths[i].Value)..];
         }
 
         entry.CopyTo(unshared);
@@ -47,29 +49,32 @@ internal sealed class SharedEntry : MemoryManager<byte>
     /// The values written by this entry and later entries. Values are matched by content, so passing a wrong value cannot corrupt the
     /// entry.
     /// </param>
-    /// <param name="gapLengths">A reusable buffer for the number of unshared bytes that precede each value.</param>
-    public static ReadOnlyMemory<byte> Create(ReadOnlyMemory<byte> entry, ref ReadOnlySpan<ReadOnlyMemory<byte>> values, List<int> gapLengths)
+    /// <param name="lengths">A reusable buffer for the length of each value, and of the gap before it.</param>
+    [SkipLocalsInit]
+    public static ReadOnlyMemory<byte> Create(ReadOnlyMemory<byte> entry, ref ReadOnlySpan<SharedValue> values, List<(int Gap, int Value)> lengths)
     {
-        gapLengths.Clear();
+        lengths.Clear();
+        Span<byte> buffer = stackalloc byte[SharedValue.BufferBytes];
         var sharedBytes = 0;
         var unread = entry.Span;
         foreach (var value in values)
         {
-            var gap = unread.IndexOf(value.Span);
+            var bytes = value.GetBytes(buffer);
+            var gap = unread.IndexOf(bytes);
             if (gap < 0)
                 break;
-            gapLengths.Add(gap);
-            sharedBytes += value.Length;
-            unread = unread[(gap + value.Length)..];
+            lengths.Add((gap, bytes.Length));
+            sharedBytes += bytes.Length;
+            unread = unread[(gap + bytes.Length)..];
         }
 
-        var matchedValues = values[..gapLengths.Count];
-        values = values[gapLengths.Count..];
+        var matchedValues = values[..lengths.Count];
+        values = values[lengths.Count..];
 
         // The log copies entries of up to MaxCopiedBytes anyway, so sharing must save more than that.
         return sharedBytes <= Math.Max(LogSegment.MaxCopiedBytes, (long)matchedValues.Length * MinAverageValueBytes)
             ? entry
-            : new SharedEntry(entry.Span, matchedValues.ToArray(), [.. gapLengths], entry.Length - sharedBytes).Memory;
+            : new SharedEntry(entry.Span, matchedValues.ToArray(), lengths, entry.Length - sharedBytes).Memory;
     }
 
     public override Span<byte> GetSpan() => Assemble();
@@ -99,7 +104,7 @@ internal sealed class SharedEntry : MemoryManager<byte>
         for (var i = 0; i < _values.Length; i++)
         {
             Write(ref target, unshared[.._gapLengths[i]]);
-            Write(ref target, _values[i].Span);
+            Write(ref target, _values[i].GetBytes(buffer: target)); // a compressed value is restored in place
             unshared = unshared[_gapLengths[i]..];
         }
 

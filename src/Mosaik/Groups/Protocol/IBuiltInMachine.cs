@@ -25,10 +25,10 @@ internal interface IBuiltInMachine
     long TombstoneBytes => 0;
 
     /// <summary>
-    /// The immutable byte ranges that the state machine has copied out of the commands that it just applied, in command order. To save
+    /// The immutable values that the state machine has copied out of the commands that it just applied, in command order. To save
     /// memory, the log references these copies instead of keeping the same bytes twice. The log then clears the list.
     /// </summary>
-    List<ReadOnlyMemory<byte>>? CopiedValues => null;
+    List<SharedValue>? CopiedValues => null;
 
     /// <summary>Applies commands directly from the log's memory. If this is null, the group decodes them first.</summary>
     InPlaceApplier<bool>? InPlaceApplier => null;

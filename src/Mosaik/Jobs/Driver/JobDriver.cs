@@ -227,7 +227,7 @@ internal sealed partial class JobDriver : SessionDriver<JobCommand, Unit>, IAsyn
 
         public IDatumCodec<JobCommand> CommandCodec => JobCommandCodec.Instance;
 
-        public List<ReadOnlyMemory<byte>> CopiedValues { get; } = []; // job bodies that the log can reference instead of copying
+        public List<SharedValue> CopiedValues { get; } = []; // job bodies that the log can reference instead of copying
 
         public int GetFeatureLevel(ReadOnlySpan<byte> command, IDatumCodec<JobCommand> codec) => JobCommandCodec.GetFeatureLevel(command);
 

@@ -90,7 +90,7 @@ internal sealed class TableDriver
     public bool HasOutboxJobs => ReadLocked(static core => !core.Outbox.IsEmpty);
 
     /// <summary>The values that the table has copied out of applied commands. The Raft log shares these bytes to save memory.</summary>
-    public List<ReadOnlyMemory<byte>> CopiedValues { get; } = [];
+    public List<SharedValue> CopiedValues { get; } = [];
 
     public Action<long> RecordConflicts { get; }
 

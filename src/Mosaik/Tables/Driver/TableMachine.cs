@@ -34,7 +34,7 @@ internal sealed class TableMachine(UniqueId signature, TableDriver driver)
 
     public IDatumCodec<byte[]> CommandCodec => Collections.Driver.CommandCodec.Instance;
 
-    public List<ReadOnlyMemory<byte>> CopiedValues => driver.CopiedValues; // stored values that the log can share to save memory
+    public List<SharedValue> CopiedValues => driver.CopiedValues; // stored values that the log can share to save memory
 
     // After a restore from backup, skips the revisions that the discarded writes may have used.
     public RestoreRule RestoreRule => new(driver.SkipNumbers, () => driver.ReadLocked(static core => core.Revision));

@@ -1,6 +1,8 @@
 using System.Diagnostics.CodeAnalysis;
+using System.Runtime.CompilerServices;
 using Mosaik.Codecs.Protocol;
 using Mosaik.Collections;
+using Mosaik.Collections.Protocol;
 using Mosaik.Postcard;
 using Mosaik.Primitives;
 
@@ -65,11 +67,10 @@ internal sealed class RowCodec<TKey, TValue>(StoreId store, ValueCodec<TValue> v
         byte[] keyBytes, valueBytes;
         try
         {
-            const int ValuePart = 1; // a stored row has two parts: the key and the value
             keyBytes = CanonicalCodec<TKey>.Instance.Encode(key);
             valueBytes = encodedValue ??= valueCodec.Encode(value, TableLimits.MaxValueBytes);
             if (originalRow is not null)
-                valueBytes = valueCodec.PreserveUnknownMembers(originalRow.GetPart(ValuePart), valueBytes);
+                valueBytes = PreserveUnknownMembers(originalRow, valueBytes);
             foreach (var index in Indexes)
             {
                 // The deserialized value decides, because a converter may round. The caller's value suffices for verbatim members.
@@ -102,6 +103,10 @@ internal sealed class RowCodec<TKey, TValue>(StoreId store, ValueCodec<TValue> v
 
     public KeyNotFoundException CreateMissingRowException(TKey key) =>
         new($"The table {store:N} has no row with the key {key}. If the row may be missing, use TryGetValue or Find.");
+
+    [SkipLocalsInit]
+    private byte[] PreserveUnknownMembers(TableItem originalRow, byte[] replacement) =>
+        valueCodec.PreserveUnknownMembers(originalRow.GetPart(1, stackalloc byte[StoredItem.BufferBytes]), replacement); // part 1 of a row is its value
 
     private TableLimitException CreateValueSizeException(long minimumBytes) =>
         TableLimits.CreateException(store, minimumBytes, TableLimits.MaxValueBytes, "bytes in a value", "Split the value into several rows", "at least ");

@@ -130,7 +130,7 @@ internal sealed partial class TableCore
             {
                 Require(row.Kind != TableChangeKind.Reset && row.Revision > 0 && row.Revision <= Revision);
                 Require(new RowWrite(WriteKind.Set, row.SortKey, row.Content, LifetimeKind.Until, row.ExpiresAt).IsValid()); // a write's limits apply
-                Store(table, TableItem.Create(row));
+                Store(table, TableItem.Create(row, table));
             }
         }
     }
@@ -149,11 +149,12 @@ internal sealed partial class TableCore
     private static byte[] EncodeChunk(List<TableItem> rows)
     {
         var writer = new PostcardWriter([]);
+        Span<byte> buffer = stackalloc byte[StoredItem.BufferBytes];
         writer.WriteUInt32((uint)rows.Count);
         foreach (var row in rows)
         {
             writer.WriteBytes(row.KeyBytes);
-            writer.WriteBytes(row.Bytes);
+            writer.WriteBytes(row.GetBytes(buffer));
             writer.WriteUInt64(row.Revision);
             writer.WriteInt64(row.ExpiresAt);
             writer.WriteUInt64(row.Owner);

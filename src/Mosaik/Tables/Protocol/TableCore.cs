@@ -3,6 +3,7 @@ using System.Collections.Immutable;
 using Mosaik.Collections;
 using Mosaik.Collections.Persistent;
 using Mosaik.Collections.Protocol;
+using Mosaik.Groups;
 using Mosaik.Groups.Protocol;
 using Mosaik.Groups.Protocol.Calls;
 using Mosaik.Groups.Protocol.Histories;
@@ -76,7 +77,7 @@ internal sealed partial class TableCore(TableLimits limits, bool isDatabase = fa
     public IReadOnlyDictionary<ulong, ulong> Leases => _leases;
 
     /// <summary>If set, collects the contents of written rows, so that the Raft log can share these bytes instead of keeping a copy.</summary>
-    public List<ReadOnlyMemory<byte>>? ValuesToShareWithLog { get; init; }
+    public List<SharedValue>? ValuesToShareWithLog { get; init; }
 
     /// <summary>
     /// Reads one transaction's result from a batch reply: null if the transaction was rejected, 0 if it changed nothing, and otherwise its
@@ -291,11 +292,11 @@ internal sealed partial class TableCore(TableLimits limits, bool isDatabase = fa
         var previousCount = table.Count;
         Store(table, row);
 
-        // Do not share small updates with the log. Such rows are likely to be updated again, and the log would then keep one array alive
+        // Do not share small updates with the log. Such rows are likely to be updated again, and the log would then keep one object alive
         // per version instead of one per batch, which slows down the garbage collector.
         var isInsert = table.Count > previousCount;
         if (write.Kind == WriteKind.Set && (isInsert || row.Size >= MinUpdateBytesToShareWithLog))
-            ValuesToShareWithLog?.Add(row.Content);
+            ValuesToShareWithLog?.Add(new(row));
         if (row.ExpiresAt != 0)
             OnExpirationScheduled?.Invoke(row.Revision, write.Lifetime == LifetimeKind.Duration);
         return revision;
@@ -342,7 +343,7 @@ internal sealed partial class TableCore(TableLimits limits, bool isDatabase = fa
             _ => (0L, 0UL),
         };
         return write.Kind == WriteKind.Set
-            ? TableItem.Create(write, revision, expiresAt, owner)
+            ? TableItem.Create(write, revision, expiresAt, owner, table)
             : oldRow?.WithMetadata(revision, expiresAt, owner, TableChangeKind.Set); // WriteKind.Touch changes only the lifetime
     }
 

@@ -1,19 +1,21 @@
-using System.Buffers.Binary;
+using System.Runtime.CompilerServices;
 using Mosaik.Collections;
 using Mosaik.Collections.Protocol;
+using Mosaik.Groups;
 using Mosaik.Postcard;
+using Mosaik.Primitives;
 
 namespace Mosaik.Tables.Protocol;
 
 /// <summary>A table row, or the tombstone of a removed row. <see cref="SavedRow"/> describes the fields.</summary>
 /// <remarks>
-/// <para>One array holds the sort key's length (two bytes), the sort key, and the <see cref="Content"/>. The row's key is thus stored twice:
-/// in the sort key for comparisons, and in the content for deserialization.</para>
-/// <para>To save memory, the expiration time, owner and change kind are stored in a subclass, which most rows do not need.</para>
+/// <para>A row has a sort key and its <i>content</i>: the serialized key and value, each prefixed with its length. The row's key is thus stored
+/// twice: in the sort key for comparisons, and in the content for deserialization.</para>
+/// <para>To save memory, each row has the smallest subclass that fits, and its value may be compressed. Neither is visible to callers.</para>
 /// </remarks>
-internal class TableItem(byte[] data, ulong revision) : StoredItem
+internal abstract class TableItem(ulong revision) : StoredItem, IByteSource
 {
-    private readonly byte[] _data = data;
+    private const int MinSavedBytes = 8; // the reference to the dictionary
 
     public ulong Revision { get; } = revision;
 
@@ -23,22 +25,27 @@ internal class TableItem(byte[] data, ulong revision) : StoredItem
 
     public virtual TableChangeKind Kind => TableChangeKind.Set;
 
-    public int Size => _data.Length - sizeof(ushort);
+    /// <summary>The size of the sort key and the uncompressed content, which is the same on all replicas.</summary>
+    public int Size => KeyBytes.Length + (Dictionary is null ? StoredContent.Length : LocateValue(StoredContent).End);
 
-    /// <summary>The serialized key and value, each prefixed with its length. <see cref="Bytes"/> is the same data as a span.</summary>
-    public ReadOnlyMemory<byte> Content => _data.AsMemory(sizeof(ushort) + SortKeyLength);
-
-    public sealed override ReadOnlySpan<byte> Bytes => _data.AsSpan(sizeof(ushort) + SortKeyLength);
+    /// <summary>The content. This property allocates for a compressed row, so hot paths use <see cref="GetBytes"/>.</summary>
+    public sealed override ReadOnlySpan<byte> Bytes => GetBytes(buffer: default);
 
     /// <summary>The sort key, which is the key in an order-preserving encoding.</summary>
-    public sealed override ReadOnlySpan<byte> KeyBytes => _data.AsSpan(sizeof(ushort), SortKeyLength);
+    public abstract override ReadOnlySpan<byte> KeyBytes { get; }
 
-    private int SortKeyLength => BinaryPrimitives.ReadUInt16LittleEndian(_data);
+    /// <summary>The dictionary with which the value is compressed, or null.</summary>
+    protected virtual CompressionDictionary? Dictionary => null;
 
-    public static TableItem Create(SavedRow row) => Create(Concatenate(row.SortKey, row.Content), row.Revision, row.ExpiresAt, row.Owner, row.Kind);
+    /// <summary>The content, in which the value may be compressed. The value's prefix is always its uncompressed length.</summary>
+    protected abstract ReadOnlySpan<byte> StoredContent { get; }
 
-    public static TableItem Create(EncodedWrite write, ulong revision, long expiresAt, ulong owner) =>
-        Create(Concatenate(write.SortKey, write.Content), revision, expiresAt, owner, TableChangeKind.Set);
+    /// <param name="row">The fields.</param>
+    /// <param name="table">The table that will store the row, or null for a temporary row, which is not worth compressing.</param>
+    public static TableItem Create(SavedRow row, TableRows? table = null) => Create(row.SortKey, row.Content, row.Revision, (row.ExpiresAt, row.Owner, row.Kind), table);
+
+    public static TableItem Create(EncodedWrite write, ulong revision, long expiresAt, ulong owner, TableRows? table = null) =>
+        Create(write.SortKey, write.Content, revision, (expiresAt, owner, TableChangeKind.Set), table);
 
     public static byte[] EncodeContent(ReadOnlySpan<byte> key, ReadOnlySpan<byte> value)
     {
@@ -48,36 +55,62 @@ internal class TableItem(byte[] data, ulong revision) : StoredItem
         return writer.Written.ToArray();
     }
 
+    /// <summary>Returns the content. A compressed row writes it to the buffer, or to a new array if the buffer is too small.</summary>
+    public ReadOnlySpan<byte> GetBytes(Span<byte> buffer)
+    {
+        var stored = StoredContent;
+        if (Dictionary is not { } dictionary)
+            return stored;
+        var (start, end) = LocateValue(stored);
+        var content = end <= buffer.Length ? buffer[..end] : new byte[end];
+        stored[..start].CopyTo(content);
+        dictionary.Decompress(stored[start..], content[start..]);
+        return content;
+    }
+
+    public sealed override ReadOnlySpan<byte> GetPart(int index, Span<byte> buffer = default) => FindPart(index == 0 ? StoredContent : GetBytes(buffer), index);
+
     /// <summary>Whether the row's time to live has passed at a Unix time in milliseconds.</summary>
     public bool IsOverdue(long time) => ExpiresAt != 0 && ExpiresAt <= time;
 
-    /// <summary>Returns a row with new metadata that shares this row's key and value bytes.</summary>
-    public TableItem WithMetadata(ulong revision, long expiresAt, ulong owner, TableChangeKind kind) => Create(_data, revision, expiresAt, owner, kind);
+    /// <summary>Returns a row with new metadata. It shares this row's key and value bytes if they are in an array.</summary>
+    public TableItem WithMetadata(ulong revision, long expiresAt, ulong owner, TableChangeKind kind) => this is ArrayRow row
+        ? ArrayRow.Create(row.Data, Dictionary, revision, (expiresAt, owner, kind))
+        : CreateFromStored(KeyBytes, StoredContent, Dictionary, revision, (expiresAt, owner, kind));
 
     public TableItem ToTombstone(TableChangeKind kind, ulong revision) =>
-        Create(Concatenate(KeyBytes, EncodeContent(key: GetPart(0), value: [])), revision, expiresAt: 0, owner: 0, kind);
+        CreateFromStored(KeyBytes, EncodeContent(key: GetPart(0), value: []), dictionary: null, revision, (0, 0, kind));
 
-    protected static byte[] Concatenate(ReadOnlySpan<byte> sortKey, ReadOnlySpan<byte> content)
+    [SkipLocalsInit]
+    private static TableItem Create(
+        ReadOnlySpan<byte> sortKey, ReadOnlySpan<byte> content, ulong revision, (long, ulong, TableChangeKind) metadata, TableRows? table)
     {
-        var data = GC.AllocateUninitializedArray<byte>(sizeof(ushort) + sortKey.Length + content.Length);
-        BinaryPrimitives.WriteUInt16LittleEndian(data, checked((ushort)sortKey.Length));
-        sortKey.CopyTo(data.AsSpan(sizeof(ushort)));
-        content.CopyTo(data.AsSpan(sizeof(ushort) + sortKey.Length));
-        return data;
+        if (table is { MaxCodes: > 0 } && content.Length <= SharedValue.BufferBytes)
+        {
+            Span<byte> stored = stackalloc byte[content.Length];
+            var (start, end) = LocateValue(content);
+            if (table.Dictionary.Compress(content[start..], stored[start..], table.MaxCodes) is { } length && start + length + MinSavedBytes <= end)
+            {
+                content[..start].CopyTo(stored);
+                return CreateFromStored(sortKey, stored[..(start + length)], table.Dictionary, revision, metadata);
+            }
+        }
+
+        return CreateFromStored(sortKey, content, dictionary: null, revision, metadata);
     }
 
-    private static TableItem Create(byte[] data, ulong revision, long expiresAt, ulong owner, TableChangeKind kind) =>
-        (expiresAt, owner, kind) is (0, 0, TableChangeKind.Set)
-            ? new TableItem(data, revision)
-            : new ItemWithMetadata(data, revision, expiresAt, owner, kind);
+    private static TableItem CreateFromStored(
+        ReadOnlySpan<byte> sortKey, ReadOnlySpan<byte> content, CompressionDictionary? dictionary, ulong revision, (long, ulong, TableChangeKind) metadata) =>
+        (metadata is (0, 0, TableChangeKind.Set) ? InlineRow.TryCreate(sortKey, content, dictionary, revision) : null)
+        ?? ArrayRow.Create(ArrayRow.Concatenate(sortKey, content), dictionary, revision, metadata);
 
-    private sealed class ItemWithMetadata(byte[] data, ulong revision, long expiresAt, ulong owner, TableChangeKind kind) : TableItem(data, revision)
+    /// <summary>Returns the position of the uncompressed value in the content, which was validated with its command or snapshot.</summary>
+    private static (int Start, int End) LocateValue(ReadOnlySpan<byte> content)
     {
-        public override long ExpiresAt => expiresAt;
-
-        public override ulong Owner => owner;
-
-        public override TableChangeKind Kind => kind;
+        var reader = new PostcardReader(content);
+        _ = reader.ReadBytes(); // the key
+        var length = (int)reader.ReadUInt32();
+        return (reader.Position, reader.Position + length);
     }
 }
 

@@ -12,10 +12,13 @@ namespace Mosaik.Tables.Protocol;
 /// </summary>
 internal sealed partial class TableRows(TableLimits limits)
 {
-    // Measured sizes in bytes.
+    // Measured sizes in bytes. They are upper bounds, because small rows need fewer objects, and JSON is compressed. The quota must not count on
+    // that: a snapshot, and a member that runs an earlier version, need the full size.
     public const int RowOverhead = 104; // a row's objects, plus its share of the tree nodes
     private const int IndexOverhead = 54; // an entry in a secondary index
     private const int LookupOverhead = 96; // an entry in a dictionary
+
+    private const int RowsPerCode = 8; // a small table does not save enough to pay for a large dictionary
 
     private readonly RowIndex _rows = RowIndex.CreateKeyIndex();
     // Each lambda returns the rank by which the index orders a row, or null to omit the row.
@@ -30,6 +33,11 @@ internal sealed partial class TableRows(TableLimits limits)
     public ulong Id { get; init; }
 
     public TableAccess Access { get; set; }
+
+    public CompressionDictionary Dictionary => field ??= new();
+
+    /// <summary>The size up to which the <see cref="Dictionary"/> may grow.</summary>
+    public int MaxCodes => Count / RowsPerCode;
 
     public SecondaryIndex[] Indexes { get; set; } = [];
 

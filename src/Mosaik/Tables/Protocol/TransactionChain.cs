@@ -212,7 +212,7 @@ internal sealed class PendingTransaction
 }
 
 /// <summary>A row that an earlier transaction of a <see cref="TransactionChain"/> has written.</summary>
-internal sealed class PendingItem(RowWrite write, PendingTransaction transaction) : TableItem(Concatenate(write.SortKey, write.Content), revision: 0)
+internal sealed class PendingItem(RowWrite write, PendingTransaction transaction) : ArrayRow(Concatenate(write.SortKey, write.Content), revision: 0)
 {
     private readonly bool _hasLifetime = write.Lifetime != LifetimeKind.Unlimited;
 

@@ -1,3 +1,6 @@
+using System.Runtime.CompilerServices;
+using Mosaik.Collections.Protocol;
+
 namespace Mosaik.Tables.Protocol;
 
 /// <summary>
@@ -48,7 +51,7 @@ internal sealed class ValueTracker(TransactionAttempt attempt)
                 hasSavedCopy = true;
             else if (attempt.HasReplaced(read.Table, read.Item))
                 hasReplacedCopy = true;
-            else if (read.Inspector.IsModified(value, read.Stored))
+            else if (read.IsModified(value))
                 return new(MistakeKind.UnsavedChange, read.Inspector.Store);
         }
 
@@ -78,7 +81,7 @@ internal sealed class ValueTracker(TransactionAttempt attempt)
         foreach (var read in _reads)
         {
             if (read.Value is { } value && !saves.ContainsKey(value)
-                && writesOfCopies.Contains(attempt.FindLastWrite(read.Table, read.Item.KeyBytes)) && read.Inspector.IsModified(value, read.Stored))
+                && writesOfCopies.Contains(attempt.FindLastWrite(read.Table, read.Item.KeyBytes)) && read.IsModified(value))
             {
                 attempt.Suspect(new(MistakeKind.DiscardedCopy, read.Inspector.Store));
             }
@@ -96,6 +99,9 @@ internal readonly record struct TrackedRead(ulong Table, TableItem Item, object 
     public object? Value => Holder is IDecodedRow row ? row.DecodedValue : Holder;
 
     public ReadOnlySpan<byte> Stored => Item.GetPart(1);
+
+    [SkipLocalsInit]
+    public bool IsModified(object value) => Inspector.IsModified(value, Item.GetPart(1, stackalloc byte[StoredItem.BufferBytes]));
 }
 
 /// <summary>A value that a function has written.</summary>

@@ -32,7 +32,7 @@ internal sealed class JournalMachine : IRaftMachine, IBuiltInMachine
 
     public RestoreRule? RestoreRule => null;
 
-    public List<ReadOnlyMemory<byte>> CopiedValues { get; } = [];
+    public List<SharedValue> CopiedValues { get; } = [];
 
     public bool IsHousekeeping(ReadOnlySpan<byte> command) => false;
 

@@ -37,10 +37,11 @@ internal abstract class IndexEntry(TableItem row) : StoredItem
 
     private int IndexKeyLength => BinaryPrimitives.ReadUInt16LittleEndian(Data);
 
+    [SkipLocalsInit]
     public static IndexEntry Create(IndexDefinition definition, TableItem row)
     {
         var writer = new PostcardWriter(stackalloc byte[128]);
-        var kind = definition.WriteKey(row.KeyBytes, row.GetPart(1), ref writer);
+        var kind = definition.WriteKey(row.KeyBytes, row.GetPart(1, stackalloc byte[BufferBytes]), ref writer);
         var key = writer.Written;
         var length = HeaderBytes + key.Length + row.KeyBytes.Length;
         IndexEntry entry = length switch
@@ -62,14 +63,17 @@ internal abstract class IndexEntry(TableItem row) : StoredItem
     }
 
     /// <summary>Returns the memory that a row's entry would need, and whether its key is explicit, without creating the entry.</summary>
+    [SkipLocalsInit]
     public static int Measure(IndexDefinition definition, TableItem row, out bool isExplicit)
     {
         var writer = new PostcardWriter(stackalloc byte[128]);
-        definition.WriteKey(row.KeyBytes, row.GetPart(1), ref writer, out isExplicit);
+        definition.WriteKey(row.KeyBytes, row.GetPart(1, stackalloc byte[BufferBytes]), ref writer, out isExplicit);
         var length = HeaderBytes + writer.Position + row.KeyBytes.Length;
         writer.Dispose();
         return Overhead + length switch { <= 16 => 16, <= 24 => 24, <= 32 => 32, <= 48 => 48, <= MaxInlineBytes => MaxInlineBytes, _ => ArrayOverhead + length };
     }
+
+    public sealed override ReadOnlySpan<byte> GetPart(int index, Span<byte> buffer = default) => row.GetPart(index, buffer);
 
     private sealed class InlineEntry<TBuffer>(TableItem row) : IndexEntry(row)
         where TBuffer : unmanaged
