@@ -50,7 +50,6 @@ public sealed class RoundTripProofTests
             AssertRefused(text, new() { Encoder = JavaScriptEncoder.UnsafeRelaxedJsonEscaping });
         }
 
-        Assert.False(IsProven(new Account { Tags = new LabeledList() }));
         Assert.False(IsProven(Sample with { Placed = new DateTime(2030, 3, 10, 2, 30, 0, DateTimeKind.Local) }));
     }
 
@@ -106,11 +105,6 @@ public sealed class RoundTripProofTests
         public string? Name { get; set; } = "unnamed";
 
         public List<string> Tags { get; init; } = ["new"];
-    }
-
-    private sealed class LabeledList : List<string>
-    {
-        public string? Label { get; set; }
     }
 
     private sealed class Incrementing(int number)

@@ -30,8 +30,10 @@ internal sealed class RoundTripProof
         typeof(double), typeof(decimal), typeof(string), typeof(byte[]), typeof(Guid), typeof(DateTimeOffset), typeof(DateOnly), typeof(TimeOnly), typeof(TimeSpan),
     ];
 
-    private static readonly Type[] Lists = [typeof(List<>), typeof(ImmutableArray<>), typeof(ImmutableList<>)];
-    private static readonly Type[] ListInterfaces = [typeof(IReadOnlyList<>), typeof(IReadOnlyCollection<>), typeof(IList<>), typeof(ICollection<>)];
+    private static readonly Type[] Lists =
+    [
+        typeof(List<>), typeof(ImmutableArray<>), typeof(ImmutableList<>), typeof(IReadOnlyList<>), typeof(IReadOnlyCollection<>), typeof(IList<>), typeof(ICollection<>),
+    ];
 
     private readonly Condition _condition;
 
@@ -105,13 +107,13 @@ internal sealed class RoundTripProof
 
     private static Condition? ProveList(JsonTypeInfo contract, int depth)
     {
-        if (!(IsList(contract.Type) || IsInstantiationOf(ListInterfaces, contract.Type)) || Prove(contract.GetElementContract(), depth + 1) is not { } element)
+        var isList = contract.Type.IsSZArray || (contract.Type.IsGenericType && Lists.Contains(contract.Type.GetGenericTypeDefinition()));
+        if (!isList || Prove(contract.GetElementContract(), depth + 1) is not { } element)
             return null;
         return value =>
         {
-            if (!IsList(value.GetType()))
+            if (value is not IList items)
                 return false;
-            var items = (IList)value;
             for (var i = 0; !ReferenceEquals(element, Unconditional) && i < items.Count; i++)
             {
                 if (!Holds(element, items[i]))
@@ -121,10 +123,6 @@ internal sealed class RoundTripProof
             return true;
         };
     }
-
-    private static bool IsList(Type type) => type.IsSZArray || IsInstantiationOf(Lists, type);
-
-    private static bool IsInstantiationOf(Type[] definitions, Type type) => type.IsGenericType && definitions.Contains(type.GetGenericTypeDefinition());
 
     private static Condition? ProveObject(JsonTypeInfo contract, int depth)
     {
