@@ -15,14 +15,14 @@ namespace Mosaik.Primitives;
 /// </summary>
 /// <remarks>
 /// The proof covers built-in scalars, lists, and objects whose fields all belong to <see cref="VerbatimMembers"/>. Some risks depend on the
-/// value, so <see cref="Covers"/> still looks for them: a subclass, a local time, an undeclared enum value, and invalid UTF-16.
+/// value, so <see cref="Covers{T}"/> still looks for them: a subclass, a local time, an undeclared enum value, and invalid UTF-16.
 /// </remarks>
 internal sealed class RoundTripProof
 {
     // The limit also rejects recursive types, whose values can be too deep for the reader.
     private const int MaxDepth = 8;
 
-    private static readonly Condition Unconditional = static _ => true;
+    private static readonly Requirement Unconditional = static _ => true;
 
     private static readonly Type[] Scalars =
     [
@@ -35,20 +35,20 @@ internal sealed class RoundTripProof
         typeof(List<>), typeof(ImmutableArray<>), typeof(ImmutableList<>), typeof(IReadOnlyList<>), typeof(IReadOnlyCollection<>), typeof(IList<>), typeof(ICollection<>),
     ];
 
-    private readonly Condition _condition;
+    private readonly Requirement _requirement;
 
-    private RoundTripProof(Condition condition) => _condition = condition;
+    private RoundTripProof(Requirement requirement) => _requirement = requirement;
 
     /// <summary>What the proof requires of a value that is not null.</summary>
-    private delegate bool Condition(object value);
+    private delegate bool Requirement(object value);
 
     /// <summary>Returns the proof for a type, or null if each of its values must be verified.</summary>
     public static RoundTripProof? Find(JsonTypeInfo type)
     {
         try
         {
-            return HasPlainOptions(type.Options) && Prove(type.Options.FindContract(type.Type), depth: 0) is { } condition && type.IsDeserializable()
-                ? new(condition)
+            return HasPlainOptions(type.Options) && Prove(type.Options.FindContract(type.Type), depth: 0) is { } requirement && type.IsDeserializable()
+                ? new(requirement)
                 : null;
         }
         catch (Exception error) when (error is not OutOfMemoryException)
@@ -59,9 +59,9 @@ internal sealed class RoundTripProof
 
     /// <summary>Whether the proof applies to a value and its JSON. The serializer replaces invalid UTF-16 with U+FFFD.</summary>
     public bool Covers<T>(T value, ReadOnlySpan<byte> json) =>
-        json.IndexOf(@"\uFFFD"u8) < 0 && json.IndexOf("\uFFFD"u8) < 0 && (ReferenceEquals(_condition, Unconditional) || Holds(_condition, value));
+        json.IndexOf(@"\uFFFD"u8) < 0 && json.IndexOf("\uFFFD"u8) < 0 && (ReferenceEquals(_requirement, Unconditional) || Holds(_requirement, value));
 
-    private static bool Holds(Condition condition, object? value) => value is null || condition(value);
+    private static bool Holds(Requirement requirement, object? value) => value is null || requirement(value);
 
     // Native AOT cannot list the fields of a type.
     private static bool HasPlainOptions(JsonSerializerOptions options) => RuntimeFeature.IsDynamicCodeSupported && VerbatimMembers.HasStandardContracts(options)
@@ -79,7 +79,7 @@ internal sealed class RoundTripProof
     private static bool IsPlain(JsonNumberHandling? numbers, JsonObjectCreationHandling? creation) =>
         (numbers is null or JsonNumberHandling.Strict or JsonNumberHandling.AllowReadingFromString) && creation != JsonObjectCreationHandling.Populate;
 
-    private static Condition? Prove(JsonTypeInfo? contract, int depth)
+    private static Requirement? Prove(JsonTypeInfo? contract, int depth)
     {
         if (depth > MaxDepth || contract is not { PolymorphismOptions: null, OnSerializing: null, OnSerialized: null, OnDeserializing: null, OnDeserialized: null }
             || !IsPlain(contract.NumberHandling, contract.PreferredPropertyObjectCreationHandling))
@@ -98,14 +98,14 @@ internal sealed class RoundTripProof
     }
 
     // The converter may write names, and a naming policy can give two members the same name. The proof therefore tries each member once.
-    private static Condition ProveEnum(JsonTypeInfo contract)
+    private static Requirement ProveEnum(JsonTypeInfo contract)
     {
         var members = Enum.GetValuesAsUnderlyingType(contract.Type).Cast<object>().Select(number => Enum.ToObject(contract.Type, number))
             .Where(member => member.Equals(JsonSerializer.Deserialize(JsonSerializer.SerializeToUtf8Bytes(member, contract), contract))).ToHashSet();
         return members.Contains;
     }
 
-    private static Condition? ProveList(JsonTypeInfo contract, int depth)
+    private static Requirement? ProveList(JsonTypeInfo contract, int depth)
     {
         var isList = contract.Type.IsSZArray || (contract.Type.IsGenericType && Lists.Contains(contract.Type.GetGenericTypeDefinition()));
         if (!isList || Prove(contract.GetElementContract(), depth + 1) is not { } element)
@@ -124,23 +124,23 @@ internal sealed class RoundTripProof
         };
     }
 
-    private static Condition? ProveObject(JsonTypeInfo contract, int depth)
+    private static Requirement? ProveObject(JsonTypeInfo contract, int depth)
     {
         var type = contract.Type;
         var remainingFields = MemberStorage.GetMembers(type).OfType<FieldInfo>().Select(static field => (field.DeclaringType, field.Name)).ToHashSet();
-        List<(Func<object, object?> Get, Condition Condition)> members = [];
+        List<(Func<object, object?> Get, Requirement Requirement)> members = [];
         foreach (var property in contract.Properties.Where(static property => property is not { Get: null, Set: null, AssociatedParameter: null }))
         {
             if (property is not { Get: { } getter, ShouldSerialize: null, IsExtensionData: false } || property.GetIgnoreCondition() is not null
-                || !IsPlain(property.NumberHandling, property.ObjectCreationHandling) || Prove(property.GetValueContract(), depth + 1) is not { } condition)
+                || !IsPlain(property.NumberHandling, property.ObjectCreationHandling) || Prove(property.GetValueContract(), depth + 1) is not { } requirement)
                 return null;
             if (!contract.IsDeserialized(property))
                 continue; // a computed property has no data, and any other property leaves its field in remainingFields
             if (!VerbatimMembers.IsVerbatim(contract, property) || MemberStorage.FindBackingField(property.AttributeProvider as MemberInfo) is not { } field)
                 return null;
             remainingFields.Remove((field.DeclaringType, field.Name));
-            if (!ReferenceEquals(condition, Unconditional))
-                members.Add((getter, condition));
+            if (!ReferenceEquals(requirement, Unconditional))
+                members.Add((getter, requirement));
         }
 
         if (remainingFields.Count > 0 || type.IsExplicitLayout || !CanConstruct(contract))
@@ -149,9 +149,9 @@ internal sealed class RoundTripProof
         {
             if (value.GetType() != type)
                 return false;
-            foreach (var (get, condition) in members)
+            foreach (var (get, requirement) in members)
             {
-                if (!Holds(condition, get(value)))
+                if (!Holds(requirement, get(value)))
                     return false;
             }
 
