@@ -28,6 +28,11 @@ public sealed record GroupsOptions
     /// </summary>
     internal bool SharesConnections { get; init; } = true;
 
+    /// <summary>
+    /// The largest group that keeps a full mesh and announces each bond, because both are cheap at that size. Simulations lower the value.
+    /// </summary>
+    internal int MaxMeshSize { get; init; } = 8;
+
     /// <inheritdoc cref="NodePolicy"/>
     internal NodePolicy Policy { get; init; } = new();
 

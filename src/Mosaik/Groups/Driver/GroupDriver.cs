@@ -118,7 +118,7 @@ internal sealed partial class GroupDriver : IBondObserver
     /// <summary>The type layouts (serialization schemas) that the connected members have announced. Read only on the loop.</summary>
     public IEnumerable<Layout> PeerLayouts => _bonds.All.ToArray().Select(static bond => bond.Extension?.Layouts?.Data).OfType<Layout>();
 
-    // The bond manager reads the next five properties to describe this member in handshakes, and to check its peers.
+    // The bond manager reads the next six properties to describe this member in handshakes, and to check its peers.
     BondTraits IBondObserver.Traits => _core.BootstrapTraits; // flags that describe the Raft state
 
     MemberProfile IBondObserver.Profile => _core.Profile; // settings such as the zone
@@ -126,6 +126,8 @@ internal sealed partial class GroupDriver : IBondObserver
     HistoryClaim? IBondObserver.History => Gate?.Claim;
 
     LocalProgress IBondObserver.Progress => DefinitionDriver.GetProgress(_core, _context); // whether it has bootstrapped and has entries
+
+    PeerId? IBondObserver.Leader => _core.Leader;
 
     bool IBondObserver.IsResized => _core.IsResized; // earlier releases cannot read the log after a change of the voter count
 

@@ -271,7 +271,7 @@ internal sealed partial class BondManager
         SharedFrame? frame = null;
         foreach (var bond in All)
         {
-            if (bond == newBond || !TryMarkHintSent(bond.Link, newBond.Peer))
+            if (bond == newBond || ReliesOnGossip(bond.Peer) || !TryMarkHintSent(bond.Link, newBond.Peer))
                 continue;
             frame ??= BondMessage.CreateFrame(BondMessage.BondFormed, newBond.Peer.Bytes);
             bond.Send(frame, FrameKind.Message);
@@ -279,6 +279,11 @@ internal sealed partial class BondManager
 
         frame?.Release();
     }
+
+    // If every member announced every bond, the start of a group would have cubic cost. In a large group, gossip alone therefore delivers the
+    // members' entries. Rust nodes get all announcements, as their protocol specifies.
+    private bool ReliesOnGossip(SignedPeerEntry? receiver) => _membershipEvidence.Count >= _context.NodeContext.Options.MaxMeshSize
+        && receiver is { Entry.IsRustPeer: false } && !_context.Options.DisablesExtensions;
 
     /// <summary>
     /// Records that a member's peer entry is being sent on a link. Returns false if the caller should skip the entry: groups share connections,
@@ -293,8 +298,11 @@ internal sealed partial class BondManager
     {
         var entries = new List<SignedPeerEntry>();
         var remainingBytes = MaxHandshakeEntryBytes;
+        var listsOnlyLeader = ReliesOnGossip(_context.NodeContext.FindPeerEntry(link.RemoteId));
         foreach (var bond in All)
         {
+            if (listsOnlyLeader && bond.PeerId != _observer.Leader)
+                continue;
             if (bond.Peer.Bytes.Length > remainingBytes || !TryMarkHintSent(link, bond.Peer))
                 continue;
             remainingBytes -= bond.Peer.Bytes.Length;

@@ -2,6 +2,7 @@ using Mosaik.Groups.Protocol.Definitions;
 using Mosaik.Groups.Protocol.Histories;
 using Mosaik.Groups.Protocol.Raft;
 using Mosaik.Groups.Protocol.Raft.Voting;
+using Mosaik.Primitives;
 
 namespace Mosaik.Groups.Driver.Bonds;
 
@@ -22,6 +23,9 @@ internal interface IBondObserver
 
     /// <summary>Whether the local member has bootstrapped and has log entries.</summary>
     LocalProgress Progress { get; }
+
+    /// <inheritdoc cref="RaftCore.Leader"/>
+    PeerId? Leader { get; }
 
     /// <inheritdoc cref="RaftCore.IsResized"/>
     bool IsResized { get; }
