@@ -1,7 +1,9 @@
 using System.Collections;
 using System.Collections.Immutable;
 using System.Diagnostics.CodeAnalysis;
+using System.Runtime.CompilerServices;
 using Mosaik.Groups.Driver.Reporting;
+using Mosaik.Groups.Protocol.Raft.Meshing;
 using Mosaik.Primitives;
 
 namespace Mosaik.Groups;
@@ -14,9 +16,23 @@ namespace Mosaik.Groups;
 public sealed class GroupBonds : IReadOnlyCollection<Bond>
 {
     private readonly ObservedValue<Snapshot> _snapshot;
+    private volatile StrongBox<ImmutableArray<ListedMember>> _indirectMembers = new([]);
 
     internal GroupBonds(TaskScheduler scheduler, TimeProvider time) =>
         _snapshot = new ObservedValue<Snapshot>(new Snapshot([], 0), scheduler) { Clock = time };
+
+    /// <inheritdoc cref="MeshCore.IndirectMembers"/>
+    internal ImmutableArray<ListedMember> IndirectMembers { get => _indirectMembers.Value; set => _indirectMembers = new(value); }
+
+    /// <summary>The other members that are running: those with a bond, and the <see cref="IndirectMembers"/>.</summary>
+    internal IEnumerable<PeerId> Members => this.Select(static bond => bond.PeerId).Union(IndirectMembers.Select(static member => member.Peer));
+
+    /// <summary>The <see cref="Members"/> that are not learners. A member that announces no role counts too.</summary>
+    internal IEnumerable<PeerId> VotersAndStandbys => this.Where(static bond => bond.Connection.Extension is not { Role: GroupRole.Learner })
+        .Select(static bond => bond.PeerId).Union(IndirectMembers.Where(static member => member.CanVote).Select(static member => member.Peer));
+
+    /// <summary>Returns whether a peer is one of the <see cref="Members"/>.</summary>
+    internal bool HasMember(PeerId peer) => IndirectMembers.Any(member => member.Peer == peer) || Contains(peer);
 
     /// <summary>Sets the function that describes the group to waits on these conditions.</summary>
     internal void DescribeWaitsWith(Func<string> describe, GroupWaits waits) => (_snapshot.Describe, _snapshot.Waits) = (describe, waits);

@@ -13,6 +13,8 @@ internal sealed partial class GroupDriver
 
     private static readonly TimeSpan OperatorPollInterval = TimeSpan.FromMilliseconds(20), RepairStallTimeout = TimeSpan.FromMinutes(1);
 
+    private int _repairCount; // the running repairs, during which this member wants all bonds
+
     /// <summary>The parts of the member whose states the simulation compares. They may be used only on the loop or between its steps.</summary>
     public (RaftCore Core, IRaftMachine Machine, ISnapshotStore? Snapshots) Member => (_core, _components.Machine, _components.Sync?.SnapshotStore);
 
@@ -40,12 +42,27 @@ internal sealed partial class GroupDriver
     /// <remarks>A member that is its own source only saves its state, so that a restart does not apply the commands again.</remarks>
     public async Task<string?> RepairAsync(PeerId source)
     {
+        Interlocked.Increment(ref _repairCount);
+        try
+        {
+            return await ReplaceStateAsync(source).ConfigureAwait(false);
+        }
+        finally
+        {
+            Interlocked.Decrement(ref _repairCount);
+            _loop.Wake();
+        }
+    }
+
+    private async Task<string?> ReplaceStateAsync(PeerId source)
+    {
         if (source == _context.LocalId && HasSnapshots)
             return Status.Current is { IsOnline: true, Committed.IsZero: false } ? await SaveStateAsync().ConfigureAwait(false) : "this node has not caught up; try again";
         if (Status.Current.Core.IsLeader && !await StepDownAsync().ConfigureAwait(false))
             return "this node is its leader, and no other member has taken over";
 
-        // A former leader needs a moment to follow the new one.
+        // A member without a vote may have to dial the source. A former leader needs a moment to follow the new one.
+        await PollAsync(() => !Bonds.HasMember(source) || Bonds.Contains(source)).ConfigureAwait(false);
         var giveUpAt = _context.Now + StepDownTimeout;
         await PollAsync(() => _core.IsInSync || _context.Now >= giveUpAt).ConfigureAwait(false);
         var (failure, repairedCore) = ((string?)StoppedReason, _core);

@@ -34,6 +34,9 @@ internal static partial class GroupsLog
     [LoggerMessage(4012, LogLevel.Information, "Group {Group:N}: lost the connection to member {Peer:N}: {Code}.")]
     public static partial void BondLost(ILogger logger, GroupId group, PeerId peer, CloseCode code);
 
+    [LoggerMessage(9479, LogLevel.Debug, "Group {Group:N}: closed the connection to member {Peer:N}, because neither node is a voter.")]
+    public static partial void SpareBondClosed(ILogger logger, GroupId group, PeerId peer);
+
     [LoggerMessage(EventId = 4013, Message = "Group {Group:N}: could not connect to member {Peer:N}: {Problem}")]
     public static partial void DialFailed(ILogger logger, LogLevel level, GroupId group, PeerId peer, string problem);
 

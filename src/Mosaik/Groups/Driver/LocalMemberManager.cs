@@ -5,6 +5,7 @@ using Mosaik.Groups.Driver.Ports;
 using Mosaik.Groups.Protocol.Bootstrap;
 using Mosaik.Groups.Protocol.Definitions;
 using Mosaik.Groups.Protocol.Histories;
+using Mosaik.Groups.Protocol.Layouts;
 using Mosaik.Groups.Protocol.Lifecycle;
 using Mosaik.Groups.Protocol.Raft;
 using Mosaik.Groups.Protocol.Raft.Durability;
@@ -80,6 +81,8 @@ internal sealed class LocalMemberManager(
             Incarnation = context.Incarnation,
             InitialVoterCount = context.Safety.VoterCount,
             MaxBootstrapMembers = (context.Safety as Safety.MajorityProfile)?.Members ?? 0,
+            Release = context.RequiresQuorum ? GroupLayouts.HashRelease(context.Layouts?.Local, components.Settings.MaxLevel) : null,
+            MaxMeshSize = context.NodeContext.Options.MaxMeshSize,
         };
         var journal = _disk is not null && _definitions.Conflict is null && _lifecycle.MayOpenJournal
             ? await OpenJournalAsync(_disk, components, settings, shouldConvert: conversionTargetId == context.GroupId).ConfigureAwait(false)
@@ -132,7 +135,7 @@ internal sealed class LocalMemberManager(
         var conflict = ConfigurationConflict ?? context.Migrator?.FindSuspension();
 
         // The quota is asked last, because it reserves memory for the state that a connected member is about to fetch.
-        var suspension = _lifecycle.FindSuspension(conflict, IsRestoring, Journal?.Outage) ?? quota.CheckCapacity(bonds.All);
+        var suspension = _lifecycle.FindSuspension(conflict, IsRestoring, Journal?.Outage) ?? quota.CheckCapacity(bonds.All, bonds.PublicView.IndirectMembers);
         if (suspension != _lifecycle.Suspension)
             LogSuspension(suspension);
         _lifecycle.SetSuspension(suspension);

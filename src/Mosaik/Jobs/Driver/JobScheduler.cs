@@ -142,7 +142,7 @@ internal sealed class JobScheduler(JobDriver driver)
     // A stored schedule identifies the node that declared it by this hash.
     private static ulong Hash(PeerId peer) => LevelOneSchedules.Hash(peer.ToString(null, null));
 
-    private HashSet<ulong> GetConnectedMemberHashes() => [.. driver.Group.Bonds.Select(static bond => Hash(bond.PeerId))];
+    private HashSet<ulong> GetConnectedMemberHashes() => [.. driver.Group.Driver.Bonds.Members.Select(Hash)];
 
     private ScheduleSet ReadSchedules() => driver.Read(static replica => replica.GetSchedules());
 

@@ -1,9 +1,12 @@
+using System.Collections.Immutable;
+using Mosaik.Discovery;
 using Mosaik.Groups;
 using Mosaik.Groups.Driver;
 using Mosaik.Groups.Driver.Bonds;
 using Mosaik.Groups.Driver.Ports;
 using Mosaik.Groups.Protocol.Definitions;
 using Mosaik.Groups.Protocol.Raft;
+using Mosaik.Groups.Protocol.Raft.Meshing;
 using Mosaik.Primitives;
 using Mosaik.Quotas.Protocol;
 
@@ -36,6 +39,7 @@ internal sealed partial class GroupQuota(GroupContext context, NodeBudget budget
     private volatile MemberUsage[] _members = [];
     private volatile GroupSuspension? _suspension;
     private volatile bool _isLoading = true;
+    private (int BondCount, ImmutableArray<ListedMember> IndirectMembers, ImmutableSortedDictionary<PeerId, SignedPeerEntry>? Catalog) _memberSources;
     private MemberUsage? _leaderUsage;
     private PeerId? _leader;
     private bool _isOnline, _isLearner, _hasSettled, _haveVotersChanged;
@@ -89,9 +93,9 @@ internal sealed partial class GroupQuota(GroupContext context, NodeBudget budget
         Budget.IncomingState.Set(ref _incomingBytes, 0);
     }
 
-    public GroupSuspension? CheckCapacity(ReadOnlySpan<BondConnection> bonds)
+    public GroupSuspension? CheckCapacity(ReadOnlySpan<BondConnection> bonds, ImmutableArray<ListedMember> indirectMembers)
     {
-        RefreshMembers(bonds);
+        RefreshMembers(bonds, indirectMembers);
         var leaderSize = _leaderUsage?.Size ?? default;
         var mustFetch = !_isOnline && QuotaRules.IsFarBehind(_stateBytes, leaderSize.Memory);
 
@@ -126,15 +130,20 @@ internal sealed partial class GroupQuota(GroupContext context, NodeBudget budget
             + $"and its {resource} quota is {Usage.FormatBytes(quota)}; {fix}, or remove data";
     }
 
-    // Each member publishes its usage in its gossiped peer entry. The bond (connection) to the member holds that entry.
-    private void RefreshMembers(ReadOnlySpan<BondConnection> bonds)
+    // Each member publishes its usage in its gossiped peer entry. The bond (connection) to the member holds that entry. Without a
+    // bond, the catalog does.
+    private void RefreshMembers(ReadOnlySpan<BondConnection> bonds, ImmutableArray<ListedMember> indirectMembers)
     {
         var knownMembers = _members;
-        var isSame = bonds.Length == knownMembers.Length && !_haveVotersChanged;
+        var sources = (bonds.Length, indirectMembers, indirectMembers.IsEmpty ? null : context.Discovery.Driver.State.SignedEntries);
+        var isSame = sources == _memberSources && !_haveVotersChanged;
         for (var i = 0; isSame && i < bonds.Length; i++)
             isSame = ReferenceEquals(bonds[i].Peer, knownMembers[i].Entry) && CanVote(bonds[i]) == knownMembers[i].CanVote;
         if (!isSame)
-            (_members, _haveVotersChanged) = (Array.ConvertAll(bonds.ToArray(), ReadUsage), false);
+        {
+            _members = [.. Array.ConvertAll(bonds.ToArray(), ReadUsage), .. indirectMembers.Select(ReadUsage).OfType<MemberUsage>()];
+            (_memberSources, _haveVotersChanged) = (sources, false);
+        }
 
         // Use only the size that the leader reports, because a stale member may still hold removed data. A suspended replica has no
         // connections to members, so it reads the last known leader's reports from the discovery catalog.
@@ -153,6 +162,10 @@ internal sealed partial class GroupQuota(GroupContext context, NodeBudget budget
         HandlesFullDisk = bond.AnswersLagProbes, // every release has both or neither
         Name = bond.Extension?.Profile.Name,
     };
+
+    private MemberUsage? ReadUsage(ListedMember member) => context.NodeContext.FindPeerEntry(member.Peer) is { } entry
+        ? MemberUsage.FromPeerEntry(entry, context.GroupId) with { CanVote = member.CanVote, HandlesFullDisk = true, Name = $"{member.Peer:N}" }
+        : null;
 
     private MemberUsage? FindLeaderUsage()
     {

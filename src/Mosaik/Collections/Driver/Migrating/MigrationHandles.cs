@@ -1,5 +1,4 @@
 using Mosaik.Collections.Protocol.Migrating;
-using Mosaik.Groups;
 using Mosaik.Groups.Driver;
 using Mosaik.Groups.Protocol.Definitions;
 using Mosaik.Primitives;
@@ -21,7 +20,7 @@ internal sealed record MigrationHandles(CollectionReader Source, IMigrationProgr
     /// <param name="collection">The source or the target.</param>
     /// <param name="context">The local node's context.</param>
     /// <param name="includesUnbonded">
-    /// Whether to include peers that advertise the collection but have no bond (group connection) to this node. Such peers may have crashed
+    /// Whether to include peers that advertise the collection but have no bond (group connection) to this node or its leader. Such peers may have crashed
     /// long ago.
     /// </param>
     public List<PeerId> FindWritersWithoutMigration(CollectionInstance collection, GroupsContext context, bool includesUnbonded)
@@ -32,9 +31,7 @@ internal sealed record MigrationHandles(CollectionReader Source, IMigrationProgr
         var peersWithMigration = Progress.FindPeersWithMigration();
 
         // Earlier releases and Rust nodes advertise no role, so their groups are Inferred. Assume that they write.
-        var bondedWriters = collection.Group.Bonds
-            .Where(static bond => bond.Connection.Extension is not { Role: GroupRole.Learner })
-            .Select(static bond => (PeerId?)bond.PeerId);
+        var bondedWriters = collection.Group.Driver.Bonds.VotersAndStandbys.Select(static peer => (PeerId?)peer);
         var candidates = includesUnbonded ? advertisedGroups.Find(collection.Group.Definition, includeInferred: true) : [];
         var advertisedWriters = candidates
             .Where(group => group.Id == collection.Group.Id && !group.HasFlags(GroupStateFlags.Suspended))

@@ -249,7 +249,7 @@ internal sealed partial class BondManager
         var mayDial = !_isStopped && !_isDuplicateIdentity && !_context.IsSuspended;
         var isValidMember = evidence is { IsMember: true, HasValidTickets: true }; // HasValidTickets is null until the first validation
         var isTarget = mayDial && isValidMember && !_context.NodeContext.ExceedsMaxRtt(peer, rtt: null)
-            && _context.NodeContext.Cluster.IsPeerAllowed(evidence.Entry);
+            && _context.NodeContext.Cluster.IsPeerAllowed(evidence.Entry) && !_omittedPeers.Contains(peer);
         _dialTable.SetTarget(peer, isTarget, entryChanged, _context.Now);
         if (_bonds.TryGet(peer, out var bond))
         {

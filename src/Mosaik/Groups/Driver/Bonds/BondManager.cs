@@ -250,7 +250,10 @@ internal sealed partial class BondManager
 
     private void OnClosed(BondConnection bond)
     {
-        GroupsLog.BondLost(_context.Logger, _context.GroupId, bond.PeerId, bond.FinalCloseCode);
+        if (_omittedPeers.Contains(bond.PeerId))
+            GroupsLog.SpareBondClosed(_context.Logger, _context.GroupId, bond.PeerId);
+        else
+            GroupsLog.BondLost(_context.Logger, _context.GroupId, bond.PeerId, bond.FinalCloseCode);
         if (!_bonds.Remove(bond))
             return; // a newer bond has replaced this bond
         _observer.OnBondDown(bond);

@@ -33,6 +33,9 @@ internal sealed class LayoutGuard(GroupContext context, GroupLayouts localLayout
     /// <summary>The layout of the group's log entries: the local layout, merged with the compatible layouts on disk and on peers.</summary>
     public LayoutRecord Record { get; private set; } = new(localLayouts.Data);
 
+    /// <summary>The layouts of this release's own types.</summary>
+    public GroupLayouts Local => localLayouts;
+
     /// <summary>The type conflict that suspends this node, or null.</summary>
     public GroupSuspension? Conflict { get; private set; }
 

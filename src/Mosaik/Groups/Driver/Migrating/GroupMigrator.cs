@@ -178,8 +178,8 @@ internal sealed partial class GroupMigrator(IMigrationSource source, GroupContex
             return "this node is trying the conversion for its migration";
 
         // The old release keeps working until its last voter has stopped.
-        return source.Driver.Bonds.FirstOrDefault(bond => bond.Connection.Extension is not { Role: GroupRole.Learner } && !targetBonds.Contains(bond.PeerId)) is { } old
-            ? $"its migration starts when all replicas declare it, and {old.PeerId:N} does not yet"
+        return source.Driver.Bonds.VotersAndStandbys.Except(targetBonds.Members).ToList() is [var old, ..]
+            ? $"its migration starts when all replicas declare it, and {old:N} does not yet"
             : null;
     }
 

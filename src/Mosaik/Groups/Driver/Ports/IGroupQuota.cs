@@ -1,6 +1,8 @@
+using System.Collections.Immutable;
 using Mosaik.Groups.Driver.Bonds;
 using Mosaik.Groups.Protocol.Definitions;
 using Mosaik.Groups.Protocol.Raft;
+using Mosaik.Groups.Protocol.Raft.Meshing;
 
 namespace Mosaik.Groups.Driver.Ports;
 
@@ -20,7 +22,7 @@ internal interface IGroupQuota
     /// <remarks>
     /// A voter that already has the state is never suspended, even if it exceeds its quota, because the quorum may depend on that voter.
     /// </remarks>
-    GroupSuspension? CheckCapacity(ReadOnlySpan<BondConnection> bonds);
+    GroupSuspension? CheckCapacity(ReadOnlySpan<BondConnection> bonds, ImmutableArray<ListedMember> indirectMembers);
 
     /// <summary>Returns why <see cref="CheckCapacity"/> would refuse a state of this size, in the form "cause; fix". Null if the state fits.</summary>
     string? CheckStateSize(long stateBytes, long snapshotBytes);

@@ -129,7 +129,7 @@ internal sealed class GroupReadiness(GroupsContext context, GroupInstance group)
         var peers = context.Definitions.PeerDefinitionCache;
         var replicas = peers.Find(group.Driver.Context.Definition, includeInferred: false)
             .Where(member => member.Id == group.Id && member.HasFlags(GroupStateFlags.Voter) == canVote)
-            .Select(static member => member.Peer).OfType<PeerId>().Where(group.Driver.Bonds.Contains).ToList();
+            .Select(static member => member.Peer).OfType<PeerId>().Where(group.Driver.Bonds.HasMember).ToList();
         return (replicas.Count, replicas.Count(peers.IsLagging));
     }
 
@@ -164,6 +164,6 @@ internal sealed class GroupReadiness(GroupsContext context, GroupInstance group)
             AbsentVotersAreRunning = absentVoters.Count > 0 && absentVoters.TrueForAll(voter => catalog.GetSigned(voter) is not null),
         };
 
-        bool IsAbsent(PeerId peer) => peer != context.LocalId && !driver.Bonds.Contains(peer);
+        bool IsAbsent(PeerId peer) => peer != context.LocalId && !driver.Bonds.HasMember(peer);
     }
 }

@@ -31,6 +31,12 @@ internal sealed class TraceRecordSender(LocalNode node, GroupsContext context) :
                 droppedCount++;
         }
 
+        foreach (var member in members.IndirectMembers)
+        {
+            if (!TryEnqueue(member.Peer, record))
+                droppedCount++;
+        }
+
         return droppedCount;
     }
 

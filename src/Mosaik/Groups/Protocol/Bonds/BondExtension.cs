@@ -78,6 +78,7 @@ internal sealed record BondExtension(ulong Capabilities, GroupRole? Role, Incarn
     private const uint FeatureLevelsTlv = 8;
     private const uint NameTlv = 9;
     private const uint HostTlv = 10;
+    private const uint ReleaseTlv = 11;
     private const int MaxZoneBytes = 256;
     private const int InitialTlvBytes = (2 * (16 + Groups.Incarnation.Length)) + 16 + MaxZoneBytes; // two ids, a zone and some slack
 
@@ -183,6 +184,12 @@ internal sealed record BondExtension(ulong Capabilities, GroupRole? Role, Incarn
 
         if (profile.Host is { } host)
             tlvs.WriteTlv(HostTlv, Encoding.UTF8.GetBytes(host));
+        if (profile.Release is { } release)
+        {
+            tlvs.WriteUInt32(ReleaseTlv);
+            tlvs.WriteCount(sizeof(ulong));
+            BinaryPrimitives.WriteUInt64LittleEndian(tlvs.Take(sizeof(ulong)), release);
+        }
     }
 
     private static BondExtension? ReadTlvs(ReadOnlySpan<byte> bytes, ulong capabilities)
@@ -216,10 +223,12 @@ internal sealed record BondExtension(ulong Capabilities, GroupRole? Role, Incarn
             this with { Profile = Profile with { Levels = (max, active) } },
         ZoneTlv when value.Length <= MaxZoneBytes && Utf8.IsValid(value) =>
             this with { Profile = Profile with { Zone = Encoding.UTF8.GetString(value) } },
+        ReleaseTlv when value.Length == sizeof(ulong) =>
+            this with { Profile = Profile with { Release = BinaryPrimitives.ReadUInt64LittleEndian(value) } },
         LayoutsTlv => this with { Layouts = LayoutClaim.Decode(value) },
         HistoryTlv when HistoryClaim.Decode(value) is { } claim => this with { History = claim },
 
-        // The value failed its check above. An invalid name, host or start id is only ignored.
+        // The value failed its check above. An invalid name, host, release hash or start id is only ignored.
         RoleTlv or IncarnationTlv or DesiredVotersTlv or ZoneTlv or HistoryTlv or FeatureLevelsTlv => null,
         _ => this,
     };

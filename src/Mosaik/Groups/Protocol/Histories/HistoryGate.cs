@@ -31,7 +31,7 @@ internal sealed class HistoryGate(RaftCore core, GroupMember self, ILogStore log
 
     private GroupHistory? _history = storedHistory; // null until the local history has an id
     private UniqueId? _bootstrapEntryHash; // the hash of the first log entry, which becomes a new group's history id
-    private bool _hasApplicationWrites, _hasUnsentClaims;
+    private bool _hasApplicationWrites, _hasUnsentClaims, _lackedBonds;
 
     // Since when the group has continuously had a quorum; 0 while it has none. This keeps a later test restore from superseding a live group.
     private long _servingSinceUnixMs;
@@ -127,6 +127,9 @@ internal sealed class HistoryGate(RaftCore core, GroupMember self, ILogStore log
     public void EndStep(TimeSpan now, RaftEffects effects)
     {
         RefreshClaim(now, effects);
+        if (_lackedBonds && !core.LacksBonds)
+            Reevaluate(now, effects);
+        _lackedBonds = core.LacksBonds;
         var leader = FindLeader();
         if (!HasReachableQuorum)
             _servingSinceUnixMs = 0;
@@ -425,6 +428,8 @@ internal sealed class HistoryGate(RaftCore core, GroupMember self, ILogStore log
     {
         if (AllowsRaftTraffic(voter.Relation) || voter.Claim is not { History.FencedBy: null } claim)
             return false; // the voter has no other history, or that history is fenced
+        if (core.LacksBonds)
+            return false; // a standby with which this learner has omitted its bond may still have the local history
 
         // The arguments are swapped, so "Local" refers to the voter.
         var isVoterSuperseded = HistoryRule.Compare(claim, voter.Member, Claim, self) == HistoryRelation.LocalSuperseded;

@@ -1,3 +1,4 @@
+using System.IO.Hashing;
 using Mosaik.Postcard;
 using Mosaik.Postcard.Layouts;
 using Mosaik.Primitives;
@@ -43,6 +44,15 @@ internal sealed record GroupLayouts(Layout Data)
         if (commandType.Kind == NodeKind.Opaque)
             return null; // a custom converter hides the structure of the command type
         return new GroupLayouts(data) { Converters = builder.Converters, Query = GetLayout(queries), Result = GetLayout(results) };
+    }
+
+    /// <summary>Returns a hash that is equal on members that can read each other's commands, queries and results completely.</summary>
+    public static ulong HashRelease(GroupLayouts? layouts, int maxFeatureLevel)
+    {
+        var hash = new XxHash3(maxFeatureLevel);
+        foreach (var layout in (ReadOnlySpan<Layout?>)[layouts?.Data, layouts?.Query, layouts?.Result])
+            hash.Append(layout is null ? [0] : layout.Encoded.Span);
+        return hash.GetCurrentHashAsUInt64();
     }
 
     /// <summary>

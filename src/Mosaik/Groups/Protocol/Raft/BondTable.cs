@@ -12,6 +12,15 @@ internal sealed class BondTable
     /// <summary>The serial number of the most recently added bond, even if that bond has closed since.</summary>
     public long NewestBondNumber { get; private set; }
 
+    /// <summary>A value that changes whenever a bond is added or removed.</summary>
+    public (int Count, long NewestBondNumber) Version => (Count, NewestBondNumber);
+
+    /// <summary>
+    /// Whether running members are missing from this table, because their bonds were omitted. No decision may then rely on the absence of a
+    /// standby or a learner.
+    /// </summary>
+    public bool IsIncomplete { get; set; }
+
     /// <summary>Whether any connected member is known to have log entries.</summary>
     public bool AnyHasLog => _bonds.Exists(static bond => bond.HasLog);
 

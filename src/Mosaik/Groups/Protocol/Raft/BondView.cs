@@ -118,6 +118,12 @@ internal sealed class BondView(long number, GroupMember member, bool supportsExt
     /// </summary>
     public bool SharesBootstrap { get; set; }
 
+    /// <summary>Whether this node does not need the bond (<see cref="Meshing.MeshCore"/>).</summary>
+    public bool IsSpare { get; set; }
+
+    /// <summary>Whether the peer has declared that it does not need the bond.</summary>
+    public bool IsSpareForPeer { get; set; }
+
     public TimeSpan EstablishedAt { get; init; }
 
     /// <summary>The transport's estimate when the bond was established, if it had one.</summary>

@@ -22,7 +22,12 @@ internal sealed partial class RaftCore
 
     /// <summary>The voter count, zone, name and feature levels (state machine versions) that this node announces in a handshake.</summary>
     public MemberProfile Profile => _settings.IsMajorityMode
-        ? new(_settings.DesiredVoters, _settings.Zone, _settings.Name) { Host = _settings.Host, Levels = (_settings.MaxLevel, _log.ActiveLevel) }
+        ? new(_settings.DesiredVoters, _settings.Zone, _settings.Name)
+        {
+            Host = _settings.Host,
+            Levels = (_settings.MaxLevel, _log.ActiveLevel),
+            Release = _settings.Release,
+        }
         : default;
 
     /// <summary>

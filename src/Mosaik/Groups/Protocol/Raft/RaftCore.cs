@@ -42,7 +42,7 @@ namespace Mosaik.Groups.Protocol.Raft;
 /// <item><b>Continue.</b> Return the effects to their pool, terminate the group if they require it, and call <see cref="Advance"/> no
 /// later than <see cref="NextDeadline"/>.</item>
 /// </list>
-/// <para>The core does not open or close bonds, validate tickets or decode commands. An exception from the state machine or the log store
+/// <para>The core does not open bonds, validate tickets or decode commands. An exception from the state machine or the log store
 /// propagates and leaves the core unusable.</para>
 /// </remarks>
 internal sealed partial class RaftCore
@@ -111,6 +111,7 @@ internal sealed partial class RaftCore
         _syncProvider = _syncScheme.CreateProvider(this);
         _partitionTieBreak = new PartitionTieBreak(settings, _step, _bonds, _log, _bootstrapHistory, _syncProvider);
         _verifier = new(this, _step, _log, machine);
+        Mesh = new(settings, _step, _bonds, _log.Configs);
     }
 
     public RaftRole Role => (_leadership, _election) switch
@@ -228,6 +229,7 @@ internal sealed partial class RaftCore
             next = Min(next, Min(_callsAcrossLeaderTransfer.Deadline, _departure.Deadline));
             next = Min(next, CatchUp?.NextDeadline ?? TimeSpan.MaxValue);
             next = Min(next, _staleCopyDetector.GetNextDeadline(_term));
+            next = Min(next, Mesh.NextDeadline);
             return Min(next, Min(_syncProvider.NextDeadline, _verifier.NextDeadline));
         }
     }
@@ -328,6 +330,8 @@ internal sealed partial class RaftCore
         BeginInput(now, effects);
         if (State != RaftState.Terminated)
         {
+            UpdateMesh(); // first, because a leader postpones membership changes while it lacks bonds
+
             // TryFlush fails if the leader is no longer a voter.
             if (_leadership is { } leadership && !leadership.TryFlush(hasMoreCommands))
                 StepDownAsNonVoter();
@@ -396,6 +400,8 @@ internal sealed partial class RaftCore
             RaftMessageKind.Verify => _verifier.TryReceive(bond, message.Span),
             RaftMessageKind.LatencyProbe => _latencySurvey.TryReceiveProbe(bond, message.Span),
             RaftMessageKind.LatencyReport => _latencySurvey.TryReceiveReport(bond, message.Span),
+            RaftMessageKind.MemberList => Mesh.TryReceiveList(bond, message.Span[1..]),
+            RaftMessageKind.Spare => Mesh.TryReceiveSpare(bond, message.Span[1..]),
             RaftMessageKind.PreVote or RaftMessageKind.PreVoteGranted => TryHandlePreVote(bond, kind, message.Span),
             _ => false,
         };

@@ -22,6 +22,12 @@ internal sealed record RaftSettings
     /// <summary>A random id for this instance of the member's Raft state. It is generated when the node joins, or restored from disk.</summary>
     public required Incarnation Incarnation { get; set; }
 
+    /// <inheritdoc cref="MemberProfile.Release"/>
+    public ulong? Release { get; init; }
+
+    /// <inheritdoc cref="GroupsOptions.MaxMeshSize"/>
+    public int MaxMeshSize { get; init; }
+
     /// <summary>The n of <c>Majority(n)</c> with which the group was bootstrapped, or 0 in Available mode. It is part of the group id.</summary>
     public int InitialVoterCount { get; init; }
 

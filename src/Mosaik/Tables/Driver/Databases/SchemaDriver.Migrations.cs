@@ -127,14 +127,14 @@ internal sealed partial class SchemaDriver : IMigrationTargetOwner
             ? new(catalog.Version, [unneeded with { Access = TableAccess.Open }], [], [])
             : null;
 
-        bool IsHeld(UniqueId mark) => Marks.Contains(mark) || Marks.FindPeers(mark).OfType<PeerId>().Any(peer => bonds.Contains(peer));
+        bool IsHeld(UniqueId mark) => Marks.Contains(mark) || Marks.FindPeers(mark).OfType<PeerId>().Any(bonds.HasMember);
 
         // A later release has removed the migration, so it needs no seal, but it can write to the copy at any time.
         bool IsCopyInUse(DatabaseTableView table)
         {
             var (copies, declaredIds) = (registry.GetLineage(catalog).FindCopies(table.TableId), registry.DeclaredIds);
             return !copies.Exists(copy => declaredIds.Contains(copy.Id)) && copies.Exists(copy => Marks.FindPeers(PeerMarks.GetFamily(copy.Name, Instance.Options.Secret))
-                .Except(Marks.FindPeers(table.GetIdentity(copy.Id).Derive(table.Identity))).OfType<PeerId>().Any(peer => bonds.Contains(peer)));
+                .Except(Marks.FindPeers(table.GetIdentity(copy.Id).Derive(table.Identity))).OfType<PeerId>().Any(bonds.HasMember));
         }
     }
 }

@@ -166,7 +166,7 @@ internal sealed class Leadership
         if (isSealed == _log.Configs.IsSealed || _log.Configs is not { Level: >= ConfigEntry.SealLevel, Current: { } current })
             return;
         var isGroupChanging = _isTransferringLeadership || !IsConfigCommitted || current.Count != current.TargetSize;
-        if (isGroupChanging || !current.Contains(_settings.Member))
+        if (isGroupChanging || _bonds.IsIncomplete || !current.Contains(_settings.Member))
             return;
         if (!isSealed && !UnsealCoordinator.HaveAllVotersAgreed(current, _settings.Member, _bonds, _step.Now))
             return;

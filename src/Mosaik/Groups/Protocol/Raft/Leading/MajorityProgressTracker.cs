@@ -117,7 +117,9 @@ internal sealed class MajorityProgressTracker : ProgressTracker
 
     public override bool MayRelease(GroupMember member, bool isConfigCommitted) => _leavingVoterHandover.MayRelease(member, isConfigCommitted);
 
-    public override ConfigEntry? GetNextConfigChange(ulong commitIndex) => _voterReplacement.GetNextConfigChange(commitIndex, PlannedSwap);
+    // A leader that was promoted a moment ago may not see all standbys yet. It could choose the wrong one, or reduce or resize the voter set.
+    public override ConfigEntry? GetNextConfigChange(ulong commitIndex) =>
+        _bonds.IsIncomplete ? null : _voterReplacement.GetNextConfigChange(commitIndex, PlannedSwap);
 
     public override bool IsKeepingUp(BondView bond, ulong index) => _voterReplacement.IsResponsive(bond.Member) && _progress.GetMatchIndex(bond.Member) >= index;
 

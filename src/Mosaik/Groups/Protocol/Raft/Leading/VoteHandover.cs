@@ -49,7 +49,7 @@ internal sealed class VoteHandover(
             return true; // the member is in neither the current nor the committed voter set
 
         // A voter must stay while a membership change is running, or while a replacement or removal is still possible.
-        if (!isConfigCommitted || voterSet.Count > settings.GetTargetSize(voterSet))
+        if (!isConfigCommitted || bonds.IsIncomplete || voterSet.Count > settings.GetTargetSize(voterSet))
             return false;
         if (HasStandby(voterSet) || departure.Selection.FindVoterToDrop(voterSet) is not null)
             return false;

@@ -220,6 +220,8 @@ internal sealed class DepartureTracker(RaftSettings settings, StepContext step, 
     {
         if (!HasVote(settings.Member))
             return false;
+        if (bonds.IsIncomplete)
+            return true; // this node was promoted a moment ago, and its replacement may be among the members that it is still dialing
         if (IsMembershipChanging(voterSet) || ShouldPreserveQuorum || IsNeededByConnectedMember())
             return true;
         return Selection.ExpectsReplacement(settings.Member) || Selection.FindVoterToDrop(voterSet) is not null;

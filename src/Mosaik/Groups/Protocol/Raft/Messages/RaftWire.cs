@@ -156,4 +156,10 @@ internal enum RaftMessageKind : byte
 
     /// <summary>The sender's leadership preference, and how fast its disk is and its writes would be.</summary>
     LatencyReport = 74,
+
+    /// <summary>The members with which the leader has a bond. Sent only to members that announce a release hash.</summary>
+    MemberList = 75,
+
+    /// <summary>Declares whether the sender needs this bond. Sent only to members that announce a release hash.</summary>
+    Spare = 76,
 }

@@ -83,7 +83,7 @@ internal sealed class KnownMembers(RaftSettings settings, StepContext step, Bond
     public void OnBondDown(BondView bond)
     {
         _cachedVoters.Source = null;
-        if (!settings.IsMajorityMode || !bond.IsVoterOrStandby)
+        if (!settings.IsMajorityMode || !bond.IsVoterOrStandby || bond.IsSpare) // no member waits for the return of a spare bond
             return;
         var record = new VoterRecord(bond.Member, bond.Profile.Name ?? FindAbsent(bond.Member)?.Name, bond.IsDurable) { MaxLevel = bond.Profile.MaxLevel };
         _absentMembers.RemoveAll(entry => entry.Record.Member == bond.Member);

@@ -20,6 +20,11 @@ internal readonly record struct MemberProfile(int? DesiredVoters, string? Zone, 
     /// <summary>The machine on which the member runs, or null if it is unknown.</summary>
     public string? Host { get; init; }
 
+    /// <summary>
+    /// A hash of the member's types and of its highest feature level. Null for a member that always keeps the full mesh, as earlier releases do.
+    /// </summary>
+    public ulong? Release { get; init; }
+
     public int MaxLevel => Levels?.Max ?? 1;
 
     public int ActiveLevel => Levels?.Active ?? 1;
