@@ -26,6 +26,9 @@ internal sealed record RunOptions(long? Until = null, TextWriter? Log = null)
 {
     /// <summary>No step limit and no log.</summary>
     public static RunOptions Default { get; } = new();
+
+    /// <summary>Whether members without a vote omit their bonds with each other in groups of any size.</summary>
+    public bool IsSparse { get; init; }
 }
 
 /// <summary>The result of a run.</summary>

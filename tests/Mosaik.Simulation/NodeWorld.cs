@@ -55,6 +55,9 @@ internal abstract class NodeWorld : IDisposable
     /// <summary>Whether clients must stop.</summary>
     public bool IsStopping { get; protected set; }
 
+    /// <inheritdoc cref="RunOptions.IsSparse"/>
+    public bool IsSparse => _options.IsSparse;
+
     public bool IsLogging => _options.Log is not null;
 
     /// <summary>Announcements are rare, because their signatures are expensive.</summary>
@@ -186,6 +189,7 @@ internal abstract class NodeWorld : IDisposable
                 Tags = [.. tags],
                 IsObserver = options.Discovery.IsObserver,
             }, options.Discovery),
+            Groups = IsSparse ? options.Groups with { MaxMeshSize = 0 } : options.Groups,
             TimeProvider = options.TimeProvider == TimeProvider.System ? Time : options.TimeProvider,
             Scheduler = options.Scheduler == TaskScheduler.Default ? Scheduler : options.Scheduler,
             Random = _random.Stream($"node/{n}"),

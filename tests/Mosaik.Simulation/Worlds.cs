@@ -49,6 +49,7 @@ internal static class Worlds
         SelectionWorldKind.Choices, SelectionWorldKind.SilentVoter, SelectionWorldKind.CutOffVoter, SelectionWorldKind.PartlyConnectedVoter,
         new GroupMigrationsWorldKind(), new BestProducersWorldKind(), GroupScripts.Compaction, GroupScripts.SlowBond, StreamScripts.Stall,
         new ConvergenceWorld.Kind(),
+        new SparseWorld(new ConvergenceWorld.Kind()), new SparseWorld(new DisastersWorldKind()), new SparseWorld(new DeploymentsWorldKind()),
         .. VariantWorld.Of(
             new DiscoveryWorldKind(null, isMixed: true), new StreamsWorldKind(isMixed: true), new GroupsWorldKind(isMixed: true),
             new CollectionsWorldKind(CollectionsVariant.Plain), new CollectionsWorldKind(CollectionsVariant.Founding), new DisksWorldKind("voters"),

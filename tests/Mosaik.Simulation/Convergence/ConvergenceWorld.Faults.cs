@@ -27,6 +27,8 @@ internal sealed partial class ConvergenceWorld
             await _random.Pick(faults)();
         }
 
+        if (IsSparse && HasDisks && Violation is null)
+            await FailAllVotersAsync();
         IsQuiet = true;
         await disturbances;
         _lastFaultAt = Now;
@@ -67,6 +69,18 @@ internal sealed partial class ConvergenceWorld
         var victims = Array.FindAll(Running, instance => instance.Zone == zone);
         await Task.WhenAll(victims.Select(static victim => victim.CrashAsync(isHostRunning: false)));
         await DelayAsync(_random.Milliseconds(1000, 50_000));
+        await StartAsync(victims);
+    }
+
+    private async Task FailAllVotersAsync()
+    {
+        await WaitUntilWholeAsync();
+        Faults.Count(FaultKind.Crash);
+        var victims = Voters;
+        await Task.WhenAll(victims.Select(victim => victim.CrashAsync(isHostRunning: _random.OneIn(2))));
+        await UntilAsync(
+            () => Array.TrueForAll(Running, instance => Running.All(other => other == instance || instance.Bonds.Contains(other.Node.Local.Id))),
+            20, "a member without a leader finds all members", "the standbys are bonded with each other", PollInterval);
         await StartAsync(victims);
     }
 

@@ -13,6 +13,7 @@ internal sealed partial class ConvergenceWorld : NodeWorld
 {
     private const int MinInstances = 5, MaxInstances = 15;
     private const string Placed = "the placement is the desired one", Serves = "every instance serves", Rests = "nothing moves any more";
+    private const string Bonded = "only voters have all bonds";
 
     private static readonly TimeSpan ConvergenceTime = TimeSpan.FromMinutes(2), RestTime = TimeSpan.FromSeconds(60), PollInterval = TimeSpan.FromMilliseconds(250);
 
@@ -60,6 +61,7 @@ internal sealed partial class ConvergenceWorld : NodeWorld
 
         await DelayAsync(ConvergenceTime);
         CheckPlacement();
+        CheckBonds();
         var placement = DescribePlacement();
         await Task.WhenAll(Running.Select(instance => ExpectAsync(CheckServesAsync(instance), 5, Serves, $"{instance.Name} serves")));
         for (var end = Now + RestTime; Now < end && Violation is null; await DelayAsync(TimeSpan.FromSeconds(1)))
@@ -96,6 +98,21 @@ internal sealed partial class ConvergenceWorld : NodeWorld
         Require(Leader != _slow || _slow is null, "a slow leader is replaced", $"{_slow?.Name} still leads");
         if (PlacementOracle.FindBetter(Voters, Running, _slow) is { } better)
             Fail(Placed, $"the voters are {Join(Voters)}, but {Join(better)} would be better. {Describe()}");
+    }
+
+    private void CheckBonds()
+    {
+        var (running, voters) = (Running, Voters);
+        foreach (var instance in running)
+        {
+            var others = Array.FindAll(running, other => other != instance);
+            var isMesh = voters.Contains(instance) || running.Length <= instance.Node.Groups.Context.Options.MaxMeshSize;
+            var expected = isMesh ? others : voters;
+            Require(GetIds(expected).SetEquals(instance.Bonds.Select(static bond => bond.PeerId)), Bonded, $"{instance.Name} has {instance.Bonds.Count} bonds");
+            Require(GetIds(others).SetEquals(instance.Bonds.Members), "every member knows the running members", $"{instance.Name} knows other members");
+        }
+
+        static HashSet<PeerId> GetIds(Instance[] instances) => [.. instances.Select(static instance => instance.Node.Local.Id)];
     }
 
     private async Task CheckServesAsync(Instance instance)

@@ -1,6 +1,7 @@
 using System.Net;
 using Mosaik.Collections;
 using Mosaik.Functions;
+using Mosaik.Groups;
 using Mosaik.Groups.Protocol.Raft;
 using Mosaik.Storage.Driver;
 using Mosaik.Testing;
@@ -40,6 +41,8 @@ internal sealed class Instance(ConvergenceWorld world, int number, int zone, int
     public Caller<int, int> Caller => Running.Caller;
 
     public RaftStatus Status => Node.Groups.Drivers.Single().Status.Current.Core;
+
+    public GroupBonds Bonds => Node.Groups.Drivers.Single().Bonds;
 
     public bool IsServing => IsRunning && Node.CheckReadiness().IsReady && Status.IsOnline;
 

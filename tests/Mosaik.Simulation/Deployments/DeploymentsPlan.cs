@@ -5,10 +5,10 @@ namespace Mosaik.Simulation.Deployments;
 /// <summary>The properties of a run that do not change while it lasts.</summary>
 internal sealed record DeploymentsPlan
 {
-    public DeploymentsPlan(RandomSource random)
+    public DeploymentsPlan(RandomSource random, bool isSparse)
     {
-        Replicas = random.Pick<int?>(null, 1, 1, 3, 3, 3, 3, 3, 3, 3, 3, 5);
-        Pods = Replicas is { } voters ? voters + Math.Min(voters - 1, random.Pick(0, 0, 0, 1, 2)) : random.Pick(1, 2, 3, 3);
+        Replicas = isSparse ? 3 : random.Pick<int?>(null, 1, 1, 3, 3, 3, 3, 3, 3, 3, 3, 5);
+        Pods = Replicas is { } voters ? voters + Math.Min(voters - 1, isSparse ? 2 : random.Pick(0, 0, 0, 1, 2)) : random.Pick(1, 2, 3, 3);
         FirstStore = random.Pick(StoreKind.Map, StoreKind.Map, StoreKind.MachineWithLog, StoreKind.MachineWithSnapshots);
         HasSecondStore = random.OneIn(5);
         Operations = random.Pick(2, 2, 3);

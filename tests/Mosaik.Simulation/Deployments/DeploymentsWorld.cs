@@ -14,7 +14,7 @@ internal sealed partial class DeploymentsWorld : NodeWorld
     public DeploymentsWorld(ulong seed, RunOptions options)
         : base(seed, options)
     {
-        Plan = new DeploymentsPlan(RandomOf("plan"));
+        Plan = new DeploymentsPlan(RandomOf("plan"), IsSparse);
         _script = RandomOf("script");
         (Cluster, Clients, Outages) = (new Orchestrator(this), new Clients(this), new Outages(this));
         Transports.Links.Default = Links(Plan.MaxLatency, 0);

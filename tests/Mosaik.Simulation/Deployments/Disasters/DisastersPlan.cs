@@ -14,10 +14,10 @@ internal enum Volumes
 /// <summary>The properties of a run that do not change while it lasts. Large clusters are rare, because their cost grows quadratically.</summary>
 internal sealed record DisastersPlan
 {
-    public DisastersPlan(RandomSource random)
+    public DisastersPlan(RandomSource random, bool isSparse)
     {
         Replicas = random.Pick(1, 1, 1, 2, 2, 3, 3, 3, 3, 3, 3, 3, 4, 5);
-        Pods = Replicas + random.Pick(0, 0, 0, 0, 1, 2);
+        Pods = Replicas + (isSparse ? random.Pick(2, 3) : random.Pick(0, 0, 0, 0, 1, 2));
         Volumes = random.Pick(Volumes.All, Volumes.All, Volumes.None, Volumes.Mixed);
         Groups = random.OneIn(8) ? 2 : 1;
         Operations = random.Pick(1, 1, 1, 2, 2, 3);

@@ -26,7 +26,7 @@ internal sealed partial class DisastersWorld : NodeWorld
     public DisastersWorld(ulong seed, RunOptions options)
         : base(seed, options)
     {
-        (Plan, _script, _operator) = (new DisastersPlan(RandomOf("plan")), RandomOf("script"), new Operator(this));
+        (Plan, _script, _operator) = (new DisastersPlan(RandomOf("plan"), IsSparse), RandomOf("script"), new Operator(this));
         Ledgers = [.. _script.Shuffled(Enum.GetValues<GroupKind>()).Take(Plan.Groups).Select(kind => new Ledger(this, kind))];
         Transports.Links.Default = Links(Plan.MaxLatency, 0);
     }
