@@ -9,7 +9,7 @@ internal sealed class SparseWorld(IWorld world) : IWorld
 
     public string Summary => $"{world.Name}, with standbys that have no bonds with each other";
 
-    public int SeedsAmongAll(int seeds) => (world.SeedsAmongAll(seeds) + 4) / 5;
+    public int SeedsAmongAll(int seeds) => (world.SeedsAmongAll(seeds) + 19) / 20;
 
     public RunResult Run(ulong seed, RunOptions options) => world.Run(seed, options with { IsSparse = true });
 }

@@ -49,8 +49,10 @@ internal sealed class VoteHandover(
             return true; // the member is in neither the current nor the committed voter set
 
         // A voter must stay while a membership change is running, or while a replacement or removal is still possible.
-        if (!isConfigCommitted || bonds.IsIncomplete || voterSet.Count > settings.GetTargetSize(voterSet))
+        if (!isConfigCommitted || voterSet.Count > settings.GetTargetSize(voterSet))
             return false;
+        if (bonds.IsIncomplete)
+            return false; // a standby may be among the members that this leader is still dialing
         if (HasStandby(voterSet) || departure.Selection.FindVoterToDrop(voterSet) is not null)
             return false;
         if (voterSet.Members.Count(other => other != member && IsAvailableForQuorum(other)) >= configs.QuorumSize)
