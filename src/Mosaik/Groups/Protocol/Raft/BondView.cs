@@ -104,6 +104,12 @@ internal sealed class BondView(long number, GroupMember member, bool supportsExt
     /// <summary>On the leader, whether the peer was among the first voters to answer its last heartbeat. Reads ask those voters first.</summary>
     public bool IsInFastestQuorum { get; set; }
 
+    /// <summary>On the leader, the last index that the <see cref="Leading.CommitFeed"/> has sent. Null if the peer receives the broadcasts.</summary>
+    public LogIndex? FedIndex { get; set; }
+
+    /// <summary>On the leader, whether this fed peer is quiescent, which it remains while the leader and the voters are awake.</summary>
+    public bool IsResting { get; set; }
+
     /// <summary>On the leader, the last time at which the peer confirmed that it receives the leader's messages.</summary>
     public TimeSpan RespondedAt { get; set; }
 

@@ -66,6 +66,13 @@ internal sealed partial class RaftCore
             EndQuiescence();
     }
 
+    // Wake is valid only if the peer can quiesce. EndLeaderQuiescence has already woken the leader.
+    private bool OnWake(BondView bond)
+    {
+        _leadership?.OnWake(bond);
+        return bond.HasSharedHeartbeat;
+    }
+
     // These messages do not wake the leader: responses, which Quiescence.OnResponse handles, reports of disk progress or state hashes,
     // and latency probes.
     private void EndLeaderQuiescence(RaftMessageKind kind)

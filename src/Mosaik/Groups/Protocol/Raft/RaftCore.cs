@@ -395,7 +395,7 @@ internal sealed partial class RaftCore
             RaftMessageKind.ActivateLevel => OnActivateLevel(message.Span), // switches to a newer version of the state machine's behavior
             RaftMessageKind.Seal => OnSealRequest(bond, message.Span), // a sealed group is read-only for a migration
             RaftMessageKind.DurableWatermark => _staleCopyDetector.TryReceive(bond, message.Span, _term),
-            RaftMessageKind.Wake => bond.HasSharedHeartbeat, // EndLeaderQuiescence has handled it; valid only if the peer can quiesce
+            RaftMessageKind.Wake => OnWake(bond),
             RaftMessageKind.Leaving => _departure.TryReceive(bond, message.Span),
             RaftMessageKind.Verify => _verifier.TryReceive(bond, message.Span),
             RaftMessageKind.LatencyProbe => _latencySurvey.TryReceiveProbe(bond, message.Span),

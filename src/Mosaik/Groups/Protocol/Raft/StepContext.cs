@@ -29,6 +29,13 @@ internal sealed class StepContext(BondTable bonds)
     public void Send(BondView destination, SharedFrame frame, FrameKind kind = FrameKind.Message) =>
         Effects.Frames.Add(new OutgoingFrame(destination.Number, IsBroadcast: false, frame, kind));
 
+    /// <summary>Sends a frame that has further destinations. The caller keeps its reference.</summary>
+    public void SendShared(BondView destination, SharedFrame frame, FrameKind kind)
+    {
+        frame.AddReference();
+        Send(destination, frame, kind);
+    }
+
     public void Send(PeerId destination, SharedFrame frame, FrameKind kind = FrameKind.Message)
     {
         if (bonds.Find(destination) is { } bond)

@@ -25,6 +25,7 @@ internal sealed class Leadership
     private readonly Term _term;
     private readonly ProgressTracker _progress;
     private readonly Replicator _replicator;
+    private readonly CommitFeed _feed;
     private readonly QueuedCalls _calls;
     private readonly QueuedReads _reads;
     private readonly StepContext _step;
@@ -34,6 +35,7 @@ internal sealed class Leadership
     private PeerId? _preferredSuccessor;
     private TimeSpan? _transferDeadline; // null if the driver cancels the transfer
     private TimeSpan? _removedFromVoterSetAt;
+    private TimeSpan _nextCommitSampleAt;
 
     // The last entry of the log when the term started. In Majority mode, that is the term's first entry, which commits the earlier ones.
     private LogIndex _takeoverIndex;
@@ -57,9 +59,10 @@ internal sealed class Leadership
         _progress = progress;
         _departure = departure;
         _replicator = new Replicator(settings, step, bonds, log, tieBreak, term);
-        _calls = new QueuedCalls(settings, step, pendingCalls);
+        _feed = new CommitFeed(settings, step, bonds, log, _replicator, term);
+        _calls = new QueuedCalls(settings, step, pendingCalls, _feed);
         _reads = new QueuedReads(step, log);
-        Quiescence = new Quiescence(settings, step, bonds, log, progress, _replicator);
+        Quiescence = new Quiescence(settings, step, bonds, log, progress, _replicator, _feed);
         Quiescence.ClearResponses();
     }
 
@@ -95,7 +98,7 @@ internal sealed class Leadership
         {
             if (Quiescence.IsActive)
                 return TimeSpan.MaxValue;
-            var next = TimeMath.Min(_replicator.NextHeartbeatAt, _reads.Deadline);
+            var next = TimeMath.Min(TimeMath.Min(_replicator.NextHeartbeatAt, _feed.NextHeartbeatAt), _reads.Deadline);
             next = TimeMath.Min(next, _reads.GetBroadcastDeadline(_replicator.BroadcastRound));
             return next < _progress.StepDownDeadline ? next : _progress.StepDownDeadline;
         }
@@ -110,6 +113,9 @@ internal sealed class Leadership
     private bool HasCommittedPastConfig => _log.Committed.Index.Value > _log.Configs.LastIndex;
 
     private bool IsMembershipStable => _settings.IsMajorityMode && !IsTransferOrReleasePending && HasCommittedPastConfig && _progress.AreAllVotersPresent;
+
+    // While the voter set may change, any member may be needed for a quorum, so all members receive the uncommitted entries.
+    private VoterSet? VotersWhileFeeding => IsMembershipStable && IsConfigCommitted && _progress.IncludesLeader ? _log.Configs.Current : null;
 
     /// <summary>Sends the first messages of the term.</summary>
     public void Start()
@@ -201,7 +207,11 @@ internal sealed class Leadership
     {
         _progress.OnBondDown(bond);
         _reads.DropForwardedBy(bond);
+        _feed.OnBondDown(bond);
     }
+
+    /// <summary>Handles a member's request to resume its heartbeats.</summary>
+    public void OnWake(BondView bond) => _feed.Wake(bond);
 
     public void Resend(BondView to, LogCursor cursor) => _replicator.Resend(to, cursor);
 
@@ -225,7 +235,7 @@ internal sealed class Leadership
         var isBusy = QueuedCount > 0 || IsTransferOrReleasePending;
         if (isBusy || !Quiescence.TryBegin())
             _replicator.BroadcastHeartbeat();
-        _progress.OnHeartbeat(_log.Committed.Index.Value);
+        SampleCommitIndex();
         return true;
     }
 
@@ -239,6 +249,9 @@ internal sealed class Leadership
         AdvanceCommit();
         if (!TryChangeConfig())
             return false;
+
+        if (_feed.HasMembers && !Quiescence.IsActive && VotersWhileFeeding is null)
+            _feed.Stop();
 
         // 1. A new read waits until a quorum confirms this leader by answering its next message (a ReadIndex round). To save messages, ask
         // only the fastest quorum: the voters that answered earlier rounds first. If those are not known, ask all members.
@@ -272,6 +285,7 @@ internal sealed class Leadership
         if (_step.Now >= _reads.GetBroadcastDeadline(_replicator.BroadcastRound))
             _replicator.BroadcastHeartbeat();
         ReleaseLeavingMembers();
+        AdvanceFeed();
         return true;
     }
 
@@ -293,6 +307,7 @@ internal sealed class Leadership
     /// <summary>Fails the queued calls and queries when leadership ends, or redirects them to the successor after a transfer.</summary>
     public void StepDown()
     {
+        _feed.OnSteppingDown();
         if (_isTransferringLeadership)
         {
             _calls.RedirectAll();
@@ -314,9 +329,29 @@ internal sealed class Leadership
             quorumIndex = _progress.MinMatchIndex;
         }
 
+        _feed.OnCommitting(new LogIndex(quorumIndex));
         _log.CommitUpTo(quorumIndex, _progress);
         if (_reads.Count > 0 && !_progress.UsesReadIndex && !IsTakingOver)
             _reads.RespondToAll();
+    }
+
+    private void AdvanceFeed()
+    {
+        if (Quiescence.IsActive)
+            return;
+        _feed.SendHeartbeatIfDue();
+        if (!_replicator.HasUnannouncedCommit && VotersWhileFeeding is { } voters)
+            _feed.AddNonVoters(voters);
+
+        // A busy leader sends no heartbeats, and a fed standby never has the current commit index. It can only reach an earlier sample.
+        if (_feed.HasMembers && _step.Now >= _nextCommitSampleAt)
+            SampleCommitIndex();
+    }
+
+    private void SampleCommitIndex()
+    {
+        _progress.OnHeartbeat(_log.Committed.Index.Value);
+        _nextCommitSampleAt = _step.Now + _settings.HeartbeatInterval;
     }
 
     /// <summary>
@@ -374,6 +409,7 @@ internal sealed class Leadership
 
     private void AppendConfigOrNoOpEntry(ReadOnlyMemory<byte> bytes)
     {
+        _feed.Stop();
         var previous = _log.Last;
         var entry = new LogEntry(_term, bytes);
         if (!_log.TryAppend(entry))

@@ -10,7 +10,8 @@ namespace Mosaik.Groups.Protocol.Raft.Leading;
 /// <param name="settings">The group's settings.</param>
 /// <param name="step">Collects the messages to send and the results for local callers.</param>
 /// <param name="pendingCalls">Takes over the appended calls that wait for their commit.</param>
-internal sealed class QueuedCalls(RaftSettings settings, StepContext step, PendingCalls pendingCalls)
+/// <param name="feed">Sends the entries of a forwarded call to a caller that the broadcast skips.</param>
+internal sealed class QueuedCalls(RaftSettings settings, StepContext step, PendingCalls pendingCalls, CommitFeed feed)
 {
     private readonly List<QueuedCall> _calls = [];
     private readonly List<ReadOnlyMemory<byte>> _commands = []; // the commands of all calls, in the order of _calls
@@ -125,6 +126,8 @@ internal sealed class QueuedCalls(RaftSettings settings, StepContext step, Pendi
             previous = assignedRange.End.Value;
             if (call.Token is not { } token)
             {
+                if (call.Sender is not null)
+                    feed.OnCallAppended(call.Sender);
                 if (call is { RequestId: { } id, Sender: { } caller })
                     step.Send(caller, RaftFrames.EncodeForwardCommandAck(id, assignedRange));
             }

@@ -6,7 +6,8 @@ namespace Mosaik.Groups.Protocol.Raft.Leading;
 /// Suspends an idle leader's Raft heartbeats while all members have the whole log. Liveness is then checked with the connection-level
 /// heartbeat that all groups share (docs/protocol/groups.md#idle-groups). A bond is the connection to one member.
 /// </summary>
-internal sealed class Quiescence(RaftSettings settings, StepContext step, BondTable bonds, RaftLog log, ProgressTracker progress, Replicator replicator)
+internal sealed class Quiescence(
+    RaftSettings settings, StepContext step, BondTable bonds, RaftLog log, ProgressTracker progress, Replicator replicator, CommitFeed feed)
 {
     public bool IsActive { get; private set; }
 
@@ -52,6 +53,7 @@ internal sealed class Quiescence(RaftSettings settings, StepContext step, BondTa
             return false;
 
         replicator.BeginQuiescence();
+        feed.BeginQuiescence();
         IsActive = true;
         return true;
     }
@@ -67,12 +69,16 @@ internal sealed class Quiescence(RaftSettings settings, StepContext step, BondTa
         IsActive = false;
         ClearResponses();
         replicator.BroadcastHeartbeat();
+        feed.EndQuiescence();
     }
 
-    /// <summary>Requires every member to respond again before the next quiescence.</summary>
+    /// <summary>Requires the members to respond again before the next quiescence, except those that still rest and are in contact.</summary>
     public void ClearResponses()
     {
         foreach (var bond in bonds)
-            bond.ReportedIndex = null;
+        {
+            if (!bond.IsResting || step.Now >= bond.RespondedAt + settings.ElectionTimeout)
+                bond.ReportedIndex = null;
+        }
     }
 }

@@ -9,21 +9,29 @@ namespace Mosaik.Groups.Protocol.Raft.Leading;
 /// <summary>
 /// Sends the leader's AppendEntries messages, including heartbeats. New entries are broadcast once over the bonds, which are the reliable
 /// connections to the other members (docs/protocol/groups.md#leading). Some members may run the Rust implementation, which lacks this
-/// library's protocol extensions.
+/// library's protocol extensions. Broadcasts skip the members that the <see cref="CommitFeed"/> serves.
 /// </summary>
 internal sealed class Replicator(RaftSettings settings, StepContext step, BondTable bonds, RaftLog log, PartitionTieBreak partitionTieBreak, Term term)
 {
-    private const int EntryOverhead = 20; // the bytes reserved per entry in a message, in addition to its payload
+    public const int EntryOverhead = 20; // the bytes reserved per entry in a message, in addition to its payload
 
     private ulong _announcedCommit = log.Committed.Index.Value;
     private bool _isHeartbeatRequested;
 
     public TimeSpan NextHeartbeatAt { get; private set; }
 
+    /// <summary>
+    /// Followers with pre-vote may use a short election timeout, so they get at least four heartbeats per timeout. The configured interval
+    /// cannot be lowered for this purpose, because it is hashed into the group id.
+    /// </summary>
+    public TimeSpan HeartbeatInterval => settings.BaseElectionTimeout / 4 < settings.HeartbeatInterval && bonds is { Count: > 0, AllSupportPreVote: true }
+        ? settings.BaseElectionTimeout / 4
+        : settings.HeartbeatInterval;
+
     /// <summary>The round (sequence number) of the last message. Followers echo it, which confirms leadership for ReadIndex reads.</summary>
     public ulong Round { get; private set; }
 
-    /// <summary>The last round that was sent to all members.</summary>
+    /// <summary>The last round that was sent to all voters.</summary>
     public ulong BroadcastRound { get; private set; }
 
     /// <summary>Whether the commit index has advanced since the last broadcast.</summary>
@@ -135,13 +143,22 @@ internal sealed class Replicator(RaftSettings settings, StepContext step, BondTa
     // Only a broadcast postpones the next heartbeat, because a message to one member does not reach the others.
     private void Broadcast(SharedFrame frame, FrameKind kind)
     {
-        step.Broadcast(frame, kind);
-        NextHeartbeatAt = step.Now + settings.HeartbeatInterval;
+        if (bonds.Any(static bond => bond.FedIndex is not null))
+        {
+            foreach (var bond in bonds)
+            {
+                if (bond.FedIndex is null)
+                    step.SendShared(bond, frame, kind);
+            }
 
-        // Followers with pre-vote may use a short election timeout, so send at least four heartbeats per timeout. HeartbeatInterval itself
-        // cannot be lowered for this purpose, because it is hashed into the group id.
-        if (settings.BaseElectionTimeout / 4 < settings.HeartbeatInterval && bonds is { Count: > 0, AllSupportPreVote: true })
-            NextHeartbeatAt = step.Now + (settings.BaseElectionTimeout / 4);
+            frame.Release();
+        }
+        else
+        {
+            step.Broadcast(frame, kind);
+        }
+
+        NextHeartbeatAt = step.Now + HeartbeatInterval;
         _announcedCommit = log.Committed.Index.Value;
         BroadcastRound = Round;
         _isHeartbeatRequested = false;
