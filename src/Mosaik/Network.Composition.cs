@@ -338,10 +338,11 @@ public sealed partial class Network
             _ = Local.Findings.Register(() => ClusterRequirements.FindMissingClusterId(this, section));
         var reportsHealth = _options.ReportsHealth || _options.PrometheusEndpoint is not null;
         AddIsolationReporter(reportsHealth);
-        if (reportsHealth)
+        var healthExchange = reportsHealth ? new HealthExchange(Local) : null;
+        if (healthExchange is not null)
         {
             var meter = MosaikDiagnostics.GetMeter(_options.MeterFactory);
-            Local.StartBackgroundTask(new HealthReporter(Local, _monitor.CreateWatcher, meter, CreateLogger("Health")).RunAsync);
+            Local.StartBackgroundTask(new HealthReporter(Local, _monitor.CreateWatcher, healthExchange, meter, CreateLogger("Health")).RunAsync);
             if (_options.Replicas > 1)
                 Local.WaitingLogLevel = LogLevel.Information; // the health reporter already warns about long waits for replicas
         }
@@ -351,7 +352,7 @@ public sealed partial class Network
             Local.ActivePeerConnected = peerNames.RequestName;
         if (!_options.SharesStatus)
             return;
-        Local.Router.Register(WireProtocol.Status, new StatusHandler(NetworkId, source, Local.Links));
+        Local.Router.Register(WireProtocol.Status, new StatusHandler(NetworkId, source, Local.Links, healthExchange));
         Local.Router.Register(WireProtocol.Cluster, new ClusterHandler(Groups)); // serves requests to repair or export a group
     }
 }

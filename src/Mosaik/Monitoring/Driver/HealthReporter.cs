@@ -9,22 +9,19 @@ using Mosaik.Waiting;
 namespace Mosaik.Monitoring.Driver;
 
 /// <summary>Runs the evaluation of <c>mosaik status</c> in the background, and publishes the result to the log and the metrics.</summary>
-internal sealed partial class HealthReporter(LocalNode node, Func<WatchSettings, Watcher> createWatcher, Meter meter, ILogger logger)
+internal sealed partial class HealthReporter(LocalNode node, Func<WatchSettings, Watcher> createWatcher, HealthExchange exchange, Meter meter, ILogger logger)
 {
     /// <summary>Limits the label combinations, because peers supply the codes that identify findings (problems and notices).</summary>
     private const int MaxSeries = 256;
 
-    private static readonly TimeSpan Interval = TimeSpan.FromSeconds(5);
-
-    // Every node runs this evaluation permanently, so it polls rarely, and only the peers with which this node shares a group.
+    // This evaluation runs permanently, so it polls rarely, and only the peers with which this node shares a group.
     private static readonly WatchSettings Settings = new()
     {
-        Interval = Interval,
-        MaxRefreshInterval = Interval,
+        Interval = HealthExchange.Interval,
+        MaxRefreshInterval = HealthExchange.Interval,
         IncludesSelf = true,
         ProbesPeers = false,
         PollsOnlyMembers = true,
-        MaxPolledNodes = 32,
     };
 
     private readonly GuardedGauge _levelGauge = meter.CreateGauge<long>("mosaik.health.level", null, "0 if the network is healthy, 1 if degraded, 2 if unhealthy.");
@@ -39,11 +36,11 @@ internal sealed partial class HealthReporter(LocalNode node, Func<WatchSettings,
         {
             try
             {
-                await delayTimer.WaitAsync(Interval, node.Termination).ConfigureAwait(false);
-                var watcher = createWatcher(Settings);
+                await delayTimer.WaitAsync(Settings.Interval, node.Termination).ConfigureAwait(false);
+                var watcher = createWatcher(Settings with { HealthExchange = exchange });
                 await using var disposal = watcher.ConfigureAwait(false);
                 while (true)
-                    Publish((await watcher.WaitForNextAsync(node.Termination).ConfigureAwait(false)).Health);
+                    Publish(exchange.Combine((await watcher.WaitForNextAsync(node.Termination).ConfigureAwait(false)).Health));
             }
             catch (Exception error)
             {
@@ -52,6 +49,7 @@ internal sealed partial class HealthReporter(LocalNode node, Func<WatchSettings,
 
                 // Without an evaluation, the metrics must not keep reporting the last result.
                 LogFailed(logger, error);
+                exchange.OnFailed();
                 var failure = new Problem(Level.Degraded, Summary: "", Cause: "", Impact: "", Fix: "") { Code = "check-failed" };
                 RecordMetrics(new HealthAssessment([failure]));
             }

@@ -1,4 +1,5 @@
 using Mosaik.Monitoring.Protocol;
+using Mosaik.Monitoring.Protocol.Analysis;
 using Mosaik.Monitoring.Protocol.Details;
 using Mosaik.Networking;
 using Mosaik.Networking.Driver;
@@ -25,11 +26,23 @@ internal sealed class StatusClient(LocalNode node, TimeSpan patience = default)
         node.Links.TimeProvider, RequestTimeout, "Connecting", peer.Id,
         token => node.OpenLinkAsync(WireProtocol.Status, peer, node.Termination, token), cancellationToken);
 
-    public async ValueTask<NodeFigures> RequestAsync(Link link, StatusRequest request, CancellationToken cancellationToken)
+    public ValueTask<NodeFigures> RequestAsync(Link link, StatusRequest request, CancellationToken cancellationToken) =>
+        RequestAsync(link, request, offer: null, cancellationToken);
+
+    /// <summary>Requests a report, and gives the peer this node's health assessment if the peer wants it.</summary>
+    public async ValueTask<NodeFigures> RequestAsync(Link link, StatusRequest request, SharedAssessment? offer, CancellationToken cancellationToken)
     {
+        if (offer is not null)
+            request = request with { Offer = offer.Flags };
         using var deadline = new Deadline(node.Links.TimeProvider, RequestTimeout, "The status exchange", link.RemoteId, null, cancellationToken);
         await link.SendRawAsync(request.Encode(node.NetworkId), deadline).ConfigureAwait(false);
         var response = await link.ReceiveAsync(deadline).ConfigureAwait(false);
+        if (offer is not null && response.Span.SequenceEqual(SharedAssessment.FindingsRequest.Span))
+        {
+            await link.SendRawAsync(offer.EncodeFindings(), deadline).ConfigureAwait(false);
+            response = await link.ReceiveAsync(deadline).ConfigureAwait(false);
+        }
+
         return StatusCodec.TryDecode(response.Span, link.RemoteId, out var report)
             ? report
             : throw link.Receiver.AbortUndecodable(new DecodeError("invalid status report", 0));

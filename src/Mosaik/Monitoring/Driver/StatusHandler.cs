@@ -1,4 +1,5 @@
 using Mosaik.Monitoring.Protocol;
+using Mosaik.Monitoring.Protocol.Analysis;
 using Mosaik.Monitoring.Protocol.Details;
 using Mosaik.Networking;
 using Mosaik.Networking.Driver;
@@ -9,8 +10,10 @@ using Mosaik.Waiting;
 namespace Mosaik.Monitoring.Driver;
 
 /// <summary>Serves status reports: one response per request, until the client stops sending requests.</summary>
-internal sealed class StatusHandler(NetworkId network, StatusSource source, LinkContext context) : IProtocolHandler
+internal sealed class StatusHandler(NetworkId network, StatusSource source, LinkContext context, HealthExchange? health = null) : IProtocolHandler
 {
+    private const int MaxRequestBytes = 2 * UniqueId.Length; // a request is the network id plus a few bytes
+
     /// <summary>The minimum time between two responses on a connection.</summary>
     public static readonly TimeSpan MinInterval = TimeSpan.FromMilliseconds(100);
 
@@ -30,7 +33,7 @@ internal sealed class StatusHandler(NetworkId network, StatusSource source, Link
         // On a graceful shutdown, notify the client directly. The client could otherwise miss the gossiped leave notification and report a
         // crash. Cancellation callbacks run in reverse registration order, so this callback runs before the link is closed.
         await using var departure = termination.UnsafeRegister(_ => NotifyDeparture(link), null).ConfigureAwait(false);
-        link.Receiver.MaxPayload = 2 * UniqueId.Length; // a request is the network id plus a few bytes
+        link.Receiver.MaxPayload = MaxRequestBytes;
         var request = await link.ReceiveAsync(firstRequestDeadline).ConfigureAwait(false);
         var delayTimer = new Signal(context.Scheduler, context.TimeProvider); // never set, so each wait lasts until its timeout
         while (true)
@@ -42,10 +45,30 @@ internal sealed class StatusHandler(NetworkId network, StatusSource source, Link
             }
 
             using var deadline = new Deadline(context.TimeProvider, IdleTimeout, "The status exchange", link.RemoteId, null, termination);
-            await link.SendRawAsync(CreateResponse(StatusRequest.Read(request.Span[UniqueId.Length..])), deadline).ConfigureAwait(false);
+            var statusRequest = StatusRequest.Read(request.Span[UniqueId.Length..]);
+            await ReceiveAssessmentAsync(link, statusRequest.Offer, deadline).ConfigureAwait(false);
+            await link.SendRawAsync(CreateResponse(statusRequest), deadline).ConfigureAwait(false);
             await delayTimer.WaitAsync(MinInterval, termination).ConfigureAwait(false);
             request = await link.ReceiveAsync(deadline).ConfigureAwait(false);
         }
+    }
+
+    private async ValueTask ReceiveAssessmentAsync(Link link, AssessmentOffer offer, Deadline deadline)
+    {
+        var isFromVoter = offer.HasFlag(AssessmentOffer.FromVoter);
+        if (health is null || !offer.HasFlag(AssessmentOffer.Present) || !health.Accepts(link.RemoteId, isFromVoter))
+            return;
+        var assessment = new HealthAssessment([]);
+        if (offer.HasFlag(AssessmentOffer.HasFindings))
+        {
+            link.Receiver.MaxPayload = WireProtocol.Status.MaxInboundPayload;
+            await link.SendRawAsync(SharedAssessment.FindingsRequest, deadline).ConfigureAwait(false);
+            var findings = await link.ReceiveAsync(deadline).ConfigureAwait(false);
+            assessment = SharedAssessment.DecodeFindings(findings.Span) ?? throw link.Receiver.AbortUndecodable(new DecodeError("invalid health findings", 0));
+            link.Receiver.MaxPayload = MaxRequestBytes;
+        }
+
+        health.OnAssessment(link.RemoteId, new SharedAssessment(isFromVoter, assessment));
     }
 
     private void NotifyDeparture(Link link)

@@ -34,6 +34,9 @@ internal sealed class StatusPoller(
     private TimeSpan? _rtt;
     private bool _isOutageRecorded;
 
+    /// <summary>Supplies the assessment that is offered with each request. Null unless the background health evaluation polls.</summary>
+    public HealthExchange? HealthExchange { get; init; }
+
     /// <summary>The network path to the peer and its round-trip time, as of the last response.</summary>
     public (TransportAddress? Path, TimeSpan? Rtt) LastPath
     {
@@ -123,7 +126,7 @@ internal sealed class StatusPoller(
             {
                 while (true)
                 {
-                    var report = await _client.RequestAsync(link, createRequest(), token).ConfigureAwait(false);
+                    var report = await _client.RequestAsync(link, createRequest(), HealthExchange?.Offer, token).ConfigureAwait(false);
                     var keepOpen = onReport(report);
                     OnResponse(hasNoStatus: false, link.Connection.RemoteAddress, link.Rtt);
                     if (!keepOpen)

@@ -15,6 +15,9 @@ internal sealed record WatchSettings
     /// <summary>Whether to poll only the peers that share a group with the local node.</summary>
     public bool PollsOnlyMembers { get; init; }
 
+    /// <summary>With <see cref="PollsOnlyMembers"/>, omits the members that another node evaluates. Null polls all members.</summary>
+    public HealthExchange? HealthExchange { get; init; }
+
     /// <summary>Whether the network overview includes the local node. True for dashboards and health checks inside an application.</summary>
     public bool IncludesSelf { get; init; }
 

@@ -142,7 +142,8 @@ internal sealed class Watcher : IAsyncDisposable
         }
 
         var peers = _discovery.Catalog.Peers.OrderBy(static peer => peer.Id).ToList();
-        var selectedIds = (_settings.PollsOnlyMembers ? SelectMembers(peers) : peers).Select(static peer => peer.Id).ToHashSet();
+        var localReport = ReadLocalReport();
+        var selectedIds = (_settings.PollsOnlyMembers ? SelectMembers(peers, localReport) : peers).Select(static peer => peer.Id).ToHashSet();
         foreach (var removedId in _polledPeers.Keys.Where(id => !selectedIds.Contains(id)).Order().ToList())
         {
             _polledPeers.Remove(removedId, out var polledPeer);
@@ -154,7 +155,6 @@ internal sealed class Watcher : IAsyncDisposable
             var poller = selectedIds.Contains(peer.Id) ? EnsurePoller(peer) : null;
             return new PeerObservation(peer.Entry, poller?.GetReachability(), _node.PathTo(peer.Id), peer.Rtt);
         });
-        var localReport = ReadLocalReport();
         if (_settings.IncludesSelf)
         {
             var alwaysReachable = new PollReachability(ResponseTimeout).WithResponse(now);
@@ -182,13 +182,17 @@ internal sealed class Watcher : IAsyncDisposable
     }
 
     /// <summary>
-    /// Selects from the peers that share a Raft group with this node, starting after this node's id and wrapping around. Each node thus
-    /// polls different peers, which spreads the load in a large cluster and leaves no member unwatched.
+    /// Selects from the peers that share a Raft group with this node, starting after this node's id and wrapping around. If there are more
+    /// members than a node may poll, each node thus polls different peers, which leaves no member unwatched.
     /// </summary>
-    private IEnumerable<PeerInfo> SelectMembers(List<PeerInfo> sortedPeers) => sortedPeers
-        .Where(peer => peer.Groups.Any(_discovery.Driver.Local.Entry.Groups.Contains))
-        .OrderBy(peer => peer.Id.CompareTo(_node.Id) < 0) // a stable sort that moves the lower ids to the end
-        .Take(_settings.MaxPolledNodes);
+    private IEnumerable<PeerInfo> SelectMembers(List<PeerInfo> sortedPeers, NodeFigures localReport)
+    {
+        var members = sortedPeers
+            .Where(peer => peer.Groups.Any(_discovery.Driver.Local.Entry.Groups.Contains))
+            .OrderBy(peer => peer.Id.CompareTo(_node.Id) < 0) // a stable sort that moves the lower ids to the end
+            .ToList();
+        return (_settings.HealthExchange?.SelectPeers(localReport, members) ?? members).Take(_settings.MaxPolledNodes);
+    }
 
     /// <summary>Gets or starts the poller of a peer. Returns null if too many peers are being polled.</summary>
     private StatusPoller? EnsurePoller(PeerInfo peer)
@@ -205,7 +209,7 @@ internal sealed class Watcher : IAsyncDisposable
             if (_polledPeers.Count >= _settings.MaxPolledNodes)
                 return null;
             var timing = new PollTiming(_settings.Interval, ReconnectInterval, ResponseTimeout, _settings.Patience);
-            var poller = new StatusPoller(_node, peer.Id, timing, () => CreateRequest(peer.Id), OnReport);
+            var poller = new StatusPoller(_node, peer.Id, timing, () => CreateRequest(peer.Id), OnReport) { HealthExchange = _settings.HealthExchange };
             _polledPeers[peer.Id] = polledPeer = new PolledPeer(poller, peer.Entry);
             polledPeer.Poller.Start();
         }

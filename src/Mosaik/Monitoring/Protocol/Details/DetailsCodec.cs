@@ -249,7 +249,7 @@ internal static class DetailsCodec
     }
 
     // A finding is a health problem that the node has diagnosed itself.
-    private static void Write(ref PostcardWriter writer, Finding finding)
+    public static void Write(ref PostcardWriter writer, Finding finding)
     {
         WriteText(ref writer, finding.Code);
         writer.WriteUInt32((uint)finding.Level);
@@ -258,7 +258,7 @@ internal static class DetailsCodec
         WriteOptionalId(ref writer, finding.Group is { } group ? group.AsSpan() : []);
     }
 
-    private static Finding ReadFinding(ref PostcardReader reader) => new(
+    public static Finding ReadFinding(ref PostcardReader reader) => new(
         Code: reader.ReadText(), (FindingLevel)reader.ReadNumber(max: (long)FindingLevel.Unhealthy),
         Summary: reader.ReadText(MaxLongTextLength), Cause: reader.ReadText(MaxLongTextLength),
         Impact: reader.ReadText(MaxLongTextLength), Fix: reader.ReadText(MaxLongTextLength))

@@ -14,8 +14,11 @@ namespace Mosaik.Monitoring.Protocol.Details;
 [StructLayout(LayoutKind.Auto)]
 internal readonly record struct StatusRequest(StatusDepth Depth, TimeSpan ProbeDuration = default, ulong LastEventSequence = 0)
 {
-    private const byte SectionTag = 0xd0;
+    private const byte SectionTag = 0xd0, OfferTag = 0xd1;
     private const uint MaxProbeSeconds = 120;
+
+    /// <summary>Describes the health assessment that the client offers, if any.</summary>
+    public AssessmentOffer Offer { get; init; }
 
     /// <summary>Decodes the bytes after the network id. Missing or unrecognized data is treated as a request for the basic report.</summary>
     public static StatusRequest Read(ReadOnlySpan<byte> bytes)
@@ -26,7 +29,10 @@ internal readonly record struct StatusRequest(StatusDepth Depth, TimeSpan ProbeD
         if (!reader.TryReadByte(out var depth) || !reader.TryReadUInt32(out var seconds) || !reader.TryReadUInt64(out var lastEventSequence))
             return default;
         var supportedDepth = (StatusDepth)Math.Min(depth, (byte)StatusDepth.Details);
-        return new StatusRequest(supportedDepth, TimeSpan.FromSeconds(Math.Min(seconds, MaxProbeSeconds)), lastEventSequence);
+        return new StatusRequest(supportedDepth, TimeSpan.FromSeconds(Math.Min(seconds, MaxProbeSeconds)), lastEventSequence)
+        {
+            Offer = reader.Unread is [OfferTag, var flags, ..] ? (AssessmentOffer)flags : AssessmentOffer.None,
+        };
     }
 
     public byte[] Encode(NetworkId network)
@@ -39,8 +45,25 @@ internal readonly record struct StatusRequest(StatusDepth Depth, TimeSpan ProbeD
         writer.WriteByte((byte)Depth);
         writer.WriteUInt32((uint)Math.Min(ProbeDuration.TotalSeconds, MaxProbeSeconds));
         writer.WriteUInt64(LastEventSequence);
+        if (Offer != AssessmentOffer.None)
+        {
+            writer.WriteByte(OfferTag);
+            writer.WriteByte((byte)Offer);
+        }
+
         return writer.ToArrayAndDispose();
     }
+}
+
+[Flags]
+internal enum AssessmentOffer : byte
+{
+    None = 0,
+    Present = 1,
+    FromVoter = 2,
+
+    /// <summary>The assessment is not empty, so a node that wants it must ask for the findings.</summary>
+    HasFindings = 4,
 }
 
 internal enum StatusDepth : byte
