@@ -342,6 +342,41 @@ public sealed class SnapshotTests
         _cluster.Mesh();
     }
 
+    [Theory]
+    [InlineData("C", 2, 1), InlineData("BC", 3, 2)]
+    public void A_busy_source_is_avoided_unless_all_near_sources_are_busy(string busySources, int mostSaves, int fewestSaves)
+    {
+        foreach (var name in VoterCluster.Names("ABC"))
+            Join(name, voters: 3, tail: 1, isVoter: true);
+        _cluster.Mesh();
+        Elect("A");
+        Execute("A", 5);
+
+        // The other voters request snapshots, and never read them.
+        var request = new StateMessage.Request(TransferId: 7).ToFrame().Payload[1..].ToArray();
+        foreach (var source in VoterCluster.Names(busySources))
+        {
+            foreach (var other in VoterCluster.Names("ABC").Where(name => name != source))
+                _cluster.Inject(other, source, request);
+        }
+
+        // No time passes, so the new member does not back off.
+        _cluster.DeliverAll();
+        Join("D", voters: 3, tail: 1);
+        foreach (var name in VoterCluster.Names("CBA"))
+            _cluster.Bond(name, "D");
+        for (var turn = 0; turn < 10; turn++)
+        {
+            _cluster.DeliverAll();
+            foreach (var name in VoterCluster.Names("BC"))
+                _cluster.Advance(name, TimeSpan.Zero);
+        }
+
+        AssertEqual();
+        int[] saves = [_stores["B"].Saves, _stores["C"].Saves];
+        Assert.Equal((0, mostSaves, fewestSaves), (_stores["A"].Saves, saves.Max(), saves.Min()));
+    }
+
     private void Join(string name, int voters, int tail, bool isVoter = false)
     {
         var store = _stores[name] = new Store(() => _cluster[name].Machine);

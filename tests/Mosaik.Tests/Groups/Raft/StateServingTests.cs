@@ -30,6 +30,23 @@ public sealed class StateServingTests
         Assert.Equal([.. Enumerable.Range(1, Pieces - 1), -1], Numbers());
     }
 
+    [Fact]
+    public void A_busy_source_refuses_each_member_only_once()
+    {
+        var (leader, late) = (Start("A"), Start("B"));
+        ClusterNode[] others = [Start("C"), Start("D")];
+        _cluster.Mesh();
+        _cluster.TimeOut("A");
+        _cluster.Settle();
+        _cluster.Execute("A", "something is committed");
+        _cluster.Settle();
+
+        _cluster.Turn(leader, [.. others.Append(late).Select(static node => RequestEvent(node, new StateMessage.Request(Transfer)))]);
+        Assert.IsType<StateMessage.Unavailable>(Assert.Single(Answers()));
+        _cluster.Turn(leader, RequestEvent(late, new StateMessage.Request(Transfer)));
+        Assert.IsType<StateMessage.Offer>(Assert.Single(Answers()));
+    }
+
     private static ClusterEvent RequestEvent(ClusterNode from, StateMessage question)
     {
         var message = question.ToFrame().Payload[1..].ToArray();

@@ -37,6 +37,7 @@ internal sealed class StateCatchUp : CatchUp
     private readonly IStateStore _store;
     private readonly TermHistory _termHistory; // the last index of each term in the local log
     private readonly SortedSet<PeerId> _failedSources = [];
+    private readonly SortedSet<PeerId> _busySources = []; // each has refused once, and accepts the next request if it was only busy
     private readonly ChunkAssembler _chunks = new();
     private Phase _phase = Phase.BackingOff;
     private TimeSpan _deadline;
@@ -120,6 +121,7 @@ internal sealed class StateCatchUp : CatchUp
                 }
 
                 _offer = offer;
+                _busySources.Remove(_source); // the source may refuse again if this transfer fails
                 SendRequest(Phase.ConfirmingSnapshot, Leader.Peer, new StateMessage.CompareRequest(offer.Cursor, offer.Lineage));
                 break;
             case StateMessage.Chunk chunk when BelongsToTransfer(sender, chunk.TransferId) && _phase == Phase.ReceivingSnapshot:
@@ -128,8 +130,7 @@ internal sealed class StateCatchUp : CatchUp
                 OnChunk(chunk);
                 break;
             case StateMessage.Unavailable refusal when BelongsToTransfer(sender, refusal.TransferId):
-                _failedSources.Add(_source);
-                StartComparison();
+                OnRefused();
                 break;
             case null:
                 return false;
@@ -139,6 +140,18 @@ internal sealed class StateCatchUp : CatchUp
     }
 
     private bool BelongsToTransfer(BondView sender, ulong id) => IsTransferActive && sender.Peer == _source && id == _transferId;
+
+    private void OnRefused()
+    {
+        if (_phase == Phase.RequestingSnapshot && Host.RepairSource is null && _busySources.Add(_source))
+        {
+            RequestSnapshot();
+            return;
+        }
+
+        _failedSources.Add(_source);
+        StartComparison();
+    }
 
     private void StartComparison()
     {
@@ -177,8 +190,8 @@ internal sealed class StateCatchUp : CatchUp
         }
     }
 
-    private PeerId? ChooseSource() =>
-        SnapshotSources.Choose([.. Host.Bonds.Where(bond => !_failedSources.Contains(bond.Peer))], Leader.Peer, Host.Settings.Zone, Host.Random);
+    private PeerId? ChooseSource() => SnapshotSources.Choose(
+        [.. Host.Bonds.Where(bond => !_failedSources.Contains(bond.Peer))], Leader.Peer, Host.Settings.Zone, Host.Random, _busySources);
 
     private void RequestSnapshot()
     {

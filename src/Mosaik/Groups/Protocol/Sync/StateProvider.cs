@@ -21,10 +21,13 @@ internal sealed class StateProvider(ISyncHost host, IStateStore store, RetainedT
     // A log of this size takes seconds on a long path with packet loss, and many new members would all fetch it from the leader.
     private const long LargeLogBytes = 2 * 1024 * 1024;
 
+    private const int BusyTransferCount = 2;
+
     private static readonly TimeSpan IdleTimeout = TimeSpan.FromMinutes(2);
 
     private readonly LogReplayProvider _entryProvider = new(host);
     private readonly SortedDictionary<PeerId, Transfer> _transfers = [];
+    private readonly HashSet<PeerId> _refusedAsBusy = []; // at most one entry per bond
     private readonly ChunkRequestQueue<ulong> _chunkRequests = new(host); // serves one chunk per event loop iteration, so the group cannot stall
 
     public override TermHistory? Terms => termHistory;
@@ -79,6 +82,7 @@ internal sealed class StateProvider(ISyncHost host, IStateStore store, RetainedT
     {
         EndTransfer(bond.Peer);
         _chunkRequests.RemoveRequests(bond);
+        _refusedAsBusy.Remove(bond.Peer);
     }
 
     public override void Advance(TimeSpan now)
@@ -120,11 +124,13 @@ internal sealed class StateProvider(ISyncHost host, IStateStore store, RetainedT
     {
         EndTransfer(sender.Peer);
         if (!host.IsOnline || host.Committed.Index.IsZero || (host.Settings.IsMajorityMode && host.CommittedConfigEntry is null)
-            || host.TryDeferSnapshot(sender.Peer))
+            || TryRefuseAsBusy(sender.Peer) || host.TryDeferSnapshot(sender.Peer))
         {
             Send(sender, new StateMessage.Unavailable(id));
             return;
         }
+
+        _refusedAsBusy.Remove(sender.Peer);
 
         // A fetching store transfers snapshots by its own mechanism, so only a description of where to fetch the snapshot is sent.
         var reader = store is IFetchingStore fetchingStore ? fetchingStore.CreateOffer() : store.Save();
@@ -134,6 +140,9 @@ internal sealed class StateProvider(ISyncHost host, IStateStore store, RetainedT
             Terms = termHistory.Last == host.Committed ? termHistory : null,
         });
     }
+
+    // A member that asks again has found no better source, and must not starve.
+    private bool TryRefuseAsBusy(PeerId requester) => _transfers.Count >= BusyTransferCount && _refusedAsBusy.Add(requester);
 
     private void SendNextChunk(BondView sender, ulong id)
     {
