@@ -487,6 +487,7 @@ public sealed partial class NetworkGroups
             IsVoter = options.Role != GroupRole.Learner,
             HeartbeatInterval = consensus.HeartbeatInterval,
             MayQuiesce = true, // an idle leader may pause its Raft heartbeats
+            FeedsNonVoters = true,
             Heap = new()
             {
                 MaxBufferBytes = context.NodeContext.Memory.MaxCatchUpBufferBytes,

@@ -5,7 +5,7 @@ namespace Mosaik.Tests.Groups.Raft;
 /// <summary>A, B and C are the voters, and A leads. D and E are standbys.</summary>
 public sealed class CommitFeedTests
 {
-    private readonly VoterCluster _group = new("ABC", static (_, settings) => settings with { MaxBatchCommands = 2 });
+    private readonly VoterCluster _group = new("ABC", static (_, settings) => settings with { FeedsNonVoters = true, MaxBatchCommands = 2 });
 
     public CommitFeedTests()
     {

@@ -80,6 +80,9 @@ internal sealed record RaftSettings
     /// </summary>
     public bool MayQuiesce { get; init; }
 
+    /// <summary>Whether the leader sends members without a vote only committed entries (<see cref="Leading.CommitFeed"/>).</summary>
+    public bool FeedsNonVoters { get; init; }
+
     /// <summary>The minimum time without a leader before a node campaigns.</summary>
     public TimeSpan ElectionTimeout { get => _electionTimeout + TimeoutExtension; init => _electionTimeout = value; }
 

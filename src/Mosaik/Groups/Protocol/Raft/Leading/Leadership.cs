@@ -340,7 +340,7 @@ internal sealed class Leadership
         if (Quiescence.IsActive)
             return;
         _feed.SendHeartbeatIfDue();
-        if (!_replicator.HasUnannouncedCommit && VotersWhileFeeding is { } voters)
+        if (_settings.FeedsNonVoters && !_replicator.HasUnannouncedCommit && VotersWhileFeeding is { } voters)
             _feed.AddNonVoters(voters);
 
         // A busy leader sends no heartbeats, and a fed standby never has the current commit index. It can only reach an earlier sample.
