@@ -1,6 +1,8 @@
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;
+using Mosaik.Groups;
 using Mosaik.Hosting.Driver;
+using Mosaik.Hosting.Settings;
 using Mosaik.Jobs;
 
 namespace Mosaik.Hosting;
@@ -8,7 +10,7 @@ namespace Mosaik.Hosting;
 /// <content>Registers work queues.</content>
 public sealed partial class MosaikBuilder
 {
-    /// <summary>Registers a durable <see cref="WorkQueue{T}"/> for background jobs or events. It requires <c>Mosaik:Replicas</c>.</summary>
+    /// <summary>Registers a durable <see cref="WorkQueue{T}"/> for background jobs or events. Its members require <c>Mosaik:Replicas</c>.</summary>
     /// <remarks>Each module can call this method with the same name. The calls share one queue, and their callbacks apply in order.</remarks>
     /// <typeparam name="T">The type of the jobs' payload.</typeparam>
     /// <param name="name">The name of the queue, which is also its service key.</param>
@@ -35,7 +37,7 @@ public sealed partial class MosaikBuilder
 
             // Queues share this section with collections. The last argument names a collection setting that is not rejected as unknown.
             var options = Bind(starter, section, new WorkQueueOptions { Format = ReadFormat(starter, section) }, "IgnoreLateWrites");
-            options = registration.Configurations.Aggregate(options, static (current, configure) => configure(current) ?? current);
+            options = Configure(options);
             options.Validate();
 
             // Declare the local workers' consumer groups when opening the queue, so that those groups also receive jobs that are enqueued
@@ -45,9 +47,18 @@ public sealed partial class MosaikBuilder
             foreach (var source in registration.HeaderSources)
                 queue.HeaderSource += headers => source(starter.Services, headers);
             return queue;
-        });
-        var component = _registration.Components[^1]; // the queue, which Add has just appended
-        Services.AddSingleton<IHostedService>(provider => new WorkQueueService<T>(provider, _registration, component, registration));
+        }, (component, _) => component with { IsClient = IsClient });
+        var added = _registration.Components[^1]; // the queue, which Add has just appended
+        Services.AddSingleton<IHostedService>(provider => new WorkQueueService<T>(provider, _registration, added, registration));
         return registration;
+
+        WorkQueueOptions Configure(WorkQueueOptions options) =>
+            registration.Configurations.Aggregate(options, static (current, configure) => configure(current) ?? current);
+
+        bool IsClient(IServiceProvider provider)
+        {
+            var section = provider.GetRequiredKeyedService<NodeStarter>(_registration.ServiceKey).Section.GetSection("Collections").GetSection(name);
+            return Configure(section.Bind(new WorkQueueOptions(), "IgnoreLateWrites", "Format")).Role == GroupRole.Client;
+        }
     }
 }

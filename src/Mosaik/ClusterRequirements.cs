@@ -20,6 +20,9 @@ internal sealed class ClusterRequirements(NetworkOptions options, bool isHosted,
     private readonly string? _fileSystem = isDevelopment || options.DataDirectory is null ? null : FindFileSystem(options.DataDirectory);
     private readonly (string Text, bool HasBackup)? _backupRisk = isDevelopment ? null : FindBackupRisk(options);
 
+    /// <summary>Whether the settings meet all requirements for groups whose data must survive restarts.</summary>
+    public bool AllowsDurableGroups => FindProblems(hasDurableGroups: true).All(problem => options.Allow.HasFlag(problem.Allowance));
+
     /// <summary>Returns the allowance that is required to put the data directory on this file system.</summary>
     public static Allowances GetRequiredAllowance(string? fileSystem) => fileSystem switch
     {

@@ -15,6 +15,7 @@ using Mosaik.Functions.Driver;
 using Mosaik.Groups;
 using Mosaik.Groups.Driver;
 using Mosaik.Jobs;
+using Mosaik.Jobs.Driver.Clients;
 using Mosaik.Mainline;
 using Mosaik.Mdns.Driver;
 using Mosaik.Monitoring;
@@ -296,7 +297,7 @@ public sealed partial class Network
         context.BackupPort = _options.ParseBackupSettings() is { } backup ? new NodeBackup(_groups, backup) { CreateAdjuster = Tables.Driver.QueueRestore.Create } : null;
         var services = new ServiceRegistry(_groups);
         _collections = new NetworkCollections(services, Streams, CreateLogger("Collections"));
-        _groups.BeforeLeaving = services.PrepareToLeaveAsync;
+        _groups.BeforeLeaving = () => Task.WhenAll(services.PrepareToLeaveAsync(), Jobs.FlushClientsAsync());
 
         // The memory budget calls this to limit the collections' cache of deserialized values, and gets the cache's current size back.
         context.Budget.LimitDecodedValues = limit =>
@@ -305,6 +306,7 @@ public sealed partial class Network
             return Collections.DecodedCache.Bytes;
         };
         _jobs = new NetworkJobs(services, CreateLogger("Jobs"));
+        Local.Router.Register(WireProtocol.QueueClients, new ClientServer(context, _jobs));
         AddMonitor();
         return subsystem;
     }

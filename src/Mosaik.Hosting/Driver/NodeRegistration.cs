@@ -71,6 +71,9 @@ internal sealed record NodeComponent(string Kind, string Name, Type Type, Func<I
     /// <summary>Whether the component is a read-only copy of a collection that other programs write.</summary>
     public bool IsReader { get; init; }
 
+    /// <summary>Returns whether the component is a client of a work queue, before the node has started. Null for other kinds.</summary>
+    public Func<IServiceProvider, bool>? IsClient { get; init; }
+
     public override string ToString() => $"{Kind} \"{Name}\"";
 }
 

@@ -24,6 +24,14 @@ internal sealed class WorkQueueService<T>(IServiceProvider provider, NodeRegistr
     {
         if (provider.IsDesignTime) // a build tool runs the host
             return;
+        if (component.Open(provider) is WorkQueue<T> { IsClient: true })
+        {
+            if (registration.Handlers.Count + registration.Schedules.Count == 0)
+                return;
+            throw new InvalidOperationException($"The {component} has workers or recurring jobs, but its Role is Client, so this node has no replica from "
+                + "which to run them. Set the Role to Learner or Voter, or do not register them in this process.");
+        }
+
         foreach (var (schedule, _) in registration.Schedules) // the strictness level is unknown while the host is being built
             ((WorkQueue<T>)component.Open(provider)).Driver.Schedules.CheckDialect(schedule.Cron);
         var groups = registration.Handlers.Select(static handler => handler.ConsumerGroup).Distinct(StringComparer.Ordinal).ToList();

@@ -35,7 +35,8 @@ internal static class ReplicationSettings
     {
         "VOTER" => GroupRole.Voter,
         "LEARNER" => GroupRole.Learner,
-        _ => throw new FormatException("the value must be Voter or Learner"),
+        "CLIENT" => GroupRole.Client,
+        _ => throw new FormatException("the value must be Voter or Learner, or Client for a work queue"),
     };
 
     /// <summary>

@@ -272,6 +272,7 @@ public sealed record GroupOptions : ReplicationOptions
 
     private void ValidateRole()
     {
+        ThrowIfClient();
         if (Safety.VoterCount > 0)
             OptionCheck.Require(Role is null or GroupRole.Voter or GroupRole.Learner, nameof(Role), "must be Voter or Learner");
         else

@@ -10,4 +10,10 @@ public enum GroupRole
     /// The member votes, can become leader, and counts toward the quorum once it is in the voter set.
     /// </summary>
     Voter = 1,
+
+    /// <summary>
+    /// The node uses a work queue through one of its members. It holds no data, never votes, and needs no data directory. It can enqueue jobs,
+    /// and read, await or cancel them by id. Only work queues support this role.
+    /// </summary>
+    Client = 2,
 }

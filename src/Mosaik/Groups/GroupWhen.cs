@@ -20,10 +20,18 @@ public sealed class GroupWhen
     /// <summary>The observed status, from which collections build their own conditions.</summary>
     internal ObservedValue<GroupStatus> Status { get; }
 
+    /// <summary>Set for a client of a work queue, which knows only whether it is online. Its other conditions would never be met.</summary>
+    internal Func<Exception>? CreateNoReplicaException { get; init; }
+
+    /// <summary>For a client, returns the error with which all members have refused it, or null.</summary>
+    internal Func<GroupStatus, Exception?>? GetRefusal { get; init; }
+
+    private GroupWhen Member => CreateNoReplicaException is null ? this : throw CreateNoReplicaException();
+
     /// <summary>Returns a condition that is met while a leader is known, and yields the leader's id.</summary>
     /// <returns>The condition.</returns>
     public GroupCondition<PeerId> LeaderElected() =>
-        GroupCondition<PeerId>.Create(Status, static s => s.Leader is not null, static s => s.Leader!.Value); // not null by the predicate
+        GroupCondition<PeerId>.Create(Member.Status, static s => s.Leader is not null, static s => s.Leader!.Value); // not null by the predicate
 
     /// <summary>
     /// Returns a condition that is met when a leader other than the current one becomes known, and yields the new
@@ -32,7 +40,7 @@ public sealed class GroupWhen
     /// <returns>The condition.</returns>
     public GroupCondition<PeerId> LeaderChanged()
     {
-        var initialStatus = Status.Current;
+        var initialStatus = Member.Status.Current;
         return GroupCondition<PeerId>.Create(
             Status,
             s => initialStatus.Leader is null
@@ -44,14 +52,14 @@ public sealed class GroupWhen
     /// <summary>Returns a condition that is met while the given node is the leader.</summary>
     /// <param name="peer">The node.</param>
     /// <returns>The condition.</returns>
-    public GroupCondition LeaderIs(PeerId peer) => CreateCondition(s => s.Leader == peer);
+    public GroupCondition LeaderIs(PeerId peer) => Member.CreateCondition(s => s.Leader == peer);
 
     /// <summary>
     /// Returns a condition that is met while this node is the leader. A new leader meets it only when it has applied every command that
     /// was committed before its election, so its local state is current.
     /// </summary>
     /// <returns>The condition.</returns>
-    public GroupCondition IsLeader() => CreateConditionFailingOnDivergence(static s => s.IsLeader);
+    public GroupCondition IsLeader() => Member.CreateConditionFailingOnDivergence(static s => s.IsLeader);
 
     /// <summary>
     /// Returns a condition that is met while this node is not the leader, even if there is no leader.
@@ -84,27 +92,29 @@ public sealed class GroupWhen
     /// the group requires no tickets.
     /// </summary>
     /// <returns>The condition.</returns>
-    public GroupCondition Authorized() => CreateCondition(static s => s.IsAuthorized && s.State != GroupState.Terminated);
+    public GroupCondition Authorized() => Member.CreateCondition(static s => s.IsAuthorized && s.State != GroupState.Terminated);
 
     /// <summary>
     /// Returns a condition that is met while this node is online and all voters of the last committed voter set (the roster) are present,
     /// so that a rolling restart can stop the next process. With <see cref="Safety.Available"/> it is the same as <see cref="Online"/>.
     /// </summary>
     /// <returns>The condition.</returns>
-    public GroupCondition RosterComplete() => CreateConditionFailingOnDivergence(static s => s.IsVoterSetComplete);
+    public GroupCondition RosterComplete() => Member.CreateConditionFailingOnDivergence(static s => s.IsVoterSetComplete);
 
     /// <summary>Returns a watcher for changes of the commit index after this call.</summary>
     /// <returns>The watcher.</returns>
     public PositionWatcher Committed() => new(
-        Status, static s => s.Committed.Index, static s => s.CommitChangeCount, static s => s.CommitRollbackCount, GetDivergenceError);
+        Member.Status, static s => s.Committed.Index, static s => s.CommitChangeCount, static s => s.CommitRollbackCount, GetDivergenceError);
 
     /// <summary>Returns a watcher for changes of the last index of this node's log after this call.</summary>
     /// <returns>The watcher.</returns>
-    public PositionWatcher Log() => new(Status, static s => s.LogPosition.Index, static s => s.LogChangeCount, static s => s.LogRollbackCount, GetDivergenceError);
+    public PositionWatcher Log() => new(
+        Member.Status, static s => s.LogPosition.Index, static s => s.LogChangeCount, static s => s.LogRollbackCount, GetDivergenceError);
 
     private GroupCondition CreateCondition(Func<GroupStatus, bool> predicate) => GroupCondition.Create(Status, predicate);
 
-    private GroupCondition CreateConditionFailingOnDivergence(Func<GroupStatus, bool> predicate) => GroupCondition.Create(Status, predicate, GetDivergenceError);
+    private GroupCondition CreateConditionFailingOnDivergence(Func<GroupStatus, bool> predicate) =>
+        GroupCondition.Create(Status, predicate, GetRefusal ?? GetDivergenceError);
 
     private GroupDivergedException? GetDivergenceError(GroupStatus status) =>
         status.State == GroupState.Diverged ? new GroupDivergedException(_group, status.Core.DivergedAt ?? status.Committed) : null;

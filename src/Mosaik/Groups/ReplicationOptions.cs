@@ -1,5 +1,6 @@
 using System.Text;
 using Mosaik.Discovery;
+using Mosaik.Networking;
 using Mosaik.Primitives;
 
 namespace Mosaik.Groups;
@@ -25,6 +26,7 @@ public record ReplicationOptions
     /// Whether this node may vote under <see cref="Safety.Majority(int)"/>. Null (the default) means <see cref="GroupRole.Voter"/>. Use
     /// <see cref="GroupRole.Learner"/> for a service that has no persistent volume or may be scaled to zero; it can still write. Under
     /// <see cref="Safety.Strict"/>, nodes that are not listed as voters are learners. This option must not be set with <see cref="Safety.Available"/>.
+    /// Only a work queue accepts <see cref="GroupRole.Client"/>.
     /// </summary>
     public GroupRole? Role { get; init; }
 
@@ -93,6 +95,10 @@ public record ReplicationOptions
 
     /// <summary>For tests and the simulation: the member neither sends nor reads .NET extensions, like a Rust node.</summary>
     internal bool DisablesExtensions { get; init; }
+
+    internal void ThrowIfClient() => OptionCheck.Require(
+        Role != GroupRole.Client, nameof(Role),
+        "must be Voter or Learner, because only a work queue has clients. To use other data without a replica, call a function that the members serve");
 
     /// <summary>Formats the main options for <see cref="ToString"/>, with the secret redacted.</summary>
     /// <param name="builder">Receives the text.</param>

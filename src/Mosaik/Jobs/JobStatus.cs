@@ -1,4 +1,5 @@
 using Mosaik.Jobs.Protocol;
+using Mosaik.Jobs.Protocol.Clients;
 
 namespace Mosaik.Jobs;
 
@@ -31,6 +32,9 @@ public sealed class JobStatus
         _error = entry.Error;
         _time = entry.FinishedAt;
     }
+
+    // For a client, which receives everything but the payload.
+    internal JobStatus(ClientJobStatus job) => (State, Number, ConsumerGroup, _body, Attempts, _time, Node, _error) = job;
 
     /// <summary>Gets the state of the job.</summary>
     public JobState State { get; }

@@ -21,7 +21,7 @@ public sealed partial class WorkQueue<T>
     /// The queue had no quorum, or a member must be upgraded before the queue can use this feature.
     /// </exception>
     public ValueTask<JobStatus?> GetStatusAsync(string id, CancellationToken cancellationToken = default) =>
-        DriverOrThrow.GetStatusAsync(id, cancellationToken);
+        OpenClient?.GetStatusAsync(id, cancellationToken) ?? DriverOrThrow.GetStatusAsync(id, cancellationToken);
 
     /// <summary>
     /// Waits until a job has left the queue or is a dead letter, in every consumer group. If another job with the same id replaces the job,
@@ -29,7 +29,8 @@ public sealed partial class WorkQueue<T>
     /// </summary>
     /// <returns>The final status, which is not necessarily <see cref="JobState.Completed"/>, or null if the id is unknown.</returns>
     /// <inheritdoc cref="GetStatusAsync" path="/param|/exception"/>
-    public ValueTask<JobStatus?> WaitAsync(string id, CancellationToken cancellationToken = default) => DriverOrThrow.WaitAsync(id, cancellationToken);
+    public ValueTask<JobStatus?> WaitAsync(string id, CancellationToken cancellationToken = default) =>
+        OpenClient?.WaitAsync(id, cancellationToken) ?? DriverOrThrow.WaitAsync(id, cancellationToken);
 
     /// <summary>
     /// Cancels a job in all consumer groups, so that no further attempt is assigned. A running handler is signaled through its token, and
@@ -39,7 +40,7 @@ public sealed partial class WorkQueue<T>
     /// <returns>False if the job is unknown, has finished or was already canceled.</returns>
     /// <inheritdoc cref="GetStatusAsync" path="/param|/exception"/>
     public async ValueTask<bool> CancelAsync(string id, CancellationToken cancellationToken = default) =>
-        await DriverOrThrow.CancelAsync(id, cancellationToken).ConfigureAwait(false) > 0;
+        await (OpenClient?.CancelAsync(id, cancellationToken) ?? DriverOrThrow.CancelAsync(id, cancellationToken)).ConfigureAwait(false) > 0;
 
     /// <summary>
     /// Lists the jobs in one state from the local replica, which may be stale. Finished jobs are listed only while their id is known.
@@ -120,6 +121,7 @@ public sealed partial class WorkQueue<T>
     private JobStatus ValidateSameQueue(JobStatus job)
     {
         ArgumentNullException.ThrowIfNull(job);
+        _ = Instance; // throws for a client, whose statuses have no payload
         return job.QueueName == Name ? job : throw new ArgumentException("The job must have been read from this queue.", nameof(job));
     }
 }

@@ -3,6 +3,7 @@ using System.Diagnostics.CodeAnalysis;
 using Mosaik.Codecs.Protocol;
 using Mosaik.Groups;
 using Mosaik.Jobs.Driver;
+using Mosaik.Jobs.Driver.Clients;
 using Mosaik.Jobs.Protocol;
 using Mosaik.Networking;
 using Mosaik.Postcard;
@@ -16,14 +17,19 @@ namespace Mosaik.Jobs;
 /// A durable work queue with at-least-once delivery. Each consumer group receives every job, and the workers within a group compete for the
 /// jobs.
 /// </summary>
-/// <remarks>The queue is a Raft group, and every node that opens it keeps the whole backlog in memory. The handle is thread-safe.</remarks>
+/// <remarks>
+/// The queue is a Raft group, and every member keeps the whole backlog in memory. A node with <see cref="GroupRole.Client"/> keeps nothing. It
+/// can enqueue jobs, and read, await or cancel them by id; all other calls throw <see cref="InvalidOperationException"/>. The handle is thread-safe.
+/// </remarks>
 /// <typeparam name="T">The type of the jobs' payload.</typeparam>
 [SuppressMessage("Naming", "CA1711", Justification = "work queue is the field's term")]
 public sealed partial class WorkQueue<T> : IAsyncDisposable, IDisposable
 {
     private readonly ValueCodec<T> _payloadCodec;
     private readonly ServiceRegistry _services;
-    private readonly QueueInstance _instance;
+    private readonly QueueInstance? _instance; // null for a client
+    private readonly QueueClient? _client;
+    private readonly Func<Task>? _releaseClient;
 
     [SuppressMessage("Usage", "CA2213", Justification = "The source has no timer, and workers use its token after the handle is disposed.")]
     private readonly CancellationTokenSource _disposeSource = new();
@@ -36,18 +42,34 @@ public sealed partial class WorkQueue<T> : IAsyncDisposable, IDisposable
         _payloadCodec = (ValueCodec<T>)instance.PayloadCodec!; // the type was checked on opening
     }
 
+    internal WorkQueue(ServiceRegistry services, QueueClient client, Func<Task> release) =>
+        (_services, _client, _releaseClient, _payloadCodec) = (services, client, release, (ValueCodec<T>)client.PayloadCodec);
+
     /// <summary>Gets the name of the queue.</summary>
-    public string Name => Driver.Name;
+    public string Name => _client?.Name ?? Driver.Name;
 
     /// <summary>Gets awaitable conditions of the queue's Raft group, such as <c>When.Online()</c>.</summary>
-    public GroupWhen When => Driver.Group.When;
+    /// <remarks>
+    /// A client is online if a member has accepted its last connection, and knows nothing about the leader or the log. A wait for
+    /// <c>Online()</c> fails if all members have other settings than the client, or are too old to serve it.
+    /// </remarks>
+    public GroupWhen When => _client?.Status.When ?? Driver.Group.When;
 
-    internal JobDriver Driver => _instance.Driver;
+    internal bool IsClient => _client is not null;
+
+    internal JobDriver Driver => Instance.Driver;
 
     /// <summary>Adds headers from the caller's context, such as the tenant, to each new job. The .NET host sets this property.</summary>
     internal Action<IDictionary<string, string>>? HeaderSource { get; set; }
 
+    private JobTelemetry Telemetry => _client?.Telemetry ?? Driver.Telemetry;
+
+    private QueueInstance Instance => _instance ?? throw QueueClient.CreateNoReplicaException(Name);
+
     private JobDriver DriverOrThrow => Volatile.Read(ref _isDisposed) == 0 ? Driver : throw new ObjectDisposedException($"Work queue \"{Name}\"");
+
+    // Null for a member, and for a disposed handle, which DriverOrThrow then reports.
+    private QueueClient? OpenClient => Volatile.Read(ref _isDisposed) == 0 ? _client : null;
 
     /// <summary>Enqueues a job. The task completes when a quorum has stored it. A failover never duplicates the job.</summary>
     /// <remarks>Jobs from one node are enqueued in call order, and concurrent calls are batched into one consensus round trip.</remarks>
@@ -63,14 +85,15 @@ public sealed partial class WorkQueue<T> : IAsyncDisposable, IDisposable
     /// <exception cref="DatumTooLargeException">The payload is too large.</exception>
     public async ValueTask<bool> EnqueueAsync(T value, JobOptions? options = null, CancellationToken cancellationToken = default)
     {
-        var span = Driver.Telemetry.StartSend();
-        var startedAt = Driver.Context.Now;
+        var span = Telemetry.StartSend();
+        var startedAt = _services.Groups.Context.Now;
         Exception? failure = null;
         try
         {
-            var (body, delayMs, details) = PrepareJob(value, AddAmbientHeaders(options), span ?? Activity.Current);
-            var job = new NewJob(body, delayMs, ScheduleOccurrence: null);
-            return await DriverOrThrow.AdmitAndEnqueueAsync(job, details, cancellationToken).ConfigureAwait(false) == JobReply.Accepted;
+            var job = PrepareJob(value, AddAmbientHeaders(options), span ?? Activity.Current);
+            var reply = OpenClient?.EnqueueAsync(job, cancellationToken)
+                ?? DriverOrThrow.AdmitAndEnqueueAsync(new NewJob(job.Body, job.DelayMs, ScheduleOccurrence: null), job.Details, cancellationToken);
+            return await reply.ConfigureAwait(false) == JobReply.Accepted;
         }
         catch (Exception error)
         {
@@ -79,7 +102,7 @@ public sealed partial class WorkQueue<T> : IAsyncDisposable, IDisposable
         }
         finally
         {
-            Driver.Telemetry.EndSend(span, startedAt, failure);
+            Telemetry.EndSend(span, startedAt, failure);
         }
     }
 
@@ -137,7 +160,7 @@ public sealed partial class WorkQueue<T> : IAsyncDisposable, IDisposable
         if (Interlocked.Exchange(ref _isDisposed, 1) != 0)
             return default;
         _disposeSource.Cancel();
-        return new(Task.WhenAll(Driver.WaitForWorkersAsync(this), _services.ReleaseAsync(_instance).AsTask()));
+        return new(_releaseClient?.Invoke() ?? Task.WhenAll(Driver.WaitForWorkersAsync(this), _services.ReleaseAsync(Instance).AsTask()));
     }
 
     /// <summary>Blocks on <see cref="DisposeAsync"/>, for service providers that are disposed synchronously.</summary>

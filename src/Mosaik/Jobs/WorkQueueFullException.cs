@@ -34,6 +34,12 @@ public sealed class WorkQueueFullException : MosaikException
     {
     }
 
+    // For a client, to which a member has sent the message.
+    internal WorkQueueFullException(string message)
+        : base(message)
+    {
+    }
+
     /// <inheritdoc/>
     public override bool IsTransient => true;
 

@@ -53,7 +53,8 @@ public sealed record WorkQueueOptions : ReplicationOptions
 
     /// <summary>
     /// Whether this node may be part of the queue's quorum. The default is <see cref="GroupRole.Voter"/>. Use <see cref="GroupRole.Learner"/>
-    /// for a service that has no persistent volume or may be scaled to zero; it can still enqueue and process jobs.
+    /// for a service that has no persistent volume or may be scaled to zero; it can still enqueue and process jobs. Use
+    /// <see cref="GroupRole.Client"/> for a process that only enqueues, so that it does not copy the queue.
     /// </summary>
     public new GroupRole Role { get => base.Role ?? GroupRole.Voter; init => base.Role = value == GroupRole.Voter ? null : value; }
 

@@ -10,7 +10,8 @@ internal static class ClusterPreset
     /// <exception cref="MosaikConfigurationException">A required setting is missing. The message lists all missing settings.</exception>
     public static NetworkOptions Apply(NetworkOptions options, IServiceProvider provider, NodeRegistration registration)
     {
-        options = GetRequirements(options, provider, registration).Apply(HasDurableGroups(provider, registration));
+        var requirements = GetRequirements(options, provider, registration);
+        options = requirements.Apply(HasDurableGroups(provider, registration, requirements));
 
         // The application's clock is adopted only in development and tests.
         var hasCustomClock = provider.Clock != options.TimeProvider && provider.Clock != TimeProvider.System;
@@ -19,9 +20,12 @@ internal static class ClusterPreset
     }
 
     /// <summary>Warns about the missing settings for which <see cref="Apply"/> would throw.</summary>
-    public static NetworkOptions Warn(NetworkOptions options, IServiceProvider provider, NodeRegistration registration) =>
-        GetRequirements(options, provider, registration).Report(
-            HasDurableGroups(provider, registration), problems => HostingLog.UnsafeKeyedNode(provider.Logger, registration.Section, problems));
+    public static NetworkOptions Warn(NetworkOptions options, IServiceProvider provider, NodeRegistration registration)
+    {
+        var requirements = GetRequirements(options, provider, registration);
+        return requirements.Report(
+            HasDurableGroups(provider, registration, requirements), problems => HostingLog.UnsafeKeyedNode(provider.Logger, registration.Section, problems));
+    }
 
     /// <summary>Whether a type is or extends <c>FakeTimeProvider</c>. The name is compared so that this package needs no testing package.</summary>
     public static bool IsFakeClock(Type? type) => type is not null && (type.Name == "FakeTimeProvider" || IsFakeClock(type.BaseType));
@@ -30,8 +34,13 @@ internal static class ClusterPreset
         new(options, isHosted: true, provider.IsDevelopment, registration.Section);
 
     /// <summary>Whether the application or an integration uses a Raft group whose data must survive restarts. Streams and caches do not.</summary>
-    private static bool HasDurableGroups(IServiceProvider provider, NodeRegistration registration) =>
-        registration.Components.Any(static c => c.Kind is not ("producer" or "consumer" or "cache") && !ClusterRequirements.IsVolatile(c.Name))
+    /// <remarks>
+    /// A client of a work queue has no data either. Finding its role runs the application's callbacks before the node exists, so the role
+    /// is read only if a member's requirements are not met.
+    /// </remarks>
+    private static bool HasDurableGroups(IServiceProvider provider, NodeRegistration registration, ClusterRequirements requirements) =>
+        registration.Components.Any(c => c.Kind is not ("producer" or "consumer" or "cache") && !ClusterRequirements.IsVolatile(c.Name)
+            && (c.IsClient is null || requirements.AllowsDurableGroups || !c.IsClient(provider)))
         || (registration.Key is null && (LiveSettings.FindAll(provider).Any() || provider.GetServices<CollectionInUse>().Any()))
         || provider.GetServices<GroupInUse>().Any(group => group.NodeKey == registration.Key);
 }

@@ -16,6 +16,9 @@ internal sealed partial class JobDriver
     private HandlerAdmission? _handlerAdmission;
     private Completion? _lastCall;
 
+    public static InvalidOperationException CreateTooManyGroupsException(string queue) => new(
+        $"The work queue \"{queue}\" has reached the limit of {JobLimits.MaxConsumerGroups} consumer groups. Remove unused ones with 'mosaik jobs remove-group'.");
+
     /// <summary>Returns how far the caller may exceed the node's quotas to enqueue a job.</summary>
     public QuotaReserve GetCallerReserve() => GroupQuota.HandlerQueue.Value switch
     {
@@ -100,8 +103,7 @@ internal sealed partial class JobDriver
     private Exception CreateClosedException() =>
         Failure ?? new ObjectDisposedException($"Work queue \"{Name}\"", "The work queue was disposed, or its node has stopped.");
 
-    private InvalidOperationException CreateTooManyGroupsException() => new(
-        $"The work queue \"{Name}\" has reached the limit of {JobLimits.MaxConsumerGroups} consumer groups. Remove unused ones with 'mosaik jobs remove-group'.");
+    private InvalidOperationException CreateTooManyGroupsException() => CreateTooManyGroupsException(Name);
 
     private sealed class Call(TaskScheduler scheduler, CancellationToken cancellationToken) : JobRequest
     {

@@ -2,7 +2,7 @@ using Microsoft.Extensions.Logging;
 
 namespace Mosaik.Jobs.Driver;
 
-/// <summary>Log messages for work queues (event ids 55xx and 91xx).</summary>
+/// <summary>Log messages for work queues (event ids 55xx, 589x and 91xx).</summary>
 internal static partial class JobsLog
 {
     [LoggerMessage(9100, LogLevel.Warning,
@@ -69,6 +69,12 @@ internal static partial class JobsLog
         "Work queue {Queue} is kept in memory only, so its jobs are lost if a majority of its voters stops. Set a data directory (Mosaik:DataDirectory), "
         + "or set IsStored to false to accept that.")]
     public static partial void NotStored(ILogger logger, string queue);
+
+    [LoggerMessage(5890, LogLevel.Warning, "Work queue {Queue}: this client is offline, so its calls fail. It keeps trying to connect. The cause is that {Cause}.")]
+    public static partial void ClientOffline(ILogger logger, string queue, string cause);
+
+    [LoggerMessage(5891, LogLevel.Debug, "Work queue {Queue}: this client reconnects, because {Cause}.")]
+    public static partial void ClientFailsOver(ILogger logger, string queue, string cause);
 
     [LoggerMessage(9149, LogLevel.Debug, "Work queue {Queue}: an outbox could not be searched for a job.")]
     public static partial void OutboxNotSearched(ILogger logger, Exception error, string queue);

@@ -13,4 +13,7 @@ internal sealed record QueueIdentity(string Name, string Type)
     public GroupKey Key => GroupKey.FromName(StoreId.From(Name));
 
     public UniqueId Signature => QueueType.Instance.ComputeSignature(Name, [Type]);
+
+    /// <summary>Hashes the name, the type, the secret and the ticket validators, on which a client must agree with the members.</summary>
+    public GroupId ComputeIdWithoutSafety(WorkQueueOptions options) => QueueType.Instance.ComputeBaseId(StoreId.From(Name), [Type], options);
 }

@@ -27,6 +27,9 @@ internal sealed partial record PreparedJob(byte[] Body, long DelayMs, JobDetails
 
     public bool IsCancellation() => DelayMs is CancellationMark or CanceledJobMark && JobBody.IsValid(Body) && Details.IsValid();
 
+    /// <inheritdoc cref="JobRequest.RequiresLevelTwo"/>
+    public bool RequiresLevelTwo() => Details.IfExists != JobConflict.Ignore || JobBody.HasCustomHeaders(Body);
+
     public string? ReadId() => JobBody.ToStringOrNull(new JobBody(Body).Id);
 
     /// <summary>Returns the cancellation that is forwarded in place of this job, if a later row of the same outbox cancels the job.</summary>

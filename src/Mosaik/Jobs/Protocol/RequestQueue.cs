@@ -25,7 +25,7 @@ internal sealed class RequestQueue(long maxQueueBytes, TimeSpan requestTimeout, 
 
     // A canceled request stays in its batch as a no-op, so that the results keep their positions. All releases ignore a recurring job that is
     // not due, and the removal of a dead letter that does not exist. A canceled control becomes JobControl.Barrier.
-    private static readonly NewJob NoOpJob = new(JobBody.Encode([]), DelayMs: 0, new ScheduleOccurrence("", "", Time: long.MaxValue));
+    public static readonly NewJob NoOpJob = new(JobBody.Encode([]), DelayMs: 0, new ScheduleOccurrence("", "", Time: long.MaxValue));
     public static readonly QueueOperation NoOpOperation = new(Verb.Remove, Name: "", Number: -1, Definition: "");
 
     private int _currentBufferIndex;

@@ -148,9 +148,21 @@ internal sealed class WireProtocol
             MaxConnectionsPerPeer = 16,
         };
 
+    /// <summary>
+    /// The requests of a work queue's client. The payload limit applies only to the handshake. Rust nodes do not support the protocol.
+    /// </summary>
+    public static WireProtocol QueueClients { get; } =
+        new("queue clients", "/mosaik/jobs/client/1")
+        {
+            MaxInboundPayload = 64 * 1024,
+            MaxConnectionsPerPeer = 256, // one for each queue
+            MaxTotalConnections = 2048,
+            RefusalCode = CloseCode.NoCapacity,
+        };
+
     /// <summary>All built-in protocols, in order of preference for ALPN negotiation.</summary>
     public static ImmutableArray<WireProtocol> All { get; } =
-        [Announce, Sync, Ping, Streams, SharedGroups, Groups, Status, Traces, Address, Cluster, SharedFunctions, Functions];
+        [Announce, Sync, Ping, Streams, SharedGroups, Groups, Status, Traces, Address, Cluster, SharedFunctions, Functions, QueueClients];
 
     private const int MiB = 1024 * 1024;
 

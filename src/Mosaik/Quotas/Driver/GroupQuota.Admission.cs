@@ -104,6 +104,8 @@ internal sealed partial class GroupQuota
 
     public bool IsOnSameNode(GroupQuota other) => Budget == other.Budget;
 
+    public bool IsOnNodeOf(NodeBudget nodeBudget) => Budget == nodeBudget;
+
     public bool TryReserve(long bytes, QuotaReserve reserve)
     {
         var isAlone = Interlocked.Add(ref _inFlightBytes, bytes) == bytes;

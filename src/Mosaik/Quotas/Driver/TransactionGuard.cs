@@ -23,6 +23,13 @@ internal static class TransactionGuard
         if (Running is { } function && function.Group.IsOnSameNode(group))
             function.OnDirectWrite();
     }
+
+    /// <summary>Reports a write that a node sends as a client, without a replica of the group.</summary>
+    public static void CheckWrite(NodeBudget node)
+    {
+        if (Running is { } function && function.Group.IsOnNodeOf(node))
+            function.OnDirectWrite();
+    }
 }
 
 /// <summary>The running function of a transaction. It refuses a call by throwing.</summary>

@@ -59,6 +59,7 @@ internal record DataType(string Name, params string[] Roles)
 
     public GroupOptions CreateGroupOptions(string name, ReplicationOptions options, Safety nodeDefault)
     {
+        options.ThrowIfClient();
         var safety = options.IsSafetySet ? options.Safety : nodeDefault;
         OptionCheck.Require(
             PartitionHazard is null || safety != Safety.Available, nameof(options.Safety),
