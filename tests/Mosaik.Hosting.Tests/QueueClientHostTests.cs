@@ -1,4 +1,3 @@
-using Microsoft.Extensions.DependencyInjection;
 using Mosaik.Groups;
 using Mosaik.Jobs;
 using Mosaik.Networking;

@@ -52,7 +52,7 @@ public sealed class QueueClientTests : IDisposable
     {
         await StartMembersAsync();
         var (_, client) = await StartClientAsync();
-        var options = new JobOptions { Id = "a", Key = "k", Delay = TimeSpan.FromSeconds(3), Headers = new Dictionary<string, string> { ["tenant"] = "7" } };
+        var options = new JobOptions { Id = "a", Key = "k", Delay = TimeSpan.FromSeconds(3), Headers = new Dictionary<string, string>(StringComparer.Ordinal) { ["tenant"] = "7" } };
         Assert.True(await client.EnqueueAsync("old", options));
         Assert.False(await client.EnqueueAsync("duplicate", options));
         Assert.True(await client.EnqueueAsync("new", options with { IfExists = JobConflict.Replace }));
@@ -88,7 +88,8 @@ public sealed class QueueClientTests : IDisposable
         Assert.Equal(["plain", "a"], seen);
     });
 
-    [Theory, InlineData(0, "crash"), InlineData(1, "crash"), InlineData(2, "crash"), InlineData(0, "stop"), InlineData(1, "kill"), InlineData(2, "isolate")]
+    [Theory, Slow]
+    [InlineData(0, "crash"), InlineData(1, "crash"), InlineData(2, "crash"), InlineData(0, "stop"), InlineData(1, "kill"), InlineData(2, "isolate")]
     public void Jobs_arrive_once_and_in_order_although_a_member_fails(int victim, string fault) => _world.Run(async () =>
     {
         await StartMembersAsync();
@@ -111,7 +112,7 @@ public sealed class QueueClientTests : IDisposable
         var seen = Collect();
         await PassAsync(3);
 
-        Assert.Equal(160, seen.Distinct().Count());
+        Assert.Equal(160, seen.Distinct(StringComparer.Ordinal).Count());
         Assert.Equal(160, seen.Count);
         Assert.All(seen.GroupBy(static job => job[0]), static jobs => Assert.Equal(jobs.Order(StringComparer.Ordinal), jobs));
 
