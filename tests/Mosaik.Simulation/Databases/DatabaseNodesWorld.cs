@@ -26,13 +26,15 @@ internal sealed partial class DatabaseNodesWorld : NodeWorld
     private bool _hasVolumes;
     private int _starts;
 
-    private DatabaseNodesWorld(ulong seed, RunOptions options, bool rollsBack = false)
+    private DatabaseNodesWorld(ulong seed, RunOptions options, bool rollsBack = false, bool takesTurns = false)
         : base(seed, options)
     {
         Func<Task>[] scripts = [RefuseWritesAsync, RaceAsync, RollOutAsync, FillQuotaAsync, RestoreBeforeTableAsync, RestoreWithinCopyAsync, DisturbNeighborAsync];
         (_script, _random) = (rollsBack ? RollBackAsync : scripts[seed % (ulong)scripts.Length], RandomOf("script"));
+        if (takesTurns)
+            _script = TakeTurnsAsync;
         _store = new(Time, RandomOf("store")) { MaxLatencyMs = 5 };
-        _replicas = _random.OneIn(4) ? 3 : 1;
+        _replicas = takesTurns || _random.OneIn(4) ? 3 : 1;
         Transports.Links.Default = Links(TimeSpan.FromMilliseconds(_random.Pick(2, 10)), 0);
     }
 

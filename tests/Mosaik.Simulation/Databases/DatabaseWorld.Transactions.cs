@@ -90,7 +90,7 @@ internal sealed partial class DatabaseWorld
 
         Call AttemptLink(RowOverlay? pending)
         {
-            var increment = CreateOperation(Verb.Set, table) with { Key = hotKey, User = CreateUser() with { Email = null } };
+            var increment = CreateOperation(Verb.Set, table) with { Key = _random.OneIn(3) ? _random.Pick(keys) : hotKey, User = CreateUser() with { Email = null } };
             return Attempt(release, [increment with { Verb = Verb.Get }, .. CreateOperations(release, _random.NextBelow(4)), increment], pending);
         }
     }

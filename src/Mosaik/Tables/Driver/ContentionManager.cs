@@ -2,6 +2,7 @@ using Mosaik.Collections.Protocol;
 using Mosaik.Groups.Driver;
 using Mosaik.Postcard;
 using Mosaik.Tables.Protocol;
+using Mosaik.Tables.Protocol.Databases;
 using Mosaik.Waiting;
 
 namespace Mosaik.Tables.Driver;
@@ -18,8 +19,9 @@ namespace Mosaik.Tables.Driver;
 /// <para>Across nodes, the leader would always win, because it sees each commit first. Every node therefore watches the log for starving
 /// transactions, which were rejected repeatedly. A local transaction with fewer conflicts pauses before it writes a key that a starving
 /// transaction has read, and the <see cref="TableWriter"/> pauses plain writes. The pause ends when the starving transaction has finished, or after a time limit.</para>
+/// <para>If most retries of a database still conflict, its nodes take turns instead of racing.</para>
 /// </remarks>
-internal sealed class ContentionManager(GroupsContext context, bool isDatabase)
+internal sealed partial class ContentionManager(TableDriver driver, GroupsContext context, bool isDatabase)
 {
     private const int MaxStarvingTransactions = 16;
 
@@ -40,6 +42,15 @@ internal sealed class ContentionManager(GroupsContext context, bool isDatabase)
     public void OnTransactionRejected(ulong session, EncodedProposal proposal, EncodedCondition failedRead, TimeSpan roundTrip)
     {
         var conflictCount = proposal.PriorConflictCount;
+        if (isDatabase)
+        {
+            lock (_lock)
+            {
+                if (_activation.IsActive || conflictCount > 0)
+                    _hotRows.Add(failedRead.From);
+            }
+        }
+
         if (conflictCount < StarvationThreshold)
             return;
 
@@ -73,33 +84,35 @@ internal sealed class ContentionManager(GroupsContext context, bool isDatabase)
         {
             lock (_lock)
                 _starvingTransactions.Remove(transaction);
-            transaction.IsFinished = true;
-            transaction.Pauses.ForEach(static pause => pause.Set());
+            transaction.Finish();
         }
 
         _finishedTransactions.Clear();
+        AdvanceTurns();
     }
 
     /// <summary>
     /// Returns a key on which a transaction should yield to other transactions, and the pause, if any. Returns null if the transaction can
-    /// be submitted now. A transaction that has read nothing pauses in the writer. <paramref name="isQueued"/> is true after <see cref="JoinQueue"/>.
+    /// be submitted now. A transaction that has read nothing pauses in the writer. <paramref name="waiter"/> is the result of <see cref="JoinQueue"/>, if any.
     /// </summary>
-    public (byte[] Key, Pause? Pause)? FindContendedKey(TableState state, Proposal proposal, bool isQueued)
+    public (byte[] Key, Pause? Pause)? FindContendedKey(TableState state, Proposal proposal, Waiter? waiter)
     {
         lock (_lock)
         {
+            if (waiter is null && _activation.IsActive && proposal.Writes.Length > 0 && _hotRows.AreReadBy(proposal))
+                return (proposal.Conditions[0].From, null);
             if (_queues.Count + _starvingTransactions.Count == 0 || proposal.Conditions.Length == 0)
                 return null;
             var now = context.Now;
             RemoveExpired(now);
             foreach (var write in proposal.Writes)
             {
-                if (!isQueued && _queues.ContainsKey(write.SortKey))
+                if (waiter is null && _queues.ContainsKey(write.SortKey))
                     return (write.SortKey, null); // no pause, but do not overtake the key's queue
-                if (FindStarvingTransaction(state, write, proposal.Conflicts) is not { } starving)
+                if (FindStarvingTransaction(state, write, GetPriority(waiter, proposal.Conflicts)) is not { } starving)
                     continue;
                 var end = new Signal(context.Scheduler, context.TimeProvider);
-                starving.Pauses.Add(end);
+                starving.Notify(end);
                 return (write.SortKey, new Pause(end, starving.Until - now));
             }
 
@@ -107,21 +120,38 @@ internal sealed class ContentionManager(GroupsContext context, bool isDatabase)
         }
     }
 
-    /// <summary>Returns a starving transaction for which a call should pause, or null. <paramref name="end"/> is set when that transaction finishes.</summary>
-    public StarvingTransaction? FindStarvingTransaction(TableState state, Proposal proposal, Signal end)
+    /// <summary>Whether a transaction must stay out of the chain of <paramref name="head"/>, because it would make a starving transaction conflict.</summary>
+    public bool DisturbsStarvingTransaction(TableState state, Proposal proposal, Waiter head, uint headConflicts)
     {
         lock (_lock)
         {
+            foreach (var write in _starvingTransactions.Count == 0 ? [] : proposal.Writes)
+            {
+                if (FindStarvingTransaction(state, write, GetPriority(head, headConflicts)) is not null)
+                    return true;
+            }
+
+            return false;
+        }
+    }
+
+    /// <summary>Returns the reason for which a call that is no retry should pause, or null. <paramref name="end"/> is set when the pause ends.</summary>
+    public PauseCause? FindPauseCause(TableState state, Proposal proposal, Signal end)
+    {
+        lock (_lock)
+        {
+            if (proposal.Writes.Length == 0)
+                return null;
+            _hotRows.OnColdCall();
+            if (_deferral is not null)
+                return _deferral.Notify(end);
             if (_starvingTransactions.Count == 0)
                 return null;
             RemoveExpired(context.Now);
             foreach (var write in proposal.Writes)
             {
-                if (FindStarvingTransaction(state, write, proposal.Conflicts) is not { } starving)
-                    continue;
-                if (!starving.Pauses.Contains(end))
-                    starving.Pauses.Add(end);
-                return starving;
+                if (FindStarvingTransaction(state, write, proposal.Conflicts) is { } starving)
+                    return starving.Notify(end);
             }
 
             return null;
@@ -169,6 +199,7 @@ internal sealed class ContentionManager(GroupsContext context, bool isDatabase)
         {
             if (--waiter.ReferenceCount > 0)
                 return;
+            EndDeferral(waiter);
             var queue = _queues[waiter.Key];
             queue.Remove(waiter.Node);
             if (queue.First is { } next)
@@ -176,6 +207,9 @@ internal sealed class ContentionManager(GroupsContext context, bool isDatabase)
             else
                 _queues.Remove(waiter.Key);
         }
+
+        if (waiter.TakesTurns)
+            PassUnusedTurn();
     }
 
     private static bool HasRead(EncodedProposal proposal, ReadCondition condition)
@@ -188,6 +222,9 @@ internal sealed class ContentionManager(GroupsContext context, bool isDatabase)
 
         return false;
     }
+
+    // The transactions that take turns must not pause for each other, because a starving one waits for the end of the pausing one's turn.
+    private uint GetPriority(Waiter? waiter, uint conflicts) => waiter is { TakesTurns: true } && _activation.IsActive ? TurnOrder.MaxConflicts : conflicts;
 
     private void RemoveExpired(TimeSpan now)
     {
@@ -212,20 +249,48 @@ internal sealed class ContentionManager(GroupsContext context, bool isDatabase)
     /// <summary>A wait for a starving transaction. The limit applies if that transaction is never retried.</summary>
     internal readonly record struct Pause(Signal End, TimeSpan Limit);
 
-    internal sealed record StarvingTransaction(ulong Session, ProtectedReads Reads, uint Conflicts, TimeSpan Until)
+    /// <summary>Transactions for which other calls pause, until those transactions have finished or a time has come.</summary>
+    internal class PauseCause(TimeSpan until)
     {
+        private List<Signal>? _pauses; // the signals of the local transactions that pause, and of the writer
         private volatile bool _isFinished;
 
-        public bool IsFinished { get => _isFinished; set => _isFinished = value; }
+        public TimeSpan Until => until;
 
-        /// <summary>The signals of the local transactions that pause for this one, and of the writer.</summary>
-        public List<Signal> Pauses { get; } = [];
+        public bool IsFinished => _isFinished;
+
+        public PauseCause Notify(Signal end)
+        {
+            if (!(_pauses ??= []).Contains(end))
+                _pauses.Add(end);
+            return this;
+        }
+
+        public void Finish()
+        {
+            _isFinished = true;
+            _pauses?.ForEach(static pause => pause.Set());
+        }
+    }
+
+    private sealed class StarvingTransaction(ulong session, ProtectedReads reads, uint conflicts, TimeSpan until) : PauseCause(until)
+    {
+        public ulong Session => session;
+
+        public ProtectedReads Reads => reads;
+
+        public uint Conflicts => conflicts;
     }
 
     /// <summary>A transaction's entry in a key's queue.</summary>
     internal sealed class Waiter(byte[] key, Func<RowOverlay, Proposal?> attempt, TaskScheduler scheduler, CancellationToken cancellationToken)
     {
         public byte[] Key => key;
+
+        public bool TakesTurns => ReferenceEquals(key, TurnQueueKey);
+
+        /// <summary>Whether later writes of the node must wait for the transaction, because it has joined the queue before its first run.</summary>
+        public bool IsDeferred { get; set; }
 
         public bool IsCanceled => cancellationToken.IsCancellationRequested;
 

@@ -56,7 +56,7 @@ internal sealed class TableDriver
         _logger = logger;
         SessionId = context.Random.NextUInt64() | 1; // never 0, which marks a row without an owner
         Writer = new TableWriter(this, instance, context);
-        Contention = new ContentionManager(context, isDatabase: instance.Definition.Type is DatabaseKind);
+        Contention = new ContentionManager(this, context, isDatabase: instance.Definition.Type is DatabaseKind);
         Outbox = new TableOutboxStore(this, instance, services, logger);
         Schemas = instance.Definition.Type is DatabaseKind ? new SchemaRegistry(instance, logger) : null;
         _core = CreateCore();
@@ -342,6 +342,7 @@ internal sealed class TableDriver
         ValuesToShareWithLog = CopiedValues,
         OnRejected = (session, proposal, condition) => Contention.OnTransactionRejected(session, proposal, condition, Writer.LastCommitLatency),
         OnRetryFinished = Contention.OnRetryFinished,
+        OnRetriesApplied = Contention.OnRetriesApplied,
         OnExpirationScheduled = (revision, isRelative) => _expiration.Ttls.OnExpirationScheduled(revision, isRelative, _core.Time, _context.Now),
     };
 

@@ -74,7 +74,10 @@ internal sealed partial class TableWriter(TableDriver driver, CollectionInstance
         Proposal proposal, TransactionChain? chain, TimeSpan timeout, CancellationToken historyDiscarded, CancellationToken cancellationToken)
     {
         var hasRevisions = Array.Exists(proposal.Conditions, static condition => condition.Revision > 0);
-        var call = new PendingCall(proposal, chain, Context.Scheduler, cancellationToken, hasRevisions ? historyDiscarded : default)
+        var proposals = chain?.CreateProposals() ?? [proposal];
+        if (driver.Contention.EndTurn(proposal) is { } marker)
+            proposals = [.. proposals, marker];
+        var call = new PendingCall(proposal, chain, proposals, Context.Scheduler, cancellationToken, hasRevisions ? historyDiscarded : default)
         {
             StartedAt = Context.Now,
             Timeout = timeout,
@@ -292,14 +295,14 @@ internal sealed partial class TableWriter(TableDriver driver, CollectionInstance
     }
 
     private sealed class PendingCall(
-        Proposal proposal, TransactionChain? chain, TaskScheduler scheduler, CancellationToken callerToken, CancellationToken historyDiscarded)
+        Proposal proposal, TransactionChain? chain, Proposal[] proposalsToSend, TaskScheduler scheduler, CancellationToken callerToken, CancellationToken historyDiscarded)
         : SessionRequest
     {
         public Proposal CombinedProposal { get; } = proposal;
 
         public TransactionChain? Chain { get; } = chain;
 
-        public Proposal[] ProposalsToSend { get; } = chain?.CreateProposals() ?? [proposal];
+        public Proposal[] ProposalsToSend { get; } = proposalsToSend;
 
         public WriteOrder.Place? Place { get; set; }
 

@@ -1,5 +1,6 @@
 using Mosaik.Collections;
 using Mosaik.Groups;
+using Mosaik.Tables.Driver.Databases;
 using Mosaik.Tables.Protocol;
 using Mosaik.Waiting;
 
@@ -14,7 +15,7 @@ internal sealed partial class TransactionRunner
 {
     /// <summary>
     /// Wraps a waiting transaction so that the head of its queue can run it, in the waiting caller's execution context. The wrapper returns
-    /// null if the transaction exceeds a limit or was canceled.
+    /// null if the transaction exceeds a limit, was canceled, or cannot be submitted through its own handle now.
     /// </summary>
     private Func<RowOverlay, Proposal?> CreateChainedAttempt(Action<TransactionAttempt> function, CancellationToken cancellationToken)
     {
@@ -32,7 +33,7 @@ internal sealed partial class TransactionRunner
                 // The transaction runs again when it reaches the head of the queue, and its caller then gets the exception.
             }
 
-            return cancellationToken.IsCancellationRequested ? null : proposal;
+            return cancellationToken.IsCancellationRequested || proposal is null || !MaySubmit(proposal) ? null : proposal;
         };
     }
 
@@ -46,8 +47,9 @@ internal sealed partial class TransactionRunner
         CancellationToken historyDiscarded, CancellationToken cancellationToken)
     {
         cancellationToken.ThrowIfCancellationRequested();
-        var chain = TransactionChain.Start(state, headWaiter.Key, proposal, Math.Min(maxCommandBytes, TableWriter.MaxBatchBytes));
-        var chainedWaiters = chain is null ? [] : AppendWaitersToChain(chain, headWaiter);
+        var candidates = driver.Contention.GetChainCandidates(headWaiter);
+        var chain = candidates.Length == 0 ? null : TransactionChain.Start(state, headWaiter.Key, proposal, Math.Min(maxCommandBytes, TableWriter.MaxBatchBytes));
+        var chainedWaiters = chain is null ? [] : AppendWaitersToChain(chain, candidates, headWaiter, proposal.Conflicts);
         if (chain is null || chainedWaiters.Count == 0)
             return CommitAsync(proposal, chain: null, timeout, historyDiscarded, cancellationToken);
 
@@ -97,7 +99,8 @@ internal sealed partial class TransactionRunner
                 // CommitAsync sends the chain. It uses the combined proposal only for checks such as size limits and quotas.
                 var chainedProposals = chain.CreateProposals();
                 var combinedProposal = new Proposal(
-                    [.. chainedProposals.SelectMany(static part => part.Conditions)], [.. chainedProposals.SelectMany(static part => part.Writes)]);
+                    [.. chainedProposals.SelectMany(static part => part.Conditions)], [.. chainedProposals.SelectMany(static part => part.Writes)],
+                    proposal.Conflicts);
                 var revision = await CommitAsync(combinedProposal, chain, timeout, historyDiscarded, CancellationToken.None).ConfigureAwait(false);
                 if (revision is not null)
                 {
@@ -119,9 +122,34 @@ internal sealed partial class TransactionRunner
         }
     }
 
-    /// <summary>Runs the waiting transactions in order, until one cannot join the chain. Returns the waiters that have joined.</summary>
-    private List<ContentionManager.Waiter> AppendWaitersToChain(TransactionChain chain, ContentionManager.Waiter headWaiter) =>
-        driver.Contention.GetChainCandidates(headWaiter)
-            .TakeWhile(waiter => waiter.Attempt(chain.Pending) is { } proposal && !driver.Outbox.NeedsActivation(proposal) && chain.TryAdd(proposal))
-            .ToList();
+    /// <summary>Runs the waiting transactions in order, as long as they can join the chain. Returns the waiters that have joined.</summary>
+    private List<ContentionManager.Waiter> AppendWaitersToChain(
+        TransactionChain chain, ContentionManager.Waiter[] candidates, ContentionManager.Waiter headWaiter, uint headConflicts)
+    {
+        List<ContentionManager.Waiter> chainedWaiters = [];
+        var skippedCount = 0;
+        foreach (var waiter in candidates)
+        {
+            if (waiter.Attempt(chain.Pending) is not { } proposal)
+                break;
+            if (proposal.Writes.Length == 0 && waiter.TakesTurns)
+                continue; // the transaction leaves the turn queue when it reaches the head
+            if (!MaySubmit(proposal) || driver.Outbox.NeedsActivation(proposal)
+                || (waiter.TakesTurns && driver.Contention.DisturbsStarvingTransaction(chain.Pending.CommittedState, proposal, headWaiter, headConflicts)))
+                break;
+            var isAppended = chain.TryAdd(proposal);
+            driver.Contention.OnQueuedAttempt(waiter, proposal, chain.PendingReads);
+
+            // A few readers of changed ranges must not make all later transactions miss the turn. Those readers lead the next chain.
+            if (isAppended)
+                chainedWaiters.Add(waiter);
+            else if (!waiter.TakesTurns || !chain.ReadsPendingRange || skippedCount++ > chainedWaiters.Count / 2)
+                break;
+        }
+
+        return chainedWaiters;
+    }
+
+    // The transactions of a chain can belong to different handles, and a refusal by any of them would fail the whole chain.
+    private bool MaySubmit(Proposal proposal) => view.MigrationGate is not { IsOpen: false } && (view as DatabaseView)?.CheckWrites(proposal) is null;
 }

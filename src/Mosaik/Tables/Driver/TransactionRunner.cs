@@ -16,6 +16,7 @@ namespace Mosaik.Tables.Driver;
 //
 // After a conflict, or if a key is known to be contended, the transaction waits for its turn in a local queue for that key. The head of the
 // queue may run the waiting transactions too, and commit them together with its own. Such a combined commit is called a chain.
+// While the nodes of a database take turns, the transactions on all hot rows share one queue, and may join it before their first attempt.
 //
 // A transaction can also enqueue jobs. They are committed to the table's outbox, and forwarded to their work queues from there.
 internal sealed partial class TransactionRunner(
@@ -49,13 +50,43 @@ internal sealed partial class TransactionRunner(
         TableState? state = null;
         try
         {
-            for (var conflictCount = 0u; ; conflictCount++)
+            if (MayDefer() && driver.Contention.ShouldDefer())
+                waiter = driver.Contention.Defer(CreateChainedAttempt(transaction, cancellationToken), cancellationToken);
+
+            // A deferral counts as a conflict, so that the transaction is submitted like a retry, ahead of the calls that wait for it.
+            for (var conflictCount = waiter is null ? 0u : 1u; ; conflictCount++)
             {
+                while (waiter is not null)
+                {
+                    if (await waiter.Turn.WaitAsync(cancellationToken).ConfigureAwait(false) is { } chainedRevision)
+                    {
+                        CallerWrites.OnWritten();
+                        return new Revision(chainedRevision); // an earlier waiter has committed this transaction together with its own
+                    }
+
+                    if (waiter.TakesTurns || !driver.Contention.NeedsTurn(conflictCount))
+                        break;
+                    JoinQueue(ContentionManager.TurnQueueKey); // the turns have started meanwhile
+                }
+
+                if (waiter is { TakesTurns: true })
+                    await driver.Contention.WaitForTurnAsync(cancellationToken).ConfigureAwait(false);
+
                 // 1. Run the function. First wait if the table has no leader, or a migration is still filling it from another collection.
                 if (!Instance.Group.IsOnline || view.IsMigrating)
                     await EnsureCurrentAsync().ConfigureAwait(false);
                 var historyDiscarded = driver.HistoryDiscarded; // canceled if the table's log is replaced, which invalidates the reads
                 var (proposal, error) = Attempt(conflictCount);
+                if (proposal.Writes.Length == 0 && error is null)
+                    driver.Contention.OnReadOnlyAttempt();
+                if (proposal.Writes.Length == 0 && waiter is { TakesTurns: true })
+                {
+                    driver.Contention.LeaveQueue(waiter); // the writers behind it must not wait for its read barrier
+                    waiter = null;
+                }
+
+                if (waiter is not null)
+                    driver.Contention.OnQueuedAttempt(waiter, proposal, pendingReads: null);
                 if (proposal.Writes.Length == 0 && !isCurrent)
                 {
                     // A read-only transaction usually skips the log, which would validate its reads. It must therefore read current data.
@@ -64,7 +95,7 @@ internal sealed partial class TransactionRunner(
                         (proposal, error) = Attempt(conflictCount);
                 }
 
-                // 2. Commit, unless other transactions are queued on a written key, or one with more conflicts needs that key.
+                // 2. Commit, unless the transaction needs a turn, others are queued on a written key, or one with more conflicts needs that key.
                 var contention = FindContendedKey(proposal);
                 if (contention is null)
                 {
@@ -87,27 +118,20 @@ internal sealed partial class TransactionRunner(
                     driver.RecordConflicts(1);
                 }
 
-                // 3. Wait for this transaction's turn before the next attempt.
+                // 3. Join the queue in which the transaction waits for its next attempt.
                 if (conflictCount > 0 && context.Now >= deadline)
                     throw new TableConflictException(view.StoreId, writeTimeout);
                 if (contention?.Pause is { } pause)
                     await pause.End.WaitAsync(pause.Limit, cancellationToken).ConfigureAwait(false);
-                if (waiter is null)
-                {
-                    if (rejectedProposal is null) // a retry overtakes paused writes, which may be older than a transaction that was never sent
-                        await driver.Writer.WaitForPausedCallsAsync(cancellationToken).ConfigureAwait(false);
+                if (waiter is null && rejectedProposal is null) // a retry overtakes paused writes, which may be older than a transaction that was never sent
+                    await driver.Writer.WaitForPausedCallsAsync(cancellationToken).ConfigureAwait(false);
+                var needsTurn = driver.Contention.NeedsTurn(conflictCount + 1);
+                if (waiter is not null && (waiter.TakesTurns == needsTurn || proposal.Conditions.Length == 0))
+                    continue;
 
-                    // Queue on the contended key, or else on a key whose read is outdated, or else on the first key that was read.
-                    // A condition's From is the key that was read, or the start of the range.
-                    var queueKey = contention?.Key ?? FindStaleKey(proposal) ?? proposal.Conditions[0].From;
-                    waiter = driver.Contention.JoinQueue(queueKey, CreateChainedAttempt(transaction, cancellationToken), cancellationToken);
-                }
-
-                if (await waiter.Turn.WaitAsync(cancellationToken).ConfigureAwait(false) is { } chainedRevision)
-                {
-                    CallerWrites.OnWritten();
-                    return new Revision(chainedRevision); // an earlier waiter has committed this transaction together with its own
-                }
+                // Without turns, queue on the contended key, or else on a key whose read is outdated, or else on the first key that was read.
+                // A condition's From is the key that was read, or the start of the range.
+                JoinQueue(needsTurn ? ContentionManager.TurnQueueKey : contention?.Key ?? FindStaleKey(proposal) ?? proposal.Conditions[0].From);
             }
         }
         finally
@@ -132,7 +156,7 @@ internal sealed partial class TransactionRunner(
 
         [MethodImpl(MethodImplOptions.NoInlining)]
         (byte[] Key, ContentionManager.Pause? Pause)? FindContendedKey(Proposal proposal) =>
-            driver.Contention.FindContendedKey(state!, proposal, isQueued: waiter is not null); // an attempt has set the state
+            driver.Contention.FindContendedKey(state!, proposal, waiter); // an attempt has set the state
 
         [MethodImpl(MethodImplOptions.NoInlining)]
         bool NeedsCommit(Proposal proposal) => NeedsLogEntry(state!, proposal, rejectedProposal); // an attempt has set the state
@@ -145,6 +169,14 @@ internal sealed partial class TransactionRunner(
             return waiter is null
                 ? CommitAsync(proposal, chain: null, GetRemainingTime(), historyDiscarded, cancellationToken)
                 : CommitQueuedAsync(waiter, readState, proposal, GetRemainingTime(), historyDiscarded, cancellationToken);
+        }
+
+        void JoinQueue(byte[] key)
+        {
+            var formerWaiter = waiter; // the head of its queue, so no other chain can contain the transaction
+            waiter = driver.Contention.JoinQueue(key, formerWaiter?.Attempt ?? CreateChainedAttempt(transaction, cancellationToken), cancellationToken);
+            if (formerWaiter is not null)
+                driver.Contention.LeaveQueue(formerWaiter);
         }
 
         TimeSpan GetRemainingTime() => new(Math.Max(0, (deadline - context.Now).Ticks));
@@ -162,6 +194,10 @@ internal sealed partial class TransactionRunner(
             isCurrent = true;
         }
     }
+
+    // A deferred transaction would overtake the calls that are paused now. A test that repeats functions needs their first attempts.
+    private bool MayDefer() =>
+        driver.IsDatabase && Instance.Group.IsOnline && !view.IsMigrating && !driver.Writer.HasPausedCalls && !context.Policy.RepeatsFunctions;
 
     /// <inheritdoc cref="TableWriter.SubmitAsync" path="/summary"/>
     /// <remarks>The proposal's keys must not have the prefix of a database's table yet.</remarks>

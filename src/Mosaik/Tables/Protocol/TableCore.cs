@@ -54,6 +54,9 @@ internal sealed partial class TableCore(TableLimits limits, bool isDatabase = fa
     /// <summary>Called for each transaction that was applied or refused after earlier conflicts, with its session.</summary>
     public Action<ulong, EncodedProposal>? OnRetryFinished { get; init; }
 
+    /// <summary>Called for each batch of a database that has retries, links of a chain or a turn marker, with its session and the new revision.</summary>
+    public Action<ulong, RetryTally, ulong>? OnRetriesApplied { get; init; }
+
     /// <summary>
     /// Called for each write that sets an expiration time. The arguments are the row's revision, and whether the lifetime is a duration
     /// (true) or an absolute time (false).
@@ -204,16 +207,21 @@ internal sealed partial class TableCore(TableLimits limits, bool isDatabase = fa
             UpdateRowsUpToLimit(table => table.FindSuspendedRow(session), RestoreSuspendedRow);
         var reply = new byte[proposalCount * sizeof(ulong)];
         var isApplied = false;
+        RetryTally tally = default;
         for (var i = 0; i < proposalCount; i++)
         {
             var proposal = new EncodedProposal(ref reader, batch);
             var outcome = isDatabase ? ApplyDatabaseTransaction(proposal, session, isApplied) : ApplyTransaction(proposal, session);
             if (outcome is not null && proposal.PriorConflictCount > 0)
                 OnRetryFinished?.Invoke(session, proposal);
+            if (isDatabase)
+                tally = tally.Add(proposal, isRejected: outcome is null);
             isApplied = outcome is not null && Refusal.From(outcome) is null;
             BinaryPrimitives.WriteUInt64LittleEndian(reply.AsSpan(i * sizeof(ulong)), (isApplied ? outcome + 1 : outcome) ?? 0);
         }
 
+        if (tally != default)
+            OnRetriesApplied?.Invoke(session, tally, Revision);
         Sessions.Record(number, reply);
         if (OwnsRows(session))
             _leases[session] = number.Number; // every batch renews the lease

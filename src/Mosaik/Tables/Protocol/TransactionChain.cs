@@ -1,10 +1,11 @@
 using Mosaik.Collections;
+using Mosaik.Collections.Protocol;
 using Mosaik.Tables.Protocol.Databases;
 
 namespace Mosaik.Tables.Protocol;
 
 /// <summary>
-/// Commits several local transactions that set the same contended (hot) row in one consensus round trip. Each transaction runs on the
+/// Commits several local transactions on contended (hot) rows in one consensus round trip. Each transaction runs on the
 /// pending writes of its predecessors and gets its own revision. A transaction commits only if its predecessors do
 /// (docs/protocol/tables.md#transaction-chains).
 /// </summary>
@@ -21,8 +22,8 @@ namespace Mosaik.Tables.Protocol;
 /// </code>
 /// If another writer has removed H, link 1 fails, but H's absence would look like success. G stops links 2 and 3 in that case.
 /// Readers see none of the intermediate states, because a batch is applied atomically. Members of every version can apply a chain.
-/// <para>In a database, a unique index can refuse a link, which would leave H removed. Each later link therefore has the condition
-/// <see cref="WireKey.PredecessorApplied"/> instead, and the chain has no guard. The links before a refused link stay committed.</para>
+/// <para>A database has the condition <see cref="WireKey.PredecessorApplied"/> instead, so its chains need neither a guard nor a common row.
+/// Each link validates its own reads, except those of rows that an earlier link has written. The links before a failed link stay committed.</para>
 /// </remarks>
 internal sealed class TransactionChain
 {
@@ -32,21 +33,22 @@ internal sealed class TransactionChain
     private const int ExtraItemsPerLink = 3; // the two absence conditions and the removal of the hot row
 
     private readonly TableState _committedState;
-    private readonly TableItem _hotRow;
+    private readonly TableItem? _hotRow; // null in a database
     private readonly byte[] _hotKey;
-    private readonly List<ReadCondition> _conditions; // the reads of all transactions, hot row first; a read's To is null unless it is a range
+    private readonly List<ReadCondition> _conditions; // with a guard, the reads of all transactions, hot row first
+    private readonly HashSet<byte[]> _writtenKeys = new(EncodedKeyComparer.Instance); // filled only in a database
     private readonly List<(Proposal Proposal, PendingTransaction Pending)> _links = [];
     private (LifetimeKind Kind, long Milliseconds) _hotLifetime; // the hot row's time to live after the last link
     private long _remainingBytes, _remainingRows = TableLimits.MaxTransactionRows;
 
-    private TransactionChain(TableState committedState, byte[] hotKey, TableItem hotRow, int maxBytes)
+    private TransactionChain(TableState committedState, byte[] hotKey, TableItem? hotRow, int maxBytes)
     {
         _committedState = committedState;
         _hotRow = hotRow;
         _hotKey = hotKey;
-        _remainingBytes = maxBytes - CreateGuard().CountBytes();
-        _conditions = [ReadCondition.FromKey(_hotKey, hotRow.Revision)];
-        _hotLifetime = (hotRow.ExpiresAt == 0 ? LifetimeKind.Unlimited : LifetimeKind.Until, hotRow.ExpiresAt);
+        _remainingBytes = maxBytes - (hotRow is null ? 0 : CreateGuard().CountBytes());
+        _conditions = [hotRow is null ? WireKey.PredecessorApplied : ReadCondition.FromKey(_hotKey, hotRow.Revision)];
+        _hotLifetime = hotRow is { ExpiresAt: not 0 } ? (LifetimeKind.Until, hotRow.ExpiresAt) : (LifetimeKind.Unlimited, 0);
         Pending = new RowOverlay(committedState);
     }
 
@@ -59,16 +61,22 @@ internal sealed class TransactionChain
     /// <summary>The state on which the next transaction must run.</summary>
     public RowOverlay Pending { get; }
 
+    /// <summary>The keys, and starts of ranges, at which the last offered transaction of a database has read the writes of earlier links.</summary>
+    public List<byte[]> PendingReads { get; } = [];
+
+    /// <summary>Whether the last offered transaction needs a later round, because it has read a range that the chain has changed.</summary>
+    public bool ReadsPendingRange { get; private set; }
+
     /// <summary>The transaction that a unique index has refused, or null. Its reads were valid, so the refusal is final.</summary>
     public (int TransactionIndex, Refusal Refusal)? Duplicate { get; private set; }
 
     private bool HasGuard => _committedState is not DatabaseState;
 
-    /// <summary>Starts a chain. Returns null if the hot row is absent or owned by a process, or if the transaction cannot be chained.</summary>
+    /// <summary>Starts a chain. Returns null if a standalone table's hot row is absent or ephemeral, or if the transaction cannot be chained.</summary>
     public static TransactionChain? Start(TableState committedState, byte[] hotKey, Proposal first, int maxBytes)
     {
-        var isRow = committedState.FindIndexDefinition(committedState.GetId(hotKey)) is null; // transactions also queue on ranges of an index
-        if (!isRow || committedState.FindRow(hotKey) is not { Owner: 0 } hotRow)
+        var hotRow = committedState is DatabaseState ? null : committedState.FindRow(hotKey);
+        if (committedState is not DatabaseState && hotRow is not { Owner: 0 })
             return null;
         var chain = new TransactionChain(committedState, hotKey, hotRow, maxBytes);
         return chain.TryAdd(first) ? chain : null;
@@ -77,9 +85,9 @@ internal sealed class TransactionChain
     /// <summary>Appends a transaction that has run on the pending state. Returns false if the transaction needs a later round.</summary>
     public bool TryAdd(Proposal proposal)
     {
-        // Omit single-key reads of the hot row, because the first condition already checks that key.
-        ReadCondition[] reads = [.. proposal.Conditions.Where(read => read.To is not null || !read.Covers(_hotKey)).Select(ToCommittedCondition)];
-        var link = proposal with { Conditions = reads, Writes = [.. proposal.Writes] };
+        PendingReads.Clear();
+        ReadsPendingRange = false;
+        var link = proposal with { Conditions = HasGuard ? GetCommittedConditions(proposal) : GetLinkConditions(proposal), Writes = [.. proposal.Writes] };
         var bytes = link.CountBytes() + (ExtraItemsPerLink * _conditions[0].CountBytes());
         var rows = link.CountReadRows() + link.Writes.Length + ExtraItemsPerLink;
         var exceedsLimits = _links.Count == MaxTransactions || bytes > _remainingBytes || rows > _remainingRows;
@@ -88,31 +96,47 @@ internal sealed class TransactionChain
 
         _remainingBytes -= bytes;
         _remainingRows -= rows;
-        _conditions.AddRange(reads);
+        if (HasGuard)
+            _conditions.AddRange(link.Conditions);
         _links.Add((link, new PendingTransaction()));
 
         // Make the writes visible to the next transaction.
+        HashSet<byte[]>? readKeys = null;
         foreach (ref var write in link.Writes.AsSpan())
         {
             if (IsHotRowWrite(write))
                 write = ResolveLifetime(write);
-            if (write.Kind == WriteKind.Enqueue)
+            if (write.Kind is not (WriteKind.Set or WriteKind.Remove))
                 continue;
             var (pendingRows, sortKey) = (Pending.Edit(_committedState.GetId(write.SortKey)), _committedState.RemovePrefix(write.SortKey));
             if (write.Kind == WriteKind.Set)
-                pendingRows.Put(new PendingItem(write with { SortKey = sortKey }, _links[^1].Pending));
-            else if (write.Kind == WriteKind.Remove && pendingRows.Find(sortKey) is { } removedRow)
+                pendingRows.Put(new PendingItem(write with { SortKey = sortKey }, MayHaveLifetime(write, pendingRows, sortKey), _links[^1].Pending));
+            else if (pendingRows.Find(sortKey) is { } removedRow)
                 pendingRows.Remove(removedRow);
+            if (!HasGuard)
+                _writtenKeys.Add(write.SortKey);
         }
 
         return true;
+
+        // A write can keep the row's lifetime. That lifetime is known only if the chain has written the row, or the commit validates the row.
+        bool MayHaveLifetime(RowWrite write, RowIndex rows, byte[] sortKey)
+        {
+            if (write.Lifetime != LifetimeKind.Unchanged)
+                return write.Lifetime != LifetimeKind.Unlimited;
+            var oldRow = rows.Find(sortKey);
+            if (oldRow is PendingItem pendingRow)
+                return pendingRow.MayHaveLifetime;
+            readKeys ??= proposal.Conditions.Where(static read => read.To is null).Select(static read => read.From).ToHashSet(EncodedKeyComparer.Instance);
+            return oldRow is { ExpiresAt: not 0 } or { Owner: not 0 } || !readKeys.Contains(write.SortKey);
+        }
     }
 
     /// <summary>Returns the proposals, which must be applied consecutively in one batch.</summary>
     public Proposal[] CreateProposals()
     {
         if (!HasGuard)
-            return [.. _links.Select((link, i) => link.Proposal with { Conditions = i == 0 ? [.. _conditions] : [WireKey.PredecessorApplied] })];
+            return [.. _links.Select(static link => link.Proposal)];
         ReadCondition[] successorConditions = [ReadCondition.FromKey(_hotKey, AbsentRevision), ReadCondition.FromKey(GuardKey, AbsentRevision)];
         var links = _links.Select((link, i) => new Proposal(
             Conditions: i == 0 ? [.. _conditions] : successorConditions,
@@ -132,7 +156,7 @@ internal sealed class TransactionChain
             return null;
         for (var i = 0; i < _links.Count; i++)
         {
-            // A refusal other than a duplicate can stem from the reads of any link, so the transaction is repeated alone.
+            // After a refusal other than a duplicate, the transaction is repeated, and its caller gets the refusal of that attempt.
             var outcome = TableCore.ReadOutcome(reply, firstLinkIndex + i);
             _links[i].Pending.Revision = Refusal.From(outcome) is null ? outcome : null;
             if (Refusal.From(outcome) is { Kind: RefusalKind.Duplicate } refusal)
@@ -147,14 +171,16 @@ internal sealed class TransactionChain
     // Earlier versions report the guard row's removal in the change feed, so its content needs a decodable key: the hot row's (part 0).
     private Proposal CreateGuard() => new(
         Conditions: [ReadCondition.FromKey(_hotKey, AbsentRevision)],
-        Writes: [new(WriteKind.Set, GuardKey, TableItem.EncodeContent(key: _hotRow.GetPart(0), value: []))]);
+        Writes: [new(WriteKind.Set, GuardKey, TableItem.EncodeContent(key: _hotRow!.GetPart(0), value: []))]); // a guard implies a hot row
 
-    private bool IsHotRowWrite(RowWrite write) => write.Kind != WriteKind.Enqueue && write.SortKey.AsSpan().SequenceEqual(_hotKey);
+    private bool IsHotRowWrite(RowWrite write) => HasGuard && write.Kind != WriteKind.Enqueue && write.SortKey.AsSpan().SequenceEqual(_hotKey);
 
     private bool CanAppend(Proposal link)
     {
         var lastHotIndex = Array.FindLastIndex(link.Writes, IsHotRowWrite);
-        var setsHotRow = lastHotIndex >= 0 && link.Writes[lastHotIndex].Kind == WriteKind.Set;
+        var setsRow = HasGuard
+            ? lastHotIndex >= 0 && link.Writes[lastHotIndex].Kind == WriteKind.Set
+            : Array.Exists(link.Writes, static write => write.Kind == WriteKind.Set); // the link then gets a revision
 
         // A successor must not read a row that has already expired by the leader's clock.
         var mayExpireImmediately = Array.Exists(link.Writes, static write =>
@@ -165,11 +191,39 @@ internal sealed class TransactionChain
 
         // A range read returns a snapshot that the caller may keep, and that snapshot would show wrong revisions and lifetimes for
         // uncommitted rows.
-        var readsPendingRange = _links.Count > 0 && Array.Exists(link.Conditions, read => read.To is not null && CoversPendingWrite(read));
-        var needsLaterRound = mayExpireImmediately || needsNewerFormat || readsPendingRange || link.NeedsRangeLevel();
+        foreach (var read in _links.Count == 0 ? [] : link.Conditions)
+        {
+            if (read.To is null || !CoversPendingWrite(ToCommittedCondition(read)))
+                continue;
+            ReadsPendingRange = true;
+            PendingReads.Add(read.From);
+        }
+
+        var needsLaterRound = mayExpireImmediately || needsNewerFormat || ReadsPendingRange || link.NeedsRangeLevel();
 
         // IsMetadataNeeded means that the transaction has looked at the revision or lifetime of an uncommitted row, which is not known yet.
-        return setsHotRow && !needsLaterRound && !_links.Exists(static earlierLink => earlierLink.Pending.IsMetadataNeeded);
+        return setsRow && !needsLaterRound && !_links.Exists(static earlierLink => earlierLink.Pending.IsMetadataNeeded);
+    }
+
+    // Omits single-key reads of the hot row, because the first condition already checks that key.
+    private ReadCondition[] GetCommittedConditions(Proposal proposal) =>
+        [.. proposal.Conditions.Where(read => read.To is not null || !read.Covers(_hotKey)).Select(ToCommittedCondition)];
+
+    // No other transaction runs between two links, so a row that an earlier link has written is unchanged if the predecessor was applied.
+    private ReadCondition[] GetLinkConditions(Proposal proposal)
+    {
+        if (_links.Count == 0)
+            return proposal.Conditions;
+        List<ReadCondition> conditions = [WireKey.PredecessorApplied];
+        foreach (var read in proposal.Conditions)
+        {
+            if (read.To is null && _writtenKeys.Contains(read.From))
+                PendingReads.Add(read.From);
+            else
+                conditions.Add(read);
+        }
+
+        return [.. conditions];
     }
 
     // The range has the count of the committed state, so a different count reveals a pending removal.
@@ -212,12 +266,13 @@ internal sealed class PendingTransaction
 }
 
 /// <summary>A row that an earlier transaction of a <see cref="TransactionChain"/> has written.</summary>
-internal sealed class PendingItem(RowWrite write, PendingTransaction transaction) : ArrayRow(Concatenate(write.SortKey, write.Content), revision: 0)
+internal sealed class PendingItem(RowWrite write, bool mayHaveLifetime, PendingTransaction transaction)
+    : ArrayRow(Concatenate(write.SortKey, write.Content), revision: 0)
 {
-    private readonly bool _hasLifetime = write.Lifetime != LifetimeKind.Unlimited;
+    public bool MayHaveLifetime => mayHaveLifetime;
 
     /// <summary>Records that the application has received the row as a <see cref="TableRow{TKey, TValue}"/>, which shows the lifetime.</summary>
-    public void OnReturnedToApplication() => transaction.IsMetadataNeeded |= _hasLifetime;
+    public void OnReturnedToApplication() => transaction.IsMetadataNeeded |= mayHaveLifetime;
 
     /// <summary>Returns the revision, or 0 before the commit. A transaction that reads it before the commit is rerun in a later round.</summary>
     public ulong ReadRevision()
