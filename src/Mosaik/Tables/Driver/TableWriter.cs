@@ -295,7 +295,8 @@ internal sealed partial class TableWriter(TableDriver driver, CollectionInstance
     }
 
     private sealed class PendingCall(
-        Proposal proposal, TransactionChain? chain, Proposal[] proposalsToSend, TaskScheduler scheduler, CancellationToken callerToken, CancellationToken historyDiscarded)
+        Proposal proposal, TransactionChain? chain, Proposal[] proposalsToSend, TaskScheduler scheduler,
+        CancellationToken callerToken, CancellationToken historyDiscarded)
         : SessionRequest
     {
         public Proposal CombinedProposal { get; } = proposal;
