@@ -14,7 +14,8 @@ namespace Mosaik.Ui;
 /// <summary>
 /// Serves the dashboard's data browser. A request without the <c>view</c> parameter gets the HTML page. Other requests get JSON: one page of
 /// the local items of <c>collection</c> or, without that parameter, the names of the collections. With <c>index</c>, the
-/// items are in the order of that index of a table, and <c>key</c> selects an index key.
+/// items are in the order of that index of a table, and <c>key</c> selects an index key. The view <c>activity</c> lists the most
+/// contended keys of a table instead.
 /// </summary>
 /// <param name="exposedNames">The collections that the application has exposed, or null for all open collections.</param>
 internal sealed class DataEndpoint(string[]? exposedNames)
@@ -44,6 +45,9 @@ internal sealed class DataEndpoint(string[]? exposedNames)
         if (wantsHtml)
             return request.WritePageAsync("data");
 
+        if (request.GetQueryText("view") == "activity")
+            return request.WriteAsync(ListContendedKeys(view?.Instance ?? collections.FindForBrowsing(StoreId.From(name)), view?.TableId ?? 0, renderer));
+
         var key = request.GetQueryText("key", MaxKeyLength);
         var (database, tableId) = (DatabaseState.From(view?.Instance.State ?? state), view?.TableId ?? 0);
         var index = request.GetQueryText("index", MaxKeyLength) is { } indexName ? Parse("index", () => IndexSeek.FindIndex(database, tableId, indexName)) : null;
@@ -68,6 +72,18 @@ internal sealed class DataEndpoint(string[]? exposedNames)
         from view in (instance.CustomStateMachine as TableMachine)?.Driver.Schemas?.Tables ?? []
         where exposedNames is null || exposedNames.Select(StoreId.From).Any(id => id == instance.StoreId || id == view.StoreId)
         select (view.StoreId.Name ?? view.Name, view);
+
+    private static JsonTree ListContendedKeys(CollectionInstance? instance, ulong tableId, ItemRenderer renderer)
+    {
+        if (instance?.CustomStateMachine is not TableMachine machine)
+            throw new BadHttpRequestException("Only tables have contended keys.");
+        var time = instance.Group.Time.QuorumTimeMs;
+        var keys = machine.Driver.ReadLocked(core => core.FindActivity(tableId)?.ReadKeys(time)) ?? [];
+        var catalog = DatabaseState.From(instance.PublishedState).Catalog;
+        return new JsonTree().Add("isOffline", !instance.Group.IsOnline).AddList("keys", keys.Select(key => new JsonTree()
+            .Add("text", key.Key is null ? null : ItemRenderer.Truncate(renderer.FormatKey(key.Key))).Add("index", catalog.FindIndex(key.IndexId)?.Name)
+            .Add("isRange", key.IsRange).Add("writes", key.IsRange || key.IndexId != 0 ? null : key.Writes).Add("conflicts", key.Conflicts)));
+    }
 
     private static T Parse<T>(string parameter, Func<T> parse)
     {

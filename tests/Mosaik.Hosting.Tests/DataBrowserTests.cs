@@ -130,6 +130,26 @@ public sealed class DataBrowserTests
         async Task<string> GetKeysAsync(string query) => string.Join(' ', (await GetAsync(app, query, "whole/people")).Rows.Select(static row => row.Cells[0]));
     }
 
+    [Theory]
+    [InlineData("/data", "part/people", HttpStatusCode.OK)]
+    [InlineData("/data", "part/fees", HttpStatusCode.NotFound)]
+    [InlineData("/data", "people", HttpStatusCode.BadRequest)]
+    [InlineData("/anonymous", "part/people", HttpStatusCode.Forbidden)]
+    public async Task Contended_keys_need_the_same_access_as_rows(string path, string collection, HttpStatusCode expected)
+    {
+        await using var app = await StartAsync();
+        await using var club = app.Services.GetRequiredService<Network>().Collections.Database(
+            "part", static schema => new Club(schema), new CollectionOptions { WriteTimeout = BusyMachine.Timeout });
+        for (var points = 0; points < 3; points++)
+            await club.People.SetAsync(4711, new Person("Ann", points), cancellationToken: TestContext.Current.CancellationToken);
+        using var client = app.GetTestClient();
+
+        using var response = await client.GetAsync(new Uri($"{path}?view=activity&collection={collection}", UriKind.Relative), TestContext.Current.CancellationToken);
+
+        var text = await response.Content.ReadAsStringAsync(TestContext.Current.CancellationToken);
+        Assert.Equal((expected, expected == HttpStatusCode.OK), (response.StatusCode, text.Contains("\"4711\"", StringComparison.Ordinal)));
+    }
+
     private static async Task<Page> GetAsync(WebApplication app, string query, string collection = "people")
     {
         using var client = app.GetTestClient();

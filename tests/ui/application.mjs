@@ -1,7 +1,8 @@
 // Run by eng/scenarios/dashboard-application. Operates the dashboard of a real application in Chromium.
 import { once } from 'node:events';
 import { createServer } from 'node:http';
-import { check, exitWithSummary, launchBrowser, openPage, startShop } from './support.mjs';
+import { testHotSpots } from './hot-spots.mjs';
+import { check, checkLayout, exitWithSummary, launchBrowser, openPage, startShop } from './support.mjs';
 
 const [program, executablePath, screenshots] = process.argv.slice(2);
 const MARKUP = '"><img src=x onerror=alert(1)>', UNSAFE = `${MARKUP}\u202e2.5\u2066`, ESCAPED = '<img src=x onerror=alert(1)>\\u202E2.5\\u2066';
@@ -79,18 +80,7 @@ async function testLayoutAndInertData() {
     await page.emulateMedia({ colorScheme: width === 400 ? 'dark' : 'light' });
     for (const [name, view] of Object.entries(views)) {
       await visit(...view);
-      const defects = await page.evaluate(() => {
-        document.querySelector('td .toggle')?.click();
-        const some = (selector, predicate) => [...document.querySelectorAll(selector)].some(predicate);
-        return [
-          some('html, .scroll', element => element.scrollWidth > element.clientWidth) && 'scrolls sideways',
-          some('td.wide, pre', element => element.clientWidth < Math.max(300, innerWidth / 3)) && 'squeezes a value',
-          document.querySelector('img') && 'interprets markup',
-          /\p{Bidi_Control}/u.test(document.getElementById('app').outerHTML) && 'contains a bidirectional control',
-          /undefined|NaN|\[object/.test(document.body.innerText) && 'shows a missing value',
-        ].filter(Boolean);
-      });
-      check(!defects.length, `${name} at ${width} px ${defects.join(', ') || 'fits, and its data is inert'}`);
+      await checkLayout(page, name);
       if (screenshots) await page.screenshot({ path: `${screenshots}/${width}-${name}.png` });
     }
   }
@@ -283,5 +273,7 @@ try {
   faults.push(error.stack, (await page.innerText('body')).slice(0, 1500));
 }
 check(!faults.length, `no error, and no request to another origin ${faults.join('\n')}`);
+await page.close();
+await testHotSpots(program, browser, screenshots);
 await browser.close();
 exitWithSummary();

@@ -7,7 +7,7 @@ import { launchBrowser, openPage, startShop } from './support.mjs';
 
 const [tool, program, executablePath, output] = process.argv.slice(2);
 const settings = { Replicas: 3, MemoryQuota: '32MiB', DiskQuota: '512MiB' }, customers = ['ann', 'bob', 'eve', 'kim'];
-let callsFunctions = true;
+let replicas = []; // the replicas that call the function and write the hot row
 
 async function save(element, name) {
   const text = await element.innerText();
@@ -21,7 +21,8 @@ async function generateTraffic(shop) {
     const load = 1 + Math.sin(Date.now() / 5000) / 2, customer = customers[order % customers.length];
     await Promise.all([
       pause(500),
-      callsFunctions && shop.post('quotes', {}),
+      ...replicas.flatMap(replica => Array.from({ length: Math.round(4 * load) }, () => replica.post('quotes', {}))),
+      ...replicas.flatMap(replica => [42, 7].map(id => replica.post('credits', { id, count: id === 42 ? Math.round(8 * load) : 1 }))),
       shop.post('prices', { count: Math.round(200 * load) }),
       shop.post('orders', { key: `order/${order}` }, { customer }),
       ...Array.from({ length: Math.round(6 * load) }, () => shop.post('mail', {}, { to: `${customer}@example.com`, order, ms: 900 })),
@@ -29,12 +30,14 @@ async function generateTraffic(shop) {
   }
 }
 
-const shop = await startShop(program, 'web-1', settings, 'Development');
-const others = await Promise.all(['web-2', 'web-3'].map(name => startShop(program, name, { ...settings, Peers: shop.address })));
+const place = number => ({ ...settings, Zone: `zone-${number}`, Host: `server-${number}` });
+const shop = await startShop(program, 'web-1', place(1), 'Development');
+const others = await Promise.all([2, 3].map(number => startShop(program, `web-${number}`, { ...place(number), Peers: shop.address })));
 await shop.post('stock', { count: 50_000 });
 for (let write = 0; write < 100; write++) await shop.post('stock', { count: 1 }); // the average latency should not be that of the bulk load
 await shop.post('customers', { count: 1200 });
 await shop.post('mail', { delay: 86_400 });
+replicas = [shop, ...others];
 generateTraffic(shop);
 
 const browser = await launchBrowser(executablePath), faults = [];
@@ -48,7 +51,20 @@ await terminal.setContent('<pre style="display: inline-block; margin: 0; padding
 await terminal.locator('pre').evaluate((pre, text) => { pre.textContent = text; }, `$ mosaik top --once\n${top.stdout.trimEnd()}`);
 await save(terminal.locator('pre'), 'top.png');
 
-callsFunctions = false; // killing a replica below would interrupt a call
+await others[0].post('sickness', {});
+await pause(15_000);
+const second = await openPage(browser, `${shop.url}/mosaik`, faults); // leaving the first page would interrupt its graphs
+for (const [section, link, text, name] of [['Functions', 'pricing.quote', 'Avoided', 'function'], ['Data', 'Hot key', 'Most contended keys', 'table']]) {
+  await second.click(`nav >> text=${section}`);
+  await second.getByRole('link', { name: link }).click();
+  await second.getByText(text, { exact: true }).waitFor();
+  await second.mouse.move(0, 0);
+  await second.setViewportSize({ width: 1300, height: 560 });
+  await save(second.locator('body'), `dashboard-${name}.png`);
+}
+await second.close();
+
+replicas = []; // killing a replica below would interrupt a call
 for (const [index, customer] of customers.entries()) {
   await shop.post('mail', { id: `receipt/${1040 + index}` }, { $type: 'receipt', to: `${customer}@example.invalid` });
   await pause(4000);

@@ -1,20 +1,10 @@
-// What the browser scripts share: Chromium, the test application and the reporting of checks.
-import { spawn } from 'node:child_process';
-import { createInterface } from 'node:readline';
+// What the browser scripts share.
 import { chromium } from 'playwright-core';
+import { check } from './shop.mjs';
+
+export * from './shop.mjs';
 
 const PATIENCE_MS = 120_000;
-const results = { passed: 0, failed: 0 };
-
-export function check(isRight, description) {
-  console.log(`${isRight ? 'ok  ' : 'FAIL'}  ${description}`);
-  results[isRight ? 'passed' : 'failed']++;
-}
-
-export function exitWithSummary() {
-  console.log(`${results.passed} passed, ${results.failed} failed`);
-  process.exit(results.failed ? 1 : 0);
-}
 
 /** Starts a browser that cannot resolve any name, so that its background services contact no other host. */
 export const launchBrowser = executablePath => chromium.launch({
@@ -34,21 +24,18 @@ export async function openPage(browser, url, faults) {
   return page;
 }
 
-/** Starts a replica of tests/Mosaik.Ui.Shop, which is killed when this script exits. */
-export async function startShop(program, name, settings, environment = 'Production') {
-  const all = { Name: name, Listen: '127.0.0.1:0', DataDirectory: `${import.meta.dirname}/${name}`, ...settings };
-  const options = ['--urls=http://127.0.0.1:0', `--environment=${environment}`, ...Object.entries(all).map(([key, value]) => `--Mosaik:${key}=${value}`)];
-  const child = spawn('dotnet', [program, ...options], { stdio: ['ignore', 'pipe', 'inherit'] }), kill = () => child.kill('SIGKILL');
-  process.on('exit', kill);
-  const [url, address] = await new Promise((resolve, reject) => {
-    createInterface(child.stdout).on('line', line => line.startsWith('http') && resolve(line.split(' ')));
-    child.on('exit', code => reject(new Error(`${name} exited with code ${code}`)));
+/** Checks that the current view fits its window, and shows data only as text. */
+export async function checkLayout(page, name) {
+  const defects = await page.evaluate(() => {
+    document.querySelector('td .toggle')?.click();
+    const some = (selector, predicate) => [...document.querySelectorAll(selector)].some(predicate);
+    return [
+      some('html, .scroll', element => element.scrollWidth > element.clientWidth) && 'scrolls sideways',
+      some('td.wide, pre', element => element.clientWidth < Math.max(300, innerWidth / 3)) && 'squeezes a value',
+      document.querySelector('img') && 'interprets markup',
+      /\p{Bidi_Control}/u.test(document.getElementById('app').outerHTML) && 'contains a bidirectional control',
+      /undefined|NaN|\[object/.test(document.body.innerText) && 'shows a missing value',
+    ].filter(Boolean);
   });
-  const post = async (path, query, value = {}) => {
-    const body = typeof value === 'string' ? value : JSON.stringify(value);
-    const response = await fetch(`${url}/${path}?${new URLSearchParams(query)}`, { method: 'POST', headers: { 'Content-Type': 'application/json' }, body });
-    if (!response.ok) throw new Error(`POST /${path} responded with ${response.status}: ${await response.text()}`);
-    return response.text();
-  };
-  return { url, address, post, kill };
+  check(!defects.length, `${name} at ${page.viewportSize().width} px ${defects.join(', ') || 'fits, and its data is inert'}`);
 }

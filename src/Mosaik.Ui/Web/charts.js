@@ -31,3 +31,7 @@ function renderChart(title, series, intervalMs, format = formatRounded) {
     renderPlot('plot', h('path.grid', { d: 'M0,0H100M0,50H100M0,100H100' }), series.map(({ values, tone }) => renderCurve(values, points, maximum, tone))),
     h('div.x-axis', h('span', `${formatDuration(spanMs)} ago`), h('span', 'now'))));
 }
+
+/** Renders the fields of a function or table, each given as [label, tone, field]. */
+const renderRowChart = (title, row, fields) =>
+  renderChart(title, fields.map(([label, tone, field]) => ({ label, tone, values: getSeries(field + row.key) })), SAMPLE_INTERVAL_MS);

@@ -2,6 +2,7 @@
 
 const LEVEL_CLASSES = ['good', 'warn', 'bad'];
 const QUOTA_WARNING_PERCENT = 80, SHORT_TABLE_ROWS = 25, PREVIEW_LENGTH = 240;
+const RECENT = 'The last 30 to 60 s';
 const expandedKeys = new Set(), sortOrders = new Map();
 
 const renderBadge = (text, tone) => h('span.badge', { class: tone }, text);
@@ -94,9 +95,12 @@ function renderColumnHeader(tableId, column) {
 
 const createNumberColumn = (title, field, format = formatCount) => ({ title, class: 'number', cell: row => format(row[field]), sort: row => row[field] });
 
+/** An avoided handler or a hot key does not affect the cluster's health, but ranks like a warning. */
+const getTrouble = row => row.trouble ?? Number(row.avoided > 0 || withChildren([row]).some(table => table.isHot));
+
 /** Applies the filter box to rows, and puts rows with problems first. */
 function filterRows(rows, getTexts) {
   const text = (route.find ?? '').trim().toLowerCase();
   return rows.filter(row => !text || [row.name, ...getTexts(row)].some(candidate => candidate?.toLowerCase().includes(text)))
-    .sort((a, b) => (b.trouble ?? 0) - (a.trouble ?? 0) || compareNames(a.name, b.name));
+    .sort((a, b) => getTrouble(b) - getTrouble(a) || compareNames(a.name, b.name));
 }

@@ -71,9 +71,10 @@ function resolveReferences(status) {
     nodes: Object.values(nodes),
     problems: toRows(status.problems),
     groups: toRows(status.groups).map(group => ({ ...group, leader: nodes[group.leader], members: toParticipants(group.members), children: toSchemaRows(group) })),
+    domains: toRows(status.domains ?? {}).map(row => ({ ...row, voters: row.voters.map(key => nodes[key]) })),
     streams: toRows(status.streams).map(stream => ({ ...stream, producers: stream.producers.map(key => nodes[key]), consumers: toParticipants(stream.consumers) })),
     functions: toRows(status.functions ?? {}).map(row => ({
-      ...row, handlers: toParticipants(row.handlers), callers: toParticipants(row.callers),
+      ...row, handlers: toParticipants(row.handlers), callers: toParticipants(row.callers), avoided: sum(Object.values(row.handlers), handler => !!handler.avoided),
       trouble: Object.values(status.problems).find(problem => problem.what?.startsWith(`The function '${row.name}' `))?.level,
     })),
     jobs: toRows(status.jobs),
@@ -83,6 +84,7 @@ function resolveReferences(status) {
 
 /** Returns the current value of each series. The keys and calculations must match those of TimeSeriesHistory on the server. */
 function getCurrentValues() {
+  const select = (rows, ...fields) => rows.flatMap(row => fields.map(field => [field + row.key, row[field]]));
   return new Map([
     ['up', cluster.nodes.filter(isNodeUp).length],
     ['writes', sum(cluster.groups, group => group.writes)],
@@ -92,6 +94,8 @@ function getCurrentValues() {
     ...cluster.nodes.map(node => [node.series, node.cpu]),
     ...cluster.groups.map(group => ['g' + group.key, group.writes]),
     ...cluster.streams.map(stream => ['s' + stream.key, stream.rate]),
+    ...select(cluster.functions, 'calls', 'failures', 'p50', 'p99'),
+    ...select(withChildren(cluster.groups), 'commits', 'conflicts'),
   ]);
 }
 

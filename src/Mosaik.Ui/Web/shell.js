@@ -15,7 +15,7 @@ function getSections() {
     overview: { title: 'Overview', icon: 'M2 10h4l2-6 4 12 2-6h4', getView: () => ({ render: () => requireCluster(renderOverview) }) },
     nodes: { title: 'Nodes', icon: 'M3 3h14v6H3zM3 11h14v6H3zM6 6h1M6 14h1', getView: () => ({ render: () => requireCluster(renderNodes), hasFilter: true }) },
     streams: { title: 'Streams', icon: 'M3 6h13M13 3l3 3-3 3M3 14h9M9 11l3 3-3 3', getView: () => ({ render: () => requireCluster(renderStreams), hasFilter: true }) },
-    functions: { title: 'Functions', icon: 'M3 6h13M13 3l3 3-3 3M17 14H4M7 11l-3 3 3 3', getView: () => ({ render: () => requireCluster(renderFunctions), hasFilter: true }) },
+    functions: { title: 'Functions', icon: 'M3 6h13M13 3l3 3-3 3M17 14H4M7 11l-3 3 3 3', getView: getFunctionsView },
     data: { title: 'Data', icon: 'M3 5c0-3 14-3 14 0S3 8 3 5v10c0 3 14 3 14 0V5M3 10c0 3 14 3 14 0', getView: getDataView },
     jobs: { title: 'Jobs', icon: 'M2 5l2 2 3-4M10 5h8M2 14l2 2 3-4M10 14h8', getView: getJobsView },
     schedules: { title: 'Schedules', icon: 'M3 4h14v13H3zM3 8h14M7 2v3M13 2v3', getView: getSchedulesView },
@@ -41,7 +41,7 @@ function getHealth() {
 }
 
 function renderSidebar() {
-  const countTroubled = rows => rows.filter(row => row.trouble).length;
+  const countTroubled = rows => rows.filter(getTrouble).length;
   const warnings = !cluster ? {} : {
     overview: cluster.problems.filter(problem => problem.level).length,
     nodes: countTroubled(cluster.nodes),
@@ -111,7 +111,7 @@ function navigate(home) {
   // Without a fragment, the query string selects the content, as in /mosaik/jobs?queue=mail.
   const [section, query] = (location.hash.slice(1) || home + location.search).split(/\?(.*)/), previous = route;
   route = { ...Object.fromEntries(new URLSearchParams(query)), section: Object.hasOwn(getSections(), section) ? section : home };
-  if (['section', 'collection', 'queue', 'job', 'id'].some(name => route[name] !== previous[name])) {
+  if (['section', 'collection', 'table', 'queue', 'job', 'id'].some(name => route[name] !== previous[name])) {
     loaded.value = outcome = null;
     expandedKeys.clear();
     scrollTo(0, 0);

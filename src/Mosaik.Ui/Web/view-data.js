@@ -3,6 +3,7 @@
 const NOTABLE_MEMBER_LAG = 10;
 
 function getDataView() {
+  if (route.table) return { load: loadHotKeys, render: renderActivity, pollMs: POLL_INTERVAL_MS, trail: [[route.table]] };
   return route.collection && sources.data.length
     ? { load: loadItems, render: page => page && renderItems(page), trail: [[route.collection]] }
     : { load: loadCollections, render: renderGroups, hasFilter: true };
@@ -23,6 +24,11 @@ async function loadItems() {
   return page;
 }
 
+async function loadHotKeys() {
+  const collection = route.table, url = (await loadCollections()).get(collection), page = url && await request(url, { view: 'activity', collection });
+  return page && !page.keys ? refuseOlderReplica() : page ?? {};
+}
+
 function describeMember({ role, node, behind }) {
   return [role !== '?' ? role : node.since ? 'no response' : 'no status report', behind && `, ${formatCount(behind)} behind`];
 }
@@ -35,6 +41,14 @@ function renderQuotaShare(group) {
 
 function renderVoters({ voters, of, needed }) {
   return needed ? [renderBadge(`${voters} of ${of}`, voters < needed ? 'bad' : voters < of ? 'warn' : 'good'), h('small', `quorum ${needed}`)] : UNKNOWN;
+}
+
+function renderWrites({ key, writes, commits }) {
+  return isKnown(commits ?? writes) ? [renderSparkline((isKnown(commits) ? 'commits' : 'g') + key), formatRounded(commits ?? writes)] : UNKNOWN;
+}
+
+function renderConflicts({ name, conflicts, isHot }) {
+  return isKnown(conflicts) ? h('a', { href: createAddress('data', { table: name }) }, isHot && renderBadge('Hot key', 'warn'), ' ', formatRounded(conflicts)) : UNKNOWN;
 }
 
 const findCollection = name => withChildren(cluster?.groups ?? []).find(row => !row.index && row.name === name);
@@ -57,7 +71,8 @@ function renderGroups(browsable) {
     createNumberColumn('Items', 'items'),
     createNumberColumn('Size', 'bytes', formatBytes),
     { title: 'Memory quota', cell: renderQuotaShare, sort: group => group.bytes },
-    { ...createNumberColumn('Writes/s', 'writes'), cell: group => isKnown(group.writes) ? [renderSparkline('g' + group.key), formatRounded(group.writes)] : UNKNOWN },
+    { ...createNumberColumn('Writes/s', 'writes'), cell: renderWrites },
+    { ...createNumberColumn('Conflicts/s', 'conflicts'), cell: renderConflicts },
     createNumberColumn('Latency', 'writeMs', formatLatency),
     { title: 'Content', class: 'actions', cell: renderLink },
   ];
@@ -70,6 +85,21 @@ function renderGroups(browsable) {
     renderCard('Groups and collections', cluster && `${formatBytes(sum(rows, group => group.bytes))} in memory`,
       renderTable({ id: 'group-list', rows, columns, details, empty: cluster ? 'No node has opened a group or a collection.' : 'No status has been received.' })),
     !sources.data.length && renderUnmapped('keys and values', 'app.MapMosaikData(…).RequireAuthorization(…)'),
+  ];
+}
+
+function renderActivity(page) {
+  const table = findCollection(route.table);
+  const renderKey = ({ text, index, isRange }) => [
+    text ? h('a', { href: createAddress('data', { collection: route.table, key: text }) }, renderPreview(text)) : 'No row',
+    h('small', isRange && 'first row of a range', index && ` in the index ${index}`),
+  ];
+  const columns = [{ title: 'Key', class: 'wide', cell: renderKey }, createNumberColumn('Writes', 'writes'), createNumberColumn('Conflicts', 'conflicts')];
+  return [
+    table && renderRowChart('Transactions per second', table, [['Writes', 'accent', 'commits'], ['Conflicts', 'bad', 'conflicts']]),
+    page?.isOffline && renderAlert('This replica is offline, so it may miss transactions.'),
+    page && (!page.keys ? renderUnmapped('the keys of this table', 'app.MapMosaikData(…)') : renderCard('Most contended keys', RECENT,
+      renderTable({ id: 'key-list', rows: page.keys.map((row, key) => ({ ...row, key })), columns, empty: 'No key is contended.' }))),
   ];
 }
 
@@ -100,6 +130,7 @@ function renderItems(page) {
     page.isOffline && renderAlert('This replica is offline, so the items may be stale.'),
     h('section.card', renderFacts([
       ['Type', group?.type], ['Items', formatCount(page.count)], ['Size', group && formatBytes(group.bytes)], ['Memory quota', group && renderQuotaShare(group)], ['Revision', page.revision],
+      ['Activity', page.isOrdered ? h('a', { href: createAddress('data', { table: route.collection }) }, 'Contended keys') : null],
       ['Find by', page.indexes?.length ? renderIndexChoice(page) : null],
     ])),
     h('section.card', { key: 'items' },

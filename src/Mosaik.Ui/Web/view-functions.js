@@ -1,23 +1,50 @@
-// The functions of the cluster, with their handlers and callers.
+// The functions of the cluster, and the handlers and callers of one function.
+
+function getFunctionsView() {
+  const row = cluster?.functions.find(({ key }) => key === route.id);
+  return { render: () => requireCluster(row ? () => renderFunction(row) : renderFunctions), trail: row && [[row.name]], hasFilter: !row };
+}
+
+const createCallColumns = () => [
+  createNumberColumn('Running', 'running'),
+  createNumberColumn('Waiting', 'waiting'),
+  createNumberColumn('Calls/s', 'calls', formatRounded),
+  { ...createNumberColumn('Failed', 'failed'), cell: ({ failed = 0, recent }) => recent ? h('span', { class: failed && 'bad' }, `${formatCount(failed)} of ${formatCount(recent)}`) : UNKNOWN },
+  createNumberColumn('Median', 'p50', formatLatency),
+  createNumberColumn('p99', 'p99', formatLatency),
+];
 
 function renderFunctions() {
   const getNodes = participants => participants.filter(participant => !participant.isStandby).map(participant => participant.node);
   const rows = filterRows(cluster.functions, row => [row.key, ...[...row.handlers, ...row.callers].map(({ node }) => node.name)]);
+  const renderHandlers = ({ handlers, avoided }) => getNodes(handlers).length
+    ? [renderNodeLinks(getNodes(handlers)), ' ', avoided > 0 && renderBadge(`${avoided} avoided`, 'warn')] : renderBadge('No handler', 'warn');
   const columns = [
-    { title: 'Function', cell: row => renderName(row), sort: row => row.name },
-    { title: 'Handlers', cell: row => getNodes(row.handlers).length ? renderNodeLinks(getNodes(row.handlers)) : renderBadge('No handler', 'warn'), sort: row => row.handlers.length },
+    { title: 'Function', cell: row => h('a', { href: createAddress('functions', { id: row.key }) }, renderName(row)), sort: row => row.name },
+    { title: 'Handlers', cell: renderHandlers, sort: row => row.handlers.length },
     { title: 'Callers', cell: row => renderNodeLinks(getNodes(row.callers)), sort: row => row.callers.length },
-    createNumberColumn('Running', 'running'),
     createNumberColumn('Capacity', 'capacity'),
-    createNumberColumn('Waiting', 'waiting'),
-    createNumberColumn('Calls/s', 'calls', formatRounded),
-    createNumberColumn('Failed/s', 'failures', formatRounded),
+    ...createCallColumns(),
   ];
-  const describe = role => ({ node, isStandby, total, failed, running, waiting }) => [renderNodeLink(node), [
-    isStandby ? 'standby handler' : role,
-    isKnown(total) && h('small', `${formatPlural(total, 'call')}, ${formatCount(failed)} failed, ${formatCount(running)} running`, waiting && `, ${formatCount(waiting)} waiting`),
-  ]];
-  const details = row => renderFacts([...row.handlers.map(describe('handler')), ...row.callers.map(describe('caller'))]);
   return renderCard('Handlers and callers', formatPlural(rows.length, 'function'),
-    renderTable({ id: 'function-list', rows, columns, details, empty: 'No node serves or calls a function.' }));
+    renderTable({ id: 'function-list', rows, columns, empty: 'No node serves or calls a function.' }));
+}
+
+function renderFunction(row) {
+  const columns = [
+    { title: 'Node', cell: ({ node, isStandby }) => [renderNodeLink(node), isStandby && h('small', 'standby')] },
+    { title: 'Routing', cell: ({ avoided }) => avoided ? [renderBadge('Avoided', 'warn'), h('small', avoided)] : UNKNOWN },
+    ...createCallColumns(),
+    { title: 'Last error', cell: ({ error, errorAt }) => error ? [h('span.name', error), h('small', renderTime(Math.min(errorAt, cluster.at), cluster.at))] : UNKNOWN },
+  ];
+  const renderSide = (title, id, rows) => renderCard(title, RECENT, renderTable({
+    id, columns, empty: 'None.', rows: rows.sort((a, b) => !a.avoided - !b.avoided || compareNames(a.node.name, b.node.name)),
+  }));
+  return [
+    h('div.columns',
+      renderRowChart('Calls per second', row, [['All', 'accent', 'calls'], ['Failed', 'bad', 'failures']]),
+      renderRowChart('Latency in ms', row, [['Median', 'accent', 'p50'], ['p99', 'warn', 'p99']])),
+    renderSide('Handlers', 'handler-list', row.handlers),
+    renderSide('Callers', 'caller-list', row.callers),
+  ];
 }

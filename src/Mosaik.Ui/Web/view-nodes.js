@@ -7,7 +7,7 @@ const renderNodeLink = node => h('a', { href: createAddress('nodes', { find: nod
 const renderName = (row, note) => h('span.name', h('b', { class: row.trouble && LEVEL_CLASSES[row.trouble] }, row.name), note && h('small', note));
 
 function renderNodes() {
-  const nodes = filterRows(cluster.nodes, node => [node.id, node.zone, ...node.tags]);
+  const nodes = filterRows(cluster.nodes, node => [node.id, node.zone, node.host, ...node.tags]);
   const createQuotaColumn = (title, resource) => ({
     title,
     cell: node => isKnown(node[resource + 'Quota']) ? [renderMeter(node[resource + 'Quota'], title), h('small', node[resource + 'Usage'])] : UNKNOWN,
@@ -27,8 +27,21 @@ function renderNodes() {
   return [
     renderCard('Members', `${cluster.nodes.filter(isNodeUp).length} of ${cluster.nodes.length} up`,
       renderTable({ id: 'node-list', rows: nodes, columns, details: renderNodeDetails, empty: 'No node has been found yet.' })),
+    renderVoterPlacement(),
     renderConnectivity(nodes.length > 1 ? nodes : cluster.nodes),
   ];
+}
+
+function renderVoterPlacement() {
+  const rows = filterRows(cluster.domains, row => row.voters.map(node => node.name)).sort((a, b) => compareNames(b.kind, a.kind));
+  const columns = [
+    { title: 'Location', cell: row => renderName(row, row.kind) },
+    { title: 'Voters', cell: row => renderNodeLinks(row.voters) },
+    createNumberColumn('Votes', 'votes'),
+    { title: 'If it fails', cell: row => row.stops ? renderBadge(`No quorum in ${formatPlural(row.stops, 'group')}`, 'warn') : renderBadge('Writes continue', 'good') },
+  ];
+  const details = row => renderFacts(row.groups.map(group => [group.name, h('span', { class: group.stops && 'warn' }, `${group.votes} of ${group.of} voters`)]));
+  return rows.length > 0 && renderCard('Voters by zone and host', null, renderTable({ id: 'voter-list', rows, columns, details }));
 }
 
 function renderNodeState(node) {
@@ -43,7 +56,7 @@ function renderReachedPeers(node) {
 
 function renderNodeDetails(node) {
   return renderFacts([
-    ['Reason', node.why], ['Id', h('code', node.id)], ['Address', node.address],
+    ['Reason', node.why], ['Id', h('code', node.id)], ['Address', node.address], ['Host', node.host],
     ['Connection', node.path && `${node.path === 'relayed' ? 'through' : 'direct to'} ${node.via}, ${formatLatency(node.rtt)}`],
     ...cluster.groups.flatMap(group => group.members.filter(member => member.node === node).map(member => [group.name, describeMember(member)])),
     ...cluster.streams.filter(stream => stream.producers.includes(node)).map(stream => [stream.name, 'producer']),

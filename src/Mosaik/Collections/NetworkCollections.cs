@@ -61,13 +61,12 @@ public sealed partial class NetworkCollections
     /// to a new one with the same name, the new one is returned.
     /// </summary>
     /// <exception cref="MosaikException">The collection cannot be read on this node.</exception>
-    internal (ItemRenderer Table, CollectionState State, bool IsOnline)? Browse(StoreId store)
-    {
-        var instance = Services.GetInstances<CollectionInstance>()
-            .Where(collection => collection.StoreId == store)
-            .MaxBy(static collection => collection.MigrationGate is not null); // true only for the new collection
-        return instance is null ? null : (instance.Renderer.Value, instance.ReadState(), instance.Group.IsOnline);
-    }
+    internal (ItemRenderer Table, CollectionState State, bool IsOnline)? Browse(StoreId store) =>
+        FindForBrowsing(store) is { } instance ? (instance.Renderer.Value, instance.ReadState(), instance.Group.IsOnline) : null;
+
+    internal CollectionInstance? FindForBrowsing(StoreId store) => Services.GetInstances<CollectionInstance>()
+        .Where(collection => collection.StoreId == store)
+        .MaxBy(static collection => collection.MigrationGate is not null); // true only for the new collection
 
     /// <summary>
     /// Waits until every open collection that affects readiness has all writes that were acknowledged before the call. Returns null if they

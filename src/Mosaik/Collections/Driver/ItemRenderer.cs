@@ -67,7 +67,9 @@ internal sealed class ItemRenderer(IReadOnlyList<(string Role, string TypeName, 
         return (rows, position < end ? position : null);
     }
 
-    public string FormatKey(StoredItem item) => FormatCell(_transcoders[0], item.GetPart(0).ToArray());
+    public string FormatKey(StoredItem item) => FormatKey(item.GetPart(0).ToArray());
+
+    public string FormatKey(byte[] key) => FormatCell(_transcoders[0], key);
 
     public static string FormatCell(JsonTranscoder transcoder, byte[] bytes) => transcoder.ToJson(bytes) ?? $"base64:{Convert.ToBase64String(bytes)}";
 

@@ -14,6 +14,7 @@ internal sealed partial class CallerDriver(FunctionClient client, CallerKey key,
 {
     private readonly RoutingCore _core = new();
     private readonly List<OutgoingCall> _calls = [];
+    private readonly RecentCalls _recentCalls = new();
     private long _succeededCount, _failedCount, _countedBytes;
     private (long Count, TimeSpan LastAt) _failureStreak;
 
@@ -70,7 +71,8 @@ internal sealed partial class CallerDriver(FunctionClient client, CallerKey key,
         if (!reply.HasValue && reply.Body.Length > 0)
             call.Problem = $"{route.Peer:N}: {FunctionWire.DecodeText(reply.Body)}";
         var wasBusy = route.OfferedSlots == 0;
-        if (_core.OnReply(call, reply.Status, Context.Now))
+        var now = Context.Now;
+        if (_core.OnReply(call, reply.Status, now))
         {
             if (!wasBusy && route.OfferedSlots == 0)
             {
@@ -83,12 +85,14 @@ internal sealed partial class CallerDriver(FunctionClient client, CallerKey key,
         {
             _succeededCount++;
             _failureStreak = default;
+            _recentCalls.OnFinished(call.StartedAt, hasFailed: false, now);
             Remove(call, reply.Status == ReplyStatus.Response ? "ok" : "error");
             call.Result.SucceedAndRunNext(reply);
         }
         else if (reply.Status == ReplyStatus.Failed)
         {
             var isTransient = reply.Detail == ReplyDetail.Transient;
+            _recentCalls.OnError("A handler has failed.", now);
             Fail(call, "failed", new FunctionException($"The call of '{name}' has failed. {call.Problem}", CallOutcome.Failed, isTransient));
         }
         else
@@ -131,6 +135,10 @@ internal sealed partial class CallerDriver(FunctionClient client, CallerKey key,
         {
             RecentFailures = Context.Now - _failureStreak.LastAt < TimeSpan.FromMinutes(1) ? _failureStreak.Count : 0,
             OldestWait = waiting == 0 ? TimeSpan.Zero : Context.Now - _core.Waiting.Min(static call => call.StartedAt),
+            Activity = _recentCalls.Read(Context.Now) with
+            {
+                Avoided = [.. from route in _core.Routes let reason = route.ReasonToAvoid where reason is not null select (route.Peer, reason.GetValueOrDefault())],
+            },
         };
     }
 
@@ -256,12 +264,14 @@ internal sealed partial class CallerDriver(FunctionClient client, CallerKey key,
             ? ("not_started", "The call has not started.")
             : ("unknown", "Its outcome is unknown: the call may have run.");
         var message = WaitReasons.Join($"The call of '{name}' {what}.", outcome, call.Problem, reason);
+        _recentCalls.OnError($"A call {what}.", Context.Now);
         Fail(call, label, new FunctionException(message, call.Outcome, isTransient, call.IsIdempotent));
     }
 
     private void Fail(OutgoingCall call, string outcome, Exception error)
     {
         _failedCount++;
+        _recentCalls.OnFinished(call.StartedAt, hasFailed: true, Context.Now);
         if (error is FunctionException || !_core.Routes.Exists(static route => route.IsAvailable)) // a cancellation alone is no fault
             _failureStreak = (_failureStreak.Count + 1, Context.Now);
         Remove(call, outcome);

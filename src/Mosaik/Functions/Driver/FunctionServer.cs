@@ -71,7 +71,7 @@ internal sealed class FunctionServer(FunctionsContext context, Action wakeLoop) 
     public HandlerSnapshot[] GetSnapshots()
     {
         lock (Lock)
-            return [.. _handlers.Select(static handler => handler.GetSnapshot())];
+            return [.. _handlers.Select(static handler => handler.GetSnapshot() with { Activity = handler.ReadActivity() })];
     }
 
     public async ValueTask ServeAsync(InboundConnection inbound, CancellationToken termination)

@@ -12,6 +12,7 @@ internal abstract class HandlerDriver(FunctionServer server, UniqueId id, string
     public const string NotServedText = "The node does not serve the function.", StandbyText = "The node is not the leader of the handler's group.";
 
     private readonly List<IncomingCall> _calls = [];
+    private readonly RecentCalls _recentCalls = new();
     private readonly Completion _drained = new(server.Context.Scheduler), _earlierCallsFinished = new(server.Context.Scheduler);
     private HashSet<IncomingCall>? _earlierCalls; // those that were running when the handler began to drain
     private bool _isLocalOnly, _hasDrainTimedOut;
@@ -142,8 +143,12 @@ internal abstract class HandlerDriver(FunctionServer server, UniqueId id, string
         }
     }
 
+    public CallActivity ReadActivity() => _recentCalls.Read(Context.Now);
+
     public void LogFailure(IncomingCall call, Exception error)
     {
+        lock (server.Lock)
+            _recentCalls.OnError(error.GetType().Name, Context.Now);
         if (Context.LogLimiter.ShouldLog($"failure {name} {error.GetType().Name}", out var suppressed))
             FunctionsLog.HandlerFailed(Context.Logger, error, name, call.Caller.Id, suppressed);
     }
@@ -170,6 +175,9 @@ internal abstract class HandlerDriver(FunctionServer server, UniqueId id, string
                 _servedCount++;
             else
                 _failedCount++;
+            _recentCalls.OnFinished(call.StartedAt, hasFailed: !reply.HasValue, now);
+            if (reply.Status is ReplyStatus.Interrupted or ReplyStatus.Rejected)
+                _recentCalls.OnError(reply.Status == ReplyStatus.Rejected ? "A request could not be decoded." : "A call was canceled.", now);
             Admission.OnFinished(call.MemoryBytes);
             Context.Budget.RunningCalls.Set(ref _countedBytes, Admission.RunningBytes);
             if (!call.IsCanceled && reply.HasValue)

@@ -48,6 +48,17 @@ internal class HandlerRoute(PeerId peer)
 
     public bool IsNew => Signature is null && Problem is null;
 
+    /// <summary>Why the handler gets fewer calls than the others, or none. Null for a healthy handler, a standby and a handler that stops.</summary>
+    public AvoidReason? ReasonToAvoid => this switch
+    {
+        { Signature: null } => IsIncompatible ? AvoidReason.Incompatible : null,
+        { IsSuspected: true } => AvoidReason.Suspected,
+        { Health.IsEjected: true } => AvoidReason.Failing,
+        { Health.IsStalled: true } => AvoidReason.Stalled,
+        { Health.IsSlow: true } => AvoidReason.Slow,
+        _ => null,
+    };
+
     public void OnBound(FunctionSignature signature, int capacity)
     {
         Signature = signature;

@@ -60,6 +60,8 @@ internal sealed class RouteHealth
 
     public bool IsSlow { get; private set; }
 
+    public bool IsStalled => _isStalled;
+
     /// <summary>A handler whose probe is due competes like a healthy handler for one call.</summary>
     public RouteRank Rank => _isProbeDue ? RouteRank.Healthy
         : IsEjected && _failureStreak >= FailingStreak ? RouteRank.Failing

@@ -85,11 +85,18 @@ internal sealed class StatusHandler(NetworkId network, StatusSource source, Link
     };
 
     /// <summary>
-    /// Encodes a report within the size limit. If necessary, it omits the stream, group, function and database details first, and then all details.
+    /// Encodes a report within the size limit. If necessary, it omits the recent activity first, then the stream, group, function and database
+    /// details, and then all details.
     /// </summary>
     private static byte[] EncodeWithinLimit(NodeFigures report)
     {
         var bytes = StatusCodec.Encode(report);
+        if (bytes.Length > WireProtocol.Status.MaxInboundPayload && report.Details is { } fullDetails)
+        {
+            report = report with { Details = fullDetails with { Calls = [], Tables = [] } };
+            bytes = StatusCodec.Encode(report);
+        }
+
         if (bytes.Length > WireProtocol.Status.MaxInboundPayload && report.Details is { } details)
         {
             var configuration = details.Configuration is null ? null : details.Configuration with { Groups = [] };

@@ -19,6 +19,7 @@ using Mosaik.Quotas.Protocol;
 using Mosaik.Services.Driver;
 using Mosaik.Streams;
 using Mosaik.Tables.Driver;
+using Mosaik.Tables.Protocol;
 using Mosaik.Tables.Protocol.Databases;
 
 namespace Mosaik.Monitoring.Driver;
@@ -71,6 +72,7 @@ internal sealed class StatusSource(
         var report = Read();
         groups.Context.Budget.RequestCheck?.Invoke(); // refresh the memory and disk usage, which an idle node does not measure
         var usesSystemClock = ReferenceEquals(_node.Links.TimeProvider, TimeProvider.System); // a simulated node has no process of its own
+        var functions = readFunctions();
         return report with
         {
             Details = new NodeDetails
@@ -79,7 +81,9 @@ internal sealed class StatusSource(
                 WorkingSetBytes = usesSystemClock ? Environment.WorkingSet : 0,
                 Quotas = BudgetMonitor.CreateReport(groups, UsageReport.MaxGroups),
                 Findings = _node.Findings.GetFindings(),
-                Functions = FunctionDetails.FromSnapshot(readFunctions()),
+                Functions = FunctionDetails.FromSnapshot(functions),
+                Calls = FunctionDetails.ListActivity(functions),
+                Tables = [.. ReadTableActivity()],
                 Databases = [.. ReadDatabases()],
                 Host = groups.Context.Host is { } host ? new NodeHost(host, groups.Context.IsHostConfigured) : null,
                 Tags = [.. discovery.Driver.Local.Entry.Tags.Select(static tag => (tag, Name: tag.Name ?? "")).Where(static tag => tag.Name.Length > 0)],
@@ -142,6 +146,20 @@ internal sealed class StatusSource(
         }
 
         static SchemaObject Conceal(SchemaObject item) => new(item.Id, item.IsDeclared, State: item.State == SchemaObject.Unopened ? item.State : "");
+    }
+
+    private IEnumerable<(GroupId, TableCounters[])> ReadTableActivity()
+    {
+        foreach (var group in groups.Drivers.OrderBy(static group => group.GroupId))
+        {
+            if (group.Options.OwningService is not CollectionInstance { CustomStateMachine: TableMachine machine, Options.Secret: null } instance)
+                continue;
+
+            // A truncated list must keep the tables that need attention.
+            var time = instance.Group.Time.QuorumTimeMs;
+            if (machine.Driver.ReadLocked(core => core.ReadActivity(time)) is [_, ..] tables)
+                yield return (group.GroupId, [.. tables.OrderByDescending(static table => (table.HasHotKey, table.RecentConflicts, table.RecentWrites))]);
+        }
     }
 
     private string FormatNames(IEnumerable<PeerId> peers) =>

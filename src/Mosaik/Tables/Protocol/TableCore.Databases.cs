@@ -54,6 +54,7 @@ internal sealed partial class TableCore
             var lacksEnforcement = !condition.IsRange && FindIndex(condition.Id) is { IsEnforced: false };
             if (condition.IsPredecessorApplied || (!lacksEnforcement && FindTree(condition.Id, out var items) is not null && condition.WithoutId().HoldsIn(items)))
                 continue;
+            CountConflict(proposal, condition);
             OnRejected?.Invoke(session, proposal, condition);
             return null;
         }

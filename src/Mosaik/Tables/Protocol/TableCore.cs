@@ -237,6 +237,7 @@ internal sealed partial class TableCore(TableLimits limits, bool isDatabase = fa
             var condition = new EncodedCondition(ref reader);
             if (condition.HoldsIn(Rows.Current))
                 continue;
+            CountConflict(proposal, condition);
             OnRejected?.Invoke(session, proposal, condition);
             return null;
         }
@@ -273,7 +274,9 @@ internal sealed partial class TableCore(TableLimits limits, bool isDatabase = fa
     {
         if (!table.RemoveRange(range, revision ?? (Revision + 1), Time, ref tombstoneBudget, RemoveLeaseIfUnused))
             return revision;
-        return revision ?? AllocateRevision();
+        revision ??= AllocateRevision();
+        table.Activity.OnWritten(Revision, oldRow: null, Time);
+        return revision;
     }
 
     private void WriteMigratedRow(RowWrite write)
@@ -298,7 +301,7 @@ internal sealed partial class TableCore(TableLimits limits, bool isDatabase = fa
             return revision;
         revision ??= AllocateRevision();
         var previousCount = table.Count;
-        Store(table, row);
+        table.Activity.OnWritten(row.Revision, oldRow: Store(table, row), Time);
 
         // Do not share small updates with the log. Such rows are likely to be updated again, and the log would then keep one object alive
         // per version instead of one per batch, which slows down the garbage collector.
@@ -387,10 +390,12 @@ internal sealed partial class TableCore(TableLimits limits, bool isDatabase = fa
     private void BeginEpoch(ulong term, long time) =>
         _epochs = [.. _epochs.TakeLast(TableLimits.MaxEpochs - 1), new Epoch((term << 48) ^ (ulong)time, term, Revision)];
 
-    private void Store(TableRows table, TableItem row)
+    private TableItem? Store(TableRows table, TableItem row)
     {
-        if (table.Store(row) is { Owner: not 0 } oldRow)
+        var oldRow = table.Store(row);
+        if (oldRow is { Owner: not 0 })
             RemoveLeaseIfUnused(oldRow.Owner);
+        return oldRow;
     }
 
     private bool OwnsRows(ulong session)

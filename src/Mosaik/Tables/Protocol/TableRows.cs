@@ -39,6 +39,8 @@ internal sealed partial class TableRows(TableLimits limits)
     /// <summary>The size up to which the <see cref="Dictionary"/> may grow.</summary>
     public int MaxCodes => Count / RowsPerCode;
 
+    public TableActivity Activity { get; } = new();
+
     public SecondaryIndex[] Indexes { get; set; } = [];
 
     /// <summary>The state that a database last published for this table. Every change resets it to null.</summary>

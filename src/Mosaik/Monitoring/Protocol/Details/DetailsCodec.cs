@@ -88,6 +88,8 @@ internal static class DetailsCodec
             WriteText(ref writer, host.Name);
             writer.WriteBool(host.IsConfigured);
         }
+
+        ActivityCodec.Write(ref writer, details);
     }
 
     public static NodeFigures Read(ref PostcardReader reader, NodeFigures report) => report with
@@ -118,6 +120,8 @@ internal static class DetailsCodec
         Databases = reader.TryReadSectionTag(DatabasesTag)
             ? reader.ReadList(MaxListLength, static (ref r) => ((GroupId)r.ReadId(), r.ReadList(SchemaObject.MaxCount, SchemaObject.Read))) : [],
         Host = reader.TryReadSectionTag(HostTag) ? new NodeHost(reader.ReadText(), reader.ReadBool()) : null,
+        Calls = reader.TryReadSectionTag(ActivityCodec.CallsTag) ? reader.ReadList(FunctionDetails.MaxCount, ActivityCodec.ReadCalls) : [],
+        Tables = reader.TryReadSectionTag(ActivityCodec.TablesTag) ? reader.ReadList(MaxListLength, ActivityCodec.ReadTables) : [],
     };
 
     private static void Write(ref PostcardWriter writer, StreamDetails stream)

@@ -1,4 +1,5 @@
 using Mosaik.Functions;
+using Mosaik.Functions.Protocol;
 using Mosaik.Postcard;
 using Mosaik.Primitives;
 using static Mosaik.Monitoring.Protocol.Details.DetailFields;
@@ -28,6 +29,15 @@ internal sealed record FunctionDetails(UniqueId Id, string Name, FunctionRole Ro
         .. snapshot.Callers.GroupBy(static caller => caller.Id).Select(static callers => new FunctionDetails(
             callers.Key, callers.First().Name, FunctionRole.Caller, Capacity: 0, callers.Sum(static c => c.Running), callers.Sum(static c => c.Waiting),
             callers.Sum(static c => c.Succeeded + c.Failed), callers.Sum(static c => c.Failed))),
+    ];
+
+    /// <summary>Returns the recent calls of the handlers and callers that are not idle.</summary>
+    public static (UniqueId Id, bool IsCaller, CallActivity Activity)[] ListActivity(FunctionsSnapshot snapshot) =>
+    [
+        .. snapshot.Handlers.Select(static handler => (Key: (handler.Id, IsCaller: false), handler.Activity))
+            .Concat(snapshot.Callers.Select(static caller => (Key: (caller.Id, IsCaller: true), caller.Activity)))
+            .Where(static entry => !entry.Activity.IsEmpty)
+            .GroupBy(static entry => entry.Key, static entry => entry.Activity, static (key, parts) => (key.Id, key.IsCaller, CallActivity.Combine([.. parts]))),
     ];
 
     public static FunctionDetails Read(ref PostcardReader reader) => new(

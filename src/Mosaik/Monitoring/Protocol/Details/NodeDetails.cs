@@ -1,9 +1,11 @@
 using Mosaik.Diagnostics;
+using Mosaik.Functions.Protocol;
 using Mosaik.Groups.Protocol.Raft.Voting;
 using Mosaik.Jobs;
 using Mosaik.Monitoring.Protocol.Operations;
 using Mosaik.Primitives;
 using Mosaik.Quotas.Protocol;
+using Mosaik.Tables.Protocol;
 
 namespace Mosaik.Monitoring.Protocol.Details;
 
@@ -54,6 +56,12 @@ internal sealed record NodeDetails
 
     /// <summary>The functions that the node serves or has recently called.</summary>
     public IReadOnlyList<FunctionDetails> Functions { get; init; } = [];
+
+    /// <summary>The recent calls of the node's handler or callers of each function. Idle functions are omitted.</summary>
+    public IReadOnlyList<(UniqueId Id, bool IsCaller, CallActivity Activity)> Calls { get; init; } = [];
+
+    /// <summary>The tables of each group that have recent writes or conflicts, except those with a secret.</summary>
+    public IReadOnlyList<(GroupId Id, TableCounters[] Tables)> Tables { get; init; } = [];
 
     /// <summary>The tables and indexes of the node's databases.</summary>
     public IReadOnlyList<(GroupId Id, SchemaObject[] Objects)> Databases { get; init; } = [];

@@ -1,4 +1,5 @@
 using System.Globalization;
+using Mosaik.Functions.Protocol;
 using Mosaik.Jobs;
 using Mosaik.Monitoring.Protocol.Analysis;
 using Mosaik.Monitoring.Protocol.Details;
@@ -23,6 +24,9 @@ namespace Mosaik.Monitoring.Protocol.Presentation;
 /// </param>
 internal sealed class DashboardFeed(IReadOnlyList<(string Key, double?[] Values)> history, string? joinAddress = null)
 {
+    /// <summary>The number of groups that are named for one zone or host.</summary>
+    private const int MaxListedGroups = 16;
+
     private JsonTree? _lastSentDocument;
     private DateTimeOffset _lastSentAt;
     private string _lastSentFingerprint = "";
@@ -83,23 +87,32 @@ internal sealed class DashboardFeed(IReadOnlyList<(string Key, double?[] Values)
         .AddList("tags", node.Tags.Select(static tag => tag.Name))
         .Add("state", OverviewJson.GetJsonValue(node.State))
         .Add("since", node.Outage?.Since).Add("why", node.Outage is { } outage ? Phrases.DescribeOutage(outage.Why) : null)
-        .Add("zone", node.Zone).Add("address", node.Address).Add("path", OverviewJson.GetJsonValue(node.Path)).Add("via", node.Path?.ToString())
+        .Add("zone", node.Zone).Add("host", node.Host?.Name).Add("address", node.Address).Add("path", OverviewJson.GetJsonValue(node.Path)).Add("via", node.Path?.ToString())
         .Add("rtt", Round(node.Rtt?.TotalMilliseconds)).Add("started", node.Uptime is null ? null : node.StartedAt).Add("version", node.Version)
         .Add("cpu", node.CpuPercent is { } percent ? Math.Round(percent) : null).Add("memory", Round(node.WorkingSetBytes))
         .Add("memoryQuota", NullIfUnlimited(node.Quotas?.Memory)?.Percent).Add("memoryUsage", NullIfUnlimited(node.Quotas?.Memory)?.ToString())
         .Add("diskQuota", NullIfUnlimited(node.Quotas?.Disk)?.Percent).Add("diskUsage", NullIfUnlimited(node.Quotas?.Disk)?.ToString())
         .Add("memoryLimit", NullIfUnlimited(node.Quotas?.Memory)?.Limit);
 
-    private static JsonTree ToJson(GroupView group, HealthAssessment health, Dictionary<PeerId, string> nodeKeys) => new JsonTree()
+    private static JsonTree ToJson(GroupView group, HealthAssessment health, Dictionary<PeerId, string> nodeKeys) => ToJson(group.TableActivity.GetValueOrDefault(0UL))
         .Add("name", group.Name).Add("type", group.Type).Add("trouble", NullIfZero((int)health.GetLevel(group.Id)))
         .Add("leader", group.Leader is { } leader ? nodeKeys.GetValueOrDefault(leader) : null)
         .Add("voters", group.Quorum > 0 ? group.PresentVoterCount : null).Add("of", group.Quorum > 0 ? group.TargetVoterCount : null)
         .Add("needed", NullIfZero(group.Quorum)).Add("writes", Round(group.Rate)).Add("writeMs", Round(group.WriteLatency?.TotalMilliseconds))
         .Add("items", group.ItemCount).Add("log", Round(NullIfZero(group.LogBytes))).Add("bytes", NullIfZero(group.StateBytes))
         .Add("members", JsonTree.FromItems(group.Members, member => nodeKeys[member.Node], ToJson))
-        .Add("schema", group.Schema.Count == 0 ? null : JsonTree.FromItems(group.NamedSchema, static item => item.Details.IdText, item => ToJson(item, nodeKeys)));
+        .Add("schema", group.Schema.Count == 0 ? null : JsonTree.FromItems(group.NamedSchema, static item => item.Details.IdText, item => ToJson(item, group, nodeKeys)));
 
-    private static JsonTree ToJson(SchemaView item, Dictionary<PeerId, string> nodeKeys) => new JsonTree()
+    private static JsonTree ToJson(TableActivityView? table) =>
+        new JsonTree().Add("commits", Round(table?.WriteRate)).Add("conflicts", Round(table?.ConflictRate)).Add("isHot", table is { HasHotKey: true });
+
+    private static JsonTree ToJson(FailureDomain domain, Dictionary<PeerId, string> nodeKeys) => new JsonTree()
+        .Add("kind", domain.Kind).Add("name", domain.Name).AddJson("voters", JsonTree.EncodeArray(domain.Voters.Select(node => nodeKeys[node])))
+        .Add("votes", domain.Groups.Sum(static entry => entry.Votes)).Add("stops", NullIfZero(domain.Groups.Count(static entry => entry.IsNeeded)))
+        .AddList("groups", domain.Groups.Take(MaxListedGroups).Select(static entry =>
+            new JsonTree().Add("name", entry.Group.Name).Add("votes", entry.Votes).Add("of", entry.Group.Voters.Count).Add("stops", entry.IsNeeded)));
+
+    private static JsonTree ToJson(SchemaView item, GroupView group, Dictionary<PeerId, string> nodeKeys) => ToJson(group.TableActivity.GetValueOrDefault(item.Details.Id))
         .Add("table", item.Details.Table).Add("index", item.Details.Index).Add("type", item.Summary).Add("items", item.Details.Count)
         .Add("bytes", item.Details.Bytes).AddList("declaredBy", item.DeclaredBy.Select(peer => nodeKeys[peer]));
 
@@ -116,15 +129,37 @@ internal sealed class DashboardFeed(IReadOnlyList<(string Key, double?[] Values)
         .AddJson("producers", JsonTree.EncodeArray(stream.Producers.Select(node => nodeKeys[node])))
         .Add("consumers", JsonTree.FromItems(stream.Consumers.Where(c => nodeKeys.ContainsKey(c.Node)), c => nodeKeys[c.Node], ToJson));
 
-    private static JsonTree ToJson(FunctionView function, Dictionary<PeerId, string> nodeKeys) => new JsonTree()
+    private static JsonTree ToJson(FunctionView function, Dictionary<PeerId, string> nodeKeys) => ToJson(function.Activity)
         .Add("name", function.Name).Add("running", function.Running).Add("capacity", NullIfZero(function.Capacity)).Add("waiting", function.Waiting)
         .Add("calls", Round(function.CallRate)).Add("failures", Round(function.FailureRate))
-        .Add("handlers", JsonTree.FromItems(function.Participants.Where(static p => p.Role != FunctionRole.Caller), p => nodeKeys[p.Node], ToJson))
+        .Add("handlers", JsonTree.FromItems(
+            function.Participants.Where(static p => p.Role != FunctionRole.Caller), p => nodeKeys[p.Node], p => ToJson(p).Add("avoided", DescribeAvoidance(function, p.Node))))
         .Add("callers", JsonTree.FromItems(function.GetParticipants(FunctionRole.Caller), p => nodeKeys[p.Node], ToJson));
 
-    private static JsonTree ToJson(FunctionParticipant participant) => new JsonTree()
-        .Add("isStandby", participant.Role == FunctionRole.Standby).Add("total", Round(participant.Counters?.Calls))
-        .Add("failed", Round(participant.Counters?.Failed)).Add("running", participant.Counters?.Running).Add("waiting", NullIfZero(participant.Counters?.Waiting));
+    private static JsonTree ToJson(FunctionParticipant participant) => ToJson(participant.Activity)
+        .Add("isStandby", participant.Role == FunctionRole.Standby).Add("calls", Round(participant.CallRate))
+        .Add("running", participant.Counters?.Running).Add("waiting", NullIfZero(participant.Counters?.Waiting))
+        .Add("error", participant.Activity.LastError?.Text).Add("errorAt", participant.LastErrorAt?.ToUnixTimeSeconds() * 1000);
+
+    private static JsonTree ToJson(CallActivity activity) => new JsonTree()
+        .Add("p50", Round(activity.GetPercentile(50)?.TotalMilliseconds)).Add("p99", Round(activity.GetPercentile(99)?.TotalMilliseconds))
+        .Add("recent", NullIfZero(activity.Calls)).Add("failed", NullIfZero(activity.Failed));
+
+    private static string? DescribeAvoidance(FunctionView function, PeerId handler)
+    {
+        if (function.GetReasonsToAvoid(handler) is not [_, ..] reasons)
+            return null;
+        var reason = reasons.Max() switch
+        {
+            AvoidReason.Slow => "is slower than the others",
+            AvoidReason.Stalled => "has stopped replying",
+            AvoidReason.Failing => "fails more calls than the others",
+            AvoidReason.Suspected => "is unreachable",
+            AvoidReason.Incompatible => "has incompatible types or another format",
+            _ => "is unhealthy", // a reason of a later release
+        };
+        return $"The handler {reason}, according to {FormatNumber(reasons.Count)} of {Phrases.FormatCount(function.GetParticipants(FunctionRole.Caller).Count(), "caller")}.";
+    }
 
     private static JsonTree ToJson(ConsumerView consumer) => new JsonTree().Add("taken", Round(consumer.ReadRate))
         .Add("behind", Round(NullIfZero(consumer.QueuedCount))).Add("missed", Round(NullIfZero(consumer.MissedCount)));
@@ -174,6 +209,7 @@ internal sealed class DashboardFeed(IReadOnlyList<(string Key, double?[] Values)
             .Add("groups", JsonTree.FromItems(overview.Groups, static group => $"{group.Id:S}", group => ToJson(group, health, nodeKeys)))
             .Add("streams", JsonTree.FromItems(overview.Streams, static stream => $"{stream.Id:S}", stream => ToJson(stream, health, nodeKeys)))
             .Add("functions", JsonTree.FromItems(overview.Functions, static function => $"{function.Id:S}", function => ToJson(function, nodeKeys)))
+            .Add("domains", JsonTree.FromItems(FailureDomain.List(overview), static domain => $"{domain.Kind} {domain.Name}", domain => ToJson(domain, nodeKeys)))
             .Add("jobs", JsonTree.FromItems(jobRows, static row => row.Key, static row => row.Json))
             .Add("events", JsonTree.FromItems(overview.MergedEvents, static item => FormatNumber(item.Number), ToJson));
     }

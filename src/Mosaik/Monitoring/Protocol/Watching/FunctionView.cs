@@ -1,3 +1,4 @@
+using Mosaik.Functions.Protocol;
 using Mosaik.Monitoring.Protocol.Details;
 using Mosaik.Primitives;
 
@@ -16,11 +17,14 @@ internal sealed record FunctionView(UniqueId Id, string Name, IReadOnlyList<Func
 
     public double? FailureRate => SumLargerSide(static participant => participant.FailureRate);
 
+    /// <summary>The recent calls as the callers saw them, including waits and timeouts. If no caller reports any, the handlers' calls.</summary>
+    public CallActivity Activity => field ??= CombineSide(isCaller: true) is { Calls: > 0 } callers ? callers : CombineSide(isCaller: false);
+
     public static List<FunctionView> Build(List<ObservedNode> nodes, NodeViewBuilder builder) =>
     [
         .. from node in nodes
            where node.View.State != NodeState.Unresponsive
-           from entry in ReadParticipants(node)
+           from entry in ReadParticipants(node, builder)
            group entry.Participant by entry.Id into function
            orderby function.Key
            let name = builder.ResolveName(function.Key, function.Select(static participant => participant.Counters?.Name))
@@ -29,14 +33,25 @@ internal sealed record FunctionView(UniqueId Id, string Name, IReadOnlyList<Func
 
     public IEnumerable<FunctionParticipant> GetParticipants(FunctionRole role) => Participants.Where(participant => participant.Role == role);
 
-    private static IEnumerable<(UniqueId Id, FunctionParticipant Participant)> ReadParticipants(ObservedNode node)
+    /// <summary>Returns the reason of each calling node that avoids a handler.</summary>
+    public List<AvoidReason> GetReasonsToAvoid(PeerId handler) =>
+        [.. from caller in GetParticipants(FunctionRole.Caller) from entry in caller.Activity.Avoided where entry.Peer == handler select entry.Reason];
+
+    private static IEnumerable<(UniqueId Id, FunctionParticipant Participant)> ReadParticipants(ObservedNode node, NodeViewBuilder builder)
     {
-        var reported = node.CurrentSample?.Report.Details?.Functions ?? [];
+        var sample = node.CurrentSample;
+        var reported = sample?.Report.Details?.Functions ?? [];
         foreach (var counters in reported.Where(static counters => Enum.IsDefined(counters.Role)))
         {
-            yield return (counters.Id, new(node.Id, counters.Role, counters, node.Samples.GetRate(s => Find(s)?.Calls), node.Samples.GetRate(s => Find(s)?.Failed)));
+            var activity = sample?.Report.Details?.Calls.FirstOrDefault(f => f.Id == counters.Id && f.IsCaller == (counters.Role == FunctionRole.Caller)).Activity;
+            var errorAt = sample?.ReceivedAt - (sample?.Report.Uptime - activity?.LastError?.At); // on the watcher's clock
+            yield return (counters.Id, new(node.Id, counters.Role, counters, node.Samples.GetRate(s => Find(s)?.Calls), node.Samples.GetRate(s => Find(s)?.Failed))
+            {
+                Activity = activity ?? CallActivity.None,
+                LastErrorAt = errorAt is { } time ? builder.ToWallClock(time) : null,
+            });
 
-            FunctionDetails? Find(StatusSample sample) => sample.Report.Details?.Functions.FirstOrDefault(f => f.Id == counters.Id && f.Role == counters.Role);
+            FunctionDetails? Find(StatusSample other) => other.Report.Details?.Functions.FirstOrDefault(f => f.Id == counters.Id && f.Role == counters.Role);
         }
 
         // A node without status reports, such as a Rust node, still announces its handlers.
@@ -44,10 +59,18 @@ internal sealed record FunctionView(UniqueId Id, string Name, IReadOnlyList<Func
             yield return (id, new(node.Id, FunctionRole.Handler));
     }
 
+    private CallActivity CombineSide(bool isCaller) =>
+        CallActivity.Combine([.. from participant in Participants where (participant.Role == FunctionRole.Caller) == isCaller select participant.Activity]);
+
     // Handlers and callers count the same calls, but either side can include nodes that report nothing.
     private double? SumLargerSide(Func<FunctionParticipant, double?> getValue) => Participants.Where(participant => getValue(participant) is not null)
         .GroupBy(static participant => participant.Role == FunctionRole.Caller).Max(side => side.Sum(getValue));
 }
 
 /// <summary>A node's handler or callers of a function. The counters and the rates per second are null if they are unknown.</summary>
-internal sealed record FunctionParticipant(PeerId Node, FunctionRole Role, FunctionDetails? Counters = null, double? CallRate = null, double? FailureRate = null);
+internal sealed record FunctionParticipant(PeerId Node, FunctionRole Role, FunctionDetails? Counters = null, double? CallRate = null, double? FailureRate = null)
+{
+    public CallActivity Activity { get; init; } = CallActivity.None;
+
+    public DateTimeOffset? LastErrorAt { get; init; }
+}

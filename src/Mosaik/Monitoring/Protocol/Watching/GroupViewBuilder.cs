@@ -186,6 +186,7 @@ internal sealed class GroupViewBuilder
             WriteLatency = GetMeanWriteLatency(id, reportingMembers),
             ItemCount = (representative?.Status ?? lastStatuses.FirstOrDefault())?.Items,
             Schema = SchemaView.Build(id, representative?.NodeDetails, nodes, voters),
+            TableActivity = TableActivityView.Build(id, representative?.Node.Samples),
             StateBytes = representative?.NodeDetails?.Quotas?.FindGroup(GroupSize.GetKey(id))?.Memory,
             LogBytes = representative?.Details?.LogBytes,
         };

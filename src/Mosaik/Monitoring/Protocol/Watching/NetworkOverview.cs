@@ -273,6 +273,9 @@ internal sealed record GroupView(GroupId Id, string Name)
 
     public IEnumerable<SchemaView> NamedSchema => Schema.Where(static item => item.Details.Table.Length > 0);
 
+    /// <summary>The tables with recent writes or conflicts, by their ids. A standalone table has the id 0.</summary>
+    public IReadOnlyDictionary<ulong, TableActivityView> TableActivity { get; init; } = new Dictionary<ulong, TableActivityView>();
+
     public long? LogBytes { get; init; }
 
     /// <summary>The size of the group's state in bytes, as counted against a member's memory quota.</summary>

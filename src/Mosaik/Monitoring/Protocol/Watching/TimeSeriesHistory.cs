@@ -25,6 +25,8 @@ internal sealed class TimeSeriesHistory
         var newSeries = new Dictionary<string, Queue<double?>>(StringComparer.Ordinal);
         foreach (var (key, value) in GetCurrentValues(overview))
         {
+            if (value is null && !_series.ContainsKey(key))
+                continue; // most tables of a large database never get a value
             var series = newSeries[key] = _series.GetValueOrDefault(key) ?? [];
             series.Enqueue(value);
             if (series.Count > MaxPoints)
@@ -55,5 +57,15 @@ internal sealed class TimeSeriesHistory
         .. overview.Nodes.Select(static node => ($"n{node.Id:S}", node.CpuPercent)),
         .. overview.Groups.Select(static group => ($"g{group.Id:S}", group.Rate)),
         .. overview.Streams.Select(static stream => ($"s{stream.Id:S}", stream.Rate)),
+        .. overview.Functions.SelectMany(static function => new (string, double?)[]
+        {
+            ($"calls{function.Id:S}", function.CallRate), ($"failures{function.Id:S}", function.FailureRate),
+            ($"p50{function.Id:S}", function.Activity.GetPercentile(50)?.TotalMilliseconds), ($"p99{function.Id:S}", function.Activity.GetPercentile(99)?.TotalMilliseconds),
+        }),
+        .. from @group in overview.Groups
+           from table in @group.NamedSchema.Where(static item => !item.Details.IsIndex).Select(static item => (item.Details.Id, Suffix: "/" + item.Details.IdText)).Prepend((Id: 0UL, Suffix: ""))
+           let activity = @group.TableActivity.GetValueOrDefault(table.Id)
+           from series in new (string, double?)[] { ($"commits{@group.Id:S}{table.Suffix}", activity?.WriteRate), ($"conflicts{@group.Id:S}{table.Suffix}", activity?.ConflictRate) }
+           select series,
     ];
 }
