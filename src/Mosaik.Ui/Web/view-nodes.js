@@ -38,7 +38,7 @@ function renderVoterPlacement() {
     { title: 'Location', cell: row => renderName(row, row.kind) },
     { title: 'Voters', cell: row => renderNodeLinks(row.voters) },
     createNumberColumn('Votes', 'votes'),
-    { title: 'If it fails', cell: row => row.stops ? renderBadge(`No quorum in ${formatPlural(row.stops, 'group')}`, 'warn') : renderBadge('Writes continue', 'good') },
+    { title: 'If it fails', cell: row => row.stops ? h('b.warn', `No quorum in ${formatPlural(row.stops, 'group')}`) : h('span.good', 'Writes continue') },
   ];
   const details = row => renderFacts(row.groups.map(group => [group.name, h('span', { class: group.stops && 'warn' }, `${group.votes} of ${group.of} voters`)]));
   return rows.length > 0 && renderCard('Voters by zone and host', null, renderTable({ id: 'voter-list', rows, columns, details }));
