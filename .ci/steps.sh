@@ -30,6 +30,7 @@ step      object-stores      clusters    code    clone,release            'eng/s
 step      tutorials          clusters    tree    clone,demo,release       'eng/scenarios/tutorials "$home"'
 step      interop            mixed       code    clone,release            eng/interop/run
 step      alerts             mixed       tree    clone,tools              eng/scenarios/alerts
+step      prometheus         mixed       tree    clone,tools,release      eng/scenarios/prometheus
 step      released-programs  mixed       code    clone,release            'eng/compat programs'
 step      released-tests     mixed       code    clone,release,released-builds  'eng/lib/isolate-network eng/compat tests'
 long_step mutants            background  code    clone,mutant-build       eng/mutation/run
