@@ -1,27 +1,26 @@
-// Nodes that share a map. The first one prints its address; give it to the others:
+// Nodes that share a map, and keep it on disk:
 //
-//   dotnet run
-//   dotnet run -- ADDRESS
-//   dotnet run -- --data DIR ADDRESS    persists the identity and the map; use a separate directory for each node
+//   dotnet run         a single node
+//   dotnet run -- 1    a cluster of three nodes: also run it with 2 and with 3, each in its own terminal
 using System.Text.Json.Serialization;
 using Mosaik;
 using Mosaik.Primitives;
 
-var (data, members) = args is ["--data", var directory, .. var rest] ? (directory, rest) : (null, args);
-
-// Values are JSON, so their types can change from release to release.
-var options = new NetworkOptions { DataDirectory = data, Format = DatumFormat.Json(NodeJson.Default), StrictnessLevel = 2 };
-await using var network = await Network.StartAsync("MosaikNode1", options);
-Console.WriteLine($"join with: {network.Local.Address}");
+var number = args.FirstOrDefault();
+await using var network = await Network.StartAsync(number is null ? "MosaikNode1-single" : "MosaikNode1", NetworkOptions.SafeDefaults with
+{
+    Reach = Reach.ThisMachine, // on several hosts, set Key, Peers and BindAddresses instead
+    Replicas = number is null ? 1 : 3, // the number of voters
+    DataDirectory = Path.Combine("data", number ?? "single"), // each node needs its own directory
+    StrictnessLevel = 2, // refuses suspected mistakes, instead of warning about them
+    Format = DatumFormat.Json(NodeJson.Default), // JSON lets types change between releases, and this context also works with Native AOT
+});
 
 // On Ctrl+C, SIGTERM or a closed console window, the node leaves the network gracefully before the program exits.
 await network.RunAsync(async stop =>
 {
-    foreach (var member in members)
-        await network.SyncWithAsync(EndpointAddress.Parse(member), stop);
-
     await using var visits = network.Collections.Map<PeerId, Visit>("visits");
-    await visits.When.Online().WaitAsync(stop); // the first node waits a few seconds for other nodes
+    await visits.When.Online().WaitAsync(stop); // a new cluster waits until all its voters run
     await visits.SetAsync(network.Local.Id, new Visit(Environment.MachineName, DateTimeOffset.UtcNow), stop);
     await foreach (var update in visits.WatchAsync(stop))
         Console.WriteLine($"{update.Snapshot.Count} visits, last from {update.Snapshot.Values.MaxBy(visit => visit.At)}");
