@@ -3,7 +3,7 @@ using Mosaik.Simulation.Collections.Kinds;
 namespace Mosaik.Simulation.Collections.Splits;
 
 /// <summary>
-/// Checks the best-effort merge of a group with Rust members, in which each key has one writer (docs/protocol/with-rust.md#network-partitions).
+/// Checks the best-effort merge of a group with Rust members, in which each key has one writer (docs/reference/with-rust.md#network-partitions).
 /// </summary>
 /// <remarks>
 /// The guarantee is that a key ends with a value that it had shortly before the partition or later. To detect regressions, the oracle also

@@ -10,7 +10,7 @@ namespace Mosaik.Groups.Driver.States;
 
 /// <summary>
 /// Saves and loads the state of an <see cref="ISnapshotable{TState}"/>. The first chunk of a snapshot is its <see cref="StateSchema"/>, and
-/// the other chunks together are the JSON (docs/protocol/serialization.md#typed-snapshots).
+/// the other chunks together are the JSON (docs/reference/serialization.md#typed-snapshots).
 /// </summary>
 internal sealed class TypedState<TState>(ISnapshotable<TState> machine) : ITypedState
 {

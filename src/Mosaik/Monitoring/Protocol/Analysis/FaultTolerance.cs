@@ -2,7 +2,7 @@ using Mosaik.Monitoring.Protocol.Watching;
 
 namespace Mosaik.Monitoring.Protocol.Analysis;
 
-/// <summary>Says whether the groups keep their quorums if one host or one zone fails (docs/protocol/findings.md#fault-tolerance).</summary>
+/// <summary>Says whether the groups keep their quorums if one host or one zone fails (docs/reference/status.md#fault-tolerance).</summary>
 internal static class FaultTolerance
 {
     /// <summary>Returns one line about hosts and one about zones, or nothing unless there are groups with voters and all have a quorum.</summary>
