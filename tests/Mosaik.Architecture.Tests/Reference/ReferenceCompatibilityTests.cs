@@ -11,6 +11,7 @@ public sealed class ReferenceCompatibilityTests
         ["cli"] = CliPage.Generate,
         ["collections"] = CollectionsPage.Generate,
         ["configuration"] = ConfigurationPage.Generate,
+        ["findings"] = FindingsPage.Generate,
         ["log-events"] = LogEventsPage.Generate,
         ["metrics"] = MetricsPage.Generate,
         ["options"] = OptionsPage.Generate,
