@@ -11,7 +11,7 @@ namespace Mosaik.Primitives;
 
 /// <summary>
 /// Proves from a type that its JSON loses no data, so that the writer need not decode a value for the <see cref="RoundTripVerifier"/>
-/// (docs/protocol/serialization.md#json-members). In case of doubt there is no proof, which only costs time.
+/// (docs/reference/serialization.md#json-members). In case of doubt there is no proof, which only costs time.
 /// </summary>
 /// <remarks>
 /// The proof covers built-in scalars, lists, and objects whose fields all belong to <see cref="VerbatimMembers"/>. Some risks depend on the

@@ -4,7 +4,7 @@ using Mosaik.Primitives;
 namespace Mosaik.Monitoring.Protocol.Analysis;
 
 /// <summary>
-/// Decides which peers a node's background health evaluation polls, and which result it publishes (docs/protocol/findings.md#background-evaluation).
+/// Decides which peers a node's background health evaluation polls, and which result it publishes (docs/reference/status.md#background-evaluation).
 /// In a large cluster, one node polls all members and shares its assessment with them. That node is the <i>evaluator</i>.
 /// </summary>
 /// <remarks>
