@@ -41,6 +41,7 @@ run_tests() {
     all=$(wc -l <"$dir/known") stale=$(grep -c '^-' "$dir/known")
     [ "$stale" -eq 0 ] || echo "skip  $1: $stale of $all test methods: their fixtures use internals that have changed"
     [ $((4 * stale)) -lt "$all" ] && [ ! -s "$dir/list.err" ]
-    verdict "$(wc -l <"$dir/corrected") corrected results among $all test methods" $?
+    code=$? # the command substitution below would replace it
+    verdict "$(wc -l <"$dir/corrected") corrected results among $all test methods" $code
     rm -rf "$copy"
 }
