@@ -114,7 +114,7 @@ apt_install() { apt-get install -y --no-install-recommends --no-upgrade -o Acqui
 unpack() { (cd "$tools" && apt-get download "$1" && dpkg-deb -x "$1"_*.deb "$1" && rm "$1"_*.deb); }
 
 # once NAME COMMAND...: runs an installation into the cache, unless the same command has succeeded there.
-once() { [ "$(cat "$tools/$1.done" 2>/dev/null)" = "${*:2}" ] || { rm -rf "${tools:?}/$1" && "${@:2}" && echo "${*:2}" >"$tools/$1.done"; }; }
+once() { [ "$(cat "$tools/$1.done" 2>/dev/null)" = "${*:2}" ] || { rm -rf "$tools/$1.done" "${tools:?}/$1" && "${@:2}" && echo "${*:2}" >"$tools/$1.done"; }; }
 
 # Installs the third-party programs that the steps need. It continues after a failure, so that one run names all missing programs.
 install_tools() {
