@@ -40,6 +40,8 @@ internal sealed class VecCore : CollectionCore
 
     public override int PackedPartCount => 1;
 
+    protected override int ItemOverhead => 72;
+
     public override bool IsMergeable(ReadOnlySpan<byte> command) => command is [(byte)Command.PushBack or (byte)Command.PushBackMany, ..];
 
     /// <summary>
