@@ -71,6 +71,18 @@ internal sealed record RaftPlan(
 
     public bool IsMajority => Voters > 0;
 
+    /// <summary>Whether leaders send members without a vote only committed entries, as the leaders of complete nodes do.</summary>
+    public bool HasFeed { get; init; }
+
+    /// <summary>Draws a Majority group with the commit feed and a member without a vote.</summary>
+    /// <remarks>The group has at least three voters. With fewer, the oracle could not distinguish a broadcast from a read's probe.</remarks>
+    public static RaftPlan DrawWithFeed(SimulationRandom random, RaftFaults faults)
+    {
+        var voters = 3 + random.NextBelow(3);
+        var plan = Draw(random, voters, voters, faults);
+        return plan with { HasFeed = true, Learners = Math.Max(plan.Learners, 1 - plan.Spares) };
+    }
+
     /// <summary>Draws the parameters that the command line does not specify.</summary>
     /// <param name="random">The seed's stream for the plan.</param>
     /// <param name="nodes">The initial number of nodes, or null for a random number from 2 to 5.</param>

@@ -24,13 +24,13 @@ internal sealed partial class RaftWorld
     private int _commands;
     private byte _identities;
 
-    public RaftWorld(ulong seed, int? nodes, int? voters, RaftFaults faults, RunOptions options)
+    public RaftWorld(ulong seed, int? nodes, int? voters, RaftFaults faults, bool hasFeed, RunOptions options)
     {
         _options = options;
         var root = new SimulationRandom(seed);
         _random = root.Stream("schedule");
         _extra = root.Stream("extra");
-        _plan = RaftPlan.Draw(root.Stream("plan"), nodes, voters, faults);
+        _plan = hasFeed ? RaftPlan.DrawWithFeed(root.Stream("plan"), faults) : RaftPlan.Draw(root.Stream("plan"), nodes, voters, faults);
         var slowness = root.Stream("slowness");
         _cluster = new RaftCluster(seed)
         {
@@ -162,6 +162,7 @@ internal sealed partial class RaftWorld
     private RaftSettings Configure(RaftSettings settings) => _plan.Limits.Apply(settings) with
     {
         InitialVoterCount = _plan.Voters,
+        FeedsNonVoters = _plan.HasFeed,
         ElectionTimeout = TimeSpan.FromSeconds(2) + TimeSpan.FromMilliseconds(_random.NextBelow(2) * 400),
     };
 

@@ -7,7 +7,7 @@ namespace Mosaik.Simulation.Raft;
 /// The simulation <c>raft</c>: consensus cores under arbitrary event orders. The name may include settings, as in
 /// <c>raft/5/majority:5/all</c>.
 /// </summary>
-internal sealed class RaftWorldKind(int? nodes, int? voters, RaftFaults faults) : IWorld
+internal sealed class RaftWorldKind(int? nodes, int? voters, RaftFaults faults, bool hasFeed = false) : IWorld
 {
     private const string Prefix = "raft";
     private const string Available = "available";
@@ -18,12 +18,19 @@ internal sealed class RaftWorldKind(int? nodes, int? voters, RaftFaults faults) 
     /// <summary>Any number of nodes, either safety mode, and any faults.</summary>
     public static RaftWorldKind Any { get; } = new(null, null, RaftFaults.All);
 
-    public string Name => nodes is { } count ? string.Create(CultureInfo.InvariantCulture,
+    /// <summary>Majority groups whose leaders feed the members without a vote.</summary>
+    public static RaftWorldKind Feed { get; } = new(null, null, RaftFaults.All, hasFeed: true);
+
+    public string Name => hasFeed ? $"{Prefix}/feed" : nodes is { } count ? string.Create(CultureInfo.InvariantCulture,
         $"{Prefix}/{count}/{(voters > 0 ? Majority + voters : Available)}/{faults.ToString().ToLowerInvariant()}") : Prefix;
 
     public int Plan => RaftPlan.Version;
 
-    public string Summary => "consensus cores, 2-5 of them or raft/N/available|majority:n/none|churn|restarts|all";
+    public string Summary => hasFeed
+        ? "consensus cores, whose members without a vote receive only committed entries"
+        : "consensus cores, 2-5 of them or raft/N/available|majority:n/none|churn|restarts|all";
+
+    public int SeedsAmongAll(int seeds) => hasFeed ? (seeds + 2) / 3 : seeds;
 
     /// <summary>Returns the simulation with this name, or null if the name does not match.</summary>
     public static RaftWorldKind? Find(string name)
@@ -60,7 +67,7 @@ internal sealed class RaftWorldKind(int? nodes, int? voters, RaftFaults faults) 
 
     public RunResult Run(ulong seed, RunOptions options)
     {
-        var world = new RaftWorld(seed, nodes, voters, faults, options);
+        var world = new RaftWorld(seed, nodes, voters, faults, hasFeed, options);
         Violation? violation = null;
         try
         {

@@ -2,6 +2,7 @@ using Mosaik.Groups;
 using Mosaik.Groups.Protocol.Raft;
 using Mosaik.Groups.Protocol.Raft.Messages;
 using Mosaik.Networking;
+using Mosaik.Networking.Frames;
 using Mosaik.Primitives;
 
 namespace Mosaik.Simulation.Raft.Cluster;
@@ -214,12 +215,16 @@ internal sealed partial class RaftCluster
         var effects = node.Effects;
         node.Divergences.AddRange(effects.Divergences);
         node.Events.AddRange(effects.Events);
+        var (frame, message) = ((SharedFrame?)null, Array.Empty<byte>());
         foreach (var outgoing in effects.Frames)
         {
             PeerId[] receivers = [.. node.Bonds.Where(b => outgoing.IsAddressedTo(b.Key)).Select(static b => b.Value)];
             if (receivers.Length == 0)
                 continue;
-            var message = outgoing.Frame.Payload[1..].ToArray();
+
+            // The observer recognizes a frame with several destinations by its array.
+            if (outgoing.Frame != frame)
+                (frame, message) = (outgoing.Frame, outgoing.Frame.Payload[1..].ToArray());
             Observer?.Sent(node, outgoing.IsBroadcast ? null : receivers[0], message);
             foreach (var other in Nodes)
             {

@@ -255,6 +255,7 @@ internal sealed class NodeView(ClusterNode node)
         if (peer == Leader)
             LeaderHeardAt = TimeSpan.MinValue;
         Candidacy?.Committee.Remove(gone.Member);
+        Candidacy?.Deliveries.Remove(peer);
         foreach (var read in Candidacy?.Reads.Keys.Where(r => r.Asker == peer).ToArray() ?? [])
             Candidacy!.Reads.Remove(read);   // not null, because keys were found
         if (VoterSetAt(ulong.MaxValue)?.VoterSet.Contains(gone.Member) == true)
@@ -322,4 +323,13 @@ internal sealed class Candidacy(Term term, GroupMember self, IEnumerable<GroupMe
 
     /// <summary>The greatest round each process has answered.</summary>
     public Dictionary<GroupMember, ulong> Answered { get; } = [];
+
+    /// <summary>With the commit feed: the messages sent on each bond.</summary>
+    public Dictionary<PeerId, Delivery> Deliveries { get; } = [];
+
+    /// <summary>The other voters, if any member was fed after the last turn. Otherwise the array is empty.</summary>
+    public PeerId[] VotersWhileFeeding { get; set; } = [];
+
+    /// <summary>When a feeding leader must record its committed index for <see cref="NodeView.AtHeartbeat"/> again.</summary>
+    public TimeSpan NextCommitSampleAt { get; set; }
 }

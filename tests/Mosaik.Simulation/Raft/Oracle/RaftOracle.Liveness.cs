@@ -27,6 +27,8 @@ internal sealed partial class RaftOracle
             CheckCommitProgress(view, leadership);
             if (isMajority)
                 CheckReplacementDue(view);
+            if (view.Node.Settings.FeedsNonVoters)
+                CheckFeed(view, leadership, input);
         }
 
         var hasSameLeader = core.Role == RaftRole.Follower && core.State == RaftState.Running && core.Leader == view.Leader && core.Term == view.Term;
@@ -81,8 +83,10 @@ internal sealed partial class RaftOracle
         var isDue = view.Bonds.Count == 0 || view.Node.Now >= view.BroadcastAt + view.Node.Settings.HeartbeatInterval;
         view.IsTick = view.Role == RaftRole.Leader && view.Bonds.Count > 0
             && view.Node.Now >= view.BroadcastAt + view.Node.Settings.HeartbeatInterval;
-        if (view.Role == RaftRole.Leader && isDue)
-            view.AtHeartbeat = view.Bonds.Count == 0 ? (0, 0) : (view.Committed.Index.Value, view.AtHeartbeat.Last);
+        if (view.Role != RaftRole.Leader || !isDue)
+            return;
+        view.AtHeartbeat = view.Bonds.Count == 0 ? (0, 0) : (view.Committed.Index.Value, view.AtHeartbeat.Last);
+        view.Candidacy?.NextCommitSampleAt = view.Node.Now + view.Node.Settings.HeartbeatInterval;
     }
 
     private static void NoteBroadcasts(NodeView view)
@@ -94,7 +98,8 @@ internal sealed partial class RaftOracle
         foreach ((var to, var message) in view.Outbox)
         {
             // A candidate that wins while its only bond is being replaced sends its first heartbeat directly on the new bond.
-            var reachesAll = to is not { } peer || (view.Role != RaftRole.Leader && view.Bonds.Count == 1 && view.Replaced.Contains(peer));
+            var reachesAll = IsBroadcast(view, to, message)
+                || (to is { } peer && view.Role != RaftRole.Leader && view.Bonds.Count == 1 && view.Replaced.Contains(peer));
             if (!reachesAll || (RaftMessageKind)message[0] != RaftMessageKind.AppendEntries
                 || !AppendEntries.TryRead(message, true, out var entries) || entries.Term != node.Core.Term)
                 continue;
@@ -118,7 +123,7 @@ internal sealed partial class RaftOracle
         var end = (ulong)view.RetainedLength;
         foreach ((var to, var message) in view.Outbox)
         {
-            if (to is not null || (RaftMessageKind)message[0] != RaftMessageKind.AppendEntries
+            if (!IsBroadcast(view, to, message) || (RaftMessageKind)message[0] != RaftMessageKind.AppendEntries
                 || !AppendEntries.TryRead(message, true, out var entries) || entries.Entries.Count == 0)
                 continue;
             Require(entries.Previous.Index.Value == end, "REPLICATE", view, $"sends entries behind {entries.Previous}, not {end}");
