@@ -62,6 +62,24 @@ public sealed class HealthSharingTests : IDisposable
     });
 
     [Fact]
+    public void An_evaluator_whose_evaluation_is_blocked_stops_offering_its_last_assessment() => _shop.World.Run(async () =>
+    {
+        var node = await _shop.StartAsync("web-1");
+        var (interval, healthy) = (TimeSpan.FromSeconds(5), new HealthAssessment([]));
+        var sharing = new HealthSharing(node.Local.Id, interval);
+        for (var round = 0; round < 2; round++)
+        {
+            sharing.SelectPeers(node.Monitor.Here, [], interval * round);
+            sharing.Combine(healthy, interval * round);
+        }
+
+        Assert.Same(healthy, sharing.GetOffer(interval * 3)?.Assessment);
+        Assert.Null(sharing.GetOffer(interval * 4));
+        sharing.Combine(healthy, interval * 5);
+        Assert.NotNull(sharing.GetOffer(interval * 5));
+    });
+
+    [Fact]
     public void An_offer_fits_the_request_limit_of_earlier_releases()
     {
         var request = new StatusRequest(StatusDepth.Details, TimeSpan.FromSeconds(120), ulong.MaxValue) { Offer = AssessmentOffer.Present };

@@ -14,13 +14,13 @@ internal sealed class HealthExchange(LocalNode node)
     private readonly Lock _lock = new();
     private HealthSharing _core = new(node.Id, Interval);
 
-    /// <inheritdoc cref="HealthSharing.Offer"/>
+    /// <inheritdoc cref="HealthSharing.GetOffer"/>
     public SharedAssessment? Offer
     {
         get
         {
             lock (_lock)
-                return _core.Offer;
+                return _core.GetOffer(node.Now);
         }
     }
 
@@ -58,6 +58,6 @@ internal sealed class HealthExchange(LocalNode node)
     public HealthAssessment Combine(HealthAssessment own)
     {
         lock (_lock)
-            return _core.Combine(own);
+            return _core.Combine(own, node.Now);
     }
 }

@@ -24,6 +24,7 @@ internal sealed class HealthSharing(PeerId localId, TimeSpan interval)
     private HealthAssessment? _received; // kept until this node or another one has replaced a lost evaluator
     private HealthAssessment? _offered;
     private TimeSpan? _uncoveredSince;
+    private TimeSpan _evaluatedAt;
     private Mode _mode, _previousMode;
     private bool _isVoter, _hasManyPeers;
 
@@ -34,8 +35,13 @@ internal sealed class HealthSharing(PeerId localId, TimeSpan interval)
         Evaluating,
     }
 
-    /// <summary>The assessment that this node offers with its polls, or null if it is not an evaluator.</summary>
-    public SharedAssessment? Offer => _mode == Mode.Evaluating && _offered is not null ? new SharedAssessment(_isVoter, _offered) : null;
+    // An assessment outlasts one late poll or evaluation.
+    private TimeSpan MaxAge => interval * 2.5;
+
+    /// <summary>Returns the assessment that this node offers with its polls, or null if it is not an evaluator.</summary>
+    /// <remarks>The polls continue while the evaluation is blocked, so an old assessment is withheld. Another node then evaluates.</remarks>
+    public SharedAssessment? GetOffer(TimeSpan now) =>
+        _mode == Mode.Evaluating && _offered is not null && now - _evaluatedAt <= MaxAge ? new SharedAssessment(_isVoter, _offered) : null;
 
     /// <summary>Whether this node wants the assessment of a peer. Voters precede other nodes, because they are connected to all members anyway.</summary>
     public bool Accepts(PeerId peer, bool isVoter) => _hasManyPeers && Precedes(peer, isVoter)
@@ -58,8 +64,7 @@ internal sealed class HealthSharing(PeerId localId, TimeSpan interval)
             _offered = null;
         (_isVoter, _hasManyPeers, _previousMode) = (voters.Contains(localId), members.Count > MaxPeersWithoutSharing, _mode);
 
-        // An assessment outlasts one late poll.
-        foreach (var (peer, _) in _assessments.Where(entry => now - entry.Value.At > interval * 2.5).ToList())
+        foreach (var (peer, _) in _assessments.Where(entry => now - entry.Value.At > MaxAge).ToList())
             _assessments.Remove(peer);
         var evaluators = members.Where(member => _assessments.ContainsKey(member.Id)).OrderBy(static member => member.Id).ToList();
         var isCovered = evaluators.Count > 0 && local.Groups.All(group =>
@@ -84,8 +89,10 @@ internal sealed class HealthSharing(PeerId localId, TimeSpan interval)
     }
 
     /// <summary>Returns the assessment to publish, given this node's own evaluation of the peers that it has polled.</summary>
-    public HealthAssessment Combine(HealthAssessment own)
+    public HealthAssessment Combine(HealthAssessment own, TimeSpan now)
     {
+        _evaluatedAt = now;
+
         // The evaluation that follows a change of the mode lacks the reports of the newly selected peers. It would end lasting findings.
         if (_mode == Mode.Evaluating)
         {
