@@ -36,7 +36,7 @@ public partial class Group<TCommand, TQuery, TResult>
     /// <summary>Throws if a connected member cannot activate a feature level. The check serves callers that cannot await the activation.</summary>
     internal void ThrowIfUpgradeIsPending(int level)
     {
-        if (Status.Core.ActiveLevel < level && _driver.Bonds.FirstOrDefault(bond => (bond.Connection.Extension?.Profile.MaxLevel ?? 1) < level) is { } older)
+        if (Status.Core.ActiveLevel < level && Bonds.FirstOrDefault(bond => (bond.Connection.Extension?.Profile.MaxLevel ?? 1) < level) is { } older)
         {
             throw new GroupOfflineException<TCommand>(
                 Id, [], OfflineOutcome.NotSubmitted, OfflineReason.UpgradePending, assigned: null, $"{older.PeerId:N} does not support feature level {level}");

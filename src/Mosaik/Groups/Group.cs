@@ -64,20 +64,7 @@ public partial class Group<TCommand, TQuery, TResult> : IAsyncDisposable, IDispo
     public GroupOptions Options => _instance.Options;
 
     /// <summary>Gets the connections (bonds) to the other members.</summary>
-    /// <remarks>
-    /// In a group with a quorum and more than eight members, a member without a vote connects only to the voters. After the first use of this
-    /// property, the member connects to all members again, so the collection may be incomplete for a moment.
-    /// </remarks>
-    public GroupBonds Bonds
-    {
-        get
-        {
-            // Applications use the bonds as a member list. They cannot reach the group of a built-in data type.
-            if (!_driver.IsBuiltInMachine)
-                _driver.KeepFullMesh();
-            return _driver.Bonds;
-        }
-    }
+    public GroupBonds Bonds => _driver.Bonds;
 
     /// <summary>Gets awaitable conditions of the group, such as <c>When.Online()</c>.</summary>
     public GroupWhen When { get; }

@@ -99,14 +99,11 @@ public sealed class MeshTests : IDisposable
     });
 
     [Fact]
-    public void An_application_that_reads_its_bonds_gets_all_of_them_and_no_peer_closes_them() => _world.Run(async () =>
+    public void An_application_gets_all_bonds_of_its_own_group_on_the_first_read() => _world.Run(async () =>
     {
         await StartAsync(9, open: static node => GroupWorld.Join(node));
-        AssertOnlyVotersHaveAllBonds();
-        var (reader, formed) = (Standbys[0], FormedBondCount);
-        await _world.WithinAsync(GroupWorld.Join(reader).Bonds.WhenAny(static bonds => bonds.Count == 8).WaitAsync(), 1);
-        await _world.DelayAsync(15);
-        Assert.Equal((8, formed + (2 * 5)), (DriverOf(reader).Bonds.Count, FormedBondCount));
+        Assert.Equal(6, Standbys.Count);
+        Assert.All(_nodes, static node => Assert.Equal(8, GroupWorld.Join(node).Bonds.Count));
     });
 
     [Fact]

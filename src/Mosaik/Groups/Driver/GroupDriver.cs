@@ -54,7 +54,6 @@ internal sealed partial class GroupDriver : IBondObserver
     private RaftCore _core;
     private Task _runTask = Task.CompletedTask;
     private long _lastBytesFromLeaderAt;
-    private bool _areBondsObserved;
 
     // Whether the effects of the last step are held back until the term and the vote are durable.
     private bool _isAwaitingFsync;
@@ -150,13 +149,6 @@ internal sealed partial class GroupDriver : IBondObserver
         _loop.Wake();
     }
 
-    /// <summary>Makes this member bond with all members from now on, even if it has no vote. Thread-safe.</summary>
-    public void KeepFullMesh()
-    {
-        if (!Interlocked.Exchange(ref _areBondsObserved, true))
-            _loop.Wake();
-    }
-
     /// <summary>Accepts or rejects an incoming handshake. It is called from outside the loop.</summary>
     public ValueTask<CloseCode?> AdmitAsync(Link link, BondHandshake.Request request, SignedPeerEntry initiator) =>
         _bonds.AdmitAsync(link, request, initiator);
@@ -220,7 +212,7 @@ internal sealed partial class GroupDriver : IBondObserver
 
         // 2. Let the core append and replicate the new commands as one batch.
         var previousLastIndex = _core.LogPosition.Index;
-        _core.Mesh.WantsAllBonds = Volatile.Read(ref _areBondsObserved) || Volatile.Read(ref _repairCount) > 0;
+        _core.Mesh.WantsAllBonds = !IsBuiltInMachine || Volatile.Read(ref _repairCount) > 0; // applications use Group.Bonds as a member list
         _core.Flush(_context.Now, _effects.Current, hasMoreCommands: CallQueue.HasPendingCommand);
         _bonds.ApplyMesh(_core.Mesh);
         if (_core.Role == RaftRole.Leader && _core.LogPosition.Index > previousLastIndex)

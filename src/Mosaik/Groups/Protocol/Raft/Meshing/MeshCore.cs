@@ -30,7 +30,7 @@ internal sealed class MeshCore(RaftSettings settings, StepContext step, BondTabl
     private bool _hasCaughtUp, _hasNewMessage;
     private (bool MayOmit, bool IsCatchingUp, PeerId? Leader, VoterSet? Current, VoterSet? Committed, (int, long) Bonds) _lastInputs;
 
-    /// <summary>Whether this member wants the full mesh, for example because the application reads its bonds.</summary>
+    /// <summary>Whether this member wants the full mesh, for example because the application can read its bonds.</summary>
     public bool WantsAllBonds { get; set; }
 
     /// <summary>The members that this member must not dial. The instance is replaced only when its content changes.</summary>
