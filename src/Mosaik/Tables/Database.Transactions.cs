@@ -38,7 +38,7 @@ public abstract partial class Database
     public ValueTask<Revision> TransactAsync(Action<DatabaseTransaction> transaction, CancellationToken cancellationToken = default) =>
         transaction is null
             ? ValueTask.FromException<Revision>(new ArgumentNullException(nameof(transaction)))
-            : Runner.RunAsync(attempt => transaction(new DatabaseTransaction(this, attempt)), cancellationToken);
+            : Runner.RunAsync(transaction, attempt => transaction(new DatabaseTransaction(this, attempt)), cancellationToken);
 
     /// <typeparam name="TResult">The type of the function's result, which must not be a task.</typeparam>
     /// <returns>The result of the attempt that was committed.</returns>
@@ -48,7 +48,7 @@ public abstract partial class Database
         ArgumentNullException.ThrowIfNull(transaction);
         TransactionRunner.ThrowIfAsynchronous<TResult>(nameof(transaction));
         var result = default(TResult);
-        await Runner.RunAsync(attempt =>
+        await Runner.RunAsync(transaction, attempt =>
         {
             attempt.OnReturned(result = transaction(new DatabaseTransaction(this, attempt)));
             RunningFunction.ThrowIfUnfinished(result, attempt.Store);

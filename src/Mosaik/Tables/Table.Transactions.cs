@@ -24,7 +24,7 @@ public sealed partial class Table<TKey, TValue>
     public ValueTask<Revision> TransactAsync(Action<TableTransaction<TKey, TValue>> transaction, CancellationToken cancellationToken = default) =>
         transaction is null
             ? ValueTask.FromException<Revision>(new ArgumentNullException(nameof(transaction)))
-            : _runner.RunAsync(attempt => transaction(CreateTransaction(attempt)), cancellationToken);
+            : _runner.RunAsync(transaction, attempt => transaction(CreateTransaction(attempt)), cancellationToken);
 
     /// <typeparam name="TResult">The type of the function's result, which must not be a task.</typeparam>
     /// <returns>The result of the attempt that was committed.</returns>
@@ -35,7 +35,7 @@ public sealed partial class Table<TKey, TValue>
         ArgumentNullException.ThrowIfNull(transaction);
         TransactionRunner.ThrowIfAsynchronous<TResult>(nameof(transaction));
         var result = default(TResult);
-        await _runner.RunAsync(attempt =>
+        await _runner.RunAsync(transaction, attempt =>
         {
             attempt.OnReturned(result = transaction(CreateTransaction(attempt)));
             RunningFunction.ThrowIfUnfinished(result, attempt.Store);
@@ -86,5 +86,5 @@ public sealed partial class Table<TKey, TValue>
     }
 
     private ValueTask<Revision> RemoveBetweenAsync((KeyBound From, KeyBound To) range, CancellationToken cancellationToken) =>
-        _runner.RunAsync(attempt => attempt.RemoveRange(View.TableId, range), cancellationToken);
+        _runner.RunAsync(function: null, attempt => attempt.RemoveRange(View.TableId, range), cancellationToken);
 }

@@ -15,6 +15,10 @@ internal sealed partial class DatabaseNodesWorld
     private readonly List<TurnCall> _turnCalls = [];
     private ulong _acknowledgedRevision;
 
+    // All calls share one function, as in an application with a wrapper, so the nodes also defer the calls that read no hot row.
+    private static ValueTask<Revision> TransactInTurnAsync(NewRelease database, Action<DatabaseTransaction> body, CancellationToken cancellationToken) =>
+        database.TransactAsync(t => body(t), cancellationToken);
+
     private async Task TakeTurnsAsync()
     {
         Transports.Links.Default = Links(TimeSpan.FromMilliseconds(2), 0);
@@ -68,7 +72,7 @@ internal sealed partial class DatabaseNodesWorld
         _turnCalls.Add(call);
         try
         {
-            call.Revision = (await database.TransactAsync(t => Run(t, new()), stop.Token)).Value;
+            call.Revision = (await TransactInTurnAsync(database, t => Run(t, new()), stop.Token)).Value;
             _acknowledgedRevision = Math.Max(_acknowledgedRevision, call.Revision);
         }
         catch (OperationCanceledException) when (stop.IsCancellationRequested)
@@ -123,7 +127,8 @@ internal sealed partial class DatabaseNodesWorld
     // The transaction reads nothing, so it never conflicts, and the plain write must not overtake it.
     private async Task WriteInOrderAsync(NewRelease database)
     {
-        var revisions = await Task.WhenAll(database.TransactAsync(t => t.Set(database.Debits, -1, 1)).AsTask(), database.Debits.SetAsync(-1, 2).AsTask());
+        var revisions = await Task.WhenAll(
+            TransactInTurnAsync(database, t => t.Set(database.Debits, -1, 1), CancellationToken.None).AsTask(), database.Debits.SetAsync(-1, 2).AsTask());
         Require(revisions[0] < revisions[1], InOrder, $"a transaction has the revision {revisions[0]}, and the following write has {revisions[1]}");
     }
 

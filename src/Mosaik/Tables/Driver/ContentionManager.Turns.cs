@@ -1,3 +1,4 @@
+using System.Reflection;
 using Mosaik.Tables.Protocol;
 using Mosaik.Tables.Protocol.Databases;
 using Mosaik.Waiting;
@@ -11,6 +12,9 @@ namespace Mosaik.Tables.Driver;
 // A deferred transaction joins that queue before its function has run. Its writes are unknown, so later writes of the node wait for it.
 internal sealed partial class ContentionManager
 {
+    private const int MaxRetriedMethods = 1024;
+
+    private readonly HashSet<MethodInfo> _retriedMethods = [];
     private readonly TurnActivation _activation = new();
     private readonly TurnOrder _turns = new(driver.SessionId);
     private readonly HotRows _hotRows = new();
@@ -34,6 +38,28 @@ internal sealed partial class ContentionManager
     {
         lock (_lock)
             return _activation.IsActive && _hotRows.PredictsHotRead;
+    }
+
+    /// <summary>
+    /// Whether a function's code has been retried during the turns. Only such a function may be deferred: a function that never conflicts has
+    /// always run before <c>TransactAsync</c> returned, so its caller may already be changing the variables that it captures.
+    /// </summary>
+    public bool HasRetried(Delegate function)
+    {
+        var method = function.Method;
+        lock (_lock)
+            return _retriedMethods.Contains(method);
+    }
+
+    public void OnRetrying(Delegate function)
+    {
+        var method = function.Method;
+        lock (_lock)
+        {
+            if (_retriedMethods.Count == MaxRetriedMethods)
+                _retriedMethods.Clear();
+            _retriedMethods.Add(method);
+        }
     }
 
     /// <summary>Adds a transaction whose function has not run to the turn queue.</summary>

@@ -35,7 +35,10 @@ internal sealed partial class TransactionRunner(
     }
 
     /// <summary>Runs a function until it commits. Returns the revision of its writes, or the table's revision if it changed nothing.</summary>
-    public async ValueTask<Revision> RunAsync(Action<TransactionAttempt> transaction, CancellationToken cancellationToken)
+    /// <param name="function">The application's function, which <paramref name="transaction"/> calls, or null if there is none.</param>
+    /// <param name="transaction">Runs one attempt.</param>
+    /// <param name="cancellationToken">Cancels the wait and further attempts.</param>
+    public async ValueTask<Revision> RunAsync(Delegate? function, Action<TransactionAttempt> transaction, CancellationToken cancellationToken)
     {
         TransactionGuard.CheckWrite(Instance.Group.Quota);
         var deadline = context.Now + writeTimeout;
@@ -50,7 +53,7 @@ internal sealed partial class TransactionRunner(
         TableState? state = null;
         try
         {
-            if (MayDefer() && driver.Contention.ShouldDefer())
+            if (function is not null && MayDefer() && driver.Contention.ShouldDefer() && driver.Contention.HasRetried(function))
                 waiter = driver.Contention.Defer(CreateChainedAttempt(transaction, cancellationToken), cancellationToken);
 
             // A deferral counts as a conflict, so that the transaction is submitted like a retry, ahead of the calls that wait for it.
@@ -126,6 +129,8 @@ internal sealed partial class TransactionRunner(
                 if (waiter is null && rejectedProposal is null) // a retry overtakes paused writes, which may be older than a transaction that was never sent
                     await driver.Writer.WaitForPausedCallsAsync(cancellationToken).ConfigureAwait(false);
                 var needsTurn = driver.Contention.NeedsTurn(conflictCount + 1);
+                if (needsTurn && function is not null)
+                    driver.Contention.OnRetrying(function);
                 if (waiter is not null && (waiter.TakesTurns == needsTurn || proposal.Conditions.Length == 0))
                     continue;
 
