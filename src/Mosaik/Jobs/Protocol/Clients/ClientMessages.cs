@@ -29,7 +29,8 @@ internal sealed partial record ClientRequest(CommandNumber Number, AdmissionSett
     /// <summary>The maximum size of a request or a reply.</summary>
     public const int MaxBytes = 4 * 1024 * 1024;
 
-    public bool IsValid() => (Jobs.Length == 0) != (Queries.Length == 0) && Queries.Length <= MaxQueries
+    // The lengths are checked first, because the command of an oversized batch would take many times the memory of its request.
+    public bool IsValid() => (Jobs.Length == 0) != (Queries.Length == 0) && Jobs.Length <= JobLimits.MaxBatchItems && Queries.Length <= MaxQueries
         && Array.TrueForAll(Queries, static query => query.Verb <= ClientVerb.Cancel && query.Id.Length <= JobLimits.MaxTextLength)
         && ToCommand(Admission, isLevelTwo: true).IsValid();
 
