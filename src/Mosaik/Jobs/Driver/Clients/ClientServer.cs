@@ -22,6 +22,7 @@ internal sealed class ClientServer(GroupsContext context, NetworkJobs jobs) : IP
     private const int MaxPendingReplies = 20;
 
     private static readonly TimeSpan PendingInterval = TimeSpan.FromMilliseconds(500), IdleTimeout = TimeSpan.FromMinutes(1);
+    private static readonly TimeSpan ActivationTimeout = TimeSpan.FromSeconds(5); // the client's other calls wait meanwhile
     private static readonly CallOptions RetryUntilCanceled = new() { Retry = RetryPolicy.Idempotent, Timeout = Timeout.InfiniteTimeSpan };
 
     public async ValueTask ServeAsync(InboundConnection inbound, CancellationToken termination)
@@ -95,8 +96,8 @@ internal sealed class ClientServer(GroupsContext context, NetworkJobs jobs) : IP
             // A member that has crashed may have proposed the command already.
             if (!isLocal && queue.Read(replica => replica.Sessions.FindReply(request.Number)) is null)
             {
-                if (request.RequiresLevelTwo())
-                    await queue.Group.ActivateFeatureLevelAsync(JobLimits.ControlLevel, cancellationToken).ConfigureAwait(false);
+                if (request.RequiresLevelTwo() && await ActivateLevelTwoAsync(queue, cancellationToken).ConfigureAwait(false) is { } refusal)
+                    return refusal;
                 var command = request.ToCommand(admission, request.RequiresLevelTwo() || queue.Read(static replica => replica.FeatureLevel > 1));
                 var bytes = queue.Read(replica => command.Jobs.Select((job, i) => replica.GetRequiredBytes(job, request.Jobs[i].Job?.Details.Type)).Sum());
                 await queue.Group.Quota.AdmitAsync(bytes, command, admitted =>
@@ -113,13 +114,28 @@ internal sealed class ClientServer(GroupsContext context, NetworkJobs jobs) : IP
                 _ when mayBeProposed => new(ClientStatus.Interrupted, "it could not commit the request in time"),
                 QuotaExceededException => new(ClientStatus.QuotaExceeded, error.Message),
                 GroupOfflineException { Reason: OfflineReason.UpgradePending } offline => new(ClientStatus.UpgradePending, offline.Detail ?? ""),
-                _ => new(ClientStatus.Offline, "it could not activate feature level 2 in time, for which all voters must be connected"),
+                _ => new(ClientStatus.Offline, "it went offline or is stopping"),
             };
         }
 
         return queue.Read(replica => ReadResults(queue, replica, request, admission, isLocal)) is { } results
             ? CreateReply(queue, results)
             : new(ClientStatus.Interrupted, "it is replacing its replica");
+    }
+
+    // A refusal fails only this batch. If the client retried the batch instead, the calls behind it would time out although they need no level.
+    private static async ValueTask<ClientReply?> ActivateLevelTwoAsync(JobDriver queue, CancellationToken cancellationToken)
+    {
+        using var deadline = new Deadline(queue.Context.TimeProvider, ActivationTimeout, "Activating a feature level", cancellationToken: cancellationToken);
+        try
+        {
+            await queue.Group.ActivateFeatureLevelAsync(JobLimits.ControlLevel, deadline.Token).ConfigureAwait(false);
+            return null;
+        }
+        catch (OperationCanceledException) when (deadline.IsExpired && IsServing(queue))
+        {
+            return new(ClientStatus.UpgradePending, "the queue has not activated feature level 2 in time. Start all its voters, and upgrade all its members");
+        }
     }
 
     // Runs under the driver's lock. Returns null if the replica has dropped its jobs to free memory for a snapshot.
