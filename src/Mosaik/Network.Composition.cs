@@ -297,7 +297,7 @@ public sealed partial class Network
         context.BackupPort = _options.ParseBackupSettings() is { } backup ? new NodeBackup(_groups, backup) { CreateAdjuster = Tables.Driver.QueueRestore.Create } : null;
         var services = new ServiceRegistry(_groups);
         _collections = new NetworkCollections(services, Streams, CreateLogger("Collections"));
-        _groups.BeforeLeaving = () => Task.WhenAll(services.PrepareToLeaveAsync(), Jobs.FlushClientsAsync());
+        _groups.BeforeLeaving = () => Task.WhenAll(services.PrepareToLeaveAsync(), Jobs.FlushClientsAsync(_options.ShutdownTimeout * ClientFlushFraction));
 
         // The memory budget calls this to limit the collections' cache of deserialized values, and gets the cache's current size back.
         context.Budget.LimitDecodedValues = limit =>

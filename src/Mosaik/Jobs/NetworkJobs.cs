@@ -57,10 +57,10 @@ public sealed class NetworkJobs
     }
 
     /// <summary>Lets the clients send their pending jobs before the node stops.</summary>
-    internal Task FlushClientsAsync()
+    internal Task FlushClientsAsync(TimeSpan maxTime)
     {
         lock (_lock)
-            return Task.WhenAll(_clients.ConvertAll(static client => client.FlushAsync()));
+            return Task.WhenAll(_clients.ConvertAll(client => client.FlushAsync(maxTime)));
     }
 
     /// <summary>

@@ -94,15 +94,16 @@ internal sealed partial class QueueClient
     }
 
     /// <summary>Waits briefly for the writes that the application has started but not awaited.</summary>
-    public async Task FlushAsync()
+    public async Task FlushAsync(TimeSpan maxTime)
     {
+        var timeout = Min(maxTime, FlushTimeout);
         if (Volatile.Read(ref _lastWrite) is { IsCompleted: false } lastWrite)
-            await lastWrite.WaitAsync().AsTask().WaitAsync(FlushTimeout, Context.TimeProvider).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            await lastWrite.WaitAsync().AsTask().WaitAsync(timeout, Context.TimeProvider).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
     }
 
     public async Task CloseAsync()
     {
-        await FlushAsync().ConfigureAwait(false);
+        await FlushAsync(FlushTimeout).ConfigureAwait(false);
         _stopSource.Cancel();
         await _completion.ConfigureAwait(false);
     }
