@@ -11,7 +11,7 @@ using Mosaik.Testing;
 namespace Mosaik.Tests.Jobs;
 
 /// <summary>Clients of a work queue, on complete nodes in virtual time.</summary>
-public sealed class QueueClientTests : IDisposable
+public sealed partial class QueueClientTests : IDisposable
 {
     private readonly SimulatedWorld _world = new(seed: 101);
     private readonly List<Network> _members = [];
