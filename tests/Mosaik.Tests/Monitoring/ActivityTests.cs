@@ -13,7 +13,6 @@ using Mosaik.Monitoring.Protocol.Watching;
 using Mosaik.Primitives;
 using Mosaik.Tables.Driver;
 using Mosaik.Tables.Protocol;
-using Mosaik.Tests.Networking;
 
 namespace Mosaik.Tests.Monitoring;
 
