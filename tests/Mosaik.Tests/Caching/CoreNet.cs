@@ -10,7 +10,7 @@ internal sealed class CoreNet(CacheSettings settings)
 {
     public static readonly Expiry Forever = new(CacheSettings.InfiniteLifetime);
 
-    private static readonly PeerId[] Ids = [.. Enumerable.Range(0, 8).Select(static i => SecretKey.FromText($"cache {i}").PeerId)];
+    private static readonly PeerId[] Ids = [.. Enumerable.Range(0, 9).Select(static i => SecretKey.FromText($"cache {i}").PeerId)];
     private static readonly long Epoch = new DateTimeOffset(2026, 1, 1, 0, 0, 0, TimeSpan.Zero).UtcTicks;
 
     private readonly System.Collections.Generic.PriorityQueue<Action, (TimeSpan At, long Order)> _events = new();

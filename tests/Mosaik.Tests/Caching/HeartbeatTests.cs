@@ -1,6 +1,6 @@
 namespace Mosaik.Tests.Caching;
 
-/// <summary>Heartbeats list the other writers only while the nodes disagree about them.</summary>
+/// <summary>Heartbeats are brief and rare while the nodes agree about the writers.</summary>
 public sealed class HeartbeatTests
 {
     private readonly CoreNet _net = new CoreNet(CoreNet.Defaults).With(8);
@@ -15,6 +15,43 @@ public sealed class HeartbeatTests
         _net.Run(16);
         Assert.Equal(16 * 8 * 7, messages);
         Assert.InRange(statuses, 1, messages);
+    }
+
+    [Theory, InlineData(4, 8), InlineData(3, 16)]
+    public void Many_idle_nodes_send_half_as_many_heartbeats_if_their_timeout_allows_it(int responseTimeoutTicks, int heartbeats)
+    {
+        var net = new CoreNet(CoreNet.Defaults with { ResponseTimeoutTicks = responseTimeoutTicks }).With(9);
+        net.Run(5);
+        var messages = 0;
+        net.Received = (_, _) => messages++;
+        net.Stepped = static core => Assert.Equal((8, 0), (core.Members.Count(), core.QuietMembers.Count()));
+        net.Run(16);
+        Assert.Equal(heartbeats * 9 * 8, messages);
+    }
+
+    [Theory, InlineData(0), InlineData(0.5), InlineData(1), InlineData(1.5)]
+    public void Many_idle_nodes_report_a_write_within_a_second(double phaseSeconds)
+    {
+        var net = new CoreNet(CoreNet.Defaults).With(9);
+        net.Run(5 + phaseSeconds);
+        net.Delays = static (from, to) => from == 0 && to == 8 ? [] : [1];
+        var isReported = false;
+        net.Received = (core, message) => isReported |= core == net[8] && message.GetStatusOrDefault(net[0].WriterId).KnownWatermark.Sequence == 1;
+        net.Write(0, 1, 1);
+        net.Run(1.01);
+        Assert.True(isReported);
+    }
+
+    [Fact]
+    public void A_new_node_becomes_a_member_without_messages_between_the_others()
+    {
+        _net.Run(3);
+        var (newcomer, messages) = (_net.Start(8), 0);
+        _net.Received = (core, message) => messages += core != newcomer && message.SenderId != newcomer.WriterId ? 1 : 0;
+        _net.Flush(8);
+        _net.Run(0.01);
+        Assert.All(_net.Cores.Values, static core => Assert.Equal(8, core.Members.Count()));
+        Assert.Equal(0, messages);
     }
 
     [Fact]

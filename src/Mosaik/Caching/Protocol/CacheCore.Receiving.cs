@@ -83,8 +83,13 @@ internal sealed partial class CacheCore
         // This is the writer's first message. If its node had another writer id before, the cache on that node has restarted.
         if (sender.Node is null)
             _writers.OnRestarted(node);
-        if (sender.LastReceivedTick is null)
-            (_isHeartbeatDue, sender.StatusDigest) = (true, null); // let a new or reconnected sender know that its messages arrive
+
+        // Let a new or reconnected sender know that its messages arrive. Only a new sender gets a reply of its own: when many nodes start
+        // together, a heartbeat for each of them would have a cubic cost. A reconnected sender needs a heartbeat to learn what it has missed.
+        if (sender.Node is null && message.SupportsExtensions)
+            ScheduleReply(sender);
+        else if (sender.LastReceivedTick is null)
+            (_isHeartbeatDue, sender.StatusDigest) = (true, null);
 
         // After a partition that outlasted the tombstones, resent values may be rejected (see MayHaveBeenOverwritten). Check again below
         // whether this node needs a refill, which is a page-by-page copy of another node's cache.

@@ -30,6 +30,8 @@ internal sealed partial class CacheCore
     private bool _shouldRequestAcks;
     private bool _wasLastMessageBroadcast;
     private long _lastHeartbeatTick;
+    private ulong _lastHeartbeatDigest;
+    private int _idleHeartbeatIntervalTicks = CacheSettings.HeartbeatIntervalTicks;
     private int _briefHeartbeatCount; // the consecutive heartbeats that had only a digest
     private int _messageNumber; // lets AddWrites mark the entries that are already in the current message
 
@@ -110,6 +112,15 @@ internal sealed partial class CacheCore
         return message;
     }
 
+    private bool HasHeartbeatIntervalElapsed(long currentTimestamp)
+    {
+        var elapsedTicks = _tick - _lastHeartbeatTick;
+        if (elapsedTicks < CacheSettings.HeartbeatIntervalTicks)
+            return false;
+        return elapsedTicks >= _idleHeartbeatIntervalTicks || !_writers.AllAgreeOn(_lastHeartbeatDigest)
+            || _writers.ComputeDigest(_log.SentWatermark.Sequence, currentTimestamp) != _lastHeartbeatDigest;
+    }
+
     /// <summary>Adds the watermarks of all writers if needed. A reply always has the recipient's watermark, which acknowledges its writes.</summary>
     private void AddWatermarks(CacheMessage message, RemoteWriter? recipient, bool isHeartbeat)
     {
@@ -121,7 +132,7 @@ internal sealed partial class CacheCore
             message.OmitsWatermarks &= _briefHeartbeatCount < _writers.All.Count && _writers.AllAgreeOn(digest);
             message.StatusDigest = digest;
             _briefHeartbeatCount = message.OmitsWatermarks ? _briefHeartbeatCount + 1 : 0;
-            _lastHeartbeatTick = _tick;
+            (_lastHeartbeatTick, _lastHeartbeatDigest) = (_tick, digest);
         }
 
         if (!message.OmitsWatermarks)

@@ -82,7 +82,7 @@ internal sealed partial class CacheCore
     private bool HasPendingCalls => _acks.IsAwaitingAcks || _lookups.HasPending || !_chunkSender.IsIdle;
 
     private bool IsQuiet(RemoteWriter member) =>
-        _tick - member.LastReceivedTick > CacheSettings.HeartbeatIntervalTicks || (HasPendingCalls && _tick > member.LastProgressTick);
+        _tick - member.LastReceivedTick > _idleHeartbeatIntervalTicks || (HasPendingCalls && _tick > member.LastProgressTick);
 
     /// <summary>Resets a node's timeouts during a bulk transfer to or from that node, because the transfer delays its messages.</summary>
     public void OnTransferring(PeerId node)
@@ -192,7 +192,8 @@ internal sealed partial class CacheCore
         _lookups.OnTick(_tick, now);
         _refillServer.OnTick(_tick);
         _shouldRequestAcks = _acks.IsAwaitingAcks || !_chunkSender.IsIdle;
-        _isHeartbeatDue |= !HasFoundAllMembers || _shouldRequestAcks || _tick - _lastHeartbeatTick >= CacheSettings.HeartbeatIntervalTicks;
+        _idleHeartbeatIntervalTicks = _settings.GetIdleHeartbeatIntervalTicks(_writers.All.Count(static w => w.IsMember));
+        _isHeartbeatDue |= !HasFoundAllMembers || _shouldRequestAcks || HasHeartbeatIntervalElapsed(currentTimestamp);
         AdvancePendingWork();
         return invalidatedCount;
     }

@@ -16,6 +16,9 @@ internal sealed record CacheSettings
 
     public const int HeartbeatIntervalTicks = 4;
 
+    /// <summary>With this many members, heartbeats are a large part of an idle node's traffic.</summary>
+    private const int ManyMembers = 8;
+
     /// <summary>How long a new node looks for members before it assumes that it has found them all.</summary>
     public const int DiscoveryTimeoutTicks = 20;
 
@@ -57,6 +60,13 @@ internal sealed record CacheSettings
 
     /// <summary>The maximum combined size of an entry's key and value. One entry may use at most a quarter of the cache's memory.</summary>
     public int MaxEntryBytes => (int)Math.Min(MaxValueBytes, MaxBytes / 4);
+
+    /// <summary>
+    /// The interval of heartbeats that repeat what all members know. It is doubled only if <see cref="SilenceTimeoutTicks"/> then still
+    /// tolerates a delay of a second.
+    /// </summary>
+    public int GetIdleHeartbeatIntervalTicks(int memberCount) =>
+        memberCount >= ManyMembers && ResponseTimeoutTicks >= HeartbeatIntervalTicks ? 2 * HeartbeatIntervalTicks : HeartbeatIntervalTicks;
 
     public static int ToTimerTicks(TimeSpan time) => (int)Math.Ceiling(time / TickInterval);
 }
