@@ -351,7 +351,11 @@ public sealed partial class Network
 
         // A named node asks each peer for its name when a connection for gossip, a stream or a group opens.
         if (_options.Name is not null)
-            Local.ActivePeerConnected = peerNames.RequestName;
+        {
+            Local.ActivePeerConnected = peer => peerNames.RequestName(peer, mayArriveInHandshake: Groups.Drivers.Length > 0);
+            Local.PeerNameReceived = peerNames.Update;
+        }
+
         if (!_options.SharesStatus)
             return;
         Local.Router.Register(WireProtocol.Status, new StatusHandler(NetworkId, source, Local.Links, healthExchange));

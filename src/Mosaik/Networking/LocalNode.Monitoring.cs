@@ -32,6 +32,9 @@ public sealed partial class LocalNode
     /// <summary>Called on any thread when a connection opens for gossip, a stream or a group. Must not block or throw.</summary>
     internal Action<PeerId>? ActivePeerConnected { get; set; }
 
+    /// <summary>Called on any thread when a member of a group has sent its name in a handshake. Must not block or throw.</summary>
+    internal Action<PeerId, string>? PeerNameReceived { get; set; }
+
     /// <summary>Whether this node is shutting down gracefully. Set before <see cref="Termination"/> is cancelled.</summary>
     internal bool IsGracefulShutdown { get; set; }
 

@@ -1,6 +1,7 @@
 using Mosaik.Monitoring.Protocol.Details;
 using Mosaik.Networking;
 using Mosaik.Primitives;
+using Mosaik.Waiting;
 
 namespace Mosaik.Monitoring.Driver;
 
@@ -18,7 +19,11 @@ internal sealed class PeerNameCache(LocalNode node)
     /// </summary>
     private static readonly TimeSpan RefreshInterval = TimeSpan.FromMinutes(10);
 
+    /// <summary>A request needs a connection of its own, which would double the handshakes of a group's first start.</summary>
+    private static readonly TimeSpan HandshakeWait = TimeSpan.FromSeconds(1);
+
     private readonly Lock _lock = new();
+    private readonly HashSet<PeerId> _awaitedPeers = []; // their names are needed, but the requests have not started
     private readonly Dictionary<PeerId, (string Name, TimeSpan At)> _entries = []; // At: when last requested or updated
 
     /// <summary>Returns a peer's name, or an empty string if it is unknown.</summary>
@@ -30,17 +35,23 @@ internal sealed class PeerNameCache(LocalNode node)
             return _entries.TryGetValue(peer, out var entry) ? entry.Name : "";
     }
 
-    public void Update(NodeFigures report)
+    public void Update(PeerId peer, string name)
     {
-        if (report.Name.Length == 0)
+        if (name.Length == 0)
             return;
         lock (_lock)
-            Put(report.Peer, report.Name);
-        report.Peer.SetDisplayName(report.Name);
+        {
+            Put(peer, name);
+            _awaitedPeers.Remove(peer);
+        }
+
+        peer.SetDisplayName(name);
     }
 
     /// <summary>Requests a peer's name in the background, unless it was requested recently.</summary>
-    public void RequestName(PeerId peer)
+    /// <param name="peer">The peer.</param>
+    /// <param name="mayArriveInHandshake">Whether to wait briefly first, because the handshake of a group would make the request unnecessary.</param>
+    public void RequestName(PeerId peer, bool mayArriveInHandshake)
     {
         lock (_lock)
         {
@@ -48,19 +59,31 @@ internal sealed class PeerNameCache(LocalNode node)
             if (peer == node.Id || (isKnown && node.Now - entry.At < RefreshInterval))
                 return;
             Put(peer, isKnown ? entry.Name : "");
+            _awaitedPeers.Add(peer);
         }
 
-        node.StartBackgroundTask(() => FetchAsync(peer));
+        node.StartBackgroundTask(() => FetchAsync(peer, mayArriveInHandshake));
     }
 
-    private async Task FetchAsync(PeerId peer)
+    private async Task FetchAsync(PeerId peer, bool mayArriveInHandshake)
     {
         try
         {
+            if (mayArriveInHandshake)
+                await new Signal(node.Links.Scheduler, node.Links.TimeProvider).WaitAsync(HandshakeWait, node.Termination).ConfigureAwait(false);
+            lock (_lock)
+            {
+                if (!_awaitedPeers.Remove(peer))
+                    return;
+            }
+
             var client = new StatusClient(node);
             var link = await client.OpenAsync(peer, node.Termination).ConfigureAwait(false);
             await using (link.ConfigureAwait(false))
-                Update(await client.RequestAsync(link, new StatusRequest(StatusDepth.Name), node.Termination).ConfigureAwait(false));
+            {
+                var report = await client.RequestAsync(link, new StatusRequest(StatusDepth.Name), node.Termination).ConfigureAwait(false);
+                Update(report.Peer, report.Name);
+            }
         }
         catch (Exception e) when (e is MosaikException or OperationCanceledException)
         {

@@ -133,7 +133,7 @@ internal sealed class PeerProber(NetworkDiscovery discovery, NetworkStreams stre
     /// </summary>
     private bool OnReport(NodeFigures report)
     {
-        peerNames.Update(report);
+        peerNames.Update(report.Peer, report.Name);
         return report.Name.Length > 0;
     }
 }

@@ -239,6 +239,8 @@ internal sealed partial class BondManager
             bond.UpdatePeerEntry(entry);
         _bonds.Add(bond);
         _tasks.Start(bond.RunAsync);
+        if (bond.Extension?.Profile.Name is { } name)
+            _context.Discovery.Driver.Node.PeerNameReceived?.Invoke(bond.PeerId, name);
         GroupsLog.BondFormed(_context.Logger, _context.GroupId, bond.PeerId);
         AnnounceBond(bond);
         ImportEntries(bond.PeerId, entries);
