@@ -141,7 +141,11 @@ internal sealed partial class GroupQuota(GroupContext context, NodeBudget budget
             isSame = ReferenceEquals(bonds[i].Peer, knownMembers[i].Entry) && CanVote(bonds[i]) == knownMembers[i].CanVote;
         if (!isSame)
         {
-            _members = [.. Array.ConvertAll(bonds.ToArray(), ReadUsage), .. indirectMembers.Select(ReadUsage).OfType<MemberUsage>()];
+            // Every announcement in the network changes the catalog, but only one of its entries.
+            var bondCount = bonds.Length;
+            var isListUnchanged = bondCount == _memberSources.BondCount && indirectMembers == _memberSources.IndirectMembers;
+            var indirect = indirectMembers.Select((member, i) => ReadUsage(member, isListUnchanged ? knownMembers.ElementAtOrDefault(bondCount + i) : null));
+            _members = [.. Array.ConvertAll(bonds.ToArray(), ReadUsage), .. indirect.OfType<MemberUsage>()];
             (_memberSources, _haveVotersChanged) = (sources, false);
         }
 
@@ -163,9 +167,12 @@ internal sealed partial class GroupQuota(GroupContext context, NodeBudget budget
         Name = bond.Extension?.Profile.Name,
     };
 
-    private MemberUsage? ReadUsage(ListedMember member) => context.NodeContext.FindPeerEntry(member.Peer) is { } entry
-        ? MemberUsage.FromPeerEntry(entry, context.GroupId) with { CanVote = member.CanVote, HandlesFullDisk = true, Name = $"{member.Peer:N}" }
-        : null;
+    private MemberUsage? ReadUsage(ListedMember member, MemberUsage? previous) => context.NodeContext.FindPeerEntry(member.Peer) switch
+    {
+        null => null,
+        var entry when ReferenceEquals(entry, previous?.Entry) => previous,
+        var entry => MemberUsage.FromPeerEntry(entry, context.GroupId) with { CanVote = member.CanVote, HandlesFullDisk = true, Name = $"{member.Peer:N}" },
+    };
 
     private MemberUsage? FindLeaderUsage()
     {
