@@ -34,6 +34,13 @@ public sealed class PlacementTests : IDisposable
     });
 
     [Fact]
+    public void The_first_voters_are_the_leader_and_the_first_names() => _world.Run(async () =>
+    {
+        await StartAsync([12, 11, 10, 9, 8, 7, 6, 5]);
+        Assert.Equal(string.Join(' ', ((int[])[Leader.Number, 5, 6, 7]).Distinct().Take(3).Order()), Voters);
+    });
+
+    [Fact]
     public void Votes_spread_over_hosts_in_an_idle_group() => _world.Run(async () =>
     {
         await StartAsync([0, 1, 2], host: "a");

@@ -188,10 +188,11 @@ internal sealed class VoterReplacement(
 
         // A missing disk and a crowded zone are corrected without the delays and measurements of the placement.
         BondView? choice = null;
+        var zoneCrowding = _selection.GetZoneCrowding(voterSet);
         foreach (var bond in bonds)
         {
             var isReady = IsCaughtUpStandby(bond, voterSet, commitIndex) && IsResponsive(bond.Member);
-            if (isReady && _selection.WouldImprove(bond, voterSet) && HaveAllResponded(voterSet.Members, bond))
+            if (isReady && _selection.WouldImprove(bond, voterSet, zoneCrowding) && HaveAllResponded(voterSet.Members, bond))
                 choice = ChooseBetter(choice, bond, voterSet);
         }
 

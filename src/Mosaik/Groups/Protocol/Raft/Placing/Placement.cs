@@ -12,8 +12,8 @@ internal static class Placement
     /// <summary>Smaller differences between latencies are never a reason to move, nor a reason to stay.</summary>
     public static readonly TimeSpan Tolerance = TimeSpan.FromMilliseconds(5);
 
-    // A member that does not share its name sorts last.
-    private static readonly Comparer<string?> NameOrder = Comparer<string?>.Create(static (first, second) =>
+    /// <summary>Orders the names of members. A member that does not share its name sorts last.</summary>
+    public static readonly Comparer<string?> NameOrder = Comparer<string?>.Create(static (first, second) =>
         first is null || second is null ? (first is null).CompareTo(second is null) : NaturalOrder.Compare(first, second));
 
     /// <summary>Returns the next step, or null if the placement is the desired one.</summary>

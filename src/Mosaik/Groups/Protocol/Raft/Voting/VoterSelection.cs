@@ -1,4 +1,5 @@
 using Mosaik.Groups.Protocol.Raft.Leaving;
+using Mosaik.Groups.Protocol.Raft.Placing;
 
 namespace Mosaik.Groups.Protocol.Raft.Voting;
 
@@ -90,17 +91,25 @@ internal sealed class VoterSelection(RaftSettings settings, BondTable bonds, Con
     /// <summary>Chooses the first voter set, which need not contain the leader.</summary>
     public VoterSet ChooseInitialVoters(IReadOnlyCollection<GroupMember> eligibleMembers)
     {
+        // Names break ties before ids do, because the placement would otherwise move these votes to the lowest ordinals within a minute.
+        var candidates = eligibleMembers.OrderBy(member => bonds.Find(member)?.Profile.Name, Placement.NameOrder).ThenBy(static member => member).ToList();
         var voterSet = new VoterSet([]);
         while (voterSet.Count < settings.InitialVoterCount)
-            voterSet = voterSet.With(eligibleMembers.Where(member => !voterSet.Contains(member)).MinBy(member => GetRank(member, voterSet)));
+            voterSet = voterSet.With(candidates.Where(member => !voterSet.Contains(member)).MinBy(member => GetRank(member, voterSet) with { Member = default }));
         return voterSet;
     }
+
+    /// <summary>Returns how many other voters share the zone of a voter at most, or 0 if no other zone is available.</summary>
+    public int GetZoneCrowding(VoterSet voterSet) => _zones.HasMultipleZones ? _zones.GetMaxOtherVotersInZone(voterSet) : 0;
 
     /// <summary>
     /// Whether swapping a voter for this standby would improve the set: the standby has a disk and the voter does not, or the standby's
     /// zone has at least two fewer voters than another zone. Every swap is a strict improvement, so swapping cannot loop.
     /// </summary>
-    public bool WouldImprove(BondView standby, VoterSet voterSet)
+    /// <param name="standby">The standby.</param>
+    /// <param name="voterSet">The current voter set.</param>
+    /// <param name="zoneCrowding">The result of <see cref="GetZoneCrowding"/>, which is the same for all standbys.</param>
+    public bool WouldImprove(BondView standby, VoterSet voterSet, int zoneCrowding)
     {
         // Disks take precedence: zones are compared only if the standby and all voters have disks, or if none of them has a disk.
         foreach (var member in voterSet.Members)
@@ -109,7 +118,7 @@ internal sealed class VoterSelection(RaftSettings settings, BondTable bonds, Con
                 return standby.IsDurable;
         }
 
-        return _zones.HasMultipleZones && _zones.CountOtherVotersInZone(standby.Member, voterSet) < _zones.GetMaxOtherVotersInZone(voterSet);
+        return zoneCrowding > 0 && _zones.CountOtherVotersInZone(standby.Member, voterSet) < zoneCrowding;
     }
 
     /// <summary>Whether a member that was just added is a better voter than another member of the enlarged set.</summary>
