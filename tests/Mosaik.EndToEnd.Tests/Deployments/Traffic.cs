@@ -8,10 +8,9 @@ internal sealed class Traffic : IAsyncDisposable
     /// <summary>The setting that adds the table and the queue to the service.</summary>
     public const string WithOrders = "Orders=true";
 
-    private static readonly TimeSpan Pause = TimeSpan.FromMilliseconds(50);
-
     private readonly Cluster _cluster;
     private readonly Findings _findings;
+    private readonly TimeSpan _pause;
     private readonly CancellationTokenSource _stop = new();
     private readonly Dictionary<string, List<int>> _acknowledged = new(StringComparer.Ordinal) { ["map"] = [], ["ledger"] = [] };
     private readonly Task _clients;
@@ -21,6 +20,9 @@ internal sealed class Traffic : IAsyncDisposable
     public Traffic(Cluster cluster, Findings findings)
     {
         (_cluster, _findings) = (cluster, findings);
+
+        // Every pod applies every write. At the usual rate, many pods on one machine would leave a starting pod almost no CPU time.
+        _pause = TimeSpan.FromMilliseconds(cluster.Serving.Length > 8 ? 500 : 50);
         if (cluster.Settings.Contains(WithOrders, StringComparer.Ordinal))
             (_acknowledged["table"], _acknowledged["queue"]) = ([], []);
         _clients = Task.WhenAll(
@@ -73,7 +75,7 @@ internal sealed class Traffic : IAsyncDisposable
         for (var number = 1; !_stop.IsCancellationRequested; number++)
         {
             await request(number);
-            await Task.Delay(Pause, CancellationToken.None);
+            await Task.Delay(_pause, CancellationToken.None);
         }
     }
 
