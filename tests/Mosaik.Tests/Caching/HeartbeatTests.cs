@@ -43,6 +43,29 @@ public sealed class HeartbeatTests
     }
 
     [Fact]
+    public void A_new_node_does_not_copy_a_value_that_a_closed_writer_has_removed()
+    {
+        var net = new CoreNet(CoreNet.Defaults).With(3);
+        net.Write(0, 1, 1);
+        net.Run(3);
+
+        // Node 1 misses the removal, and has the most values. The new node meets both nodes before their next heartbeats.
+        net.Delays = static (from, to) => (from, to) == (2, 1) ? [] : [1];
+        net.Write(2, 1, null);
+        net.Cores.Remove(2);
+        net.Run(0.01);
+        net.Start(3);
+        net.Flush(3);
+        net.Run(0.01);
+        net[3].OnKnownPeersConnected(hasFoundAllMembers: true, net.Now);
+        net.LookUp(3, 1);
+        net.Run(0.01);
+        Assert.Equal((2, 1, null), (net[3].Members.Count(), net.Peek(1, 1), net.Peek(3, 1)));
+        net.Run(15);
+        Assert.Equal((true, null), (net[3].IsWarm, net.Peek(3, 1)));
+    }
+
+    [Fact]
     public void A_new_node_becomes_a_member_without_messages_between_the_others()
     {
         _net.Run(3);

@@ -87,9 +87,15 @@ internal sealed partial class CacheCore
         // Let a new or reconnected sender know that its messages arrive. Only a new sender gets a reply of its own: when many nodes start
         // together, a heartbeat for each of them would have a cubic cost. A reconnected sender needs a heartbeat to learn what it has missed.
         if (sender.Node is null && message.SupportsExtensions)
+        {
+            // The sender must learn which writes exist before it copies values. It would otherwise accept a removed value from a lagging node.
+            sender.NeedsAllWatermarks = _writers.All.Exists(static w => w.KnownWatermark.Sequence > 0);
             ScheduleReply(sender);
+        }
         else if (sender.LastReceivedTick is null)
+        {
             (_isHeartbeatDue, sender.StatusDigest) = (true, null);
+        }
 
         // After a partition that outlasted the tombstones, resent values may be rejected (see MayHaveBeenOverwritten). Check again below
         // whether this node needs a refill, which is a page-by-page copy of another node's cache.

@@ -124,7 +124,9 @@ internal sealed partial class CacheCore
     /// <summary>Adds the watermarks of all writers if needed. A reply always has the recipient's watermark, which acknowledges its writes.</summary>
     private void AddWatermarks(CacheMessage message, RemoteWriter? recipient, bool isHeartbeat)
     {
-        message.OmitsWatermarks = !NeedsWatermarks(message) && _writers.AllSupportExtensions;
+        message.OmitsWatermarks = recipient is not { NeedsAllWatermarks: true } && !NeedsWatermarks(message) && _writers.AllSupportExtensions;
+        if (recipient is not null)
+            recipient.NeedsAllWatermarks = false;
         if (recipient is null && (isHeartbeat || !message.OmitsWatermarks)) // any broadcast with all watermarks serves as a heartbeat
         {
             // A node that this one has never heard cannot report its digest. It gets the list at an interval that keeps the cost per node constant.

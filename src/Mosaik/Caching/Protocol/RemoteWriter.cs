@@ -90,6 +90,9 @@ internal sealed class RemoteWriter(ulong id)
     /// <summary>Whether the writer is already in the queue of writers to which this node must send an individual message.</summary>
     public bool IsReplyQueued { get; set; }
 
+    /// <summary>Whether the next message to this writer alone must list the watermarks of all writers.</summary>
+    public bool NeedsAllWatermarks { get; set; }
+
     /// <summary>The writer's requests for the value of a key, which this node has yet to answer.</summary>
     public Queue<LookupRequest> PendingLookupRequests { get; } = [];
 
