@@ -56,9 +56,9 @@ internal sealed class CoreNet(CacheSettings settings)
     public static long? ValueOf(CacheEntry? entry) => entry?.Value is { } bytes ? CanonicalCodec<long>.Instance.Decode(bytes) : null;
 
     /// <summary>Starts a core in a slot, replacing any previous one.</summary>
-    public CacheCore Start(int slot, TimeSpan skew = default)
+    public CacheCore Start(int slot, TimeSpan skew = default, CacheSettings? ownSettings = null)
     {
-        var core = Cores[slot] = new CacheCore(++_writers * 0x9E3779B97F4A7C15, settings, Epoch + skew.Ticks);
+        var core = Cores[slot] = new CacheCore(++_writers * 0x9E3779B97F4A7C15, ownSettings ?? settings, Epoch + skew.Ticks);
         _chunks[core] = new ChunkAssembler(core.WriterId, settings.MaxEntryBytes);
         ScheduleTick();
         return core;

@@ -1,3 +1,6 @@
+using Mosaik.Caching.Protocol;
+using Mosaik.Streams.Protocol.Broadcasting;
+
 namespace Mosaik.Tests.Caching;
 
 /// <summary>Heartbeats are brief and rare while the nodes agree about the writers.</summary>
@@ -40,6 +43,58 @@ public sealed class HeartbeatTests
         net.Write(0, 1, 1);
         net.Run(1.01);
         Assert.True(isReported);
+    }
+
+    [Theory, InlineData(8), InlineData(9)]
+    public void An_idle_member_may_be_late_by_a_second_more_than_the_response_timeout(int nodeCount)
+    {
+        var net = new CoreNet(CoreNet.Defaults).With(nodeCount);
+        net.Run(5);
+        net.Delays = static (from, _) => from == 0 ? [1900] : [1];
+        net.Stepped = core => Assert.Equal(nodeCount - 1, core.Members.Count());
+        net.Run(8);
+
+        net.Stepped = null;
+        net.Delays = static (from, _) => from == 0 ? [] : [1];
+        net.Run(1.9 + 4.25);
+        Assert.Equal(nodeCount - 2, net[1].Members.Count());
+    }
+
+    [Theory, InlineData(8, false), InlineData(9, false), InlineData(8, true), InlineData(9, true)]
+    public void A_slow_transfer_costs_neither_a_member_nor_an_entry(int nodeCount, bool delaysWrite)
+    {
+        var net = new CoreNet(CoreNet.Defaults).With(nodeCount);
+        net.Write(0, 1, 1);
+        net.Run(5);
+
+        // The messages from node 0 to node 1 wait behind a transfer of 16 KiB per second. The loop does what the driver does on each tick.
+        net.Delays = static (from, to) => (from, to) == (0, 1) ? [] : [1];
+        if (delaysWrite)
+            net.Write(0, 2, 2);
+        var (meter, bytes) = (new TransferMeter(), 0);
+        for (var tick = 0; tick < 60; tick++)
+        {
+            bytes += 4096;
+            foreach (var peer in net[1].QuietMembers.ToArray())
+            {
+                if (meter.OnSample(bytes, net.Now))
+                    net[1].OnTransferring(peer);
+                bytes = 0;
+            }
+
+            net.Run(CacheSettings.TickInterval.TotalSeconds);
+            Assert.Equal((nodeCount - 1, 0), (net[1].Members.Count(), net.Invalidated));
+        }
+    }
+
+    [Fact]
+    public void A_node_with_the_shortest_timeout_keeps_the_members_that_send_fewer_heartbeats()
+    {
+        _net.Start(8, ownSettings: CoreNet.Defaults with { ResponseTimeoutTicks = 1 });
+        _net.Run(5);
+        _net.Stepped = static core => Assert.Equal(8, core.Members.Count());
+        _net.Delays = static (_, _) => [200];
+        _net.Run(16);
     }
 
     [Fact]

@@ -81,8 +81,12 @@ internal sealed partial class CacheCore
 
     private bool HasPendingCalls => _acks.IsAwaitingAcks || _lookups.HasPending || !_chunkSender.IsIdle;
 
-    private bool IsQuiet(RemoteWriter member) =>
-        _tick - member.LastReceivedTick > _idleHeartbeatIntervalTicks || (HasPendingCalls && _tick > member.LastProgressTick);
+    private bool IsQuiet(RemoteWriter member)
+    {
+        // A member whose writes are missing is not idle, and its transfer must be detected before this node skips those writes.
+        var intervalTicks = member.HasMissingWrites ? CacheSettings.HeartbeatIntervalTicks : _idleHeartbeatIntervalTicks;
+        return _tick - member.LastReceivedTick > intervalTicks || (HasPendingCalls && _tick > member.LastProgressTick);
+    }
 
     /// <summary>Resets a node's timeouts during a bulk transfer to or from that node, because the transfer delays its messages.</summary>
     public void OnTransferring(PeerId node)
@@ -255,7 +259,9 @@ internal sealed partial class CacheCore
     /// <summary>Times out a silent writer and requests its missing writes. Skips the missing writes if they do not arrive in time.</summary>
     private void CheckWriter(RemoteWriter writer, long currentTimestamp)
     {
-        if (_tick - writer.LastReceivedTick > _settings.SilenceTimeoutTicks)
+        // A longer heartbeat interval must not shorten the time that a heartbeat may be late, which is also the time to detect a transfer.
+        var addedIntervalTicks = _idleHeartbeatIntervalTicks - CacheSettings.HeartbeatIntervalTicks;
+        if (_tick - writer.LastReceivedTick > _settings.SilenceTimeoutTicks + addedIntervalTicks)
             writer.LastReceivedTick = null; // marks the writer as disconnected
 
         // The writer has not confirmed that it receives this node's messages. Send a heartbeat on every tick until it does.
@@ -267,8 +273,7 @@ internal sealed partial class CacheCore
         // progress, and does not time out this node.
         if (writer.NeedsAck)
             ScheduleReply(writer);
-        var hasMissingWrites = writer.AnnouncedWatermark.Sequence > writer.KnownWatermark.Sequence;
-        if (hasMissingWrites)
+        if (writer.HasMissingWrites)
             RetryOrSkipMissingWrites(writer, isConnectedOneWay, currentTimestamp);
     }
 

@@ -62,8 +62,8 @@ internal sealed record CacheSettings
     public int MaxEntryBytes => (int)Math.Min(MaxValueBytes, MaxBytes / 4);
 
     /// <summary>
-    /// The interval of heartbeats that repeat what all members know. It is doubled only if <see cref="SilenceTimeoutTicks"/> then still
-    /// tolerates a delay of a second.
+    /// The interval of heartbeats that repeat what all members know. It is doubled only if a node of an earlier release, which waits
+    /// no longer than <see cref="SilenceTimeoutTicks"/>, then still tolerates a delay of a second.
     /// </summary>
     public int GetIdleHeartbeatIntervalTicks(int memberCount) =>
         memberCount >= ManyMembers && ResponseTimeoutTicks >= HeartbeatIntervalTicks ? 2 * HeartbeatIntervalTicks : HeartbeatIntervalTicks;

@@ -26,6 +26,8 @@ internal sealed class RemoteWriter(ulong id)
     /// <summary>The position of the writer's latest write, as reported by any node.</summary>
     public WriteWatermark AnnouncedWatermark { get; set; }
 
+    public bool HasMissingWrites => AnnouncedWatermark.Sequence > KnownWatermark.Sequence;
+
     /// <summary>
     /// The sequence number of the writer's latest write of which this node no longer stores a value or a tombstone. A node that has not seen
     /// that write could send an outdated value, and nothing else here would detect it.
