@@ -141,11 +141,7 @@ internal sealed partial class GroupQuota(GroupContext context, NodeBudget budget
             isSame = ReferenceEquals(bonds[i].Peer, knownMembers[i].Entry) && CanVote(bonds[i]) == knownMembers[i].CanVote;
         if (!isSame)
         {
-            // Every announcement in the network changes the catalog, but only one of its entries.
-            var bondCount = bonds.Length;
-            var isListUnchanged = bondCount == _memberSources.BondCount && indirectMembers == _memberSources.IndirectMembers;
-            var indirect = indirectMembers.Select((member, i) => ReadUsage(member, isListUnchanged ? knownMembers.ElementAtOrDefault(bondCount + i) : null));
-            _members = [.. Array.ConvertAll(bonds.ToArray(), ReadUsage), .. indirect.OfType<MemberUsage>()];
+            _members = [.. Array.ConvertAll(bonds.ToArray(), ReadUsage), .. ReadUsages(indirectMembers)];
             (_memberSources, _haveVotersChanged) = (sources, false);
         }
 
@@ -166,6 +162,13 @@ internal sealed partial class GroupQuota(GroupContext context, NodeBudget budget
         HandlesFullDisk = bond.AnswersLagProbes, // every release has both or neither
         Name = bond.Extension?.Profile.Name,
     };
+
+    // Every announcement in the network changes the catalog, but only one of its entries, so the other results are reused.
+    private IEnumerable<MemberUsage> ReadUsages(ImmutableArray<ListedMember> indirectMembers)
+    {
+        var previous = indirectMembers == _memberSources.IndirectMembers ? _members[_memberSources.BondCount..] : [];
+        return indirectMembers.Select((member, i) => ReadUsage(member, previous.ElementAtOrDefault(i))).OfType<MemberUsage>();
+    }
 
     private MemberUsage? ReadUsage(ListedMember member, MemberUsage? previous) => context.NodeContext.FindPeerEntry(member.Peer) switch
     {
