@@ -22,7 +22,7 @@ internal sealed class Traffic : IAsyncDisposable
         (_cluster, _findings) = (cluster, findings);
 
         // Every pod applies every write. At the usual rate, many pods on one machine would leave a starting pod almost no CPU time.
-        _pause = TimeSpan.FromMilliseconds(cluster.Serving.Length > 8 ? 500 : 50);
+        _pause = TimeSpan.FromMilliseconds(cluster.Serving.Length > 8 ? 2000 : 50);
         if (cluster.Settings.Contains(WithOrders, StringComparer.Ordinal))
             (_acknowledged["table"], _acknowledged["queue"]) = ([], []);
         _clients = Task.WhenAll(
