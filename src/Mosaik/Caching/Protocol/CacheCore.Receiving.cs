@@ -84,7 +84,7 @@ internal sealed partial class CacheCore
         if (sender.Node is null)
             _writers.OnRestarted(node);
 
-        // Let a new or reconnected sender know that its messages arrive. Only a new sender gets a reply of its own: when many nodes start
+        // Let a new or reconnected sender know that its messages arrive. Only a new sender gets a unicast reply: when many nodes start
         // together, a heartbeat for each of them would have a cubic cost. A reconnected sender needs a heartbeat to learn what it has missed.
         if (sender.Node is null && message.SupportsExtensions)
         {

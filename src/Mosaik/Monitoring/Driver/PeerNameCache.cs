@@ -19,7 +19,7 @@ internal sealed class PeerNameCache(LocalNode node)
     /// </summary>
     private static readonly TimeSpan RefreshInterval = TimeSpan.FromMinutes(10);
 
-    /// <summary>A request needs a connection of its own, which would double the handshakes of a group's first start.</summary>
+    /// <summary>A request needs a separate connection, which would double the handshakes of a group's first start.</summary>
     private static readonly TimeSpan HandshakeWait = TimeSpan.FromSeconds(1);
 
     private readonly Lock _lock = new();
