@@ -83,14 +83,32 @@ public sealed class PlacementTests : IDisposable
     });
 
     [Fact]
-    public void Slowness_that_follows_the_leader_moves_it_only_once() => _world.Run(async () =>
+    public void Slowness_that_follows_the_leader_stops_moving_it_when_a_former_leader_leads_again() => _world.Run(async () =>
     {
         await StartAsync([0, 1, 2]);
-        var term = Term;
+        var first = Term;
         foreach (var replica in _replicas)
             replica.IsDiskSlow = () => replica.Group.IsLeader;
+        await WriteAsync(seconds: 200);
+        var last = Term;
+        Assert.Contains(last, (Term[])[first.Next.Next, first.Next.Next.Next]);
         await WriteAsync(seconds: 150);
-        Assert.Equal(term.Next, Term);
+        Assert.Equal(last, Term);
+    });
+
+    [Fact]
+    public void A_successor_whose_own_disk_becomes_slow_is_replaced_too() => _world.Run(async () =>
+    {
+        await StartAsync([0, 1, 2]);
+        var first = Leader;
+        first.IsDiskSlow = () => true;
+        while (first.Group.IsLeader)
+            await WriteAsync(seconds: 1);
+        await WriteAsync(seconds: 5);
+        var second = Leader;
+        (first.IsDiskSlow, second.IsDiskSlow) = (() => false, () => true);
+        await WriteAsync(seconds: 120);
+        Assert.NotSame(second, Leader);
     });
 
     [Fact]

@@ -44,9 +44,15 @@ internal sealed partial class RaftCore
         {
             // Compaction may free the disk briefly, and leadership must not return each time.
             if (_latencySurvey.IsDiskFull)
+            {
                 _latencySurvey.OnSteppingDown();
+            }
             else
+            {
+                _latencySurvey.OnTransferringWhileSlow();
                 _step.RaiseEvent(new RaftEvent.LeaderIsSlow(_latencySurvey.CreateReport().WriteLatency, successor.PeerId));
+            }
+
             BeginTransfer(successor.PeerId, _step.Now + PlacementTransferTimeout);
         }
 

@@ -14,18 +14,20 @@ internal sealed class LatencySurvey(RaftSettings settings, StepContext step, Bon
 
     private static readonly TimeSpan StepDownMemory = TimeSpan.FromMinutes(10);
 
-    private TimeSpan? _steppedDownAt;
+    private TimeSpan? _steppedDownAt, _transferredWhileSlowAt;
 
     public FlushTimer Flushes { get; } = new();
 
     /// <summary>Whether this member's disk has no room for writes, while a quorum of other voters has.</summary>
     public bool IsDiskFull { get; set; }
 
-    /// <summary>When a slow leader last announced that this member is likely to succeed it.</summary>
-    public TimeSpan? ChosenAt { get; private set; }
+    /// <summary>When a slow leader last announced this member as its successor, although this member had been a slow leader shortly before.</summary>
+    public TimeSpan? ChosenAgainAt { get; private set; }
 
     /// <summary>Records that the application, an operator, a wrong clock or a full disk has asked this member to give up leadership.</summary>
     public void OnSteppingDown() => _steppedDownAt = step.Now;
+
+    public void OnTransferringWhileSlow() => _transferredWhileSlowAt = step.Now;
 
     public LatencyReport CreateReport()
     {
@@ -56,8 +58,8 @@ internal sealed class LatencySurvey(RaftSettings settings, StepContext step, Bon
         step.Send(sender, CreateReport().Encode());
         if ((flags & FromLeaderFlag) == 0 || configs.Current is not { } voterSet || !voterSet.Contains(settings.Member))
             return true;
-        if ((flags & SuccessorFlag) != 0)
-            ChosenAt = step.Now;
+        if ((flags & SuccessorFlag) != 0 && step.Now - _transferredWhileSlowAt < StepDownMemory)
+            ChosenAgainAt = step.Now;
         foreach (var bond in bonds.Where(bond => voterSet.Contains(bond.Member)))
             Probe(bond, flags: 0);
         return true;

@@ -87,7 +87,8 @@ internal sealed class PlacementReview(RaftSettings settings, StepContext step, B
         var since = _pending is { } pending && (isTransfer ? pending.Step is PlacementStep.Transfer : pending.Step == next) ? pending.Since : step.Now;
         if (isForSlowness && FollowsSlowLeader(since) && step.Now - since >= InheritanceDelay)
         {
-            // This member was fast until it replaced a slow leader. The cause is then the leader's load, which every successor would inherit.
+            // This member was slow as the leader, fast as a follower, and is slow again, like the leaders in between. The cause is then the
+            // leader's load, which every successor would inherit. Two slow leaders in a row are not enough, because two disks can fail together.
             (_pending, _holdUntil) = (null, step.Now + InheritedSlownessHold);
             return null;
         }
@@ -97,7 +98,7 @@ internal sealed class PlacementReview(RaftSettings settings, StepContext step, B
         return isDue ? next : null;
     }
 
-    private bool FollowsSlowLeader(TimeSpan time) => time - survey.ChosenAt < InheritanceWindow;
+    private bool FollowsSlowLeader(TimeSpan time) => time - survey.ChosenAgainAt < InheritanceWindow;
 
     private bool IsNew(BondView bond) => step.Now - bond.EstablishedAt < MinBondAge;
 
