@@ -89,6 +89,41 @@ public sealed partial class WorkQueueTests
         ulong CountCommands() => queues[leader].Driver.Read(static table => table.Sessions.CreateCommandNumber(0, 0).After);
     });
 
+    [Fact]
+    public void One_job_wakes_few_idle_workers_and_a_backlog_wakes_all() => _world.Run(async () =>
+    {
+        var queues = await OpenAsync(7);
+        var seen = queues.ConvertAll(static queue => Collect(
+            queue, new() { Concurrency = 1 }, static (job, stop) => job.Value == "long" ? EndlessAsync(job, stop) : Task.CompletedTask));
+        await PassAsync(15);
+        await queues[0].EnqueueAsync("short");
+        await PassAsync(0.1);
+        Assert.Equal(1, seen.Sum(static jobs => jobs.Count));
+        await PassAsync(1);
+        Assert.InRange(queues[0].Driver.Read(static table => table.Processes.Count(static process => !process.HasNoSlotsOrJobs)), 3, 4);
+
+        await PassAsync(15);
+        await Task.WhenAll(queues.Select(_ => queues[0].EnqueueAsync("long").AsTask()));
+        await PassAsync(0.3);
+        Assert.Equal(8, seen.Sum(static jobs => jobs.Count));
+    });
+
+    [Fact]
+    public void An_idle_worker_takes_a_job_if_the_three_that_should_wake_first_have_crashed() => _world.Run(async () =>
+    {
+        var queues = await OpenAsync(7);
+        var seen = queues.ConvertAll(static queue => Collect(queue));
+        await PassAsync(15);
+        var names = queues[0].Driver.Read(static table => table.Processes.Select(static process => process.Heartbeat.Node).ToList());
+        var order = names.ConvertAll(name => _nodes.FindIndex(node => name.Contains($"({node.Local.Id:S})", StringComparison.Ordinal)));
+        order[..3].ForEach(index => _world.Isolate(_nodes[index]));
+        await PassAsync(10);
+
+        await queues[order[^1]].EnqueueAsync("job");
+        await PassAsync(0.3);
+        Assert.Equal(1, seen.Sum(static jobs => jobs.Count));
+    });
+
     [Fact, Slow]
     public void A_trickle_of_jobs_keeps_few_workers_awake_and_long_jobs_wake_the_others() => _world.Run(async () =>
     {

@@ -12,6 +12,7 @@ namespace Mosaik.Jobs.Protocol;
 // 1. After one lease period without work (_isIdle), the process offers zero slots.
 // 2. Once its replica shows it without slots and jobs (IsIdleConfirmed), the process requests the long lease, which now cannot delay a job.
 // 3. When its replica shows work, the process offers its slots again, unless enough other processes are spare: they run no job.
+//    If a ready job is still waiting after WakeDelay, those processes are too few or dead, and every process offers its slots.
 internal sealed partial class JobSessionCore
 {
     // Every awake process renews through the log, which every member stores. The number of them must follow the load, not the cluster's size.
@@ -19,14 +20,19 @@ internal sealed partial class JobSessionCore
 
     private static readonly TimeSpan EarlyRenewalInterval = TimeSpan.FromSeconds(1);
 
+    // The spare processes need about two round trips to see a job and take it.
+    private static readonly TimeSpan WakeDelay = TimeSpan.FromMilliseconds(200);
+
     // The idle queues of a node renew their leases together, so that the renewals share wake-ups and packets.
     private static readonly TimeSpan IdleRenewalAlignment = TimeSpan.FromSeconds(10);
 
-    private TimeSpan? _leaderSince, _lastBusyAt;
+    private TimeSpan? _leaderSince, _lastBusyAt, _jobsReadySince;
     private long _lastEnqueuedCount, _lastFailedCount;
     private bool _isIdle;
 
     private bool IsIdleConfirmed => _isIdle && Replica.FindProcess(_sessionId) is { HasNoSlotsOrJobs: true };
+
+    private TimeSpan WakeDeadline => _isIdle && _jobsReadySince is { } since ? since + WakeDelay : TimeSpan.MaxValue;
 
     private long LeaseMs => Math.Max((long)Math.Ceiling(_settings.Lease.TotalMilliseconds), IsIdleConfirmed ? JobLimits.MinIdleLeaseMs : 0);
 
@@ -68,9 +74,11 @@ internal sealed partial class JobSessionCore
         }
 
         // A failure wakes every process, because the retry may need another one, such as a process of a newer release.
-        var hasWork = _attempts.Count > 0 || _requests.HasJobs;
+        _jobsReadySince = hasReadyJobs ? _jobsReadySince ?? now : null;
+        var hasWork = _attempts.Count > 0 || _requests.HasJobs || hasReadyJobs;
+        var hasBacklog = hasReadyJobs && (!_isIdle || now >= WakeDeadline);
         var isNeeded = (hasWork || enqueuedCount != _lastEnqueuedCount) && !HasEnoughSpareProcesses();
-        if (isNeeded || hasReadyJobs || failedCount != _lastFailedCount || _workers.Count == 0 || _lastBusyAt is null)
+        if (isNeeded || hasBacklog || failedCount != _lastFailedCount || _workers.Count == 0 || _lastBusyAt is null)
             _lastBusyAt = now;
         (_lastEnqueuedCount, _lastFailedCount) = (enqueuedCount, failedCount);
         _isIdle = _attempts.Count == 0 && now - _lastBusyAt >= _settings.Lease;

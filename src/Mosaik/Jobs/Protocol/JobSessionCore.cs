@@ -133,7 +133,7 @@ internal sealed partial class JobSessionCore
         _leaderSince = isLeader ? _leaderSince ?? now : null;
         AdvanceWorkers(now);
         DetectIdleness(now);
-        return Min(_requests.Expire(now, timeoutsStartAt), NextWorkerDeadline);
+        return Min(_requests.Expire(now, timeoutsStartAt), Min(NextWorkerDeadline, WakeDeadline));
     }
 
     public JobCommand TakeCommand(TimeSpan now)
