@@ -1,4 +1,5 @@
 using System.Globalization;
+using Mosaik.Diagnostics;
 using Mosaik.Monitoring.Driver;
 using Mosaik.Monitoring.Protocol.Analysis;
 using Mosaik.Monitoring.Protocol.Watching;
@@ -85,6 +86,38 @@ public sealed class PreparedNetworkTests
         await shop.DelayAsync(2);
         Assert.Contains(shop.Overview.Events, item => (item.Text, item.Reason) == ($"{leader} left", "It shut down gracefully."));
         Assert.Equal($"The previous leader, {leader}, left.", shop.Overview.Events.First(static item => item.Text.EndsWith(" became the leader of 'carts'", StringComparison.Ordinal)).Reason);
+    });
+
+    [Fact]
+    public void A_member_that_starts_later_reports_no_old_election_or_roster_change() => Run(async shop =>
+    {
+        await shop.StartOrdersAsync();
+        await shop["orders-3"].DisposeAsync();
+        await (await shop.StartAsync("orders-4")).Collections.Map<string, int>("carts", WatchedShop.ThreeVoters).When.Online();
+        await shop.DelayAsync(30);
+        var startedAt = shop.World.Time.GetUtcNow();
+        await (await shop.StartAsync("orders-5")).Collections.Map<string, int>("carts", WatchedShop.ThreeVoters).When.Online();
+
+        var events = (await shop.WatchAsync()).Events.Where(static item => item.Data.Kind is NodeEventKind.NewLeader or NodeEventKind.VoterRemoved).ToList();
+        Assert.Contains(events, static item => item.Data.Kind == NodeEventKind.NewLeader);
+        Assert.Contains(events, static item => item.Data.Kind == NodeEventKind.VoterRemoved);
+        Assert.DoesNotContain(events, item => item.At >= startedAt);
+    });
+
+    [Fact]
+    public void A_watcher_that_starts_after_an_outage_counts_the_quiet_time_from_its_end() => Run(async shop =>
+    {
+        await shop.StartOrdersAsync(hasDisks: true);
+        await shop.DelayAsync(15);
+        shop.Partition(["orders-3"], ["orders-1", "orders-2"]);
+        await shop.DelayAsync(90);
+        var endedAt = shop.World.Time.GetUtcNow();
+        shop.World.Heal();
+        await shop.DelayAsync(60);
+
+        var overview = await shop.WatchAsync();
+        Assert.Equal(Healthy, overview.Health.Headline);
+        Assert.InRange(overview.LastProblemAt.GetValueOrDefault(), endedAt, endedAt.AddSeconds(50));
     });
 
     [Fact]

@@ -16,6 +16,7 @@ internal sealed class GroupStatistics(GroupsContext context, GroupId group, stri
     private (long Count, TimeSpan Time) _writes;
     private TimeSpan _leaderChangedAt = context.Now;
     private PeerId? _lastLeader;
+    private bool _hasBeenOnline;
     private object? _sampledCall;
     private TimeSpan _sampleStartedAt;
     private long _commitStalledSinceTicks = NotStalled;
@@ -106,6 +107,7 @@ internal sealed class GroupStatistics(GroupsContext context, GroupId group, stri
 
     public void OnStatusChanged(GroupStatus before, GroupStatus after)
     {
+        _hasBeenOnline |= after.IsOnline;
         if (!after.Core.IsLeader || after.LogPosition.Index <= after.Committed.Index)
             Volatile.Write(ref _commitStalledSinceTicks, NotStalled);
         else if (_commitStalledSinceTicks == NotStalled || after.Committed != before.Committed)
@@ -123,13 +125,15 @@ internal sealed class GroupStatistics(GroupsContext context, GroupId group, stri
         switch (item)
         {
             case RaftEvent.LeaderElected e when e.Leader != _lastLeader:
-                RecordEvent(new NodeEvent(NodeEventKind.NewLeader, e.Leader) { OtherPeer = _lastLeader });
+                // The first leader that a member finds may have been elected long ago.
+                if (_lastLeader is not null || e.Leader == context.LocalId)
+                    RecordEvent(new NodeEvent(NodeEventKind.NewLeader, e.Leader) { OtherPeer = _lastLeader });
                 _lastLeader = e.Leader;
                 break;
             case RaftEvent.NoQuorum e when _lastLeader is not null: // a missing quorum is normal while bootstrapping
                 RecordEvent(new NodeEvent(NodeEventKind.NoQuorum) { Text = $"{e.PresentCount} of the {e.QuorumSize} voters that it needs" });
                 break;
-            case RaftEvent.VoterRemoved e:
+            case RaftEvent.VoterRemoved e when _hasBeenOnline: // until then, the member replays old entries
                 RecordEvent(new NodeEvent(NodeEventKind.VoterRemoved, e.Member.PeerId));
                 break;
         }

@@ -130,10 +130,14 @@ internal sealed class WatchCore(NetworkId network, PeerId localId, string localN
         var mergedEvents = _events.CombineAcrossSubjects(overview); // joins similar events of different groups or streams
         var health = HealthAnalyzer.Analyze(overview).WithStartTimesFrom(_lastOverview?.Health);
 
-        // The network has been healthy since the last problem or the last unhealthy event, whichever is later. Max ignores nulls.
+        // The network has been healthy since the last problem, unhealthy event or end of an outage, whichever is latest. Max ignores nulls.
         var lastProblemAt = health.Level > Level.Healthy ? overview.At : _lastOverview?.LastProblemAt;
         var lastBadEventAt = overview.Events.FirstOrDefault(static item => item.Level > Level.Healthy)?.At;
-        return overview with { MergedEvents = mergedEvents, Health = health, LastProblemAt = new[] { lastProblemAt, lastBadEventAt }.Max() };
+        var lastReturnAt = overview.Events.Where(static item => item.Data.Kind == NodeEventKind.Silent).Max(FindReturnTime);
+        return overview with { MergedEvents = mergedEvents, Health = health, LastProblemAt = new[] { lastProblemAt, lastBadEventAt, lastReturnAt }.Max() };
+
+        DateTimeOffset? FindReturnTime(EventView outage) => events.FindLast(item =>
+            item.Data.Kind is NodeEventKind.Back or NodeEventKind.Joined && item.Data.Peer == outage.Data.Peer && item.At > outage.At)?.At;
     }
 
     private bool IsInitialPollingComplete(ObservedNode node, TimeSpan now) => node.View.State switch
