@@ -118,7 +118,10 @@ internal readonly ref struct EncodedCondition
 
     public EncodedCondition WithoutId() => this with { From = From[WireKey.IdBytes..], To = IsRange ? To[WireKey.IdBytes..] : default };
 
-    public bool HoldsIn(Tree<StoredItem> rows) => IsRange ? rows.Satisfies(Decode()) : rows.HasRevision(From, Revision);
+    /// <summary>Checks the rows or index entries of a table. If the table has no newer row at all, counting a range replaces visiting its rows.</summary>
+    public bool HoldsIn(Tree<StoredItem> rows, TableRows table) => IsRange
+        ? rows.Satisfies(Decode() with { Revision = table.MaxRowRevision <= Revision ? ReadCondition.AnyRevision : Revision })
+        : rows.HasRevision(From, Revision);
 
     public ReadCondition Decode() => new(From.ToArray(), IsRange ? To.ToArray() : null, ExpectedRowCount, Revision);
 }

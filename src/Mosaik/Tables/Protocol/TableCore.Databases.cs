@@ -52,7 +52,8 @@ internal sealed partial class TableCore
         {
             var condition = new EncodedCondition(ref reader);
             var lacksEnforcement = !condition.IsRange && FindIndex(condition.Id) is { IsEnforced: false };
-            if (condition.IsPredecessorApplied || (!lacksEnforcement && FindTree(condition.Id, out var items) is not null && condition.WithoutId().HoldsIn(items)))
+            if (condition.IsPredecessorApplied
+                || (!lacksEnforcement && FindTree(condition.Id, out var items) is { } table && condition.WithoutId().HoldsIn(items, table)))
                 continue;
             CountConflict(proposal, condition);
             OnRejected?.Invoke(session, proposal, condition);

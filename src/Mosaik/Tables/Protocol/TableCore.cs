@@ -235,7 +235,7 @@ internal sealed partial class TableCore(TableLimits limits, bool isDatabase = fa
         for (var reader = new PostcardReader(proposal.Conditions); !reader.IsAtEnd;)
         {
             var condition = new EncodedCondition(ref reader);
-            if (condition.HoldsIn(Rows.Current))
+            if (condition.HoldsIn(Rows.Current, Rows))
                 continue;
             CountConflict(proposal, condition);
             OnRejected?.Invoke(session, proposal, condition);

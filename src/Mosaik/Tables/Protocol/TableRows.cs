@@ -68,6 +68,9 @@ internal sealed partial class TableRows(TableLimits limits)
     /// </summary>
     public ulong LastWriteRevision { get => Math.Max(field, Horizon); private set; }
 
+    /// <summary>An upper bound on the revisions of the rows. It can differ between replicas, so it may only save work.</summary>
+    public ulong MaxRowRevision { get; private set; }
+
     /// <summary>A time before which no row expires, or <see cref="long.MaxValue"/>. It is exact unless <see cref="IsReclaiming"/> is true.</summary>
     /// <remarks>A migration needs constant rows, so nothing expires in its source or in its incomplete target.</remarks>
     public long NextExpiry => _byExpiry.Count == 0 || Access != TableAccess.Open ? long.MaxValue : _byExpiry[0].ExpiresAt;
@@ -157,6 +160,7 @@ internal sealed partial class TableRows(TableLimits limits)
 
         if (isLive)
         {
+            MaxRowRevision = Math.Max(MaxRowRevision, row.Revision);
             _byExpiry.Put(row);
             _byOwner.Put(row);
         }
