@@ -9,27 +9,34 @@ namespace Mosaik.Tables.Protocol;
 /// <param name="parent">The earlier uncommitted writes, which must not change while this overlay is in use.</param>
 internal sealed class RowOverlay(TableState state, RowOverlay? parent = null)
 {
-    private readonly Dictionary<ulong, RowIndex> _tables = [];
+    private readonly Dictionary<ulong, EditedTable> _tables = [];
     private Dictionary<ulong, (Tree<StoredItem> Rows, Tree<StoredItem> Entries)>? _indexes; // the entries, and the rows that they reflect
 
     public TableState CommittedState => state;
 
-    public RowIndex Edit(ulong table)
+    public TableItem? Find(ulong id, byte[] sortKey) => _tables.TryGetValue(id, out var rows) ? rows.Find(sortKey) : GetTree(id).Find(sortKey);
+
+    /// <summary>Sets a row, or removes the key if <paramref name="row"/> is null.</summary>
+    public void Write(ulong table, byte[] sortKey, TableItem? row) => Edit(table).Write(sortKey, row);
+
+    public void RemoveRange(ulong table, ReadCondition range)
     {
-        if (!_tables.TryGetValue(table, out var rows))
-            (_tables[table] = rows = RowIndex.CreateKeyIndex()).Tree.Reset(GetOriginalTree(table));
-        return rows;
+        var tree = Edit(table).Flush();
+        var (start, count) = tree.Current.LocateRange(range);
+        tree.RemoveRange(start, count);
     }
 
     /// <inheritdoc cref="StateRouting.GetTree"/>
     public Tree<StoredItem> GetTree(ulong id)
     {
         if (_tables.TryGetValue(id, out var rows))
-            return rows.Tree.Freeze();
+            return rows.Flush().Freeze();
         return state.FindIndexDefinition(id) is { } index && _tables.ContainsKey(index.TableId) ? UpdateEntries(index) : GetOriginalTree(id);
     }
 
     private Tree<StoredItem> GetOriginalTree(ulong id) => parent?.GetTree(id) ?? state.GetTree(id);
+
+    private EditedTable Edit(ulong table) => _tables.TryGetValue(table, out var rows) ? rows : _tables[table] = new(GetOriginalTree(table));
 
     // An index follows its rows only when it is read, so that a write alone extracts no index key.
     private Tree<StoredItem> UpdateEntries(IndexDefinition index)
@@ -47,5 +54,32 @@ internal sealed class RowOverlay(TableState state, RowOverlay? parent = null)
         }
 
         return (_indexes[index.Id] = (rows, entries.Freeze())).Entries;
+    }
+
+    // Each write to a tree copies a path, and only a range needs the order of the keys. The writes therefore stay in a hash table until then.
+    private sealed class EditedTable
+    {
+        private readonly RowIndex _rows = RowIndex.CreateKeyIndex();
+        private readonly Dictionary<byte[], TableItem?> _unflushedRows = new(EncodedKeyComparer.Instance);
+
+        public EditedTable(Tree<StoredItem> originalRows) => _rows.Tree.Reset(originalRows);
+
+        public TableItem? Find(byte[] sortKey) => _unflushedRows.TryGetValue(sortKey, out var row) ? row : _rows.Find(sortKey);
+
+        public void Write(byte[] sortKey, TableItem? row) => _unflushedRows[sortKey] = row;
+
+        public TreeEditor<StoredItem> Flush()
+        {
+            foreach (var (sortKey, row) in _unflushedRows)
+            {
+                if (row is not null)
+                    _rows.Put(row);
+                else if (_rows.Find(sortKey) is { } removedRow)
+                    _rows.Remove(removedRow);
+            }
+
+            _unflushedRows.Clear();
+            return _rows.Tree;
+        }
     }
 }

@@ -75,13 +75,11 @@ internal sealed partial class TransactionAttempt
             var write = _writes[i];
             if (!IsWriteTo(table, write))
                 continue;
-            var rows = (_view ??= new(state, pending)).Edit(table);
-            if (write.Kind == WriteKind.RemoveRange && rows.Tree.Current.LocateRange(state.RemovePrefix(write.Range)) is var (start, count))
-                rows.Tree.RemoveRange(start, count);
-            else if (TryGetSeenRow(write.SortKey, out var writtenRow) && writtenRow is not null)
-                rows.Put(writtenRow);
-            else if (rows.Find(state.RemovePrefix(write.SortKey)) is { } removedRow)
-                rows.Remove(removedRow);
+            _view ??= new(state, pending);
+            if (write.Kind == WriteKind.RemoveRange)
+                _view.RemoveRange(table, state.RemovePrefix(write.Range));
+            else
+                _view.Write(table, state.RemovePrefix(write.SortKey), TryGetSeenRow(write.SortKey, out var writtenRow) ? writtenRow : null);
         }
 
         _writesAppliedToView[table] = _writes.Count;

@@ -41,7 +41,7 @@ internal sealed partial class TransactionAttempt(TableState state, StoreId store
         var wireKey = WireKey.Prefix(table, sortKey);
         if (TryGetSeenRow(wireKey, out var item))
             return item;
-        item = GetOriginalTree(table).Find(sortKey);
+        item = FindStoredRow(table, sortKey);
         AddCondition(ReadCondition.FromKey(wireKey, item?.Revision ?? 0)); // 0 requires that the row is still absent
         _rowsByKey[wireKey] = (Row: item, WrittenContent: null, RemovalCount, WriteCount: 0);
         return item;
@@ -60,7 +60,7 @@ internal sealed partial class TransactionAttempt(TableState state, StoreId store
     public TableItem? FindOriginalRow(ulong table, KeyBound key)
     {
         ThrowIfClosed();
-        if (TryGetSeenRow(WireKey.Prefix(table, key.SortKey), out var row) || _ranges is null || GetOriginalTree(table).Find(key.SortKey) is not { } storedRow)
+        if (TryGetSeenRow(WireKey.Prefix(table, key.SortKey), out var row) || _ranges is null || FindStoredRow(table, key.SortKey) is not { } storedRow)
             return row;
         (ulong Id, KeyBound Key) entry = default; // the row's entry in the index that was checked last
         for (var i = _ranges.Count - 1; i >= 0; i--)
@@ -124,6 +124,8 @@ internal sealed partial class TransactionAttempt(TableState state, StoreId store
     }
 
     private Tree<StoredItem> GetOriginalTree(ulong id) => pending?.GetTree(id) ?? state.GetTree(id);
+
+    private TableItem? FindStoredRow(ulong id, byte[] sortKey) => pending is null ? state.GetTree(id).Find(sortKey) : pending.Find(id, sortKey);
 
     private bool TryGetSeenRow(byte[] wireKey, out TableItem? row)
     {

@@ -108,11 +108,10 @@ internal sealed class TransactionChain
                 write = ResolveLifetime(write);
             if (write.Kind is not (WriteKind.Set or WriteKind.Remove))
                 continue;
-            var (pendingRows, sortKey) = (Pending.Edit(_committedState.GetId(write.SortKey)), _committedState.RemovePrefix(write.SortKey));
-            if (write.Kind == WriteKind.Set)
-                pendingRows.Put(new PendingItem(write with { SortKey = sortKey }, MayHaveLifetime(write, pendingRows, sortKey), _links[^1].Pending));
-            else if (pendingRows.Find(sortKey) is { } removedRow)
-                pendingRows.Remove(removedRow);
+            var (table, sortKey) = (_committedState.GetId(write.SortKey), _committedState.RemovePrefix(write.SortKey));
+            Pending.Write(table, sortKey, write.Kind == WriteKind.Set
+                ? new PendingItem(write with { SortKey = sortKey }, MayHaveLifetime(write, table, sortKey), _links[^1].Pending)
+                : null);
             if (!HasGuard)
                 _writtenKeys.Add(write.SortKey);
         }
@@ -120,11 +119,11 @@ internal sealed class TransactionChain
         return true;
 
         // A write can keep the row's lifetime. That lifetime is known only if the chain has written the row, or the commit validates the row.
-        bool MayHaveLifetime(RowWrite write, RowIndex rows, byte[] sortKey)
+        bool MayHaveLifetime(RowWrite write, ulong table, byte[] sortKey)
         {
             if (write.Lifetime != LifetimeKind.Unchanged)
                 return write.Lifetime != LifetimeKind.Unlimited;
-            var oldRow = rows.Find(sortKey);
+            var oldRow = Pending.Find(table, sortKey);
             if (oldRow is PendingItem pendingRow)
                 return pendingRow.MayHaveLifetime;
             readKeys ??= proposal.Conditions.Where(static read => read.To is null).Select(static read => read.From).ToHashSet(EncodedKeyComparer.Instance);
@@ -231,13 +230,15 @@ internal sealed class TransactionChain
     {
         var items = Pending.GetTree(_committedState.GetId(range.From));
         var (start, count) = items.LocateRange(_committedState.RemovePrefix(range));
+        if (count != range.Count)
+            return true;
         foreach (var item in items.GetRange(start, Math.Min(count, TableLimits.MaxTransactionRows)))
         {
             if (item.AsRow() is PendingItem)
                 return true;
         }
 
-        return count != range.Count;
+        return false;
     }
 
     // Restates a read of the pending state in terms of the committed state, against which the first link validates it.
