@@ -323,7 +323,7 @@ internal sealed partial class GroupDriver : IBondObserver
         if (expectsMore)
             _bonds.Flush(expectsMore: true);
         foreach (var item in effects.Events)
-            _eventLog.Write(item, _context.IsSuspended || effects.Status.Suspension is not null);
+            _eventLog.Write(item, Status.Current, _context.IsSuspended || effects.Status.Suspension is not null);
 
         // 4. Stop the group if the core demands it. IsStaleRestore means that the data directory was replaced with an outdated copy.
         if (effects.TerminationReason is { } reason)

@@ -16,7 +16,6 @@ internal sealed class GroupStatistics(GroupsContext context, GroupId group, stri
     private (long Count, TimeSpan Time) _writes;
     private TimeSpan _leaderChangedAt = context.Now;
     private PeerId? _lastLeader;
-    private bool _hasBeenOnline;
     private object? _sampledCall;
     private TimeSpan _sampleStartedAt;
     private long _commitStalledSinceTicks = NotStalled;
@@ -107,14 +106,13 @@ internal sealed class GroupStatistics(GroupsContext context, GroupId group, stri
 
     public void OnStatusChanged(GroupStatus before, GroupStatus after)
     {
-        _hasBeenOnline |= after.IsOnline;
         if (!after.Core.IsLeader || after.LogPosition.Index <= after.Committed.Index)
             Volatile.Write(ref _commitStalledSinceTicks, NotStalled);
         else if (_commitStalledSinceTicks == NotStalled || after.Committed != before.Committed)
             Volatile.Write(ref _commitStalledSinceTicks, context.Now.Ticks);
     }
 
-    public void OnEvent(RaftEvent item)
+    public void OnEvent(RaftEvent item, GroupStatus status)
     {
         if (item is RaftEvent.LeaderElected or RaftEvent.LeaderLost)
         {
@@ -133,7 +131,7 @@ internal sealed class GroupStatistics(GroupsContext context, GroupId group, stri
             case RaftEvent.NoQuorum e when _lastLeader is not null: // a missing quorum is normal while bootstrapping
                 RecordEvent(new NodeEvent(NodeEventKind.NoQuorum) { Text = $"{e.PresentCount} of the {e.QuorumSize} voters that it needs" });
                 break;
-            case RaftEvent.VoterRemoved e when _hasBeenOnline: // until then, the member replays old entries
+            case RaftEvent.VoterRemoved e when status.OnlineTransitionCount > 0: // until it is online, the member replays old entries
                 RecordEvent(new NodeEvent(NodeEventKind.VoterRemoved, e.Member.PeerId));
                 break;
         }

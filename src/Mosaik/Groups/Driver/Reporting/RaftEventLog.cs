@@ -10,12 +10,12 @@ internal sealed class RaftEventLog(GroupContext context)
 {
     private PeerId? _lastLeader;
 
-    public void Write(RaftEvent item, bool isSuspended)
+    public void Write(RaftEvent item, GroupStatus status, bool isSuspended)
     {
         var (logger, group) = (context.Logger, context.GroupId);
         if (isSuspended && item is RaftEvent.NoQuorum or RaftEvent.WaitsForData)
             return; // these events result from the suspension, which is already logged
-        context.Statistics.OnEvent(item);
+        context.Statistics.OnEvent(item, status);
         switch (item)
         {
             case RaftEvent.ElectionStarted e:

@@ -20,6 +20,22 @@ internal sealed class EventAggregator(PeerId localId)
     private readonly List<Entry> _entries = []; // oldest first; all TimeSpan times are the local node's uptime
     private long _lastSequenceNumber;
 
+    /// <summary>Returns when a node last returned from an outage, according to the result of <see cref="Read"/>.</summary>
+    public static DateTimeOffset? FindLastOutageEnd(IEnumerable<EventView> events)
+    {
+        HashSet<PeerId?> silentPeers = [];
+        DateTimeOffset? endedAt = null;
+        foreach (var item in events.Reverse())
+        {
+            if (item is { Data.Kind: NodeEventKind.Silent, IsTransient: false })
+                silentPeers.Add(item.Data.Peer);
+            else if (item.Data.Kind is NodeEventKind.Back or NodeEventKind.Joined && silentPeers.Remove(item.Data.Peer))
+                endedAt = item.At;
+        }
+
+        return endedAt;
+    }
+
     public void Add(PeerId reporter, NodeEvent item, TimeSpan time)
     {
         if (!Enum.IsDefined(item.Kind))

@@ -133,11 +133,8 @@ internal sealed class WatchCore(NetworkId network, PeerId localId, string localN
         // The network has been healthy since the last problem, unhealthy event or end of an outage, whichever is latest. Max ignores nulls.
         var lastProblemAt = health.Level > Level.Healthy ? overview.At : _lastOverview?.LastProblemAt;
         var lastBadEventAt = overview.Events.FirstOrDefault(static item => item.Level > Level.Healthy)?.At;
-        var lastReturnAt = overview.Events.Where(static item => item.Data.Kind == NodeEventKind.Silent).Max(FindReturnTime);
+        var lastReturnAt = EventAggregator.FindLastOutageEnd(events);
         return overview with { MergedEvents = mergedEvents, Health = health, LastProblemAt = new[] { lastProblemAt, lastBadEventAt, lastReturnAt }.Max() };
-
-        DateTimeOffset? FindReturnTime(EventView outage) => events.FindLast(item =>
-            item.Data.Kind is NodeEventKind.Back or NodeEventKind.Joined && item.Data.Peer == outage.Data.Peer && item.At > outage.At)?.At;
     }
 
     private bool IsInitialPollingComplete(ObservedNode node, TimeSpan now) => node.View.State switch
