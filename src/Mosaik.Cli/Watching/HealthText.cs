@@ -23,7 +23,7 @@ internal static class HealthText
                 parts.Add((problem.Level > Level.Healthy ? "Also   " : "Notice ", problem.Summary));
             if (!isHeadline && isCompact)
                 continue;
-            parts.Add(("Cause  ", problem.Since is { } since ? $"{problem.Cause} Since {FormatTime(since, overview.At)}." : problem.Cause));
+            parts.Add(("Cause  ", problem.Cause + FormatStart(problem, overview.At)));
             parts.Add(("Impact ", problem.Impact));
             parts.Add(("Fix    ", problem.Fix));
         }
@@ -41,4 +41,11 @@ internal static class HealthText
 
     /// <summary>Returns the severity marker ("!" or "!!") that precedes a name, so that health is never indicated by color alone.</summary>
     public static string GetSeverityMarker(Level level) => level switch { Level.Healthy => "", Level.Degraded => "! ", _ => "!! " };
+
+    private static string FormatStart(Problem problem, DateTimeOffset now) => problem switch
+    {
+        { Since: { } earliest, LatestStart: { } latest } => $" The outage started between {FormatTime(earliest, now)} and {FormatTime(latest, now)}.",
+        { Since: { } since } => $" Since {FormatTime(since, now)}.",
+        _ => "",
+    };
 }

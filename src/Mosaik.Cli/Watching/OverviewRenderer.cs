@@ -57,6 +57,7 @@ internal static class OverviewRenderer
     /// <summary>Describes a node's state, with its uptime or the time at which it stopped responding.</summary>
     public static string FormatNodeState(NodeView node, DateTimeOffset now) => node switch
     {
+        { Outage: { } outage, LatestOutageStart: not null } => $"no answer since about {HealthText.FormatTime(outage.Since, now)}",
         { Outage: { } outage, State: NodeState.Unresponsive } => $"no answer since {HealthText.FormatTime(outage.Since, now)}",
         { Outage: { } outage } => $"unreachable since {HealthText.FormatTime(outage.Since, now)}",
         { State: NodeState.Up, Uptime: { } uptime } =>

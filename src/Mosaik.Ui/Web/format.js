@@ -46,6 +46,9 @@ const showEmoji = token => token.replace(/\\\\|\\uD[89AB][\dA-F]{2}\\uD[C-F][\dA
   return /[\\\p{C}]/u.test(character) ? escape : character;
 });
 
+/** Only a range is known for an outage that started before the monitoring did. */
+const formatStart = ({ since, latestStart }) => latestStart ? `started between ${formatClock(since)} and ${formatClock(latestStart)}` : `since ${formatClock(since)}`;
+
 /** Highlights and optionally indents JSON. JSON.parse is avoided, because it rounds 64-bit integers and rejects truncated values. */
 function formatJson(text, isIndented) {
   let depth = 0;

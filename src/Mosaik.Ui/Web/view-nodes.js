@@ -45,7 +45,7 @@ function renderVoterPlacement() {
 }
 
 function renderNodeState(node) {
-  if (node.since) return [renderBadge(node.state === 'silent' ? 'No response' : 'Unreachable', node.trouble > 1 ? 'bad' : 'warn'), h('small', `since ${formatClock(node.since)}`)];
+  if (node.since) return [renderBadge(node.state === 'silent' ? 'No response' : 'Unreachable', node.trouble > 1 ? 'bad' : 'warn'), h('small', formatStart(node))];
   return isNodeUp(node) ? [renderBadge('Up', 'good'), h('small', node.started ? `for ${formatDuration(cluster.at - node.started)}` : 'no status report')] : UNKNOWN;
 }
 

@@ -40,7 +40,7 @@ function createNameLinker() {
 function renderProblem(problem, linkNames) {
   return h('article',
     problem.what !== cluster.sentence && h('h3', renderBadge(['Notice', 'Degraded', 'Unhealthy'][problem.level], problem.level && LEVEL_CLASSES[problem.level]), ' ', linkNames(problem.what)),
-    renderFacts([[['Cause', problem.since && ` · since ${formatClock(problem.since)}`], linkNames(problem.why)], ['Impact', linkNames(problem.means)], ['Fix', linkNames(problem.cure)]]));
+    renderFacts([[['Cause', problem.since && ` · ${formatStart(problem)}`], linkNames(problem.why)], ['Impact', linkNames(problem.means)], ['Fix', linkNames(problem.cure)]]));
 }
 
 function renderTiles() {

@@ -58,6 +58,20 @@ public sealed class PreparedNetworkTests
         await shop.WaitForHeadlineAsync(Healthy);
     });
 
+    [Theory, InlineData(3), InlineData(45), InlineData(120)]
+    public void A_watcher_that_starts_during_an_outage_gives_a_range_that_contains_its_start(int secondsLater) => Run(async shop =>
+    {
+        await shop.StartOrdersAsync();
+        await shop.DelayAsync(25);
+        var crashedAt = shop.World.Time.GetUtcNow();
+        shop.World.Crash(shop["orders-2"]);
+        await shop.DelayAsync(secondsLater);
+
+        var problem = Assert.Single((await shop.WatchAsync()).Health.Problems);
+        Assert.InRange(problem.Since.GetValueOrDefault(), crashedAt.AddSeconds(-25), crashedAt);
+        Assert.InRange(problem.LatestStart.GetValueOrDefault(), crashedAt, crashedAt.AddSeconds(40));
+    });
+
     [Fact]
     public void A_node_comes_back_with_a_new_key() => Run(async shop =>
     {

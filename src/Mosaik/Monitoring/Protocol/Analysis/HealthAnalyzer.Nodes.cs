@@ -162,6 +162,7 @@ internal sealed partial class HealthAnalyzer
                 : FormatUnresponsiveFix(unresponsiveNodes))
         {
             Since = unresponsiveNodes.Min(node => _nodes[node].Outage?.Since),
+            LatestStart = unresponsiveNodes.Min(node => _nodes[node].LatestOutageStart),
             Nodes = unresponsiveNodes,
             Subjects =
             [

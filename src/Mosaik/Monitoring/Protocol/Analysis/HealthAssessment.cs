@@ -24,6 +24,9 @@ internal sealed record Problem(Level Level, string Summary, string Cause, string
     /// <summary>When the problem started, or null if unknown.</summary>
     public DateTimeOffset? Since { get; init; }
 
+    /// <summary>The latest possible start, if only a range is known. <see cref="Since"/> is then the earliest possible start.</summary>
+    public DateTimeOffset? LatestStart { get; init; }
+
     public IReadOnlyList<PeerId> Nodes { get; init; } = [];
 
     /// <summary>The affected groups and streams, each with its own severity.</summary>
@@ -57,5 +60,5 @@ internal sealed record HealthAssessment(IReadOnlyList<Problem> Problems)
     private static Problem[] PreserveStartTimes(IReadOnlyList<Problem> problems, IReadOnlyList<Problem> previous) =>
         [.. from problem in problems
             let sameProblem = previous.FirstOrDefault(candidate => candidate.Summary == problem.Summary)
-            select problem with { Since = sameProblem?.Since ?? problem.Since }];
+            select sameProblem?.Since is null ? problem : problem with { Since = sameProblem.Since, LatestStart = sameProblem.LatestStart }];
 }

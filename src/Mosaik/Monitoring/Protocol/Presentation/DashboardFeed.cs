@@ -77,7 +77,7 @@ internal sealed class DashboardFeed(IReadOnlyList<(string Key, double?[] Values)
 
     private static JsonTree ToJson(Problem problem) => new JsonTree()
         .Add("level", (int)problem.Level).Add("code", problem.Code).Add("what", problem.Summary).Add("since", problem.Since)
-        .Add("why", problem.Cause).Add("means", problem.Impact).Add("cure", problem.Fix);
+        .Add("latestStart", problem.LatestStart).Add("why", problem.Cause).Add("means", problem.Impact).Add("cure", problem.Fix);
 
     private static JsonTree ToJson(EventView item) => new JsonTree()
         .Add("at", item.At).Add("level", NullIfZero((int)item.Level)).Add("text", item.Text).Add("why", item.Reason);
@@ -85,7 +85,7 @@ internal sealed class DashboardFeed(IReadOnlyList<(string Key, double?[] Values)
     private static JsonTree ToJson(NodeView node, HealthAssessment health) => new JsonTree()
         .Add("id", node.Id.ToString(null, null)).Add("name", node.Name).Add("trouble", NullIfZero((int)health.GetLevel(node.Id)))
         .AddList("tags", node.Tags.Select(static tag => tag.Name))
-        .Add("state", OverviewJson.GetJsonValue(node.State))
+        .Add("state", OverviewJson.GetJsonValue(node.State)).Add("latestStart", node.LatestOutageStart)
         .Add("since", node.Outage?.Since).Add("why", node.Outage is { } outage ? Phrases.DescribeOutage(outage.Why) : null)
         .Add("zone", node.Zone).Add("host", node.Host?.Name).Add("address", node.Address).Add("path", OverviewJson.GetJsonValue(node.Path)).Add("via", node.Path?.ToString())
         .Add("rtt", Round(node.Rtt?.TotalMilliseconds)).Add("started", node.Uptime is null ? null : node.StartedAt).Add("version", node.Version)

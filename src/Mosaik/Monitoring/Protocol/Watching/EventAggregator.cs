@@ -67,8 +67,8 @@ internal sealed class EventAggregator(PeerId localId)
     public bool Mentions(PeerId peer) =>
         _entries.Exists(entry => entry.Data.Peer == peer || entry.Data.OtherPeer == peer || entry.Reporters.Contains(peer));
 
-    public TimeSpan? FindLastEventTime(NodeEventKind kind, PeerId peer) =>
-        _entries.FindLast(entry => entry.Data.Kind == kind && entry.Data.Peer == peer)?.At;
+    public TimeSpan? FindLastEventTime(NodeEventKind kind, PeerId peer, TimeSpan? before = null) =>
+        _entries.FindLast(entry => entry.Data.Kind == kind && entry.Data.Peer == peer && (before is null || entry.At < before))?.At;
 
     /// <summary>
     /// Returns the formatted events, newest first. Events about the local node are omitted unless the local node is part of the overview.

@@ -100,6 +100,9 @@ internal sealed record NodeView(PeerId Id, string Name, NodeState State)
     /// <summary>When and why the node stopped responding to the watcher, or null if it responds.</summary>
     public (DateTimeOffset Since, OutageReason Why)? Outage { get; init; }
 
+    /// <summary>The latest possible start of an outage that the watcher did not see start. <see cref="Outage"/> then has the earliest.</summary>
+    public DateTimeOffset? LatestOutageStart { get; init; }
+
     /// <summary>The duration of the node's latest slow response, or null if the node responds promptly or not at all.</summary>
     public TimeSpan? SlowResponse { get; init; }
 

@@ -205,16 +205,13 @@ internal sealed class NodeViewBuilder(DateTimeOffset epoch, TimeSpan now, IReadO
             };
         }
 
-        // If the node was already down when monitoring started, estimate the start of the outage. Prefer the time at which another node
-        // reported the outage (a Silent event), and fall back to the last update of the node's peer entry.
-        var outageStartedAt = ToWallClock(reachability.PendingSince ?? now);
-        if (reachability.RespondedAt is null && entry.UpdatedAt < outageStartedAt)
-        {
-            var reportedAt = events.FindLastEventTime(NodeEventKind.Silent, node.Id) is { } time ? ToWallClock(time) : entry.UpdatedAt;
-            var isPlausible = entry.UpdatedAt < reportedAt && reportedAt < outageStartedAt;
-            outageStartedAt = isPlausible ? reportedAt : entry.UpdatedAt;
-        }
+        var polledAt = reachability.PendingSince ?? now;
+        if (reachability.RespondedAt is not null || view.State != NodeState.Unresponsive || entry.UpdatedAt >= ToWallClock(polledAt))
+            return view with { Outage = (ToWallClock(polledAt), reason) };
 
-        return view with { Outage = (outageStartedAt, reason) };
+        // The node was already down when monitoring started. It failed after its last announcement, and before another node reported the
+        // outage (a Silent event). Neither time is exact: announcements are periodic, and a report can wait for a connection's idle timeout.
+        var reportedAt = ToWallClock(events.FindLastEventTime(NodeEventKind.Silent, node.Id, before: polledAt) ?? polledAt);
+        return view with { Outage = (entry.UpdatedAt, reason), LatestOutageStart = reportedAt > entry.UpdatedAt ? reportedAt : ToWallClock(polledAt) };
     }
 }
