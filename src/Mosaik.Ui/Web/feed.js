@@ -75,6 +75,7 @@ function resolveReferences(status) {
     streams: toRows(status.streams).map(stream => ({ ...stream, producers: stream.producers.map(key => nodes[key]), consumers: toParticipants(stream.consumers) })),
     functions: toRows(status.functions ?? {}).map(row => ({
       ...row, handlers: toParticipants(row.handlers), callers: toParticipants(row.callers), avoided: sum(Object.values(row.handlers), handler => !!handler.avoided),
+      slow: sum(Object.values(row.handlers), handler => !!handler.isSlow && !handler.avoided),
       trouble: Object.values(status.problems).find(problem => problem.what?.startsWith(`The function '${row.name}' `))?.level,
     })),
     jobs: toRows(status.jobs),

@@ -17,8 +17,9 @@ const createCallColumns = () => [
 function renderFunctions() {
   const getNodes = participants => participants.filter(participant => !participant.isStandby).map(participant => participant.node);
   const rows = filterRows(cluster.functions, row => [row.key, ...[...row.handlers, ...row.callers].map(({ node }) => node.name)]);
-  const renderHandlers = ({ handlers, avoided }) => getNodes(handlers).length
-    ? [renderNodeLinks(getNodes(handlers)), ' ', avoided > 0 && renderBadge(`${avoided} avoided`, 'warn')] : renderBadge('No handler', 'warn');
+  const renderHandlers = ({ handlers, avoided, slow }) => getNodes(handlers).length
+    ? [renderNodeLinks(getNodes(handlers)), ' ', avoided > 0 && renderBadge(`${avoided} avoided`, 'warn'), ' ', slow > 0 && renderBadge(`${slow} slow`, 'warn')]
+    : renderBadge('No handler', 'warn');
   const columns = [
     { title: 'Function', cell: row => h('a', { href: createAddress('functions', { id: row.key }) }, renderName(row)), sort: row => row.name },
     { title: 'Handlers', cell: renderHandlers, sort: row => row.handlers.length },
@@ -30,15 +31,20 @@ function renderFunctions() {
     renderTable({ id: 'function-list', rows, columns, empty: 'No node serves or calls a function.' }));
 }
 
+function renderRouting({ avoided, isSlow }) {
+  if (avoided) return [renderBadge('Avoided', 'warn'), h('small', avoided)];
+  return isSlow ? [renderBadge('Slow', 'warn'), h('small', 'The handler has been slower than the others, but no caller avoids it.')] : UNKNOWN;
+}
+
 function renderFunction(row) {
   const columns = [
     { title: 'Node', cell: ({ node, isStandby }) => [renderNodeLink(node), isStandby && h('small', 'standby')] },
-    { title: 'Routing', cell: ({ avoided }) => avoided ? [renderBadge('Avoided', 'warn'), h('small', avoided)] : UNKNOWN },
+    { title: 'Routing', cell: renderRouting },
     ...createCallColumns(),
     { title: 'Last error', cell: ({ error, errorAt }) => error ? [h('span.name', error), h('small', renderTime(Math.min(errorAt, cluster.at), cluster.at))] : UNKNOWN },
   ];
   const renderSide = (title, id, rows) => renderCard(title, RECENT, renderTable({
-    id, columns, empty: 'None.', rows: rows.sort((a, b) => !a.avoided - !b.avoided || compareNames(a.node.name, b.node.name)),
+    id, columns, empty: 'None.', rows: rows.sort((a, b) => !a.avoided - !b.avoided || !a.isSlow - !b.isSlow || compareNames(a.node.name, b.node.name)),
   }));
   return [
     h('div.columns',

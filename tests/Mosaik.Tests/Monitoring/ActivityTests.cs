@@ -68,6 +68,46 @@ public sealed class ActivityTests
         }
     }
 
+    [Theory]
+    [InlineData(20, 500, 5, 0, true), InlineData(20, 500, 4, 0, false), InlineData(20, 500, 5, 3, false)]
+    [InlineData(20, 40, 5, 0, false), InlineData(1, 8, 5, 0, false)]
+    public void A_handler_is_marked_slow_only_if_enough_successful_calls_differ_clearly(int fastMs, int slowMs, int calls, int fastFailures, bool isMarked)
+    {
+        var function = new FunctionView(UniqueId.From("f"), "f", [Handler(Peer, slowMs, 0), Handler(SecretKey.FromText("fast").PeerId, fastMs, fastFailures)]);
+        Assert.True(function.FindSlowHandlers().SetEquals(isMarked ? [Peer] : []));
+
+        FunctionParticipant Handler(PeerId node, int milliseconds, int failures) =>
+            new(node, FunctionRole.Handler) { Activity = new([(RecentCalls.GetBucket(TimeSpan.FromMilliseconds(milliseconds)), calls)], failures) };
+    }
+
+    [Fact]
+    public void A_slow_handler_is_marked_although_no_caller_avoids_it()
+    {
+        using var shop = new WatchedShop(1);
+        shop.World.Run(async () =>
+        {
+            List<Caller<int, int>> callers = [];
+            foreach (var name in (string[])["web-1", "web-2", "web-3"])
+                callers.Add((await shop.StartAsync(name)).Functions.Caller(Quote));
+            foreach (var name in (string[])["slow", "fast"])
+            {
+                (await shop.StartAsync(name)).Functions.Serve(Quote, async (number, _) =>
+                {
+                    await shop.DelayAsync(name == "slow" ? 0.5 : 0.02);
+                    return number;
+                });
+            }
+
+            await shop.WatchAsync();
+            foreach (var caller in callers.Concat(callers).Concat(callers))
+                await Task.WhenAll(caller.CallAsync(1).AsTask(), caller.CallAsync(2).AsTask(), shop.DelayAsync(2));
+            var (function, slow) = (Assert.Single(shop.Overview.Functions), shop["slow"].Local.Id);
+            Assert.Empty(function.GetReasonsToAvoid(slow));
+            Assert.Equal(slow, Assert.Single(function.FindSlowHandlers()));
+            Assert.Contains("\"isSlow\":true", new DashboardFeed([]).CreateNextMessage(shop.Overview), StringComparison.Ordinal);
+        });
+    }
+
     [Theory, Slow]
     [InlineData("fails", "fails more calls"), InlineData("slow", "is slower"), InlineData("hangs", "has stopped replying")]
     public void A_sick_handler_is_named_with_its_reason_and_without_its_message(string fault, string reason)

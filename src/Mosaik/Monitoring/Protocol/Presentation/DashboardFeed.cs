@@ -132,8 +132,7 @@ internal sealed class DashboardFeed(IReadOnlyList<(string Key, double?[] Values)
     private static JsonTree ToJson(FunctionView function, Dictionary<PeerId, string> nodeKeys) => ToJson(function.Activity)
         .Add("name", function.Name).Add("running", function.Running).Add("capacity", NullIfZero(function.Capacity)).Add("waiting", function.Waiting)
         .Add("calls", Round(function.CallRate)).Add("failures", Round(function.FailureRate))
-        .Add("handlers", JsonTree.FromItems(
-            function.Participants.Where(static p => p.Role != FunctionRole.Caller), p => nodeKeys[p.Node], p => ToJson(p).Add("avoided", DescribeAvoidance(function, p.Node))))
+        .Add("handlers", EncodeHandlers(function, nodeKeys))
         .Add("callers", JsonTree.FromItems(function.GetParticipants(FunctionRole.Caller), p => nodeKeys[p.Node], ToJson));
 
     private static JsonTree ToJson(FunctionParticipant participant) => ToJson(participant.Activity)
@@ -144,6 +143,14 @@ internal sealed class DashboardFeed(IReadOnlyList<(string Key, double?[] Values)
     private static JsonTree ToJson(CallActivity activity) => new JsonTree()
         .Add("p50", Round(activity.GetPercentile(50)?.TotalMilliseconds)).Add("p99", Round(activity.GetPercentile(99)?.TotalMilliseconds))
         .Add("recent", NullIfZero(activity.Calls)).Add("failed", NullIfZero(activity.Failed));
+
+    private static JsonTree EncodeHandlers(FunctionView function, Dictionary<PeerId, string> nodeKeys)
+    {
+        var slowHandlers = function.FindSlowHandlers();
+        return JsonTree.FromItems(
+            function.Participants.Where(static p => p.Role != FunctionRole.Caller), p => nodeKeys[p.Node],
+            p => ToJson(p).Add("avoided", DescribeAvoidance(function, p.Node)).Add("isSlow", slowHandlers.Contains(p.Node)));
+    }
 
     private static string? DescribeAvoidance(FunctionView function, PeerId handler)
     {

@@ -7,6 +7,10 @@ namespace Mosaik.Monitoring.Protocol.Watching;
 /// <summary>A function with its handlers and callers on all running nodes.</summary>
 internal sealed record FunctionView(UniqueId Id, string Name, IReadOnlyList<FunctionParticipant> Participants)
 {
+    private const int MinComparedCalls = 5, SlowFactor = 3;
+
+    private static readonly TimeSpan MinSlowdown = TimeSpan.FromMilliseconds(10);
+
     public long Capacity => GetParticipants(FunctionRole.Handler).Sum(static handler => handler.Counters?.Capacity ?? 0);
 
     public long Waiting => Participants.Sum(static participant => participant.Counters?.Waiting ?? 0);
@@ -36,6 +40,17 @@ internal sealed record FunctionView(UniqueId Id, string Name, IReadOnlyList<Func
     /// <summary>Returns the reason of each calling node that avoids a handler.</summary>
     public List<AvoidReason> GetReasonsToAvoid(PeerId handler) =>
         [.. from caller in GetParticipants(FunctionRole.Caller) from entry in caller.Activity.Avoided where entry.Peer == handler select entry.Reason];
+
+    /// <summary>Guesses which handlers are slow. A handler counts the calls of all callers, so this needs fewer calls than a caller's own verdict.</summary>
+    public HashSet<PeerId> FindSlowHandlers()
+    {
+        // A handler that mostly fails is not compared, because its quick failures would make the healthy handlers look slow.
+        var handlers = GetParticipants(FunctionRole.Handler)
+            .Where(static handler => handler.Activity.Calls >= MinComparedCalls && handler.Activity.Failed < handler.Activity.Calls / 2.0)
+            .Select(static handler => (handler.Node, Median: handler.Activity.GetPercentile(50))).OrderBy(static handler => handler.Median).ToList();
+        var typical = handlers.ElementAtOrDefault((handlers.Count - 1) / 2).Median;
+        return [.. from handler in handlers where handler.Median >= SlowFactor * typical && handler.Median - typical >= MinSlowdown select handler.Node];
+    }
 
     private static IEnumerable<(UniqueId Id, FunctionParticipant Participant)> ReadParticipants(ObservedNode node, NodeViewBuilder builder)
     {
