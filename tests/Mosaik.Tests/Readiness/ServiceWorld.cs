@@ -10,14 +10,14 @@ using Mosaik.Tests.Networking;
 namespace Mosaik.Tests.Readiness;
 
 /// <summary>Numbered pods behind one DNS name, with optional volumes and a firewall, in virtual time.</summary>
-internal sealed class ServiceWorld : IDisposable
+internal sealed class ServiceWorld(ulong seed = 1) : IDisposable
 {
     public const int Port = 7001;
 
     private readonly SortedDictionary<int, Network> _running = [];
     private readonly Dictionary<int, FakeDisk> _volumes = [];
 
-    public DiscoveryWorld World { get; } = new();
+    public DiscoveryWorld World { get; } = new(seed);
 
     public ListLogger Log { get; } = new();
 
