@@ -42,7 +42,7 @@ internal sealed class MigrationSource<TCommand, TQuery, TResult>(
         using var reader = store.Save();
         SnapshotReadResult result;
         while ((result = reader.ReadNext(out var chunk)) == SnapshotReadResult.Chunk)
-            chunks.Enqueue(chunk);
+            chunks.Enqueue(chunk.ToArray()); // the state machine may reuse the memory for the next chunk
         return result == SnapshotReadResult.End ? chunks : throw new InvalidDataException("The old state machine cannot save a snapshot. See log event 4045.");
     }
 

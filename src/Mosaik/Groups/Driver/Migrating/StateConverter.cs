@@ -22,7 +22,9 @@ internal static class StateConverter
         OptionCheck.Require(
             target.GetType() == typeof(TNew), Property,
             $"returns {typeof(TNew).GetDisplayName()}, but must return a {target.GetType().GetDisplayName()} or the type of its State");
-        return machine => ApplicationSnapshots.Capture((ISnapshotable)Convert(machine)!); // Convert rejects null
+
+        // The migration keeps all chunks, and even an immutable snapshot may reuse its buffer.
+        return machine => SnapshotCopy.Create(((ISnapshotable)Convert(machine)!).Save(), maxHeapBytes: long.MaxValue).Release(); // Convert rejects null
 
         TNew Convert(object machine) => convert((TOld)machine) ?? throw new InvalidOperationException("The conversion function returned null.");
     }
