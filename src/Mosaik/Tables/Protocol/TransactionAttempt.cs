@@ -147,7 +147,9 @@ internal sealed partial class TransactionAttempt(TableState state, StoreId store
     {
         var rows = _readRowCount + ReadCondition.GetCost(condition.Count, condition.IsCountOnly);
         var bytes = _commandBytes + condition.CountBytes();
-        TableLimits.Validate(store, rows, MaxRows, "rows read in a transaction", "Read fewer rows with Take, or read a snapshot outside the transaction");
+        TableLimits.Validate(
+            store, rows, MaxRows, "rows read in a transaction",
+            "Read fewer rows with Take, or read a snapshot outside the transaction. Each Add and Update also reads a row, so split bulk writes into several transactions");
         TableLimits.ValidateCommandSize(store, bytes, maxCommandBytes);
         (_readRowCount, _commandBytes) = (rows, bytes);
         _conditions.Add(condition);
