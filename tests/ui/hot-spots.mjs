@@ -9,6 +9,7 @@ export async function testHotSpots(program, browser, screenshots) {
   const first = await start(1, 'east');
   const shops = [first, ...await Promise.all([start(2, 'east', { Peers: first.address }), start(3, '<img>west', { Peers: first.address })])];
   await shops[1].post('sickness', {});
+  await shops[2].post('slowness', { ms: 60 }); // alone in its zone, so its caller has no handler to compare it with
   await first.post('customers', { count: 80 });
 
   const faults = [];
@@ -42,6 +43,8 @@ export async function testHotSpots(program, browser, screenshots) {
     await waitFor('#handler-list tbody tr:first-child', /shop-2.*Avoided.*fails more calls.*IOException/);
     await waitFor('#handler-list [data-label=Failed]', /^([\d,]+) of \1$/);
     check(!await page.getByText('declined').count(), 'the sick handler comes first, with its reason, failures and the type of its exception');
+    await waitFor('#handler-list tbody tr', /shop-3.*slower than the others/);
+    check(!/slower/.test(await getRow('#handler-list', 'shop-1').innerText()), 'the slow handler has a badge, and the fast handler has none');
     await page.locator('.plot .line.warn').first().waitFor({ state: 'attached' });
     check(/ms$/.test(await readCell(getRow('#caller-list', 'shop-3'), 'p99')), 'the latency has a graph, and a value for each caller');
     await examine('function');
