@@ -1,5 +1,6 @@
 using System.Runtime.CompilerServices;
 using System.Runtime.ExceptionServices;
+using Mosaik.Primitives;
 using Mosaik.Waiting;
 
 namespace Mosaik.Testing;
@@ -35,9 +36,11 @@ public sealed class SimulationScheduler : TaskScheduler, IContinuationScheduler
     private readonly Lock _lock = new();
     private readonly Queue<object> _readyQueue = new(); // tasks and continuations
     private readonly VirtualTimeProvider _time;
+    private readonly NameTable _names = RecentNames.CreateTable();
     private int _runningThreadId;
     private int _crossThreadPostCount;
     private SynchronizationContext? _previousContext;
+    private NameTable? _previousNames;
 
     /// <summary>Creates a scheduler at virtual time zero.</summary>
     /// <param name="start">The wall-clock time at the start. Null means 2025-01-01 UTC.</param>
@@ -238,12 +241,14 @@ public sealed class SimulationScheduler : TaskScheduler, IContinuationScheduler
 
         _previousContext = SynchronizationContext.Current;
         SynchronizationContext.SetSynchronizationContext(null); // a test runner's context would capture continuations
+        (_previousNames, RecentNames.SimulationNames) = (RecentNames.SimulationNames, _names);
         LocalWork?.Attach();
     }
 
     private void EndRun()
     {
         LocalWork?.Detach();
+        RecentNames.SimulationNames = _previousNames;
         SynchronizationContext.SetSynchronizationContext(_previousContext);
         lock (_lock)
             _runningThreadId = 0;

@@ -423,7 +423,7 @@ public sealed partial class NetworkGroups
         var typeName = machine.GetType().Name.Split('`')[0];
         var displayName = options.Collection is { } collection ? collection.Name : options.Name ?? typeName;
         if (displayName is not null)
-            RecentNames.Add(id, displayName);
+            RecentNames.Assign(id, displayName);
         var context = new GroupContext(Context, key, registration.Definition, options, new GroupMetrics(Context.Meter, Context.NetworkId, id))
         {
             RequiresPeerExtensions = machine.RequiresExtendedPeers,

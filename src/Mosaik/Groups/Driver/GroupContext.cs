@@ -162,7 +162,7 @@ internal sealed partial class GroupContext(GroupsContext node, GroupKey key, Gro
     public void ChangeGroupId(GroupId id, Safety safety)
     {
         if (Definition.Id.Name is { } name)
-            RecentNames.Add(id, name);
+            RecentNames.Assign(id, name);
         Volatile.Write(ref _joinedGroup, new ResolvedGroup(id, safety));
         Statistics.Group = id;
         Metrics.ChangeGroupId(id);

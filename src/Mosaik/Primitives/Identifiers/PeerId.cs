@@ -67,7 +67,7 @@ public readonly partial record struct PeerId : IComparable<PeerId>, ISpanFormatt
     public ReadOnlySpan<byte> AsSpan() => _id.AsSpan();
 
     /// <summary>Sets the name that this process shows for the node in log and error messages.</summary>
-    internal void SetDisplayName(string name) => RecentNames.Add(_id, name);
+    internal void SetDisplayName(string name) => RecentNames.Assign(_id, name);
 
     /// <inheritdoc cref="Parse(string, IFormatProvider)"/>
     public static PeerId Parse(string s) => Parse(s, null);

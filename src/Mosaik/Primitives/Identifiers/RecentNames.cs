@@ -16,21 +16,43 @@ internal static class RecentNames
     /// <summary>The maximum length of a node or group name.</summary>
     public const int MaxLength = 64;
 
-    private static readonly NameTable Names = new(generationSize: 16 * 1024);
+    private static readonly NameTable SharedNames = CreateTable(); // visible everywhere
+    private static readonly NameTable AssignedNames = CreateTable(); // the latest assignments, visible only outside simulations
 
-    /// <summary>Records an id's name. A string of 64 hexadecimal digits is ignored, because it is the id itself and not a name.</summary>
+    /// <summary>
+    /// The names of the simulation that runs on this thread, or null. Simulations with equal seeds have equal ids, and a name changes status
+    /// texts, which wakes their readers. A name from another simulation would therefore make a run irreproducible.
+    /// </summary>
+    [field: ThreadStatic]
+    public static NameTable? SimulationNames { get; set; }
+
+    public static NameTable CreateTable() => new(generationSize: 16 * 1024);
+
+    /// <summary>Records the name from which an id was derived. All simulations see it, because they may share the id through a static field.</summary>
     public static void Add(UniqueId id, string text)
     {
-        if (text.Length == 2 * UniqueId.Length && text.All(char.IsAsciiHexDigit))
+        if (IsId(text))
             return;
-        Names.Add(id, text);
+        SharedNames.Add(id, text);
+        SimulationNames?.Add(id, text); // other simulations cannot evict this copy
+    }
+
+    /// <summary>Records a name that is independent of its id, such as a node's name. A simulation's assignment is hidden from other simulations.</summary>
+    public static void Assign(UniqueId id, string text)
+    {
+        if (IsId(text))
+            return;
+        AssignedNames.Add(id, text);
+        (SimulationNames ?? SharedNames).Add(id, text);
     }
 
     /// <summary>Returns the name, escaped for a log, or null if none is known.</summary>
-    public static string? Find(UniqueId id) => Names.Find(id);
+    public static string? Find(UniqueId id) => (SimulationNames ?? AssignedNames).Find(id) ?? SharedNames.Find(id);
 
     /// <summary>Formats an id as <c>prices (3d1d92230f)</c>, or as only the short id if its name is unknown.</summary>
     public static string Describe(UniqueId id) => Find(id) is { } name ? $"{name} ({id:S})" : id.ToString("S", null);
 
     public static bool IsValidName(string text) => text.Length <= MaxLength && !string.IsNullOrWhiteSpace(text) && SettingText.Visible(text) == text;
+
+    private static bool IsId(string text) => text.Length == 2 * UniqueId.Length && text.All(char.IsAsciiHexDigit);
 }

@@ -39,7 +39,7 @@ internal sealed partial class QueueClient
         _logger = logger;
         Telemetry = new JobTelemetry(context, Name);
         _dialer = new MemberDialer(context, identity, options, payloadCodec.CreateLayout([]));
-        RecentNames.Add(_dialer.IdWithoutSafety, Name);
+        RecentNames.Assign(_dialer.IdWithoutSafety, Name);
         _maxWaitingBytes = Math.Max(MinWaitingBytes, Math.Min(options.MaxBytes, context.Budget.MaxQueueBytes));
         var admission = new AdmissionSettings(options.MaxBytes, (long)options.DeduplicationWindow.TotalMilliseconds, [.. options.ConsumerGroups]);
         _core = new QueueClientCore(context.Random.NextUInt64(), admission, _maxWaitingBytes, options.WriteTimeout);
