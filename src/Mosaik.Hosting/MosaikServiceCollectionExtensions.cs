@@ -93,7 +93,7 @@ public static class MosaikServiceCollectionExtensions
         // Insert at the front, so that the host stops these services last.
         if (!services.Any(static service => service.ServiceType == typeof(DrainPhase)))
         {
-            services.AddSingleton(static provider => new DrainPhase(provider));
+            services.AddSingleton(provider => new DrainPhase(provider, services));
             services.Insert(0, ServiceDescriptor.Singleton<IHostedService>(static provider => provider.GetRequiredService<DrainPhase>()));
         }
 

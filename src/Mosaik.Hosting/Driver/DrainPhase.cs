@@ -4,25 +4,49 @@ using Microsoft.Extensions.Hosting;
 
 namespace Mosaik.Hosting.Driver;
 
-/// <summary>Finishes the running calls and jobs of all nodes before the host stops any service, because their handlers may need any service.</summary>
-/// <remarks>This service is registered before the application's services, so their <c>StoppingAsync</c> methods run before the drain.</remarks>
-internal sealed class DrainPhase(IServiceProvider provider) : IHostedLifecycleService
+/// <summary>Finishes the running calls and jobs of all nodes before the host stops its services, because their handlers may need any service.</summary>
+/// <remarks>
+/// This service is registered before the application's services, so their <c>StoppingAsync</c> methods run before the drain. The services
+/// share the shutdown timeout with the handlers, so a long drain continues beside them. The participants' own <c>StopAsync</c> methods then
+/// wait for it, which delays only the services that were registered earlier.
+/// </remarks>
+internal sealed class DrainPhase(IServiceProvider provider, IServiceCollection services) : IHostedLifecycleService
 {
     /// <summary>The fraction of the host's shutdown timeout after which handlers are canceled, so that the services and the node have time to stop.</summary>
     private const double DrainFraction = 0.75;
+
+    /// <summary>The fraction of the host's shutdown timeout for which all services wait for the drain.</summary>
+    private const double WaitFraction = 1.0 / 6;
+
+    /// <summary>From this strictness level, all services wait for the whole drain.</summary>
+    private const int FullWaitLevel = 2;
 
     // A host can be stopped twice concurrently, and the first caller may already have disposed the provider.
     private readonly IHostApplicationLifetime? _lifetime = provider.GetService<IHostApplicationLifetime>();
     private readonly TimeProvider _clock = provider.Clock;
 
     private readonly ConcurrentQueue<(Func<CancellationToken, Task> DrainAsync, bool IsLast)> _participants = [];
+    private TimeSpan _maxWait = GetShare(provider.ShutdownTimeout, WaitFraction);
+    private IHostedService? _webServer;
+    private Task _drain = Task.CompletedTask;
+    private Task _webServerStop = Task.CompletedTask;
 
     /// <summary>The time after which running handlers are canceled. It may be infinite.</summary>
-    public TimeSpan Limit { get; } = provider.ShutdownTimeout is var timeout && timeout == Timeout.InfiniteTimeSpan ? timeout : timeout * DrainFraction;
+    public TimeSpan Limit { get; } = GetShare(provider.ShutdownTimeout, DrainFraction);
 
+    /// <summary>Completes when the leader-only handlers of a stopping host have drained.</summary>
+    public Task LeaderOnlyCalls => _participants.Any(static participant => participant.IsLast) ? _drain : Task.CompletedTask;
+
+    /// <param name="node">The participant's node.</param>
     /// <param name="drainAsync">Stops accepting work, and waits for the running work. Its token cancels that work. It may be called again.</param>
-    /// <param name="isLast">Whether the participant accepts work until the others have drained.</param>
-    public void Add(Func<CancellationToken, Task> drainAsync, bool isLast = false) => _participants.Enqueue((drainAsync, isLast));
+    /// <param name="isLast">Whether the participant has leader-only handlers, which accept calls until the others have drained.</param>
+    public void Add(NodeRegistration node, Func<CancellationToken, Task> drainAsync, bool isLast = false)
+    {
+        if (node.ResolveNetwork(provider).Groups.Context.Policy.StrictnessLevel >= FullWaitLevel)
+            _maxWait = Timeout.InfiniteTimeSpan;
+        _webServer ??= WebServerService.FindIfFirstToStop(provider, services);
+        _participants.Enqueue((drainAsync, isLast));
+    }
 
     public Task StartingAsync(CancellationToken cancellationToken) => Task.CompletedTask;
 
@@ -37,15 +61,26 @@ internal sealed class DrainPhase(IServiceProvider provider) : IHostedLifecycleSe
 
         // A handler may wait for ApplicationStopping, which IHost.StopAsync would signal only after this method.
         _lifetime?.StopApplication();
+        _drain = DrainAllAsync(cancellationToken);
+
+        // An open port would admit requests that have no time to finish, and SignalR clients, which are disconnected only at ApplicationStopping.
+        _webServerStop = _webServer?.StopAsync(cancellationToken) ?? Task.CompletedTask;
+        await _drain.WaitAsync(_maxWait, _clock, CancellationToken.None).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing); // StopAsync reports a failure
+    }
+
+    public Task StopAsync(CancellationToken cancellationToken) => Task.WhenAll(_drain, _webServerStop);
+
+    public Task StoppedAsync(CancellationToken cancellationToken) => Task.CompletedTask;
+
+    private static TimeSpan GetShare(TimeSpan timeout, double fraction) => timeout == Timeout.InfiniteTimeSpan ? timeout : timeout * fraction;
+
+    private async Task DrainAllAsync(CancellationToken cancellationToken)
+    {
         using var limit = new CancellationTokenSource(Limit, _clock);
         using var cancellation = CancellationTokenSource.CreateLinkedTokenSource(limit.Token, cancellationToken);
         await DrainAsync(isLast: false, cancellation.Token).ConfigureAwait(false);
         await DrainAsync(isLast: true, cancellation.Token).ConfigureAwait(false);
     }
-
-    public Task StopAsync(CancellationToken cancellationToken) => Task.CompletedTask;
-
-    public Task StoppedAsync(CancellationToken cancellationToken) => Task.CompletedTask;
 
     private Task DrainAsync(bool isLast, CancellationToken cancellationToken) =>
         Task.WhenAll(_participants.Where(participant => participant.IsLast == isLast).Select(participant => participant.DrainAsync(cancellationToken)));

@@ -15,6 +15,7 @@ internal sealed class FunctionService(IServiceProvider provider, NodeRegistratio
 
     private readonly List<HandlerDriver> _handlers = [];
     private readonly CancellationTokenSource _stopped = new();
+    private Task _ordinaryCalls = Task.CompletedTask;
     private Task _drainLimit = Task.CompletedTask;
 
     public Task StartingAsync(CancellationToken cancellationToken) => Task.CompletedTask;
@@ -33,14 +34,13 @@ internal sealed class FunctionService(IServiceProvider provider, NodeRegistratio
                 scope.ServiceProvider.GetRequiredService(function.HandlerType);
         }
 
-        _drain.Add(token => DrainAsync(isLeaderOnly: false, token));
-        _drain.Add(token => DrainAsync(isLeaderOnly: true, token), isLast: true); // their calls cannot fail over while this node leads
+        _drain.Add(node, token => _ordinaryCalls = DrainAsync(isLeaderOnly: false, token));
         await base.StartAsync(cancellationToken).ConfigureAwait(false);
     }
 
     public async Task StoppingAsync(CancellationToken cancellationToken)
     {
-        await StopAsync(CancellationToken.None).ConfigureAwait(false); // the list of handlers is then final
+        await base.StopAsync(CancellationToken.None).ConfigureAwait(false); // the list of handlers is then final
 
         // Other services may delay the drain phase.
         foreach (var handler in _handlers.Where(static handler => handler.Options.GetLeadershipToken is null))
@@ -48,6 +48,8 @@ internal sealed class FunctionService(IServiceProvider provider, NodeRegistratio
         if (_drain.Limit != Timeout.InfiniteTimeSpan)
             _drainLimit = LimitDrainAsync(_drain.Limit);
     }
+
+    public override Task StopAsync(CancellationToken cancellationToken) => Task.WhenAll(_ordinaryCalls, _drain.LeaderOnlyCalls);
 
     public async Task StoppedAsync(CancellationToken cancellationToken)
     {
@@ -70,11 +72,13 @@ internal sealed class FunctionService(IServiceProvider provider, NodeRegistratio
 
         foreach (var function in provider.GetKeyedServices<HostedFunction>(node))
             _handlers.Add(function.Serve(provider).Driver);
+        if (_handlers.Exists(static handler => handler.Options.GetLeadershipToken is not null))
+            _drain.Add(node, token => DrainAsync(isLeaderOnly: true, token), isLast: true); // their calls cannot fail over while this node leads
     }
 
     private async Task DrainAsync(bool isLeaderOnly, CancellationToken cancellationToken)
     {
-        await StopAsync(CancellationToken.None).ConfigureAwait(false); // a host may run all StoppingAsync methods concurrently
+        await base.StopAsync(CancellationToken.None).ConfigureAwait(false); // a host may run all StoppingAsync methods concurrently
         var handlers = _handlers.Where(handler => isLeaderOnly == (handler.Options.GetLeadershipToken is not null));
         await Task.WhenAll(handlers.Select(handler => handler.FinishRunningCallsAsync(cancellationToken))).ConfigureAwait(false);
     }

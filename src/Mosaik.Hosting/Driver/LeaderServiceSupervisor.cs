@@ -1,3 +1,4 @@
+using Microsoft.Extensions.DependencyInjection;
 using Mosaik.Primitives;
 
 namespace Mosaik.Hosting.Driver;
@@ -15,6 +16,7 @@ internal sealed class LeaderServiceSupervisor(IServiceProvider provider, NodeReg
     private readonly Lock _lock = new();
     private readonly GroupLeadership _leadership = group.ResolveLeadership!(provider); // never null for a group
     private readonly TimeProvider _time = provider.Clock;
+    private readonly DrainPhase _drain = provider.GetRequiredService<DrainPhase>();
     private readonly List<Task> _tasks = [];
     private readonly CancellationTokenSource _stopSource = new(); // asks the services to stop gracefully
     private readonly CancellationTokenSource _abortSource = new(); // the time for a graceful stop has elapsed
@@ -53,6 +55,7 @@ internal sealed class LeaderServiceSupervisor(IServiceProvider provider, NodeReg
     private async Task StopOnceAsync(Task[] serviceTasks)
     {
         await Task.CompletedTask.ConfigureAwait(ConfigureAwaitOptions.ForceYielding); // leave the caller's lock first
+        await _drain.LeaderOnlyCalls.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing); // stepping down would cancel them
         _stopSource.Cancel();
         await Task.WhenAll(serviceTasks).ConfigureAwait(false);
         var declineTask = DeclineLeadershipAsync(_disposeSource.Token);

@@ -1,5 +1,6 @@
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Diagnostics.HealthChecks;
+using Microsoft.Extensions.Hosting;
 using Mosaik.Networking;
 
 namespace Mosaik.Hosting.Driver;
@@ -23,6 +24,8 @@ internal sealed class NodeHealthCheck(NodeStarter starter, Func<NodeStarter, Net
         CreateRegistration(registration.HealthCheckName + "-ready", tag: "ready", registration.ServiceKey, (starter, network) =>
         {
             var result = network.CheckReadiness();
+            if (starter.Services.GetService<IHostApplicationLifetime>() is { ApplicationStopping.IsCancellationRequested: true } && !network.Completion.IsCompleted)
+                return (HealthStatus.Unhealthy, [.. result.Reasons, "The host is stopping."]);
             var liveSettings = registration.Key is null ? LiveSettings.FindAll(starter.Services) : []; // only the default node has any
             string[] pendingReasons =
                 [.. liveSettings.Where(static s => s.IsPending()).Select(static s => $"The live settings \"{s.Name}\" have not been applied yet.")];

@@ -50,7 +50,7 @@ internal sealed class WorkQueueService<T>(IServiceProvider provider, NodeRegistr
         }
 
         if (_workers.Count > 0)
-            provider.GetRequiredService<DrainPhase>().Add(StopAsync);
+            provider.GetRequiredService<DrainPhase>().Add(node, StopAsync);
         await base.StartAsync(cancellationToken).ConfigureAwait(false);
     }
 

@@ -1,0 +1,185 @@
+using System.Net;
+using System.Net.Sockets;
+using Microsoft.AspNetCore.Builder;
+using Microsoft.AspNetCore.Hosting;
+using Microsoft.AspNetCore.Hosting.Server.Features;
+using Microsoft.AspNetCore.Http;
+using Microsoft.AspNetCore.SignalR;
+using Microsoft.AspNetCore.SignalR.Client;
+using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Extensions.Diagnostics.HealthChecks;
+using Microsoft.Extensions.Hosting;
+using Mosaik.Functions;
+using Mosaik.Jobs;
+using Mosaik.Testing;
+
+namespace Mosaik.Hosting.Tests.Web;
+
+/// <summary>A long job or call keeps neither the web server open nor the other services from stopping in time.</summary>
+[Slow]
+public sealed class StoppingHostTests
+{
+    private static readonly TimeSpan ShutdownTimeout = TimeSpan.FromHours(7);
+    private static readonly FunctionDefinition<string> Export = new("export");
+
+    private readonly Gate _handler = new();
+
+    [Theory, InlineData("job", false), InlineData("call", true)]
+    public async Task The_web_server_drains_beside_a_handler(string work, bool stopsConcurrently)
+    {
+        var request = new Gate();
+        var builder = WebApplication.CreateEmptyBuilder(new());
+        Listen(builder.WebHost);
+        AddNode(builder.Services);
+        builder.Services.Configure<HostOptions>(options => options.ServicesStopConcurrently = stopsConcurrently).AddSignalR();
+        await using var app = builder.Build();
+        app.MapGet("/", () => request.PassAsync());
+        app.MapHub<News>("/news");
+        var call = await StartAsync(app, work);
+        var url = new Uri(app.Urls.Single());
+        await using var hub = new HubConnectionBuilder().WithUrl(new Uri(url, "news")).WithAutomaticReconnect([TimeSpan.FromSeconds(2)]).Build();
+        await hub.StartAsync();
+        using var client = new HttpClient { Timeout = BusyMachine.Timeout };
+        var download = client.GetStringAsync(url);
+        await request.Entered;
+
+        var stop = app.StopAsync();
+
+        await BusyMachine.UntilAsync(async () => !await IsOpenAsync(url.Port));
+        Assert.Equal(HealthStatus.Unhealthy, (await Hosts.CheckAsync(app, "ready")).Status);
+        Assert.Equal(HealthStatus.Healthy, (await Hosts.CheckAsync(app, "live")).Status);
+        request.Open();
+        await download;
+        Assert.False(stop.IsCompleted);
+        _handler.Open();
+        await Task.WhenAll(call, stop).WaitAsync(BusyMachine.Timeout);
+    }
+
+    [Fact]
+    public async Task A_service_that_is_registered_after_the_web_server_stops_while_the_port_is_open()
+    {
+        var deregistration = new Gate();
+        ICollection<string>? urls = null;
+        using var host = new HostBuilder()
+            .ConfigureServices(services => AddNode(services))
+            .ConfigureWebHost(web => Listen(web).Configure(app =>
+            {
+                urls = app.ServerFeatures.Get<IServerAddressesFeature>()?.Addresses;
+                app.Run(static context => context.Response.WriteAsync("open", context.RequestAborted));
+            }))
+            .ConfigureServices(services => services.AddSingleton<IHostedService>(new Service(deregistration.PassAsync)))
+            .Build();
+        await host.StartAsync();
+        Assert.NotNull(urls);
+
+        var stop = host.StopAsync();
+
+        await deregistration.Entered;
+        using var client = new HttpClient { Timeout = BusyMachine.Timeout };
+        Assert.Equal("open", await client.GetStringAsync(new Uri(urls.Single())));
+        deregistration.Open();
+        await stop;
+    }
+
+    [Theory, InlineData("job", 0), InlineData("call", 1), InlineData("job", 2)]
+    public async Task Later_services_wait_for_a_sixth_of_the_timeout_below_level_2(string work, int level)
+    {
+        var clock = new SkippingClock(ShutdownTimeout / 6);
+        var upload = new Gate();
+        var hadFinished = false;
+        upload.Open();
+        using var host = Hosts.Build(services =>
+        {
+            services.AddSingleton<TimeProvider>(clock);
+            services.AddSingleton<IHostedService>(new Service(() => Task.FromResult(hadFinished = _handler.HasPassed)));
+            AddNode(services, level);
+            services.AddSingleton<IHostedService>(new Service(upload.PassAsync));
+        });
+        var call = await StartAsync(host, work);
+
+        var stop = host.StopAsync();
+
+        if (level < 2)
+            await upload.Entered;
+        _handler.Open();
+        await Task.WhenAll(call, stop);
+        Assert.True(hadFinished);
+        Assert.Equal(level < 2, clock.HasSkipped);
+    }
+
+    private static IWebHostBuilder Listen(IWebHostBuilder web) => web.UseKestrelCore().ConfigureKestrel(static server => server.Listen(IPAddress.Loopback, 0));
+
+    private static async Task<bool> IsOpenAsync(int port)
+    {
+        using var client = new TcpClient();
+        return await Record.ExceptionAsync(() => client.ConnectAsync(IPAddress.Loopback, port)) is null;
+    }
+
+    private void AddNode(IServiceCollection services, int level = 0)
+    {
+        new TestCluster().AddReplica(services);
+        services.AddSingleton(_handler).Configure<HostOptions>(static options => options.ShutdownTimeout = ShutdownTimeout);
+        var mosaik = services.AddMosaik("shop", options => Hosts.FastShutdown(options) with { StrictnessLevel = level, Replicas = 1 });
+        mosaik.AddFunction(Export, new() { Timeout = BusyMachine.Timeout }).AddHandler<Handler>(new() { DrainTimeout = BusyMachine.Timeout });
+        mosaik.AddWorkQueue<string>("exports", static options => options with { WriteTimeout = BusyMachine.Timeout, Lease = BusyMachine.Timeout }).AddWorker<Handler>();
+    }
+
+    private async Task<Task> StartAsync(IHost host, string work)
+    {
+        await host.StartAsync();
+        var call = work == "job"
+            ? host.Services.GetRequiredService<WorkQueue<string>>().EnqueueAsync("orders").AsTask()
+            : (Task)host.Services.GetRequiredService<Caller<string, ValueTuple>>().CallAsync("orders").AsTask();
+        await _handler.Entered;
+        return call;
+    }
+
+    private sealed class News : Hub;
+
+    private sealed class Gate
+    {
+        private readonly TaskCompletionSource _entered = new(TaskCreationOptions.RunContinuationsAsynchronously);
+        private readonly TaskCompletionSource _opened = new(TaskCreationOptions.RunContinuationsAsynchronously);
+
+        public Task Entered => _entered.Task.WaitAsync(BusyMachine.Timeout);
+
+        public bool HasPassed { get; private set; }
+
+        public void Open() => _opened.SetResult();
+
+        public async Task PassAsync()
+        {
+            _entered.SetResult();
+            await _opened.Task;
+            HasPassed = true;
+        }
+    }
+
+    private sealed class Handler(Gate gate) : IFunctionHandler<string>, IWorker<string>
+    {
+        public Task HandleAsync(string request, CallContext context) => gate.PassAsync();
+
+        public Task RunAsync(Job<string> job, CancellationToken cancellationToken) => gate.PassAsync();
+    }
+
+    private sealed class Service(Func<Task> stopAsync) : IHostedService
+    {
+        public Task StartAsync(CancellationToken cancellationToken) => Task.CompletedTask;
+
+        public Task StopAsync(CancellationToken cancellationToken) => stopAsync();
+    }
+
+    /// <summary>Fires the timers of one duration immediately.</summary>
+    private sealed class SkippingClock(TimeSpan duration) : TimeProvider
+    {
+        public bool HasSkipped { get; private set; }
+
+        public override ITimer CreateTimer(TimerCallback callback, object? state, TimeSpan dueTime, TimeSpan period)
+        {
+            if (dueTime != duration)
+                return base.CreateTimer(callback, state, dueTime, period);
+            HasSkipped = true;
+            return base.CreateTimer(callback, state, TimeSpan.Zero, period);
+        }
+    }
+}
