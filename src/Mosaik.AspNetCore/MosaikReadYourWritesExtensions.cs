@@ -1,11 +1,14 @@
 using Microsoft.AspNetCore.Authorization;
 using Microsoft.AspNetCore.Builder;
+using Microsoft.AspNetCore.Components.Server.Circuits;
 using Microsoft.AspNetCore.Diagnostics;
 using Microsoft.AspNetCore.Hosting;
 using Microsoft.AspNetCore.Routing;
 using Microsoft.AspNetCore.SignalR;
+using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.Options;
 using Mosaik.AspNetCore;
+using Mosaik.AspNetCore.Errors;
 using Mosaik.AspNetCore.Reads;
 using Mosaik.Collections;
 using Mosaik.Hosting;
@@ -41,6 +44,11 @@ public static class MosaikReadYourWritesExtensions
         var scopes = new RequestReadScopes();
         var hubScopes = new HubReadScopes();
         services.AddSingleton<MatcherPolicy>(scopes);
+        services.AddSingleton(static provider => new BlazorPages(provider));
+        services.AddSingleton<IEndpointAddressScheme<BlazorPages.Page>>(static provider => provider.GetRequiredService<BlazorPages>());
+        services.AddScoped<CircuitHandler>(provider => new CircuitPageTracker(provider, hubScopes));
+        services.PostConfigure<ExceptionHandlerOptions>(ErrorDiagnostics.AddCallback);
+        services.PostConfigure<LoggerFilterOptions>(ErrorDiagnostics.AddLogFilter);
 
         // These services run in the order of their registration. The framework's error pages would otherwise turn the failure into a 500.
         services.Insert(0, ServiceDescriptor.Singleton<IStartupFilter>(scopes));

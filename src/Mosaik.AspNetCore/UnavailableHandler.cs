@@ -52,8 +52,9 @@ internal sealed partial class UnavailableHandler(ILoggerFactory loggers) : IExce
 
         if (HeldResponse.End(context, body) is { } held)
         {
-            if (context.Response.StatusCode != StatusCodes.Status500InternalServerError || !await TryRespondAsync(context, held.Error).ConfigureAwait(false))
-                await held.SendAsync(context.Response).ConfigureAwait(false);
+            held.CorrectStatus();
+            if (!held.IsReplaced || !await TryRespondAsync(context, held.Error).ConfigureAwait(false))
+                await held.SendAsync().ConfigureAwait(false);
         }
         else if (GrpcFailure.Find(context) is { } failure)
         {
@@ -70,8 +71,8 @@ internal sealed partial class UnavailableHandler(ILoggerFactory loggers) : IExce
     /// <summary>Leaves the exception to the application's handlers. <see cref="InvokeAsync"/> then decides whether to send their response.</summary>
     public ValueTask<bool> TryHandleAsync(HttpContext httpContext, Exception exception, CancellationToken cancellationToken)
     {
-        if (FindHandledCause(exception) is not null)
-            HeldResponse.Begin(httpContext, exception);
+        if (FindHandledCause(exception) is { } error)
+            ErrorDiagnostics.Watch(HeldResponse.Begin(httpContext, exception, GetStatus(error)));
         return new(false);
     }
 
@@ -80,17 +81,16 @@ internal sealed partial class UnavailableHandler(ILoggerFactory loggers) : IExce
         if (FindHandledCause(exception) is not { } error || context.Response.HasStarted)
             return false;
         context.Response.Clear();
+        context.Response.StatusCode = GetStatus(error);
         if (error is DuplicateKeyException duplicate)
         {
             LogConflict(_logger, error.Message);
-            context.Response.StatusCode = StatusCodes.Status409Conflict;
             await WriteProblemAsync(context, "Conflict", DescribeDuplicate(duplicate), isSafeToRepeat: null).ConfigureAwait(false);
             return true;
         }
 
         LogRefused(_logger, error.Message);
         var isSafeToRepeat = IsIdempotent(context.Request.Method) || HasNoEffect(error);
-        context.Response.StatusCode = StatusCodes.Status503ServiceUnavailable;
         if (isSafeToRepeat)
             context.Response.Headers.RetryAfter = RetryAfterSeconds;
         await WriteProblemAsync(context, "Service Unavailable", DescribeOutage(isSafeToRepeat), isSafeToRepeat).ConfigureAwait(false);
@@ -106,6 +106,9 @@ internal sealed partial class UnavailableHandler(ILoggerFactory loggers) : IExce
         else if (error is not null)
             failure.SetUnavailable(DescribeOutage(HasNoEffect(error)), HasNoEffect(error));
     }
+
+    private static int GetStatus(MosaikException error) =>
+        error is DuplicateKeyException ? StatusCodes.Status409Conflict : StatusCodes.Status503ServiceUnavailable;
 
     private static bool HasNoEffect(MosaikException error) => error.IsSafeToRepeat && !CallerWrites.HasWritten;
 

@@ -14,7 +14,7 @@ export function exitWithSummary() {
   process.exit(results.failed ? 1 : 0);
 }
 
-/** Starts a replica of tests/Mosaik.Ui.Shop, which is killed when this script exits. */
+/** Starts a replica of tests/Mosaik.Ui.Shop or tests/blazor, which is killed when this script exits. */
 export async function startShop(program, name, settings, environment = 'Production') {
   const all = { Name: name, Listen: '127.0.0.1:0', DataDirectory: `${import.meta.dirname}/${name}`, ...settings };
   const options = ['--urls=http://127.0.0.1:0', `--environment=${environment}`, ...Object.entries(all).map(([key, value]) => `--Mosaik:${key}=${value}`)];

@@ -7,15 +7,33 @@ namespace Mosaik.AspNetCore.Errors;
 /// Keeps the response of the application's exception handlers in memory, until its status shows whether they have recognized the exception.
 /// An error page or a catch-all handler leaves the status at 500, which must not hide that the client can retry.
 /// </summary>
-internal sealed class HeldResponse(Exception error) : StreamResponseBodyFeature(new MemoryStream())
+internal sealed class HeldResponse : StreamResponseBodyFeature
 {
-    public Exception Error => error;
+    private readonly HttpResponse _response;
+    private readonly int _status;
+    private bool _isCorrected;
 
-    public static void Begin(HttpContext context, Exception error)
+    private HeldResponse(HttpResponse response, Exception error, int status)
+        : base(new ObservedStream())
     {
-        var response = new HeldResponse(error);
+        _response = response;
+        _status = status;
+        Error = error;
+        ((ObservedStream)Stream).OnWrite = CorrectStatus;
+    }
+
+    public Exception Error { get; }
+
+    /// <summary>Whether Mosaik's response will be sent instead of this response.</summary>
+    public bool IsReplaced => _isCorrected && _response.StatusCode == _status;
+
+    /// <summary>Holds the response. <paramref name="status"/> is the status that replaces 500.</summary>
+    public static HeldResponse Begin(HttpContext context, Exception error, int status)
+    {
+        var response = new HeldResponse(context.Response, error, status);
         context.Features.Set(response);
         context.Features.Set<IHttpResponseBodyFeature>(response);
+        return response;
     }
 
     /// <summary>Restores the request's real body, and returns the response that was held, if any.</summary>
@@ -28,12 +46,33 @@ internal sealed class HeldResponse(Exception error) : StreamResponseBodyFeature(
         return response;
     }
 
-    public async Task SendAsync(HttpResponse response)
+    /// <summary>Replaces 500 as soon as the handlers have chosen it, so that middleware such as a request log sees the status that the client gets.</summary>
+    public void CorrectStatus()
     {
-        if (response.HasStarted) // middleware that captures response bodies has already copied this body
+        if (_response is not { StatusCode: StatusCodes.Status500InternalServerError, HasStarted: false })
+            return;
+        _response.StatusCode = _status;
+        _isCorrected = true;
+    }
+
+    public async Task SendAsync()
+    {
+        if (_response.HasStarted) // middleware that captures response bodies has already copied this body
             return;
         await CompleteAsync().ConfigureAwait(false); // flushes what the handlers have left in the writer
         if (((MemoryStream)Stream).ToArray() is [_, ..] bytes) // some statuses forbid even an empty write
-            await response.Body.WriteAsync(bytes, CancellationToken.None).ConfigureAwait(false);
+            await _response.Body.WriteAsync(bytes, CancellationToken.None).ConfigureAwait(false);
+    }
+
+    private sealed class ObservedStream : MemoryStream
+    {
+        public Action? OnWrite { get; set; }
+
+        // In a derived class, MemoryStream's other overloads call this method.
+        public override void Write(byte[] buffer, int offset, int count)
+        {
+            OnWrite?.Invoke();
+            base.Write(buffer, offset, count);
+        }
     }
 }

@@ -1,6 +1,7 @@
 using System.Collections.Concurrent;
 using System.Runtime.CompilerServices;
 using Microsoft.AspNetCore.Builder;
+using Microsoft.AspNetCore.Components.Endpoints;
 using Microsoft.AspNetCore.Hosting;
 using Microsoft.AspNetCore.Http;
 using Microsoft.AspNetCore.Routing;
@@ -39,6 +40,8 @@ internal sealed class RequestReadScopes : MatcherPolicy, IEndpointSelectorPolicy
             if (!candidates.IsValidCandidate(i) || ReadScope.Current is not { } scope)
                 continue;
             var endpoint = candidates[i].Endpoint;
+            if (endpoint.Metadata.GetMetadata<ComponentTypeMetadata>() is not null)
+                RenderedPath.Send(httpContext);
             var isExempt = endpoint.Metadata.GetMetadata<AllowStaleReadsAttribute>() is not null;
             return scope.PrepareAsync(isExempt ? null : _endpointProfiles.GetValue(endpoint, static _ => new()), httpContext.RequestAborted);
         }

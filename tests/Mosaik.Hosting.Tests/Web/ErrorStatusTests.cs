@@ -1,5 +1,6 @@
 using System.Net;
 using System.Text;
+using System.Threading.Channels;
 using Grpc.AspNetCore.Server.Model;
 using Grpc.Core;
 using Grpc.Net.Client;
@@ -9,6 +10,7 @@ using Microsoft.AspNetCore.Hosting;
 using Microsoft.AspNetCore.Http;
 using Microsoft.AspNetCore.Server.Kestrel.Core;
 using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Extensions.Logging;
 using Mosaik.Collections;
 using Mosaik.Primitives;
 using Mosaik.Testing;
@@ -59,6 +61,45 @@ public sealed class ErrorStatusTests
             using var response = await client.GetAsync(new Uri($"{app.Urls.Single()}/throw/{name}"));
             Assert.Equal((name, status), (name, (int)response.StatusCode));
             Assert.Contains(text, await response.Content.ReadAsStringAsync(), StringComparison.Ordinal);
+        }
+    }
+
+    [Theory, InlineData("problem"), InlineData("no body"), InlineData("delegate"), InlineData("page"), InlineData("report all"), InlineData("muted")]
+    public async Task The_logs_show_the_status_that_the_client_gets(string style)
+    {
+        using var log = new CapturedLog();
+        var statuses = Channel.CreateUnbounded<int>();
+        var builder = CreateBuilder(HttpProtocols.Http1);
+        builder.Logging.AddProvider(log).AddFilter("Microsoft.*Middleware", style == "muted" ? LogLevel.None : LogLevel.Error).AddFilter("Microsoft", LogLevel.Warning);
+        builder.AddMosaikCluster("shop").UseReadYourWrites();
+        builder.Services.AddProblemDetails();
+        if (style == "report all")
+            builder.Services.AddExceptionHandler(static options => options.SuppressDiagnosticsCallback = static _ => false);
+        await using var app = builder.Build();
+        app.Use(async (context, next) =>
+        {
+            await next(context);
+            statuses.Writer.TryWrite(context.Response.StatusCode);
+        });
+        _ = style switch
+        {
+            "delegate" => app.UseExceptionHandler(static errors => errors.Run(static context => Results.Problem().ExecuteAsync(context))),
+            "page" => app.UseExceptionHandler("/error", createScopeForErrors: true),
+            _ => app.UseExceptionHandler(),
+        };
+        app.Map("/error", static () => "error page");
+        app.MapGet("/throw/{name}", static void (string name) => throw CreateError(name));
+        await app.StartAsync();
+
+        using var client = new HttpClient();
+        client.DefaultRequestHeaders.Accept.ParseAdd(style == "no body" ? "text/html" : "*/*");
+        foreach (var (name, status) in ((string, int)[])[("duplicate", 409), ("refused", 503), ("bug", 500)])
+        {
+            log.Warnings.Clear();
+            using var response = await client.GetAsync(new Uri($"{app.Urls.Single()}/throw/{name}"));
+            Assert.Equal((status, status), ((int)response.StatusCode, await statuses.Reader.ReadAsync()));
+            var isReported = style == "report all" || (name == "bug" && style != "muted");
+            Assert.Equal((name, isReported), (name, log.Warnings.Any(static line => line.Contains("unhandled exception", StringComparison.Ordinal))));
         }
     }
 
