@@ -22,7 +22,7 @@ internal static class Cli
                                                                 the same for the world raft/<n>/<safety>/<faults>
         replay <world> <seed> [--plan <p>] [--until <step>] [--log]
                                                                 runs one seed again
-        determinism <world> [--seeds <n>] [--from <seed>]       runs each seed twice here and once in another process
+        determinism <world> [--seeds <n>] [--from <seed>]       runs each seed here and in another process
         traces <world|all> <from> <n>                           prints what that one compares
         mutants plant <tree> <list> <catalogues>                plants bugs into a copy of the source (eng/mutation/run)
         mutants run <list> <known> [--seeds <n>] [--from <seed>] [--threads <t>] [--worlds <w,w>] [--record]

@@ -1,6 +1,8 @@
+using Mosaik.Simulation.Mutants;
+
 namespace Mosaik.Simulation;
 
-/// <summary>Seeds that have failed. <c>run all</c> includes them. Add a seed here when you fix its failure.</summary>
+/// <summary>Seeds that have failed, or have detected a mutant. <c>run all</c> includes them. Add a seed here when you fix its failure.</summary>
 internal static class RegressionSeeds
 {
     private static readonly (string World, ulong[] Seeds)[] ByWorld =
@@ -22,8 +24,18 @@ internal static class RegressionSeeds
         ("collections/splits", [0x4aa21, 0x2dc7e64, 0x7a636, 0x7b47f]),
     ];
 
-    public static IEnumerable<WorldTally> Tallies() =>
-        from row in ByWorld
-        from seed in row.Seeds
-        select new WorldTally(Worlds.Find(row.World) ?? throw new InvalidOperationException($"There is no world '{row.World}'."), seed, 1);
+    /// <summary>Returns one tally for each seed that the given tallies do not run.</summary>
+    public static IEnumerable<WorldTally> Except(WorldTally[] tallies) =>
+        from run in ByWorld.SelectMany(static row => row.Seeds.Select(seed => (row.World, Seed: seed))).Union(ReadSeedsOfMutants())
+        where !Array.Exists(tallies, tally => tally.Includes(run.World, run.Seed))
+        select new WorldTally(Worlds.Find(run.World) ?? throw new InvalidOperationException($"There is no world '{run.World}'."), run.Seed, 1);
+
+    // The slowest seeds come first, so that no thread runs alone at the end.
+    private static IEnumerable<(string World, ulong Seed)> ReadSeedsOfMutants()
+    {
+        var path = Path.Combine(AppContext.BaseDirectory, "Mutants", "seeds.txt");
+        return KnownSeed.ReadAll(path) is { Count: > 0 } known
+            ? known.Values.OrderByDescending(static run => run.Milliseconds).Select(static run => (run.World, run.Seed))
+            : throw new InvalidOperationException($"{path} is missing or empty. Build the simulator again.");
+    }
 }

@@ -17,18 +17,16 @@ internal static class Runner
     /// </summary>
     public static int RunAll(ulong from, int count, int threads)
     {
-        WorldTally[] worlds = [.. Worlds.All.Select(world => new WorldTally(world, from, world.SeedsAmongAll(count)))];
-        if (Array.Find(worlds, static world => world.Count == 0) is { } unused)
-            throw new InvalidOperationException($"The world {unused.World.Name} would get no seed.");
-        WorldTally[] all = [.. worlds, .. RegressionSeeds.Tallies()];
-        var replays = new int[worlds.Length];
+        if (Worlds.All.FirstOrDefault(world => world.SeedsAmongAll(count) == 0) is { } unused)
+            throw new InvalidOperationException($"The world {unused.Name} would get no seed.");
         var replayedSeeds = Math.Clamp(count / SeedsPerReplay, 1, MaxReplayedSeeds);
+        WorldTally[] worlds = [.. Worlds.All.Select(world => new WorldTally(world, from, Math.Max(world.SeedsAmongAll(count), replayedSeeds), replayedSeeds))];
+        WorldTally[] all = [.. worlds, .. RegressionSeeds.Except(worlds)];
 
         // One other process replays all worlds, because a process per world would spend most of its time in the JIT compiler.
-        var otherTraces = new Lazy<string[]>(() => GetTracesFromOtherProcess("all", from, replayedSeeds));
-        Workers.Run(threads, all.SelectMany(static world => Seeds(world))
-            .Prepend(() => _ = otherTraces.Value)
-            .Concat(worlds.Select((world, i) => (Action)(() => replays[i] = CompareTraces(world.World, from, replayedSeeds, [.. otherTraces.Value.Skip(i * replayedSeeds)])))));
+        string[] otherTraces = [];
+        Workers.Run(threads, all.SelectMany(static world => Seeds(world)).Prepend(() => otherTraces = GetTracesFromOtherProcess("all", from, replayedSeeds)));
+        int[] replays = [.. worlds.Select((world, i) => CompareTraces(world.World, from, world.TraceHashes, [.. otherTraces.Skip(i * replayedSeeds)]))];
         foreach (var world in worlds)
             Console.WriteLine(world);
         Console.WriteLine("Seeds per world, with regression seeds: " + string.Join(", ", all.GroupBy(static tally => tally.World.Name, StringComparer.Ordinal)
@@ -74,36 +72,42 @@ internal static class Runner
             Console.WriteLine(Describe(world, result));
         Console.WriteLine(string.Create(CultureInfo.InvariantCulture,
             $"seed=0x{seed:x} steps={result.Steps} t={result.VirtualTime.TotalSeconds:f3}s faults: {result.Faults}"));
-        Console.WriteLine(TraceLine(result));
+        Console.WriteLine(TraceLine(result.TraceHash));
         return result.Violation is null ? 0 : ViolationExitCode;
     }
 
-    /// <summary>Runs each seed twice in this process and once in another, which has different hash seeds, and compares the traces.</summary>
-    public static int CheckDeterminism(IWorld world, ulong from, int count) =>
-        CompareTraces(world, from, count, GetTracesFromOtherProcess(world.Name, from, count));
-
-    private static int CompareTraces(IWorld world, ulong from, int count, string[] others)
+    /// <summary>Runs each seed in this process and in another, which has different hash seeds, and compares the traces.</summary>
+    public static int CheckDeterminism(IWorld world, ulong from, int count)
     {
-        for (var i = 0; i < count; i++)
+        var tally = new WorldTally(world, from, count, tracedCount: count);
+        Workers.Run(threads: 1, Seeds(tally));
+        return CompareTraces(world, from, tally.TraceHashes, GetTracesFromOtherProcess(world.Name, from, count));
+    }
+
+    private static int CompareTraces(IWorld world, ulong from, ulong[] hashes, string[] others)
+    {
+        for (var i = 0; i < hashes.Length; i++)
         {
-            var seed = from + (ulong)i;
-            var first = TraceLine(world.Run(seed, RunOptions.Default));
-            var second = TraceLine(world.Run(seed, RunOptions.Default));
+            var own = TraceLine(hashes[i]);
             var other = others.ElementAtOrDefault(i);
-            if (first == second && second == other)
+            if (own == other)
                 continue;
-            Console.WriteLine($"NONDETERMINISM world={world.Name} seed=0x{seed:x}: {first} / {second} / {other} (other process)");
+            Console.WriteLine($"NONDETERMINISM world={world.Name} seed=0x{from + (ulong)i:x}: {own} / {other} (other process)");
             return NondeterminismExitCode;
         }
-        Console.WriteLine($"world={world.Name} seeds={count}: every trace is the same three times");
+        Console.WriteLine($"world={world.Name} seeds={hashes.Length}: every trace is the same in another process");
         return 0;
     }
 
     /// <summary>Prints the traces of seeds, one a line, for the process that compares them.</summary>
     public static int PrintTraces(IWorld world, ulong from, int count)
     {
-        for (var i = 0; i < count; i++)
-            Console.WriteLine(TraceLine(world.Run(from + (ulong)i, RunOptions.Default)));
+        // The comparing process runs the seeds in ascending order, so this order reveals state that one run leaves for the next.
+        var hashes = new ulong[count];
+        for (var i = count - 1; i >= 0; i--)
+            hashes[i] = world.Run(from + (ulong)i, RunOptions.Default).TraceHash;
+        foreach (var hash in hashes)
+            Console.WriteLine(TraceLine(hash));
         return 0;
     }
 
@@ -132,7 +136,7 @@ internal static class Runner
             + $"peak={self.PeakWorkingSet64 / 1_000_000} MB");
     }
 
-    private static string TraceLine(RunResult result) => $"trace {result.TraceHash:x16}";
+    private static string TraceLine(ulong hash) => $"trace {hash:x16}";
 
     private static string[] GetTracesFromOtherProcess(string world, ulong from, int count)
     {

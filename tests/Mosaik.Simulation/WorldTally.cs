@@ -4,7 +4,7 @@ using System.Globalization;
 namespace Mosaik.Simulation;
 
 /// <summary>Aggregates the results of one world's seeds across threads.</summary>
-internal sealed class WorldTally(IWorld world, ulong from, int count)
+internal sealed class WorldTally(IWorld world, ulong from, int count, int tracedCount = 0)
 {
     private const int FailuresPrinted = 10;
     private readonly Lock _gate = new();
@@ -18,8 +18,13 @@ internal sealed class WorldTally(IWorld world, ulong from, int count)
     /// <summary>How many seeds are to be run.</summary>
     public int Count => count;
 
-    /// <summary>How many of them have broken an invariant.</summary>
+    /// <summary>The trace hashes of the first seeds, for the check of determinism.</summary>
+    public ulong[] TraceHashes { get; } = new ulong[tracedCount];
+
+    /// <summary>How many seeds have broken an invariant.</summary>
     public long Violations { get; private set; }
+
+    public bool Includes(string name, ulong seed) => name == world.Name && seed >= from && seed - from < (ulong)count;
 
     /// <summary>Runs one seed.</summary>
     /// <param name="index">The zero-based offset from the first seed.</param>
@@ -32,6 +37,8 @@ internal sealed class WorldTally(IWorld world, ulong from, int count)
         lock (_gate)
         {
             seen?.Invoke(result, watch.Elapsed);
+            if (index < TraceHashes.Length)
+                TraceHashes[index] = result.TraceHash;
             _faults.Add(result.Faults);
             _steps += result.Steps;
             _virtualTime += result.VirtualTime;

@@ -46,7 +46,7 @@ internal sealed class MutantRunner
         Console.WriteLine($"{"",-4} {"mutant",-34} {"rule",-22} {"seeds",6} {"time",7}  invariant and world");
         Workers.Run(threads, new MutantRunner(mutantSwitch, all).Work());
         var found = all.FindAll(static s => s.DetectingSeed is not null);
-        found = [.. found.Except(FailingWithoutMutant(found.Where(s => records || !s.WasKnown), threads))];
+        found = [.. found.Except(FailingWithoutMutant(found, threads))];
         if (records)
         {
             KnownSeed.WriteAll(known, found
