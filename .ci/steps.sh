@@ -52,6 +52,7 @@ long_step fill-memory        clusters    code    clone,release            eng/sc
 long_step drill              clusters    code    clone,release            eng/scenarios/drill
 long_step kill-forwarders    mixed       code    clone,release            eng/scenarios/kill-forwarders
 long_step dashboard          mixed       code    clone,release            eng/scenarios/dashboard-application
+long_step blazor             mixed       code    clone,release            eng/scenarios/blazor
 long_step hosts              mixed       code    clone,release            eng/scenarios/multiple-hosts
 long_step containers         mixed       tree    clone,release            eng/scenarios/containers
 long_step windows            mixed       tree    clone,release            eng/platforms/windows
