@@ -11,15 +11,21 @@ public abstract class TpccReplica : INodeRole
     /// <summary>The names of the details. Orders and payments are totals since the load, and the others belong to one measurement.</summary>
     public const string Orders = "orders", Payments = "payments", Runs = "runs", Commits = "commits";
 
+    /// <summary>The variant that divides about the same amount of data among four warehouses.</summary>
+    public const string FourWarehouses = "terminals=48,warehouses=4";
+
     private long _orders, _payments, _runs, _commits;
 
     /// <summary>What the numbers of items, customers and orders are divided by.</summary>
     protected int Divisor { get; private set; }
 
+    protected int Warehouses { get; private set; }
+
     public async Task<NodeReady> StartAsync(NodeStart start)
     {
         ArgumentNullException.ThrowIfNull(start);
-        Divisor = start.Variant.EndsWith(",small", StringComparison.Ordinal) ? 20 : 1;
+        Warehouses = start.Variant == FourWarehouses ? 4 : 1;
+        Divisor = start.Variant.EndsWith(",small", StringComparison.Ordinal) ? 20 : Warehouses;
         await OpenAsync(start);
         return new NodeReady(start.Address, "");
     }

@@ -16,6 +16,7 @@ internal sealed class PostgresTpccReplica : TpccReplica
     {
         using var script = new StreamReader(typeof(PostgresTpccReplica).Assembly.GetManifestResourceStream("tpcc.sql")!); // the project embeds it
         await _database.ExecuteAsync((await script.ReadToEndAsync())
+            .Replace(":warehouses", Warehouses.ToString(CultureInfo.InvariantCulture), StringComparison.Ordinal)
             .Replace(":items", (100_000 / Divisor).ToString(CultureInfo.InvariantCulture), StringComparison.Ordinal)
             .Replace(":customers", (3000 / Divisor).ToString(CultureInfo.InvariantCulture), StringComparison.Ordinal));
         await _database.ExecuteAsync("vacuum analyze"); // cannot run inside the script's transaction

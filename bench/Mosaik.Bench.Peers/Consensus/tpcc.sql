@@ -1,18 +1,20 @@
--- Benchmark P4 for PostgreSQL: one warehouse, and the transactions as stored functions at the level read committed.
--- The program replaces the two placeholders with the number of items, and with the number of customers in a district.
+-- Benchmarks P4 and P5 for PostgreSQL: the transactions as stored functions at the level read committed.
+-- The program replaces the placeholders with the numbers of warehouses, of items, and of customers in a district.
 drop schema if exists tpcc cascade;
 create schema tpcc;
 
 create function pick(low int, high int) returns int language sql as 'select low + floor(random() * (high - low + 1))::int';
 create function skewed(mask int, low int, high int, shift int = 123) returns int language sql as
   'select ((pick(0, mask) | pick(low, high)) + shift) % (high - low + 1) + low';
+create function remote(home int) returns int language sql as 'select (home + pick(0, :warehouses - 2)) % :warehouses + 1';
 create function filler(low int, high int) returns text language sql as 'select left(repeat(md5(random()::text), 16), pick(low, high))';
 create function last_name(n int) returns text language plpgsql as $$
 declare s text[] := '{BAR,OUGHT,ABLE,PRI,PRES,ESE,ANTI,CALLY,ATION,EING}';
 begin return s[n / 100 + 1] || s[n / 10 % 10 + 1] || s[n % 10 + 1]; end $$;
 
 create table items as select i, pick(1, 10000) image, filler(14, 24) title, pick(100, 10000) * 0.01 price, filler(26, 50) info from generate_series(1, :items) i;
-create table warehouses as select 1 w, filler(6, 10) title, filler(45, 75) address, pick(0, 2000) * 0.0001 tax, 100.00 * :customers ytd;
+create table warehouses as select w, filler(6, 10) title, filler(45, 75) address, pick(0, 2000) * 0.0001 tax, 100.00 * :customers ytd
+  from generate_series(1, :warehouses) w;
 create table districts as select w, d, filler(6, 10) title, filler(45, 75) address, pick(0, 2000) * 0.0001 tax, 10.00 * :customers ytd, :customers + 1 next_order
   from warehouses, generate_series(1, 10) d;
 create table stock as select w, i, pick(10, 100) quantity, filler(240, 240) district_info, 0 ytd, 0 order_count, 0 remote_count, filler(26, 50) info from warehouses, items;
@@ -57,13 +59,16 @@ begin
   insert into orders values (_w, _d, _o, _c, now(), null, lines, true);
   insert into new_orders values (_w, _d, _o);
   -- The items are sorted, so that two orders cannot deadlock.
-  for l in select skewed(8191, 1, :items) item, pick(1, 10) pieces from generate_series(1, lines) order by 1 loop
+  for l in select skewed(8191, 1, :items) item, pick(1, 10) pieces, case when random() < 0.01 then remote(_w) else _w end supplier
+    from generate_series(1, lines) order by 1, 3 loop
     select price * l.pieces into cost from items where i = l.item;
-    update stock set quantity = quantity - l.pieces + case when quantity - l.pieces >= 10 then 0 else 91 end, ytd = ytd + l.pieces, order_count = order_count + 1
-      where (w, i) = (_w, l.item) returning substr(district_info, _d * 24 - 23, 24) into label;
+    update stock set quantity = quantity - l.pieces + case when quantity - l.pieces >= 10 then 0 else 91 end, ytd = ytd + l.pieces, order_count = order_count + 1,
+      remote_count = remote_count + (l.supplier <> _w)::int
+      where (w, i) = (l.supplier, l.item) returning substr(district_info, _d * 24 - 23, 24) into label;
+    if l.supplier <> _w then update orders set all_local = false where (w, d, o) = (_w, _d, _o); end if;
     _n := _n + 1;
     total := total + cost;
-    insert into order_lines values (_w, _d, _o, _n, l.item, _w, null, l.pieces, cost, label);
+    insert into order_lines values (_w, _d, _o, _n, l.item, l.supplier, null, l.pieces, cost, label);
   end loop;
   if random() < 0.01 then raise no_data_found; end if;
   return total * (1 - rebate) * (1 + w_tax + d_tax);
@@ -71,13 +76,14 @@ exception when no_data_found then return null;
 end $$;
 
 create function payment(_w int, _d int) returns void language plpgsql as $$
-declare _amount numeric := pick(100, 500000) * 0.01; _cd int := case when random() < 0.15 then pick(1, 10) else _d end; _c int := choose(_w, _cd); w_title text; d_title text;
+declare _amount numeric := pick(100, 500000) * 0.01; is_remote bool := random() < 0.15; _cw int := case when is_remote then remote(_w) else _w end;
+  _cd int := case when is_remote then pick(1, 10) else _d end; _c int := choose(_cw, _cd); w_title text; d_title text;
 begin
   update warehouses set ytd = ytd + _amount where w = _w returning title into w_title;
   update districts set ytd = ytd + _amount where (w, d) = (_w, _d) returning title into d_title;
   update customers set balance = balance - _amount, ytd_payment = ytd_payment + _amount, payment_count = payment_count + 1,
-    info = case when credit = 'BC' then left(concat_ws(' ', _c, _cd, _w, _d, _w, _amount, info), 500) else info end where (w, d, c) = (_w, _cd, _c);
-  insert into history values (_w, _cd, _c, _w, _d, now(), _amount, w_title || '    ' || d_title);
+    info = case when credit = 'BC' then left(concat_ws(' ', _c, _cd, _cw, _d, _w, _amount, info), 500) else info end where (w, d, c) = (_cw, _cd, _c);
+  insert into history values (_cw, _cd, _c, _w, _d, now(), _amount, w_title || '    ' || d_title);
 end $$;
 
 create function delivery(_w int) returns void language plpgsql as $$
@@ -109,13 +115,13 @@ begin
 end $$;
 
 create function mix() returns text language plpgsql as $$
-declare roll int := pick(0, 99); district int := pick(1, 10);
+declare roll int := pick(0, 99); home int := pick(1, :warehouses); district int := pick(1, 10);
 begin
-  if roll < 45 then return case when new_order(1, district) is null then 'rolled back' else 'ordered' end;
-  elsif roll < 88 then perform payment(1, district); return 'paid';
-  elsif roll < 92 then perform delivery(1); return 'delivered';
-  elsif roll < 96 then perform order_status(1, district);
-  else perform stock_level(1, district);
+  if roll < 45 then return case when new_order(home, district) is null then 'rolled back' else 'ordered' end;
+  elsif roll < 88 then perform payment(home, district); return 'paid';
+  elsif roll < 92 then perform delivery(home); return 'delivered';
+  elsif roll < 96 then perform order_status(home, district);
+  else perform stock_level(home, district);
   end if;
   return 'read';
 end $$;
@@ -139,14 +145,14 @@ with order_facts as (
     left join (select w, d, c, sum(delivered_amount) bought from order_facts group by w, d, c) purchases using (w, d, c)
     left join (select cw w, cd d, c, sum(amount) paid from history group by cw, cd, c) payments using (w, d, c)
 )
-select '1', ytd = (select sum(ytd) from districts) from warehouses
+select '1', ytd = (select sum(ytd) from districts where w = warehouses.w) from warehouses
 union select '2', next_order - 1 = last_order and coalesce(last_open, last_order) = last_order from district_facts
 union select '3', open_count is null or last_open - first_open + 1 = open_count from district_facts
 union select '4', line_count = lines from district_facts
 union select '5', (carrier is null) = (is_open is not null) from order_facts
 union select '6', line_count = lines from order_facts
 union select '7', delivered_lines = case when carrier is null then 0 else lines end from order_facts
-union select '8', ytd = (select sum(amount) from history) from warehouses
+union select '8', ytd = (select sum(amount) from history where w = warehouses.w) from warehouses
 union select '9', ytd = paid from district_facts
 union select '10', balance = bought - paid from customer_facts
 union select '11', order_count - coalesce(open_count, 0) = :customers * 7 / 10 + deliveries from district_facts

@@ -27,7 +27,7 @@ internal static class Catalog
     [
         X1(), Q1(), Q2(), .. ColdStartWorkloads.All, .. StreamWorkloads.All, .. GroupWorkloads.All, .. CollectionWorkloads.All,
         .. DiskWorkloads.All, .. TableWorkloads.All, .. WebWorkloads.All,
-        .. JobWorkloads.All, ApplicationWorkload.Create(), .. RealWorldWorkloads.Create(), TpccWorkload.Create(),
+        .. JobWorkloads.All, ApplicationWorkload.Create(), .. RealWorldWorkloads.Create(), TpccWorkload.Create(), TpccWorkload.CreateWithFourWarehouses(),
     ];
 
     private static Workload X1() => new(

@@ -11,7 +11,7 @@ internal sealed class CompanyReplica : TpccReplica
     private Company _company = null!; // OpenAsync sets the field
     private Terminal _terminal = null!; // OpenAsync sets the field
 
-    private Scale Scale => new(Divisor);
+    private Scale Scale => new(Divisor, Warehouses);
 
     public override async ValueTask DisposeAsync()
     {
@@ -49,7 +49,7 @@ internal sealed class CompanyReplica : TpccReplica
 
     protected override async Task<(IEnumerable<string> Violated, long Orders, long Payments)> CheckAsync()
     {
-        var (snapshot, initial) = (await _company.GetSnapshotAsync(), Scale.Districts * Scale.Customers);
+        var (snapshot, initial) = (await _company.GetSnapshotAsync(), Warehouses * Scale.Districts * Scale.Customers);
         return (Conditions.FindViolations(_company, snapshot, Scale), snapshot.Of(_company.Orders).Count - initial, snapshot.Of(_company.History).Count - initial);
     }
 }

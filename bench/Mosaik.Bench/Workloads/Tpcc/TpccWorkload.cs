@@ -2,7 +2,7 @@ using Mosaik.Bench.Contracts;
 
 namespace Mosaik.Bench.Workloads.Tpcc;
 
-/// <summary>Defines benchmark P4: a workload derived from TPC-C, compared with stored functions in PostgreSQL with two standbys.</summary>
+/// <summary>Defines benchmarks P4 and P5: a workload derived from TPC-C, compared with stored functions in PostgreSQL with two standbys.</summary>
 internal static class TpccWorkload
 {
     private const string Many = "terminals=48", Few = "terminals=3", Small = "terminals=48,small";
@@ -18,6 +18,18 @@ internal static class TpccWorkload
             Peers = variant => [() => variant == Small ? smallPostgres : postgres],
             Targets = static (variant, _) => variant switch { Many => new Target(1.3, 5), Few => new Target(0.8, 2), _ => null },
             CloseSharedProcessesAsync = () => Task.WhenAll(mosaik.CloseAsync(), postgres.CloseAsync(), smallMosaik.CloseAsync(), smallPostgres.CloseAsync()),
+        };
+    }
+
+    public static Workload CreateWithFourWarehouses()
+    {
+        TpccSide mosaik = CreateSide("mosaik", TpccReplica.FourWarehouses), postgres = CreateSide("postgres", TpccReplica.FourWarehouses);
+        return new("P5", "like P4, with four warehouses of a quarter of the size", "rate", [TpccReplica.FourWarehouses], 3, [Placement.Free])
+        {
+            Ours = _ => mosaik,
+            Peers = _ => [() => postgres],
+            Targets = static (_, _) => null,
+            CloseSharedProcessesAsync = () => Task.WhenAll(mosaik.CloseAsync(), postgres.CloseAsync()),
         };
     }
 

@@ -1,10 +1,11 @@
 namespace Mosaik.Bench.Workloads.Tpcc.Wholesale;
 
-/// <summary>The size of the only warehouse.</summary>
+/// <summary>The size of the company.</summary>
 /// <param name="Divisor">Divides the numbers of items, customers and orders that TPC-C prescribes.</param>
-internal sealed record Scale(int Divisor)
+/// <param name="Warehouses">The number of warehouses.</param>
+internal sealed record Scale(int Divisor, int Warehouses = 1)
 {
-    public const int WarehouseId = 1, Districts = 10;
+    public const int Districts = 10;
 
     public int Items => 100_000 / Divisor;
 
