@@ -3,6 +3,7 @@
 //   Mosaik.EndToEnd.Member NETWORK REPLICAS KEY [PEER]
 //   Mosaik.EndToEnd.Member table NAME CHECKPOINT [PEER...]     (see TableMember)
 //   Mosaik.EndToEnd.Member forward NETWORK LISTEN PEER         (see Forwarder)
+//   Mosaik.EndToEnd.Member contend NAME DIRECTORY [PEER...]    (see ContendingMember)
 //
 // eng/compat also builds this file against the released version.
 // MEMBER_DATA in the environment names its data directory.
@@ -30,6 +31,12 @@ if (args is ["table", var tableMember, var checkpoint, .. var tablePeers])
 if (args is ["forward", var networkName, var listen, var contact])
 {
     await Forwarder.RunAsync(networkName, listen, contact);
+    return;
+}
+
+if (args is ["contend", var contender, var directory, .. var rivals])
+{
+    await ContendingMember.RunAsync(contender, directory, rivals);
     return;
 }
 #endif

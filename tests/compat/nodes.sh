@@ -2,6 +2,7 @@
 # - Every release: discovery, streams and a map both ways, mixed groups, and an upgrade with a rollback.
 #   107d35a8 has no data directories, and so no upgrade of durable replicas.
 # - The releases with tables also: rolling updates both ways with a table and a queue under load, and their directories and backups.
+# - The releases with databases also: a rolling update and a rollback while transactions contend for hot rows.
 # - 33af922e also: a rolling update and a rollback while a Rust 0.4 node tries to join (eng/scenarios/rust-rollback).
 # - 7419e619, which has no feature levels: it blocks a level, and is refused after the activation.
 without_rust_4=33af922e without_levels=7419e619 service=Mosaik.EndToEnd.Service
@@ -94,6 +95,38 @@ group() {
     [ "$(grep -h '^all ' "$dir"/[123].out | sort -u | wc -l)" -eq 1 ]
 }
 
+has_sold() { [ "$(grep -c '^ack ' "$dir/$1.out")" -ge "$2" ]; }
+
+# start_contender NUMBER DIRECTORY: starts or restarts one of three replicas, with the program in that directory.
+start_contender() {
+    local peers
+    peers=$(sed -n 's/^address //p' "$dir"/[123].out)
+    dotnet "$2/Mosaik.EndToEnd.Member.dll" contend "$1" "$dir/shop/$1" $peers >"$dir/$1.out" 2>>"$dir/$1.err" &
+    pids[$1]=$!
+    until_ grep -q '^address ' "$dir/$1.out"
+}
+
+stop_contender() { kill "${pids[$1]}" && wait "${pids[$1]}" && cat "$dir/$1.out" >>"$dir/all.out" && : >"$dir/$1.out"; }
+
+all_sell() {
+    local i
+    for i in 1 2 3; do until_ has_sold $i $(($(grep -c '^ack ' "$dir/$i.out") + 400)) || return 1; done
+}
+
+# Three replicas roll to this version and back. Each must progress in every mix, and the acknowledged ids must have no gap or duplicate.
+contend() {
+    local current=$new/Mosaik.EndToEnd.Member/release former=$dir/shop/program program i
+    rm -rf "$dir/shop" && mkdir "$dir/shop" && touch "$dir"/{1,2,3}.out
+    cp -rL "$current" "$former" && cp "$old"/Mosaik/release/Mosaik*.dll "$former" || return 1
+    for i in 1 2 3; do start_contender $i "$former" || return 1; done
+    for program in "$current" "$former"; do
+        for i in 1 2 3; do all_sell && stop_contender $i && start_contender $i "$program" || return 1; done
+    done
+    all_sell && touch "$dir/shop/stop" || return 1
+    for i in 1 2 3; do until_ grep -q '^stopped' "$dir/$i.out" || return 1; done
+    sed -n 's/^ack //p' "$dir"/{all,1,2,3}.out | sort -n | awk '$1 != NR { exit 1 }'
+}
+
 streams() {
     stream "$old" "$new"; verdict 'streams: released -> this' $?
     stream "$new" "$old"; verdict 'streams: this -> released' $?
@@ -136,5 +169,6 @@ run_nodes() {
     members
     [ "$1" != $without_rust_4 ] || beside_rust
     [ ! -d "$old/$service" ] || deployed 'durable replicas: upgrade and rollback' An_upgrade_and_a_rollback_lose_no_write
+    [ ! -e "$releases/$1/src/Mosaik/Tables/Database.cs" ] || { contend; verdict 'contended transactions: upgrade and rollback' $?; }
     ! has_tables || deployed 'directories and backups' Released_directories_and_backups_open_whole
 }
