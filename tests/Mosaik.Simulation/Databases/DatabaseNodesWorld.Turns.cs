@@ -24,7 +24,7 @@ internal sealed partial class DatabaseNodesWorld
         Transports.Links.Default = Links(TimeSpan.FromMilliseconds(2), 0);
         var databases = await DeployAsync(OpenNew);
         var usesSequence = _random.OneIn(2);
-        for (var round = 0; round < 20 && !databases.TrueForAll(static database => database.Driver.Contention.ShouldDefer()); round++)
+        for (var round = 0; round < 20 && !databases.TrueForAll(static database => database.Driver.Scheduler.DefersTransactions); round++)
             await RunCallersAsync(databases, calls: 150, isDisturbed: false);
 
         // The third node is idle at first, so it must pass its turn.

@@ -21,7 +21,7 @@ public sealed class DatabaseTurnTests : IDisposable
             for (var shop = shops[caller % shops.Count]; !isDone;)
                 await shop.TransactAsync(t => t.Set(shop.Rows, 0, t.GetRequired(shop.Rows, 0) + 1));
         }));
-        while (!shops.TrueForAll(static shop => shop.Driver.Contention.ShouldDefer()))
+        while (!shops.TrueForAll(static shop => shop.Driver.Scheduler.DefersTransactions))
             await _world.DelayAsync(TimeSpan.FromMilliseconds(10));
 
         // All functions capture the same variable, which changes as soon as a call has returned its task.

@@ -56,7 +56,7 @@ internal sealed class TableDriver
         _logger = logger;
         SessionId = context.Random.NextUInt64() | 1; // never 0, which marks a row without an owner
         Writer = new TableWriter(this, instance, context);
-        Contention = new ContentionManager(this, context, isDatabase: instance.Definition.Type is DatabaseKind);
+        Scheduler = new TransactionScheduler(this, context, isDatabase: instance.Definition.Type is DatabaseKind);
         Outbox = new TableOutboxStore(this, instance, services, logger);
         Schemas = instance.Definition.Type is DatabaseKind ? new SchemaRegistry(instance, logger) : null;
         _core = CreateCore();
@@ -77,8 +77,7 @@ internal sealed class TableDriver
 
     public TableWriter Writer { get; }
 
-    /// <summary>Orders the retries of conflicting transactions, to reduce starvation.</summary>
-    public ContentionManager Contention { get; }
+    public TransactionScheduler Scheduler { get; }
 
     public TableOutboxStore Outbox { get; }
 
@@ -173,7 +172,8 @@ internal sealed class TableDriver
 
         if (state is not null)
             Schemas?.Publish(state, rowCount, isReplacement: false);
-        Contention.OnStatePublished();
+        using (Scheduler.Enter(out var scheduler))
+            scheduler.OnStatePublished(_context.Now);
         if (writerMayHaveWork)
             Writer.Wake();
     }
@@ -340,9 +340,21 @@ internal sealed class TableDriver
     private TableCore CreateCore() => new(Limits, IsDatabase)
     {
         ValuesToShareWithLog = CopiedValues,
-        OnRejected = (session, proposal, condition) => Contention.OnTransactionRejected(session, proposal, condition, Writer.LastCommitLatency),
-        OnRetryFinished = Contention.OnRetryFinished,
-        OnRetriesApplied = Contention.OnRetriesApplied,
+        OnRejected = (session, proposal, condition) =>
+        {
+            using (Scheduler.Enter(out var scheduler))
+                scheduler.OnRejected(session, proposal, condition, Writer.LastCommitLatency, _context.Now);
+        },
+        OnRetryFinished = (session, proposal) =>
+        {
+            using (Scheduler.Enter(out var scheduler))
+                scheduler.OnRetryFinished(session, proposal);
+        },
+        OnRetriesApplied = (session, tally, revision) =>
+        {
+            using (Scheduler.Enter(out var scheduler))
+                scheduler.OnRetriesApplied(session, tally, revision);
+        },
         OnExpirationScheduled = (revision, isRelative) => _expiration.Ttls.OnExpirationScheduled(revision, isRelative, _core.Time, _context.Now),
     };
 

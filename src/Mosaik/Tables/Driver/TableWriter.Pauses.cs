@@ -6,11 +6,11 @@ namespace Mosaik.Tables.Driver;
 
 // Holds back the writes that would make a starving transaction conflict again. A plain write has no attempts between which it could pause, so
 // it pauses here, in front of the lanes. Later writes to its table wait behind it, which keeps the order of the calls. Only retries overtake it,
-// because their calls are older. A call waits for one starving transaction, so the pause of the ContentionManager bounds its delay.
+// because their calls are older. A call waits for one starving transaction, so that transaction's pause bounds its delay.
 // A call also pauses while earlier transactions are deferred, because those may write the same rows.
 internal sealed partial class TableWriter
 {
-    private readonly Queue<(PendingCall Call, ContentionManager.PauseCause? Cause)> _pausedCalls = [];
+    private readonly Queue<(PendingCall Call, Pause? Cause)> _pausedCalls = [];
     private readonly Dictionary<ulong, PendingCall> _lastPausedCalls = []; // by table id, which is 0 in a standalone table
     private readonly Dictionary<PendingCall, Completion> _resumptions = [];
     private PendingCall? _lastPausedCall;
@@ -38,7 +38,9 @@ internal sealed partial class TableWriter
         var proposal = call.CombinedProposal;
         if (proposal.Conflicts > 0 || call.Chain is not null || IsClosed)
             return false;
-        var cause = driver.Contention.FindPauseCause(TableState.FromPublishedState(instance.PublishedState), proposal, WakeSignal);
+        Pause? cause;
+        using (driver.Scheduler.Enter(out var core))
+            cause = core.OnWrite(TableState.FromPublishedState(instance.PublishedState), proposal, Context.Now);
         if (cause is null && !FollowsPausedCall(proposal))
             return false;
         _pausedCalls.Enqueue((_lastPausedCall = call, cause));

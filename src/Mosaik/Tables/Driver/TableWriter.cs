@@ -75,8 +75,8 @@ internal sealed partial class TableWriter(TableDriver driver, CollectionInstance
     {
         var hasRevisions = Array.Exists(proposal.Conditions, static condition => condition.Revision > 0);
         var proposals = chain?.CreateProposals() ?? [proposal];
-        if (driver.Contention.EndTurn(proposal) is { } marker)
-            proposals = [.. proposals, marker];
+        if (proposal.Marker != TurnMarker.None)
+            proposals = [.. proposals, RetryTally.Encode(proposal.Marker)];
         var call = new PendingCall(proposal, chain, proposals, Context.Scheduler, cancellationToken, hasRevisions ? historyDiscarded : default)
         {
             StartedAt = Context.Now,
@@ -230,7 +230,7 @@ internal sealed partial class TableWriter(TableDriver driver, CollectionInstance
             }
 
             bytes += call.CombinedProposal.CountBytes();
-            rows += call.CombinedProposal.CountReadRows() + CountWrittenRows(call.CombinedProposal);
+            rows += call.CombinedProposal.CountReadRows() + TableState.FromPublishedState(instance.PublishedState).CountWrittenRows(call.CombinedProposal);
             var isClear = ReferenceEquals(call.CombinedProposal, ClearSentinel);
             var exceedsLimits = bytes > MaxBatchBytes || rows > TableLimits.MaxTransactionRows;
             var needsNewBatch = exceedsLimits || isClear || clearCall is not null;
@@ -246,20 +246,6 @@ internal sealed partial class TableWriter(TableDriver driver, CollectionInstance
             call.FirstProposalIndex = _batchProposalCount;
             _batchProposalCount += call.ProposalsToSend.Length;
         }
-    }
-
-    // Each row of a small range gets a tombstone. Many range removals in one batch would therefore delay other writes.
-    private long CountWrittenRows(Proposal proposal)
-    {
-        var state = TableState.FromPublishedState(instance.PublishedState);
-        long rows = proposal.Writes.Length;
-        foreach (var write in proposal.Writes)
-        {
-            if (write.Kind == WriteKind.RemoveRange)
-                rows += state.GetTree(state.GetId(write.SortKey)).LocateRange(state.RemovePrefix(write.Range)).Count;
-        }
-
-        return rows;
     }
 
     /// <summary>Canceled and timed-out calls become no-ops, so that the other proposals keep their indexes whichever retry is applied.</summary>

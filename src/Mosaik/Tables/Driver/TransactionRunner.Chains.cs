@@ -1,3 +1,4 @@
+using System.Runtime.CompilerServices;
 using Mosaik.Collections;
 using Mosaik.Groups;
 using Mosaik.Tables.Driver.Databases;
@@ -6,148 +7,112 @@ using Mosaik.Waiting;
 
 namespace Mosaik.Tables.Driver;
 
-// Commits several optimistic transactions on a hot (contended) key in one Raft round trip, instead of letting them conflict and retry.
-// The transactions wait in a local queue, one Waiter each. Running a transaction yields a proposal: its reads (Conditions) and writes.
-// The head of the queue runs the waiting transactions, each on the uncommitted result of the one before, and commits all proposals as one
-// "chain". For example, three increments of a counter at 5 become the chain 5→6, 6→7, 7→8.
-// A waiter that the chain does not commit stays queued, and runs again later.
+// Runs and commits the chains that the scheduler selects. For example, three increments of a counter at 5 become the chain 5→6, 6→7, 7→8.
 internal sealed partial class TransactionRunner
 {
-    /// <summary>
-    /// Wraps a waiting transaction so that the head of its queue can run it, in the waiting caller's execution context. The wrapper returns
-    /// null if the transaction exceeds a limit, was canceled, or cannot be submitted through its own handle now.
-    /// </summary>
-    private Func<RowOverlay, Proposal?> CreateChainedAttempt(Action<TransactionAttempt> function, CancellationToken cancellationToken)
+    /// <summary>Commits an attempt, together with the transactions that can join it. Returns the attempt's revision, or null after a conflict.</summary>
+    [MethodImpl(MethodImplOptions.NoInlining)]
+    private ValueTask<ulong?> CommitAttemptAsync(Call call, Proposal proposal, CancellationToken historyDiscarded)
     {
-        var callerContext = ExecutionContext.Capture();
-        return pending =>
+        SchedulerCore.Round? round = null;
+        if (call is { Queue: not null, State: { } state })
         {
-            Proposal? proposal = null;
-            try
-            {
-                if (callerContext is not null && !cancellationToken.IsCancellationRequested)
-                    ExecutionContext.Run(callerContext, _ => proposal = RunAttempt(function, conflictCount: 0, pending).Proposal, state: null);
-            }
-            catch (TableLimitException)
-            {
-                // The transaction runs again when it reaches the head of the queue, and its caller then gets the exception.
-            }
+            call.CancellationToken.ThrowIfCancellationRequested();
+            using var scope = driver.Scheduler.Enter(out var core);
+            round = core.BeginRound(call, state, proposal, Math.Min(maxCommandBytes, TableWriter.MaxBatchBytes), driver.Writer.LastCommitLatency, context.Now);
+            proposal = proposal with { Marker = core.EndTurn(call) };
+        }
 
-            return cancellationToken.IsCancellationRequested || proposal is null || !MaySubmit(proposal) ? null : proposal;
-        };
-    }
+        if (round is null)
+            return CommitAsync(proposal, chain: null, GetRemainingTime(call), historyDiscarded, call.CancellationToken);
 
-    /// <summary>
-    /// Commits the head of a queue, together with as many of the following transactions as possible. Returns the head's revision, or null
-    /// after a conflict. The other callers get their revisions through <c>Waiter.Turn</c>, the task that they await while queued.
-    /// <paramref name="historyDiscarded"/> is canceled if the table's log is replaced, which invalidates the reads.
-    /// </summary>
-    private ValueTask<ulong?> CommitQueuedAsync(
-        ContentionManager.Waiter headWaiter, TableState state, Proposal proposal, TimeSpan timeout,
-        CancellationToken historyDiscarded, CancellationToken cancellationToken)
-    {
-        cancellationToken.ThrowIfCancellationRequested();
-        var candidates = driver.Contention.GetChainCandidates(headWaiter);
-        var chain = candidates.Length == 0 ? null : TransactionChain.Start(state, headWaiter.Key, proposal, Math.Min(maxCommandBytes, TableWriter.MaxBatchBytes));
-        var chainedWaiters = chain is null ? [] : AppendWaitersToChain(chain, candidates, headWaiter, proposal.Conflicts);
-        if (chain is null || chainedWaiters.Count == 0)
-            return CommitAsync(proposal, chain: null, timeout, historyDiscarded, cancellationToken);
-
-        ContentionManager.Waiter[] callers = [headWaiter, .. chainedWaiters];
-        chain.IsAnyTransactionCanceled = () => Array.Exists(callers, static caller => caller.IsCanceled);
-
-        // Keep the head in the queue until the outcome is known, even if its caller cancels. The next waiter would otherwise run its
-        // transaction again, which could then commit twice.
-        driver.Contention.Retain(headWaiter);
+        // The round outlives a canceled head. Its other members would otherwise run again, and could commit twice.
         var outcome = new Completion<ulong?>(context.Scheduler);
-        _ = CommitChainAsync(); // reports every exception to the callers
-        return outcome.WaitAsync(cancellationToken);
+        _ = RunRoundAsync(round, proposal, outcome, historyDiscarded); // reports every exception to the callers
+        return outcome.WaitAsync(call.CancellationToken);
+    }
 
-        async Task CommitChainAsync()
+    private async Task RunRoundAsync(SchedulerCore.Round round, Proposal first, Completion<ulong?> outcome, CancellationToken historyDiscarded)
+    {
+        var (chain, members, head) = (round.Chain, round.Members, (Call)round.Members[0]);
+        var settledCount = 0;
+        try
         {
-            try
-            {
-                var headRevision = await CommitAllOrFirstAsync().ConfigureAwait(false);
-                if (chain.Duplicate is var (index, refusal) && driver.CreateRefusal(refusal.Outcome) is { } duplicate)
-                    (index == 0 ? outcome : callers[index].Turn).TrySetException(duplicate);
-                outcome.TrySetResult(headRevision);
-                for (var i = 0; i < chainedWaiters.Count; i++)
-                {
-                    if (chain.GetRevision(i + 1) is not { } revision) // position 0 is the head
-                        break;
-                    chainedWaiters[i].Turn.TrySetResult(revision);
-                }
-            }
-            catch (Exception error)
-            {
-                outcome.TrySetException(error);
-                var mayWaitersRetry = error is CollectionOfflineException { Outcome: OfflineOutcome.NotSubmitted }
-                    or QuotaExceededException or ObjectDisposedException; // after any other error, the chain may have been applied
-                if (!mayWaitersRetry)
-                    chainedWaiters.ForEach(chainedWaiter => chainedWaiter.Turn.TrySetException(error));
-            }
-            finally
-            {
-                driver.Contention.LeaveQueue(headWaiter);
-            }
+            FillChain(round);
+            settledCount = members.Count; // after an exception, the chain may have been applied
+            var isDecided = members.Count > 1 && await TryCommitChainAsync(round, first, GetRemainingTime(head), historyDiscarded).ConfigureAwait(false);
+            for (settledCount = 0; settledCount < members.Count && chain.GetRevision(settledCount) is { } revision; settledCount++)
+                ((Call)members[settledCount]).Revision = revision;
+            if (chain.Duplicate is { } refusal)
+                ((Call)members[settledCount++]).Error = driver.CreateRefusal(refusal.Outcome);
+            if (!isDecided)
+                head.Revision = await CommitAsync(first, chain: null, GetRemainingTime(head), historyDiscarded, head.CancellationToken).ConfigureAwait(false);
+        }
+        catch (Exception error)
+        {
+            if (error is CollectionOfflineException { Outcome: OfflineOutcome.NotSubmitted } or ObjectDisposedException)
+                settledCount = 0;
+            for (var i = 0; i < Math.Max(1, settledCount); i++)
+                ((Call)members[i]).Error = error;
         }
 
-        async ValueTask<ulong?> CommitAllOrFirstAsync()
+        using var scope = driver.Scheduler.Enter(out var core);
+        core.EndRound(round, settledCount);
+        _ = head.Error is { } headError ? outcome.TrySetException(headError) : outcome.TrySetResult(head.Revision);
+    }
+
+    private void FillChain(SchedulerCore.Round round)
+    {
+        while (TakeCandidate() is Call candidate)
         {
-            try
-            {
-                // CommitAsync sends the chain. It uses the combined proposal only for checks such as size limits and quotas.
-                var chainedProposals = chain.CreateProposals();
-                var combinedProposal = new Proposal(
-                    [.. chainedProposals.SelectMany(static part => part.Conditions)], [.. chainedProposals.SelectMany(static part => part.Writes)],
-                    proposal.Conflicts);
-                var revision = await CommitAsync(combinedProposal, chain, timeout, historyDiscarded, CancellationToken.None).ConfigureAwait(false);
-                if (revision is not null)
-                {
-                    driver.Outbox.OnCommitted(combinedProposal); // forwards any jobs that the transactions have enqueued
-                    return revision;
-                }
+            var proposal = candidate.Runner.RunInChain(candidate, round.Chain.Pending);
+            var maySubmit = proposal is not null && MaySubmit(proposal) && !driver.Outbox.NeedsActivation(proposal);
+            using (driver.Scheduler.Enter(out var core))
+                core.Offer(round, maySubmit ? proposal : null, context.Now);
+        }
 
-                if (chain.Duplicate is not null || FindStaleKey(proposal) is not null)
-                    return null; // the first transaction has a duplicate or a conflict itself, so it would also fail alone
-            }
-            catch (QuotaExceededException)
-            {
-                // The estimate for a chain counts the hot row once per transaction, so the first transaction alone may still fit.
-            }
-
-            // The chain was rejected, so commit the first transaction alone.
-            chainedWaiters.Clear();
-            return await CommitAsync(proposal, chain: null, timeout, historyDiscarded, cancellationToken).ConfigureAwait(false);
+        ScheduledTransaction? TakeCandidate()
+        {
+            using (driver.Scheduler.Enter(out _))
+                return SchedulerCore.TakeCandidate(round, context.Now);
         }
     }
 
-    /// <summary>Runs the waiting transactions in order, as long as they can join the chain. Returns the waiters that have joined.</summary>
-    private List<ContentionManager.Waiter> AppendWaitersToChain(
-        TransactionChain chain, ContentionManager.Waiter[] candidates, ContentionManager.Waiter headWaiter, uint headConflicts)
+    /// <summary>Runs a waiting transaction in its caller's execution context. Returns null if the attempt cannot be submitted.</summary>
+    private Proposal? RunInChain(Call call, RowOverlay pending)
     {
-        List<ContentionManager.Waiter> chainedWaiters = [];
-        var skippedCount = 0;
-        foreach (var waiter in candidates)
+        Proposal? proposal = null;
+        try
         {
-            if (waiter.Attempt(chain.Pending) is not { } proposal)
-                break;
-            if (proposal.Writes.Length == 0 && waiter.TakesTurns)
-                continue; // the transaction leaves the turn queue when it reaches the head
-            if (!MaySubmit(proposal) || driver.Outbox.NeedsActivation(proposal)
-                || (waiter.TakesTurns && driver.Contention.DisturbsStarvingTransaction(chain.Pending.CommittedState, proposal, headWaiter, headConflicts)))
-                break;
-            var isAppended = chain.TryAdd(proposal);
-            driver.Contention.OnQueuedAttempt(waiter, proposal, chain.PendingReads);
-
-            // A few readers of changed ranges must not make all later transactions miss the turn. Those readers lead the next chain.
-            if (isAppended)
-                chainedWaiters.Add(waiter);
-            else if (!waiter.TakesTurns || !chain.ReadsPendingRange || skippedCount++ > chainedWaiters.Count / 2)
-                break;
+            if (call.CallerContext is not null && !call.CancellationToken.IsCancellationRequested)
+                ExecutionContext.Run(call.CallerContext, _ => proposal = RunAttempt(call, pending).Proposal, state: null);
+        }
+        catch (TableLimitException)
+        {
+            // The transaction runs again when it reaches the head of the queue, and its caller then gets the exception.
         }
 
-        return chainedWaiters;
+        return call.CancellationToken.IsCancellationRequested || proposal is null || !MaySubmit(proposal) ? null : proposal;
+    }
+
+    /// <summary>Returns false if the chain has failed, although its first transaction could commit alone.</summary>
+    private async ValueTask<bool> TryCommitChainAsync(SchedulerCore.Round round, Proposal first, TimeSpan timeout, CancellationToken historyDiscarded)
+    {
+        // CommitAsync sends the chain. It uses the combined proposal only for checks such as size limits and quotas.
+        var parts = round.Chain.CreateProposals();
+        var combined = first with { Conditions = [.. parts.SelectMany(static part => part.Conditions)], Writes = [.. parts.SelectMany(static part => part.Writes)] };
+        round.Chain.IsAnyTransactionCanceled = () => round.Members.Exists(static member => ((Call)member).CancellationToken.IsCancellationRequested);
+        try
+        {
+            if (await CommitAsync(combined, round.Chain, timeout, historyDiscarded, CancellationToken.None).ConfigureAwait(false) is null)
+                return round.Chain.Duplicate is not null || FindStaleKey(first) is not null;
+            driver.Outbox.OnCommitted(combined); // forwards any jobs that the transactions have enqueued
+            return true;
+        }
+        catch (QuotaExceededException)
+        {
+            return false; // the estimate for a chain counts the hot row once per transaction
+        }
     }
 
     // The transactions of a chain can belong to different handles, and a refusal by any of them would fail the whole chain.

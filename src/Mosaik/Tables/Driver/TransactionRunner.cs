@@ -8,20 +8,19 @@ using Mosaik.Quotas.Driver;
 using Mosaik.Tables.Driver.Databases;
 using Mosaik.Tables.Protocol;
 using Mosaik.Tables.Protocol.Databases;
+using Mosaik.Waiting;
 
 namespace Mosaik.Tables.Driver;
 
 // Optimistic transactions. An attempt runs the application's function on the local replica (Instance) and yields a proposal: the function's
 // writes, and its reads as conditions. The proposal goes through the Raft log, and is rejected (a conflict) if a condition no longer holds.
-//
-// After a conflict, or if a key is known to be contended, the transaction waits for its turn in a local queue for that key. The head of the
-// queue may run the waiting transactions too, and commit them together with its own. Such a combined commit is called a chain.
-// While the nodes of a database take turns, the transactions on all hot rows share one queue, and may join it before their first attempt.
-//
+// The SchedulerCore decides when an attempt runs, and whether it is submitted.
 // A transaction can also enqueue jobs. They are committed to the table's outbox, and forwarded to their work queues from there.
 internal sealed partial class TransactionRunner(
     CollectionView view, TableDriver driver, GroupsContext context, TimeSpan writeTimeout, int maxCommandBytes, Action throwIfDisposed)
 {
+    private const ulong NothingChanged = 0; // reported in place of a revision
+
     private CollectionInstance Instance => view.Instance;
 
     private long QuorumTimeMs => Instance.Group.Time.QuorumTimeMs;
@@ -41,163 +40,121 @@ internal sealed partial class TransactionRunner(
     public async ValueTask<Revision> RunAsync(Delegate? function, Action<TransactionAttempt> transaction, CancellationToken cancellationToken)
     {
         TransactionGuard.CheckWrite(Instance.Group.Quota);
-        var deadline = context.Now + writeTimeout;
-        const ulong NothingChanged = 0; // reported in place of a revision
-        ContentionManager.Waiter? waiter = null; // this transaction's place in a key's queue
-
-        // Whether the local state is known to contain all writes that were acknowledged before this call.
-        var isCurrent = false;
-        Proposal? rejectedProposal = null;
-
-        // The state that the last attempt has read. Only local functions access it, for the reason given at CollectionReader.ReadCurrent.
-        TableState? state = null;
+        var call = new Call(this, function, transaction, context.Now, cancellationToken);
         try
         {
-            if (function is not null && MayDefer() && driver.Contention.ShouldDefer() && driver.Contention.HasRetried(function))
-                waiter = driver.Contention.Defer(CreateChainedAttempt(transaction, cancellationToken), cancellationToken);
-
-            // A deferral counts as a conflict, so that the transaction is submitted like a retry, ahead of the calls that wait for it.
-            for (var conflictCount = waiter is null ? 0u : 1u; ; conflictCount++)
+            while (true)
             {
-                while (waiter is not null)
+                while (Poll(call) is var (signal, timeout))
+                    await signal.WaitAsync(timeout, cancellationToken).ConfigureAwait(false);
+                if (call.Phase == TransactionPhase.Settled)
                 {
-                    if (await waiter.Turn.WaitAsync(cancellationToken).ConfigureAwait(false) is { } chainedRevision)
-                    {
-                        CallerWrites.OnWritten();
-                        return new Revision(chainedRevision); // an earlier waiter has committed this transaction together with its own
-                    }
-
-                    if (waiter.TakesTurns || !driver.Contention.NeedsTurn(conflictCount))
-                        break;
-                    JoinQueue(ContentionManager.TurnQueueKey); // the turns have started meanwhile
+                    if (call.Error is not null)
+                        ExceptionDispatchInfo.Throw(call.Error);
+                    CallerWrites.OnWritten();
+                    return Complete(call, call.Revision.GetValueOrDefault());
                 }
 
-                if (waiter is { TakesTurns: true })
-                    await driver.Contention.WaitForTurnAsync(cancellationToken).ConfigureAwait(false);
-
-                // 1. Run the function. First wait if the table has no leader, or a migration is still filling it from another collection.
                 if (!Instance.Group.IsOnline || view.IsMigrating)
-                    await EnsureCurrentAsync().ConfigureAwait(false);
+                    await EnsureCurrentAsync(call).ConfigureAwait(false);
                 var historyDiscarded = driver.HistoryDiscarded; // canceled if the table's log is replaced, which invalidates the reads
-                var (proposal, error) = Attempt(conflictCount);
-                if (proposal.Writes.Length == 0 && error is null)
-                    driver.Contention.OnReadOnlyAttempt();
-                if (proposal.Writes.Length == 0 && waiter is { TakesTurns: true })
-                {
-                    driver.Contention.LeaveQueue(waiter); // the writers behind it must not wait for its read barrier
-                    waiter = null;
-                }
-
-                if (waiter is not null)
-                    driver.Contention.OnQueuedAttempt(waiter, proposal, pendingReads: null);
-                if (proposal.Writes.Length == 0 && !isCurrent)
+                var (proposal, error, proceeds) = Attempt(call);
+                if (proposal.Writes.Length == 0 && !call.IsCurrent)
                 {
                     // A read-only transaction usually skips the log, which would validate its reads. It must therefore read current data.
-                    await EnsureCurrentAsync().ConfigureAwait(false);
-                    if (HasStateChanged() || historyDiscarded.IsCancellationRequested)
-                        (proposal, error) = Attempt(conflictCount);
+                    await EnsureCurrentAsync(call).ConfigureAwait(false);
+                    if (HasStateChanged(call) || historyDiscarded.IsCancellationRequested)
+                        (proposal, error, proceeds) = Attempt(call);
                 }
 
-                // 2. Commit, unless the transaction needs a turn, others are queued on a written key, or one with more conflicts needs that key.
-                var contention = FindContendedKey(proposal);
-                if (contention is null)
+                if (proceeds)
                 {
-                    var needsLogEntry = NeedsCommit(proposal);
+                    var needsLogEntry = NeedsLogEntry(call, proposal);
                     if (needsLogEntry && proposal.NeedsRangeLevel())
                         await driver.Writer.ActivateAsync(TableCommand.RangeLevel, cancellationToken).ConfigureAwait(false);
-                    var hasJobs = proposal.HasJobs();
-                    if (hasJobs) // the group must enable the outbox feature before its first use
+                    if (proposal.HasJobs()) // the group must enable the outbox feature before its first use
                         await driver.Outbox.ActivateAsync(proposal, cancellationToken).ConfigureAwait(false);
-                    if ((needsLogEntry ? await CommitAttemptAsync(proposal, historyDiscarded).ConfigureAwait(false) : NothingChanged) is { } revision)
+                    if ((needsLogEntry ? await CommitAttemptAsync(call, proposal, historyDiscarded).ConfigureAwait(false) : NothingChanged) is { } revision)
                     {
                         error?.Throw(); // the reads were valid, so stale data did not cause the function's exception
-                        if (hasJobs)
+                        if (proposal.HasJobs())
                             driver.Outbox.OnCommitted(proposal);
-                        return revision == NothingChanged ? new Revision(Instance.PublishedState.Revision) : new Revision(revision);
+                        return Complete(call, revision);
                     }
 
-                    isCurrent = true; // the replica has applied the log up to the rejection
-                    rejectedProposal = proposal;
-                    driver.RecordConflicts(1);
+                    OnRejected(call, proposal);
                 }
 
-                // 3. Join the queue in which the transaction waits for its next attempt.
-                if (conflictCount > 0 && context.Now >= deadline)
+                if (call.Conflicts > 1 && GetRemainingTime(call) == TimeSpan.Zero)
                     throw new TableConflictException(view.StoreId, writeTimeout);
-                if (contention?.Pause is { } pause)
-                    await pause.End.WaitAsync(pause.Limit, cancellationToken).ConfigureAwait(false);
-                if (waiter is null && rejectedProposal is null) // a retry overtakes paused writes, which may be older than a transaction that was never sent
+                if (call is { Queue: null, RejectedProposal: null }) // a retry overtakes paused writes, which may be older than a transaction that was never sent
                     await driver.Writer.WaitForPausedCallsAsync(cancellationToken).ConfigureAwait(false);
-                var needsTurn = driver.Contention.NeedsTurn(conflictCount + 1);
-                if (needsTurn && function is not null)
-                    driver.Contention.OnRetrying(function);
-                if (waiter is not null && (waiter.TakesTurns == needsTurn || proposal.Conditions.Length == 0))
-                    continue;
-
-                // Without turns, queue on the contended key, or else on a key whose read is outdated, or else on the first key that was read.
-                // A condition's From is the key that was read, or the start of the range.
-                JoinQueue(needsTurn ? ContentionManager.TurnQueueKey : contention?.Key ?? FindStaleKey(proposal) ?? proposal.Conditions[0].From);
             }
         }
         finally
         {
-            state = null;
-            if (waiter is not null)
-                driver.Contention.LeaveQueue(waiter);
-            driver.RecordTransaction(context.Now - (deadline - writeTimeout));
+            call.State = null;
+            using (driver.Scheduler.Enter(out var core))
+                core.Leave(call);
+            driver.RecordTransaction(context.Now - call.StartedAt);
         }
+    }
 
-        [MethodImpl(MethodImplOptions.NoInlining)]
-        (Proposal, ExceptionDispatchInfo?) Attempt(uint conflictCount)
-        {
-            if (state is null && context.Policy.RepeatsFunctions)
-                RunAttempt(transaction, conflictCount);
-            (state, var proposal, var error) = RunAttempt(transaction, conflictCount);
-            return (proposal, error);
-        }
+    private (Signal Signal, TimeSpan Timeout)? Poll(Call call)
+    {
+        var (now, isOnline) = (context.Now, Instance.Group.IsOnline);
+        var mayDefer = call.Conflicts == 0 && MayDefer();
+        using var scope = driver.Scheduler.Enter(out var core);
+        if (mayDefer)
+            core.OnStarted(call);
+        if (core.Poll(call, isOnline, driver.Writer.LastCommitLatency, now) is not { } until)
+            return null;
+        return (call.Signal ??= new(context.Scheduler, context.TimeProvider), until == TimeSpan.MaxValue ? Timeout.InfiniteTimeSpan : until - now);
+    }
 
-        [MethodImpl(MethodImplOptions.NoInlining)]
-        bool HasStateChanged() => Instance.State.Revision != state?.Revision;
+    [MethodImpl(MethodImplOptions.NoInlining)]
+    private (Proposal Proposal, ExceptionDispatchInfo? Error, bool Proceeds) Attempt(Call call)
+    {
+        if (call.State is null && context.Policy.RepeatsFunctions)
+            RunAttempt(call);
+        (call.State, var proposal, var error) = RunAttempt(call);
+        using (driver.Scheduler.Enter(out var core))
+            return (proposal, error, core.OnAttempt(call, call.State, proposal, hasThrown: error is not null, context.Now));
+    }
 
-        [MethodImpl(MethodImplOptions.NoInlining)]
-        (byte[] Key, ContentionManager.Pause? Pause)? FindContendedKey(Proposal proposal) =>
-            driver.Contention.FindContendedKey(state!, proposal, waiter); // an attempt has set the state
+    [MethodImpl(MethodImplOptions.NoInlining)]
+    private bool HasStateChanged(Call call) => Instance.State.Revision != call.State?.Revision;
 
-        [MethodImpl(MethodImplOptions.NoInlining)]
-        bool NeedsCommit(Proposal proposal) => NeedsLogEntry(state!, proposal, rejectedProposal); // an attempt has set the state
+    private void OnRejected(Call call, Proposal proposal)
+    {
+        call.IsCurrent = true; // the replica has applied the log up to the rejection
+        call.RejectedProposal = proposal;
+        driver.RecordConflicts(1);
+        var key = FindStaleKey(proposal) ?? proposal.Conditions[0].From;
+        using (driver.Scheduler.Enter(out var core))
+            core.OnLost(call, proposal, key);
+    }
 
-        // Returns the committed revision, or null after a conflict.
-        [MethodImpl(MethodImplOptions.NoInlining)]
-        ValueTask<ulong?> CommitAttemptAsync(Proposal proposal, CancellationToken historyDiscarded)
-        {
-            var readState = state!; // an attempt precedes each commit
-            return waiter is null
-                ? CommitAsync(proposal, chain: null, GetRemainingTime(), historyDiscarded, cancellationToken)
-                : CommitQueuedAsync(waiter, readState, proposal, GetRemainingTime(), historyDiscarded, cancellationToken);
-        }
+    private Revision Complete(Call call, ulong revision)
+    {
+        if (call.Conflicts > 0)
+            call.History?.HasFinishedAfterConflict = true;
+        return new(revision == NothingChanged ? Instance.PublishedState.Revision : revision);
+    }
 
-        void JoinQueue(byte[] key)
-        {
-            var formerWaiter = waiter; // the head of its queue, so no other chain can contain the transaction
-            waiter = driver.Contention.JoinQueue(key, formerWaiter?.Attempt ?? CreateChainedAttempt(transaction, cancellationToken), cancellationToken);
-            if (formerWaiter is not null)
-                driver.Contention.LeaveQueue(formerWaiter);
-        }
+    private TimeSpan GetRemainingTime(Call call) => new(Math.Max(0, (call.StartedAt + writeTimeout - context.Now).Ticks));
 
-        TimeSpan GetRemainingTime() => new(Math.Max(0, (deadline - context.Now).Ticks));
+    private async ValueTask EnsureCurrentAsync(Call call)
+    {
+        throwIfDisposed();
 
-        async ValueTask EnsureCurrentAsync()
-        {
-            throwIfDisposed();
-
-            // The read barrier waits until the replica has caught up with the leader. If the table is unavailable, submit an empty write
-            // instead. The call then waits or fails exactly as a real write would.
-            if (Instance.Group.IsOnline && !view.IsMigrating)
-                await Instance.ReadBarrier.WaitAsync(GetRemainingTime(), cancellationToken).ConfigureAwait(false);
-            else
-                await CommitAsync(new Proposal([], []), GetRemainingTime(), cancellationToken).ConfigureAwait(false);
-            isCurrent = true;
-        }
+        // The read barrier waits until the replica has caught up with the leader. If the table is unavailable, submit an empty write
+        // instead. The call then waits or fails exactly as a real write would.
+        if (Instance.Group.IsOnline && !view.IsMigrating)
+            await Instance.ReadBarrier.WaitAsync(GetRemainingTime(call), call.CancellationToken).ConfigureAwait(false);
+        else
+            await CommitAsync(new Proposal([], []), GetRemainingTime(call), call.CancellationToken).ConfigureAwait(false);
+        call.IsCurrent = true;
     }
 
     // A deferred transaction would overtake the calls that are paused now. A test that repeats functions needs their first attempts.
@@ -236,12 +193,17 @@ internal sealed partial class TransactionRunner(
     /// Runs the function once. An exception is captured instead of thrown, because stale data may have caused it. The caller rethrows it
     /// after the reads have been validated. In a chain, <paramref name="pending"/> includes the earlier transactions' uncommitted writes.
     /// </summary>
-    private (TableState State, Proposal Proposal, ExceptionDispatchInfo? Error) RunAttempt(
-        Action<TransactionAttempt> function, uint conflictCount, RowOverlay? pending = null)
+    private (TableState State, Proposal Proposal, ExceptionDispatchInfo? Error) RunAttempt(Call call, RowOverlay? pending = null)
     {
         var state = pending?.CommittedState ?? TableState.FromPublishedState(Instance.ReadState());
-        var (attempt, failure) = RunChecked(function, state, pending);
-        var proposal = attempt.Close(conflictCount, hasFailed: failure is not null);
+        var (attempt, failure) = RunChecked(call.Transaction, state, pending);
+        if (attempt.HasRanges)
+        {
+            using (driver.Scheduler.Enter(out var core))
+                attempt.History = core.GetHistory(call);
+        }
+
+        var proposal = attempt.Close(pending is null ? call.Conflicts : 0, hasFailed: failure is not null);
         if (attempt.FindNearLimit() is var (amount, limit, unit))
             driver.WarnNearLimit(amount, limit, unit);
         return (state, proposal, failure);
@@ -255,8 +217,10 @@ internal sealed partial class TransactionRunner(
     /// Rows that the previous, rejected attempt read are exempt, because the leader has just checked them. Otherwise, the transaction could
     /// retry forever while rows keep expiring.
     /// </remarks>
-    private bool NeedsLogEntry(TableState state, Proposal proposal, Proposal? rejectedProposal)
+    [MethodImpl(MethodImplOptions.NoInlining)]
+    private bool NeedsLogEntry(Call call, Proposal proposal)
     {
+        var (state, rejectedProposal) = (call.State!, call.RejectedProposal); // an attempt has set the state
         return proposal.Writes.Length > 0 || (state.NextExpiry <= QuorumTimeMs && Array.Exists(proposal.Conditions, HasUncheckedOverdueRow));
 
         bool HasUncheckedOverdueRow(ReadCondition read)
@@ -275,5 +239,35 @@ internal sealed partial class TransactionRunner(
     {
         var state = TableState.FromPublishedState(Instance.State);
         return proposal.Conditions.Where(read => !state.Satisfies(read)).Select(static read => read.From).FirstOrDefault();
+    }
+
+    internal sealed class Call(
+        TransactionRunner runner, Delegate? function, Action<TransactionAttempt> transaction, TimeSpan startedAt, CancellationToken cancellationToken)
+        : ScheduledTransaction(function)
+    {
+        public TransactionRunner Runner => runner;
+
+        public Action<TransactionAttempt> Transaction => transaction;
+
+        public TimeSpan StartedAt => startedAt;
+
+        public CancellationToken CancellationToken => cancellationToken;
+
+        public ExecutionContext? CallerContext { get; } = ExecutionContext.Capture();
+
+        public Signal? Signal { get; set; }
+
+        /// <summary>The state that the last attempt has read. No async method reads it, for the reason given at CollectionReader.ReadCurrent.</summary>
+        public TableState? State { get; set; }
+
+        /// <summary>Whether the local state is known to contain all writes that were acknowledged before the call.</summary>
+        public bool IsCurrent { get; set; }
+
+        public Proposal? RejectedProposal { get; set; }
+
+        /// <summary>The outcome of a chain for this transaction, unless that is an <see cref="Error"/>.</summary>
+        public ulong? Revision { get; set; }
+
+        public Exception? Error { get; set; }
     }
 }

@@ -1,4 +1,5 @@
 using Mosaik.Collections;
+using Mosaik.Tables.Protocol.Databases;
 
 namespace Mosaik.Tables.Protocol;
 
@@ -15,6 +16,9 @@ internal sealed record Proposal(ReadCondition[] Conditions, RowWrite[] Writes, u
 {
     /// <summary>An upper bound on the encoded size of a condition or a write, excluding its byte arrays.</summary>
     public const int OverheadBytes = 24;
+
+    /// <summary>The marker that the writer sends after the transaction.</summary>
+    internal TurnMarker Marker { get; init; } // a public property would be serialized
 
     // These sums run several times for each transaction, so they use loops, which allocate no enumerator.
     public long CountReadRows()

@@ -13,6 +13,7 @@ internal sealed class RangeRead(Tree<StoredItem> rows, KeyBound from, KeyBound t
     private readonly HashSet<RowSpan> _countedSpans = [];
     private readonly bool _isWhole = isWhole;
     private List<RowSpan> _readSpans = []; // sorted, and neither overlapping nor adjacent
+    private FunctionHistory? _history; // null until the range is closed
     private bool _isClosed;
 
     /// <summary>The id of the table or index.</summary>
@@ -118,7 +119,7 @@ internal sealed class RangeRead(Tree<StoredItem> rows, KeyBound from, KeyBound t
     /// <summary>Returns the sort keys of a span. Negative enums are stored last, so one span can have several ranges.</summary>
     public (byte[] From, byte[] To)[] GetStoredRanges(RowSpan span) => SignedEnumOrder.GetStoredRanges(GetBound(span.From), GetBound(span.To));
 
-    public void Close(List<RowSpan> validatedSpans) => (_readSpans, _isClosed, Attempt) = (validatedSpans, true, null);
+    public void Close(List<RowSpan> readableSpans) => (_readSpans, _isClosed, _history, Attempt) = (readableSpans, true, Attempt?.History, null);
 
     private static void Add(List<RowSpan> spans, RowSpan span)
     {
@@ -147,6 +148,7 @@ internal sealed class RangeRead(Tree<StoredItem> rows, KeyBound from, KeyBound t
     private bool IsNew(RowSpan span)
     {
         IsUsed = true;
+        _history?.LeaksRanges = true;
         if (span.IsEmpty || WasRead(span))
             return false;
         if (!_isClosed)

@@ -26,6 +26,19 @@ internal static class StateRouting
     public static TableItem? FindRow(this TableState state, byte[] wireKey) =>
         state.GetTree(state.GetId(wireKey)).Find(wireKey.AsSpan(state is DatabaseState ? WireKey.IdBytes : 0));
 
+    // Each row of a small range gets a tombstone. Many range removals in one batch would therefore delay other writes.
+    public static long CountWrittenRows(this TableState state, Proposal proposal)
+    {
+        long rows = proposal.Writes.Length;
+        foreach (var write in proposal.Writes)
+        {
+            if (write.Kind == WriteKind.RemoveRange)
+                rows += state.GetTree(state.GetId(write.SortKey)).LocateRange(state.RemovePrefix(write.Range)).Count;
+        }
+
+        return rows;
+    }
+
     public static bool Satisfies(this TableState state, ReadCondition read)
     {
         // A single key of an index requires that the index is enforced.

@@ -26,6 +26,11 @@ internal sealed partial class TransactionAttempt
     /// <summary>Whether ranges are validated entirely if they fit the limits. Without it, a simulation reaches the other plans with few rows.</summary>
     public bool ValidatesEntireRanges { get; set; } = true;
 
+    /// <summary>The earlier calls of the function, or null if they are unknown.</summary>
+    public FunctionHistory? History { get; set; }
+
+    public bool HasRanges => _ranges is not null;
+
     public int RemovalCount => _removals?.Count ?? 0;
 
     public void RemoveRange(ulong table, (KeyBound From, KeyBound To) range)
@@ -99,7 +104,7 @@ internal sealed partial class TransactionAttempt
     private static long GetCost(IEnumerable<ReadCondition> conditions) => conditions.Sum(static read => ReadCondition.GetCost(read.Count, read.IsCountOnly));
 
     // Chooses the first of five plans that fits the limits. Only the last plan is necessary for serializability:
-    // 1. Each range that is not open-ended is validated entirely, because the caller may read any of them after the commit.
+    // 1. Each range that is not open-ended is validated entirely, if the caller may read it after the commit.
     // 2. Like plan 3, but the unused ranges, or all ranges if the result is a query, are validated entirely.
     // 3. Counted rows are validated like read rows, which needs no feature level.
     // 4. Each range is one condition, which has fewer bytes than the conditions of many scattered reads.
@@ -115,7 +120,7 @@ internal sealed partial class TransactionAttempt
         }
 
         ranges.RemoveAll(IsIgnored);
-        var isPlanned = (ValidatesEntireRanges && TryPlan(range => range.IsOpenEnded ? GetSpansForResult(range) : [range.Span]))
+        var isPlanned = (ValidatesEntireRanges && TryPlan(range => range.IsOpenEnded || StaysInFunction(range) ? GetSpansForResult(range) : [range.Span]))
             || TryPlan(GetSpansForResult)
             || TryPlan(static range => range.GetSpans(includeCounted: true))
             || TryPlan(static range => [range.Span]);
@@ -147,9 +152,17 @@ internal sealed partial class TransactionAttempt
             return true;
         }
 
-        // A read-only transaction has run on a current state, so all of its rows are valid.
-        void CloseRange(RangeRead range, List<RowSpan> spans) => range.Close(isReadOnly ? [range.Span] : spans);
+        // A read-only transaction has run on a current state, so all of its rows are valid. A range that unexpectedly leaves its function
+        // keeps the rows of this attempt, because a guess must not fail the caller.
+        void CloseRange(RangeRead range, List<RowSpan> spans) =>
+            range.Close(isReadOnly || (!range.IsOpenEnded && range.Span.Count <= MaxRows && StaysInFunction(range)) ? [range.Span] : spans);
     }
+
+    // Released programs also pass ranges out through captured variables, which only a finished call reveals. A range from which the function
+    // may have removed unread rows is exempt, because its caller would miss the rows that were inserted meanwhile.
+    private bool StaysInFunction(RangeRead range) =>
+        !_resultMayHoldRange && History is { HasFinishedAfterConflict: true, LeaksRanges: false }
+        && _removals?.Exists(removal => state.GetId(removal.From) == range.TableId) != true;
 
     private IEnumerable<ReadCondition> GetWrittenRanges(RangeRead range) =>
         _writes.Take(range.WriteCount).Where(write => IsWriteTo(range.TableId, write)).Select(write => state.RemovePrefix(write.Range));

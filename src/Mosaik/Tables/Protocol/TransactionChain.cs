@@ -38,6 +38,8 @@ internal sealed class TransactionChain
     private readonly List<ReadCondition> _conditions; // with a guard, the reads of all transactions, hot row first
     private readonly HashSet<byte[]> _writtenKeys = new(EncodedKeyComparer.Instance); // filled only in a database
     private readonly List<(Proposal Proposal, PendingTransaction Pending)> _links = [];
+    private readonly int _maxBytes;
+    private HashSet<byte[]>? _expiringKeys; // rows that may already have expired by the leader's clock, which no later link may read
     private (LifetimeKind Kind, long Milliseconds) _hotLifetime; // the hot row's time to live after the last link
     private long _remainingBytes, _remainingRows = TableLimits.MaxTransactionRows;
 
@@ -46,6 +48,7 @@ internal sealed class TransactionChain
         _committedState = committedState;
         _hotRow = hotRow;
         _hotKey = hotKey;
+        _maxBytes = maxBytes;
         _remainingBytes = maxBytes - (hotRow is null ? 0 : CreateGuard().CountBytes());
         _conditions = [hotRow is null ? WireKey.PredecessorApplied : ReadCondition.FromKey(_hotKey, hotRow.Revision)];
         _hotLifetime = hotRow is { ExpiresAt: not 0 } ? (LifetimeKind.Until, hotRow.ExpiresAt) : (LifetimeKind.Unlimited, 0);
@@ -64,11 +67,13 @@ internal sealed class TransactionChain
     /// <summary>The keys, and starts of ranges, at which the last offered transaction of a database has read the writes of earlier links.</summary>
     public List<byte[]> PendingReads { get; } = [];
 
-    /// <summary>Whether the last offered transaction needs a later round, because it has read a range that the chain has changed.</summary>
-    public bool ReadsPendingRange { get; private set; }
+    /// <summary>Identifies the pending row or range that has kept the last offered transaction out. It is empty for any other reason.</summary>
+    public byte[] Obstacle { get; private set; } = [];
 
-    /// <summary>The transaction that a unique index has refused, or null. Its reads were valid, so the refusal is final.</summary>
-    public (int TransactionIndex, Refusal Refusal)? Duplicate { get; private set; }
+    public bool IsFull { get; private set; }
+
+    /// <summary>A unique index's refusal of the first transaction without a revision, or null. Its reads were valid, so the refusal is final.</summary>
+    public Refusal? Duplicate { get; private set; }
 
     private bool HasGuard => _committedState is not DatabaseState;
 
@@ -82,16 +87,27 @@ internal sealed class TransactionChain
         return chain.TryAdd(first) ? chain : null;
     }
 
-    /// <summary>Appends a transaction that has run on the pending state. Returns false if the transaction needs a later round.</summary>
-    public bool TryAdd(Proposal proposal)
+    /// <summary>Appends a transaction that has run on the pending state. Returns false if it needs a later round, or is null.</summary>
+    public bool TryAdd(Proposal? proposal)
     {
         PendingReads.Clear();
-        ReadsPendingRange = false;
+        Obstacle = [];
+        var needsMetadata = false;
+        foreach (var (_, earlier) in _links)
+        {
+            needsMetadata |= earlier.InspectedRow is not null;
+            Obstacle = earlier.InspectedRow?.KeyBytes.ToArray() ?? Obstacle;
+            earlier.InspectedRow = null;
+        }
+
+        if (proposal is not { Writes.Length: > 0 })
+            return false;
         var link = proposal with { Conditions = HasGuard ? GetCommittedConditions(proposal) : GetLinkConditions(proposal), Writes = [.. proposal.Writes] };
         var bytes = link.CountBytes() + (ExtraItemsPerLink * _conditions[0].CountBytes());
-        var rows = link.CountReadRows() + link.Writes.Length + ExtraItemsPerLink;
-        var exceedsLimits = _links.Count == MaxTransactions || bytes > _remainingBytes || rows > _remainingRows;
-        if (exceedsLimits || !CanAppend(link))
+        var rows = link.CountReadRows() + _committedState.CountWrittenRows(link) + ExtraItemsPerLink;
+        var exceedsLimits = IsFull || bytes > _remainingBytes || rows > _remainingRows;
+        IsFull |= exceedsLimits && bytes <= _maxBytes && rows <= TableLimits.MaxTransactionRows; // otherwise the transaction fits no chain
+        if (exceedsLimits || needsMetadata || !CanAppend(link))
             return false;
 
         _remainingBytes -= bytes;
@@ -99,11 +115,16 @@ internal sealed class TransactionChain
         if (HasGuard)
             _conditions.AddRange(link.Conditions);
         _links.Add((link, new PendingTransaction()));
+        IsFull = _links.Count == MaxTransactions;
 
         // Make the writes visible to the next transaction.
         HashSet<byte[]>? readKeys = null;
         foreach (ref var write in link.Writes.AsSpan())
         {
+            if (MayExpireImmediately(write))
+                (_expiringKeys ??= new(EncodedKeyComparer.Instance)).Add(write.SortKey);
+            if (write.Kind == WriteKind.RemoveRange)
+                Pending.RemoveRange(_committedState.GetId(write.SortKey), _committedState.RemovePrefix(write.Range));
             if (IsHotRowWrite(write))
                 write = ResolveLifetime(write);
             if (write.Kind is not (WriteKind.Set or WriteKind.Remove))
@@ -148,10 +169,11 @@ internal sealed class TransactionChain
     /// <summary>Reads the chain's part of a batch reply. Returns the first transaction's revision, or null if the chain was not applied.</summary>
     public ulong? Complete(byte[] reply, int firstProposalIndex)
     {
-        // An outcome is the new revision, null for a rejection, or 0 for no change. The first link always changes a row, so 0 means that
-        // the chain was canceled or timed out, and no-ops were sent instead.
+        // An outcome is the new revision, null for a rejection, or 0 for no change. No-ops may have replaced a canceled chain.
+        // If such a chain was applied after all, but has changed no row, then it has no jobs either, and can be repeated.
         var firstLinkIndex = firstProposalIndex + (HasGuard ? 1 : 0);
-        if (TableCore.ReadOutcome(reply, firstLinkIndex) == 0)
+        var hasNoEffect = Enumerable.Range(firstLinkIndex, _links.Count).All(i => TableCore.ReadOutcome(reply, i) == 0);
+        if (hasNoEffect && (IsAnyTransactionCanceled() || _links.Exists(static link => SetsRow(link.Proposal))))
             return null;
         for (var i = 0; i < _links.Count; i++)
         {
@@ -159,7 +181,7 @@ internal sealed class TransactionChain
             var outcome = TableCore.ReadOutcome(reply, firstLinkIndex + i);
             _links[i].Pending.Revision = Refusal.From(outcome) is null ? outcome : null;
             if (Refusal.From(outcome) is { Kind: RefusalKind.Duplicate } refusal)
-                Duplicate = (i, refusal);
+                Duplicate = refusal;
         }
 
         return GetRevision(0);
@@ -174,19 +196,14 @@ internal sealed class TransactionChain
 
     private bool IsHotRowWrite(RowWrite write) => HasGuard && write.Kind != WriteKind.Enqueue && write.SortKey.AsSpan().SequenceEqual(_hotKey);
 
+    private static bool SetsRow(Proposal link) => Array.Exists(link.Writes, static write => write.Kind == WriteKind.Set);
+
+    private static bool MayExpireImmediately(RowWrite write) =>
+        write is { Kind: WriteKind.Set } and ({ Lifetime: LifetimeKind.Until } or { Lifetime: LifetimeKind.Duration, Milliseconds: 0 });
+
     private bool CanAppend(Proposal link)
     {
-        var lastHotIndex = Array.FindLastIndex(link.Writes, IsHotRowWrite);
-        var setsRow = HasGuard
-            ? lastHotIndex >= 0 && link.Writes[lastHotIndex].Kind == WriteKind.Set
-            : Array.Exists(link.Writes, static write => write.Kind == WriteKind.Set); // the link then gets a revision
-
-        // A successor must not read a row that has already expired by the leader's clock.
-        var mayExpireImmediately = Array.Exists(link.Writes, static write =>
-            write is { Kind: WriteKind.Set } and ({ Lifetime: LifetimeKind.Until } or { Lifetime: LifetimeKind.Duration, Milliseconds: 0 }));
-
-        // Enqueuing work queue jobs needs a newer command format. Only a chain's first transaction can switch the table to that format.
-        var needsNewerFormat = HasGuard && _links is [var first, ..] && link.HasJobs() && !first.Proposal.HasJobs();
+        var obstacle = _expiringKeys is null ? null : PendingReads.Find(_expiringKeys.Contains);
 
         // A range read returns a snapshot that the caller may keep, and that snapshot would show wrong revisions and lifetimes for
         // uncommitted rows.
@@ -194,14 +211,18 @@ internal sealed class TransactionChain
         {
             if (read.To is null || !CoversPendingWrite(ToCommittedCondition(read)))
                 continue;
-            ReadsPendingRange = true;
+            obstacle ??= read.From;
             PendingReads.Add(read.From);
         }
 
-        var needsLaterRound = mayExpireImmediately || needsNewerFormat || ReadsPendingRange || link.NeedsRangeLevel();
+        Obstacle = obstacle ?? [];
+        if (!HasGuard) // jobs get no revision, so only a set row shows that they were committed
+            return obstacle is null && (!link.HasJobs() || SetsRow(link) || _links.Exists(static earlier => SetsRow(earlier.Proposal)));
 
-        // IsMetadataNeeded means that the transaction has looked at the revision or lifetime of an uncommitted row, which is not known yet.
-        return setsRow && !needsLaterRound && !_links.Exists(static earlierLink => earlierLink.Pending.IsMetadataNeeded);
+        // Enqueuing work queue jobs needs a newer command format. Only a chain's first transaction can switch the table to that format.
+        var needsNewerFormat = link.NeedsRangeLevel() || (_links is [var first, ..] && link.HasJobs() && !first.Proposal.HasJobs());
+        var setsHotRow = Array.FindLastIndex(link.Writes, IsHotRowWrite) is >= 0 and var last && link.Writes[last].Kind == WriteKind.Set;
+        return obstacle is null && setsHotRow && !needsNewerFormat && !Array.Exists(link.Writes, MayExpireImmediately);
     }
 
     // Omits single-key reads of the hot row, because the first condition already checks that key.
@@ -262,8 +283,8 @@ internal sealed class PendingTransaction
     /// <summary>The transaction's revision, or null unless the chain has committed.</summary>
     public ulong? Revision { get; set; }
 
-    /// <summary>Whether a later transaction depends on a revision or a lifetime that only the commit determines.</summary>
-    public bool IsMetadataNeeded { get; set; }
+    /// <summary>A row of which the running function has seen the revision or the lifetime, which only the commit determines.</summary>
+    public PendingItem? InspectedRow { get; set; }
 }
 
 /// <summary>A row that an earlier transaction of a <see cref="TransactionChain"/> has written.</summary>
@@ -273,12 +294,12 @@ internal sealed class PendingItem(RowWrite write, bool mayHaveLifetime, PendingT
     public bool MayHaveLifetime => mayHaveLifetime;
 
     /// <summary>Records that the application has received the row as a <see cref="TableRow{TKey, TValue}"/>, which shows the lifetime.</summary>
-    public void OnReturnedToApplication() => transaction.IsMetadataNeeded |= mayHaveLifetime;
+    public void OnReturnedToApplication() => transaction.InspectedRow ??= mayHaveLifetime ? this : null;
 
     /// <summary>Returns the revision, or 0 before the commit. A transaction that reads it before the commit is rerun in a later round.</summary>
     public ulong ReadRevision()
     {
-        transaction.IsMetadataNeeded = true;
+        transaction.InspectedRow = this;
         return transaction.Revision ?? 0;
     }
 }

@@ -4,7 +4,7 @@ namespace Mosaik.Tables.Protocol.Databases;
 
 /// <summary>
 /// Remembers the reads on which transactions have recently collided, and predicts whether this node's next transaction will have such a read
-/// (docs/protocol/databases.md#turns). A range is identified by its start. A wrong answer costs time, but changes no result.
+/// (docs/protocol/scheduling.md#turns). A range is identified by its start. A wrong answer costs time, but changes no result.
 /// </summary>
 internal sealed class HotRows
 {

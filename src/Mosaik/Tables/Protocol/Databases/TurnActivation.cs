@@ -1,6 +1,6 @@
 namespace Mosaik.Tables.Protocol.Databases;
 
-/// <summary>Decides from a database's log whether its nodes take turns on the hot rows, or race (docs/protocol/databases.md#turns).</summary>
+/// <summary>Decides from a database's log whether its nodes take turns on the hot rows, or race (docs/protocol/scheduling.md#turns).</summary>
 /// <remarks>
 /// Turns save the work of rejected attempts, but let only one node commit at a time. Under moderate contention, the better choice depends on the
 /// round trips and the CPUs, so a trial compares the commit rates. Turns prevent the rejections that justify them, so they also expire.

@@ -1,0 +1,108 @@
+using Mosaik.Collections.Protocol;
+using Mosaik.Primitives;
+
+namespace Mosaik.Tables.Protocol;
+
+// The head of a queue runs the transactions behind it on its pending writes, and commits them together as a TransactionChain. A transaction that
+// cannot join keeps its place in the queue, and the chain continues behind it.
+internal sealed partial class SchedulerCore
+{
+    private const int MaxCandidates = 8 * TransactionChain.MaxTransactions;
+
+    private static readonly TimeSpan MinChainTime = TimeSpan.FromMilliseconds(25);
+
+    /// <summary>Blocks the head's queue until <see cref="EndRound"/>. Returns null if the head commits alone.</summary>
+    public Round? BeginRound(ScheduledTransaction head, TableState state, Proposal proposal, int maxBytes, TimeSpan roundTrip, TimeSpan now)
+    {
+        if (head.Queue is not { Count: > 1 } queue)
+            return null;
+        if (TransactionChain.Start(state, queue.Key, proposal, maxBytes) is not { } chain)
+        {
+            // The next transaction uses the turn. Only a deferred head keeps the turn, because later calls must not overtake that head.
+            head.IsUnchainable = !head.IsDeferred;
+            if (head.IsUnchainable && queue == _turnQueue)
+                Leave(head);
+            return null;
+        }
+
+        // Other nodes wait during a turn, so slow functions must not add up.
+        queue.HasChain = true;
+        return new Round(head, queue, chain) { Until = queue == _turnQueue ? now + TimeMath.Max(MinChainTime, roundTrip) : TimeSpan.MaxValue };
+    }
+
+    /// <summary>Returns the next transaction that the head must run on the chain's pending writes and then offer, or null.</summary>
+    public static ScheduledTransaction? TakeCandidate(Round round, TimeSpan now)
+    {
+        while (!round.Chain.IsFull && now < round.Until && round.Candidates.TryDequeue(out var candidate))
+        {
+            if (candidate.Queue != round.Queue || candidate.Phase == TransactionPhase.Settled)
+                continue;
+            if (candidate.Phase == TransactionPhase.Probing)
+                return null; // later calls must not overtake a deferred transaction
+            if (candidate is { Obstacle: { } obstacle, IsDeferred: false } && round.Obstacles.TryGetValue(obstacle, out var currentObstacle))
+            {
+                candidate.Obstacle = currentObstacle;
+                continue; // running every waiting transaction in every round would take quadratic time
+            }
+
+            candidate.Phase = TransactionPhase.Chained;
+            round.Members.Add(candidate);
+            return candidate;
+        }
+
+        return null;
+    }
+
+    /// <summary>Adds the last candidate's attempt to the chain, or passes over the candidate. Null stands for an attempt that cannot be submitted.</summary>
+    public void Offer(Round round, Proposal? proposal, TimeSpan now)
+    {
+        var (chain, candidate) = (round.Chain, round.Members[^1]);
+        var mustYield = proposal is not null && round.Queue == _turnQueue
+            && _starving.FindPause(chain.Pending.CommittedState, proposal, GetPriority(round.Members[0]), now) is not null;
+        var hasJoined = chain.TryAdd(mustYield ? null : proposal);
+        for (var i = 0; round.Queue == _turnQueue && i < chain.PendingReads.Count; i++)
+            _hotRows.Add(chain.PendingReads[i]);
+        if (proposal is { Writes.Length: > 0 })
+            OnReadsKnown(candidate, proposal);
+        if (hasJoined)
+            return;
+        round.Members.RemoveAt(round.Members.Count - 1);
+        candidate.Phase = TransactionPhase.Waiting;
+        round.Obstacles[candidate.Obstacle ?? chain.Obstacle] = chain.Obstacle;
+        candidate.Obstacle = chain.Obstacle;
+        if (candidate.IsDeferred && proposal is not { Writes.Length: 0 })
+            round.Candidates.Clear(); // later calls must not overtake a deferred transaction
+    }
+
+    /// <summary>Unblocks the queue. The first members have their outcomes, and the other members run again.</summary>
+    public void EndRound(Round round, int settledCount)
+    {
+        for (var i = 1; i < round.Members.Count; i++)
+        {
+            round.Members[i].Phase = i < settledCount ? TransactionPhase.Settled : TransactionPhase.Waiting;
+            if (i < settledCount)
+                Woken.Add(round.Members[i]);
+        }
+
+        round.Queue.HasChain = false;
+        Advance(round.Queue);
+    }
+
+    /// <summary>A chain that is being built or committed.</summary>
+    internal sealed class Round(ScheduledTransaction head, TransactionQueue queue, TransactionChain chain)
+    {
+        public TransactionQueue Queue { get; } = queue;
+
+        public TransactionChain Chain => chain;
+
+        public TimeSpan Until { get; init; }
+
+        /// <summary>The transactions of the chain, head first.</summary>
+        public List<ScheduledTransaction> Members { get; } = [head];
+
+        public Queue<ScheduledTransaction> Candidates { get; } = new(queue.Skip(1).Take(MaxCandidates));
+
+        /// <summary>Maps the former obstacle of each refused candidate to its new one. They differ if a range has moved.</summary>
+        public Dictionary<byte[], byte[]> Obstacles => field ??= new(EncodedKeyComparer.Instance);
+    }
+}
