@@ -20,7 +20,6 @@ step      released-builds    build       code    clone,restore            'nice 
 step      format             build       code    clone                    'nice dotnet format whitespace --folder --exclude artifacts tests/compat/programs --verify-no-changes'
 step      benchmark-tables   build       tree    clone                    'bench/report --check'
 step      scripts            build       tree    clone                    'nice eng/test-scripts'
-step      mutant-build       build       code    clone,analyzers          'rm -rf "$MOSAIK_PLANTED" && nice eng/mutation/build "$MOSAIK_PLANTED"'
 step      counts             background  code    clone,checked-build      eng/counts
 step      simulation         background  code    clone,checked-build      eng/simulate
 step      slow-tests         clusters,mixed  tree    clone,checked-build,release  'slow_tests --filter-not-method'
@@ -33,6 +32,10 @@ step      alerts             mixed       tree    clone,tools              eng/sc
 step      prometheus         mixed       tree    clone,tools,release      eng/scenarios/prometheus
 step      released-programs  mixed       code    clone,release            'eng/compat programs'
 step      released-tests     mixed       code    clone,release,released-builds  'eng/lib/isolate-network eng/compat tests'
+step      workloads          mixed       code    clone,analyzers,released-builds  'eng/compat workloads'
+long_step mutant-build       build       code    clone,analyzers          'rm -rf "$MOSAIK_PLANTED" && nice eng/mutation/build "$MOSAIK_PLANTED"'
+long_step all-workloads      background  code    clone,analyzers,released-builds  'eng/compat workloads --all'
+long_step workload-noise     background  code    clone,released-builds    'eng/compat workloads --all --candidate 61998491 61998491'
 long_step mutants            background  code    clone,mutant-build       eng/mutation/run
 long_step soak               background  code    clone,checked-build      eng/soak
 long_step fleet              background  code    clone,checked-build      eng/fleet
@@ -43,6 +46,7 @@ long_step site               build       tree    clone,release            'nice 
 long_step slowest-tests      clusters    code    clone,checked-build,release  'slow_tests --filter-method'
 long_step store-drills       clusters    code    clone,release            eng/scenarios/backup-stores
 long_step released-slow-tests clusters   code    clone,release,released-builds  'eng/lib/isolate-network eng/compat tests --slow'
+long_step released-older-tests clusters  code    clone,release            'eng/lib/isolate-network eng/compat tests 10689126'
 long_step older-releases     clusters    code    clone,release,released-builds  'eng/compat nodes --older'
 long_step twelve-replicas    clusters    code    clone,release,released-builds  'eng/compat fleet'
 long_step kill-replicas      clusters    code    clone,release            'eng/scenarios/kill-replicas 1'
