@@ -1,6 +1,7 @@
 # The part "workloads" of eng/compat: builds tests/Mosaik.Workloads against each library, and starts its comparison.
 compared=(10689126 61998491)
-gate_seeds=0-39
+# The single seeds have found regressions: in stream formats, zone routing, load shedding, partly read ranges, and transactions that a chain refuses.
+gate_seeds=0-39,44,425,447,232,435,53,372,43,347,426
 
 # build_workloads COMMIT: sets "workloads" to the directory of the program's build against a release, or against "today".
 build_workloads() {

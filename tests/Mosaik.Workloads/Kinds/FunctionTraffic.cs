@@ -75,7 +75,7 @@ internal sealed class FunctionTraffic : ITraffic
             }
             catch (FunctionException error) when (error.Outcome == CallOutcome.Failed && IsInvalid(call.Number))
             {
-                return "invalid";
+                return Application.Rejection;
             }
         });
     }

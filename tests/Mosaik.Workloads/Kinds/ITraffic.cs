@@ -20,4 +20,8 @@ internal interface ITraffic
 /// </summary>
 /// <param name="CallAsync">Makes a call and returns its answer.</param>
 /// <param name="ReadStateAsync">Describes the final state. Null means that the application stores nothing.</param>
-internal sealed record Application(Func<Call, Task<string>> CallAsync, Func<Task<string>>? ReadStateAsync = null);
+internal sealed record Application(Func<Call, Task<string>> CallAsync, Func<Task<string>>? ReadStateAsync = null)
+{
+    /// <summary>The answer to an invalid request. It counts as a result, but not as a success, because its latency would hide that of the valid calls.</summary>
+    public const string Rejection = "rejected";
+}

@@ -65,8 +65,10 @@ internal sealed class LoadDriver(Cluster cluster, Load load, Application applica
         _started++;
         try
         {
-            _answers.Add(await application.CallAsync(call));
-            _latenciesMs.Add(Math.Round(cluster.NowMs - startMs, 2));
+            var answer = await application.CallAsync(call);
+            _answers.Add(answer);
+            if (answer != Application.Rejection)
+                _latenciesMs.Add(Math.Round(cluster.NowMs - startMs, 2));
         }
         catch (Exception error) when (error is MosaikException or TimeoutException)
         {
