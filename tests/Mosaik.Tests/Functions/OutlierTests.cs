@@ -83,6 +83,38 @@ public sealed class OutlierTests
         Assert.Equal(3, starts.CountBy(static node => node).Count(static pair => pair.Value > 100));
     });
 
+    [Theory, InlineData(3), InlineData(5), InlineData(20)]
+    public void Retries_of_an_invalid_request_eject_no_handler(int retries)
+    {
+        var log = new ListLogger();
+        Run(
+            async w =>
+            {
+                foreach (var node in new[] { w.Client, w.A, w.B })
+                {
+                    node.Functions.Serve(Sleep, async (milliseconds, _) =>
+                    {
+                        ArgumentOutOfRangeException.ThrowIfNegative(milliseconds);
+                        await w.DelayAsync(milliseconds / 1000.0);
+                        return "";
+                    });
+                }
+
+                var (caller, random) = (await w.ConnectAsync(3), new Random(1));
+                var load = w.OfferAsync(36, 30, _ => caller.CallAsync(random.Next(150, 250)));
+                while (!load.IsCompleted)
+                {
+                    await w.DelayAsync(7);
+                    for (var i = 0; i < retries; i++)
+                        await FailsAsync(caller.CallAsync(-1), CallOutcome.Failed, "has failed");
+                }
+
+                Assert.Equal(0, (await load).ShareOf(null));
+            },
+            client: new() { LoggerFactory = log });
+        Assert.DoesNotContain(log.Lines, static line => line.Id == 3510);
+    }
+
     [Fact]
     public void A_failing_handler_gets_no_overflow_but_serves_when_it_is_the_last() => Run(async w =>
     {
@@ -98,14 +130,14 @@ public sealed class OutlierTests
     });
 
     [Fact]
-    public void Handlers_in_other_zones_get_only_the_overflow() => Run(
+    public void The_zone_decides_only_among_equally_loaded_handlers() => Run(
         async w =>
         {
             w.Serve(w.A);
-            w.Serve(await w.World.StartAsync("f", new() { Zone = "west" }), new() { MaxConcurrentCalls = 8 });
+            w.Serve(await w.World.StartAsync("f", new() { Zone = "west" }));
             var caller = await w.ConnectAsync(2);
-            Assert.Equal(1, (await w.OfferAsync(20, 5, _ => caller.CallAsync(100))).ShareOf("b"));
-            Assert.Equal(2, (await CallManyAsync(caller, 10, 100)).Count(static node => node == "a"));
+            Assert.Equal(1, (await w.OfferAsync(8, 5, _ => caller.CallAsync(100))).ShareOf("b"));
+            Assert.Equal(60, (await CallManyAsync(caller, 121, 100)).Count(static node => node == "a"));
         },
         client: new() { Zone = "west" },
         handlers: new() { Zone = "east" });

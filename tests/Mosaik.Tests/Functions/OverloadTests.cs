@@ -41,6 +41,30 @@ public sealed class OverloadTests
         await Task.WhenAll(running, burst, FailsAsync(impatient, CallOutcome.NotStarted, "timed out"));
     });
 
+    [Theory]
+    [InlineData(1, new[] { 18_000, 200, 200, 200 })]
+    [InlineData(1, new[] { 13_000, 13_000, 200, 200 })]
+    [InlineData(8, new[] { 18_000, 200, 25_000 })]
+    [InlineData(0, new[] { 4000, 4000, 4000, 4000, 4000, 4000, 4000, 200 })]
+    public void Short_calls_behind_long_calls_are_not_shed(int secondsApart, int[] durations) => Run(async w =>
+    {
+        w.Serve(w.A, new() { MaxConcurrentCalls = 1 });
+        var caller = await w.ConnectAsync(1);
+        for (var round = 0; round < 3; round++)
+        {
+            List<Task> calls = [];
+            foreach (var milliseconds in durations)
+            {
+                calls.Add(caller.CallAsync(milliseconds).AsTask());
+                await w.DelayAsync(secondsApart);
+            }
+
+            await Task.WhenAll(calls);
+        }
+
+        Assert.Equal(3 * durations.Length, w.Starts.Count);
+    });
+
     [Fact]
     public void Highly_variable_durations_keep_the_slots_busy_with_calls_that_succeed() => Run(async w =>
     {

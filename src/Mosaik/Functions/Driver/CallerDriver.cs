@@ -209,7 +209,7 @@ internal sealed partial class CallerDriver(FunctionClient client, CallerKey key,
             }
             else if (isShed)
             {
-                var (waited, needed) = ((now - call.StartedAt).TotalSeconds, _core.UsualDuration.TotalSeconds);
+                var (waited, needed) = ((now - call.StartedAt).TotalSeconds, _core.Durations.Needed.TotalSeconds);
                 var what = string.Create(
                     CultureInfo.InvariantCulture, $"timed out after waiting {waited:0.###} of {call.Timeout.TotalSeconds:0.###} s, because calls need {needed:0.###} s");
                 FailWithoutResult(call, what, "No handler was free in time. Add replicas, or raise MaxConcurrentCalls or the caller's Timeout.");

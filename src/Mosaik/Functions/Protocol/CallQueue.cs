@@ -11,45 +11,40 @@ internal sealed class CallQueue
 {
     public const long MaxBytes = 256 * 1024 * 1024;
 
-    /// <summary>An application may cancel a call for any reason, so one cancellation is no sign of overload.</summary>
-    private const int CancellationsPerTimeout = 4;
+    /// <summary>One cancellation or one long call says nothing about a backlog.</summary>
+    private const int MinEvidence = 4;
 
     private const int SampleCount = 32;
 
     private readonly LinkedList<RoutedCall> _calls = [];
     private readonly TimeSpan[] _durations = new TimeSpan[SampleCount];
-    private TimeSpan? _usualDuration;
-    private TimeSpan _exceededTimeout; // the longest timeout that has proved too short; more patient calls keep their turn
-    private long _bytes, _durationCount;
-    private int _cancellationCount;
+    private (TimeSpan Usual, TimeSpan Needed)? _estimates;
+    private (TimeSpan ExceededTimeout, long Cancellations) _backlog; // decides the order, until the queue is empty
+    private (TimeSpan Timeout, TimeSpan Until) _overload; // permits shedding; more patient calls are exempt
+    private long _bytes, _durationCount, _waitedStreak;
 
     public IReadOnlyCollection<RoutedCall> Calls => _calls;
 
     public RoutedCall? Oldest => _calls.First?.Value;
 
-    /// <summary>The 90th percentile of the durations of the last successful attempts, or zero if there are none.</summary>
-    public TimeSpan UsualDuration => _usualDuration ??= ComputeUsualDuration();
+    /// <summary>The 90th percentile of the last successful attempts, and the time that a call needs, which is less if many calls are short.</summary>
+    public (TimeSpan Usual, TimeSpan Needed) Durations => _estimates ??= EstimateDurations();
 
-    /// <summary>The call whose turn it is. It is at one end of the queue.</summary>
-    public LinkedListNode<RoutedCall>? Next =>
-        _calls is { First.Value: var oldest, Last.Value: var newest } && oldest.Timeout <= _exceededTimeout && oldest.Deadline < newest.Deadline
+    /// <summary>Returns the call to start or shed next, which is at one end of the queue. A predicted timeout only changes the order.</summary>
+    public LinkedListNode<RoutedCall>? GetNext(TimeSpan now) =>
+        _calls is { First.Value: var oldest, Last.Value: var newest } && oldest.Deadline < newest.Deadline && !IsTooLate(oldest, now)
+        && (oldest.Timeout <= _backlog.ExceededTimeout || (_waitedStreak >= MinEvidence && LacksTime(oldest, now) && !LacksTime(newest, now)))
             ? _calls.Last
             : _calls.First;
 
-    public bool TryAdd(RoutedCall call, int maxCalls)
+    /// <summary>Queues a call, unless the queue is full. A retry has no <paramref name="maxCalls"/>: it always fits, and goes ahead of the others.</summary>
+    public bool TryAdd(RoutedCall call, int? maxCalls)
     {
-        if (_calls.Count >= maxCalls || _bytes + call.Request.Length > MaxBytes)
+        if (maxCalls is not null && (_calls.Count >= maxCalls || _bytes + call.Request.Length > MaxBytes))
             return false;
-        call.QueueNode = _calls.AddLast(call);
+        call.QueueNode = maxCalls is null && _backlog.ExceededTimeout == TimeSpan.Zero ? _calls.AddFirst(call) : _calls.AddLast(call);
         _bytes += call.Request.Length;
         return true;
-    }
-
-    /// <summary>Queues a call for another attempt, ahead of the others.</summary>
-    public void Return(RoutedCall call)
-    {
-        call.QueueNode = _exceededTimeout > TimeSpan.Zero ? _calls.AddLast(call) : _calls.AddFirst(call);
-        _bytes += call.Request.Length;
     }
 
     public void Remove(RoutedCall call)
@@ -58,33 +53,44 @@ internal sealed class CallQueue
         call.QueueNode = null;
         _bytes -= call.Request.Length;
         if (_calls.Count == 0)
-            (_exceededTimeout, _cancellationCount) = (TimeSpan.Zero, 0);
+            _backlog = default;
     }
 
-    /// <summary>
-    /// Whether the wait has left a call less time than calls usually need. A call always gets its attempt if it has hardly waited, or if it has
-    /// never had that much time, because its caller then expects it to be quicker than the others.
-    /// </summary>
-    public bool IsTooLate(RoutedCall call, TimeSpan now) => call.HasWaitedLong(now) && call.Deadline - now <= UsualDuration && call.Timeout > UsualDuration;
+    /// <summary>Whether a call must be shed. That requires proof of overload: an equally patient call of the backlog has timed out.</summary>
+    public bool IsTooLate(RoutedCall call, TimeSpan now) => call.Deadline <= now || (IsOverloaded(call) && LacksTime(call, now));
 
-    /// <summary>Records that a call has failed because of its wait.</summary>
-    public void OnWaitedTooLong(RoutedCall call, bool isCanceled)
+    /// <summary>Records a call that has timed out, was shed or was canceled, before it leaves the queue or its route.</summary>
+    public void OnAbandoned(RoutedCall call, bool isCanceled, TimeSpan now)
     {
-        if (_calls.Count > 0 && (!isCanceled || ++_cancellationCount >= CancellationsPerTimeout))
-            _exceededTimeout = TimeMath.Max(_exceededTimeout, call.Timeout);
+        var hasWaitedTooLong = call.Route is null ? call == Oldest : call.SentAt - call.StartedAt > now - call.SentAt;
+        if (isCanceled && (!hasWaitedTooLong || _calls.Count == 0 || ++_backlog.Cancellations < MinEvidence))
+            return;
+        if ((hasWaitedTooLong || _calls.Count > 0) && (call.Timeout >= _overload.Timeout || now > _overload.Until))
+            _overload = (call.Timeout, now + call.Timeout);
+        if (hasWaitedTooLong && _calls.Count > 0)
+            _backlog.ExceededTimeout = TimeMath.Max(_backlog.ExceededTimeout, call.Timeout);
     }
 
-    public void OnSucceeded(TimeSpan duration)
+    public void OnSucceeded(RoutedCall call, TimeSpan now)
     {
-        _durations[_durationCount++ % SampleCount] = duration;
-        _usualDuration = null;
+        _durations[_durationCount++ % SampleCount] = now - call.SentAt;
+        _estimates = null;
+        _waitedStreak = call.SentAt > call.StartedAt ? _waitedStreak + 1 : 0;
+        if (IsOverloaded(call) && call.HasWaitedLong(call.SentAt)) // the calls of other nodes may wait although this queue is empty
+            _overload.Until = TimeMath.Max(_overload.Until, now + call.Timeout);
     }
 
-    private TimeSpan ComputeUsualDuration()
+    private bool IsOverloaded(RoutedCall call) => call.Timeout <= _overload.Timeout && call.StartedAt <= _overload.Until;
+
+    // A call always gets its attempt if it has hardly waited, or has never had that much time: its caller then expects it to be quicker.
+    private bool LacksTime(RoutedCall call, TimeSpan now) => call.HasWaitedLong(now) && call.Deadline - now <= Durations.Needed && call.Timeout > Durations.Needed;
+
+    private (TimeSpan Usual, TimeSpan Needed) EstimateDurations()
     {
-        Span<TimeSpan> sorted = stackalloc TimeSpan[(int)Math.Min(_durationCount, SampleCount)];
+        Span<TimeSpan> sorted = stackalloc TimeSpan[(int)Math.Clamp(_durationCount, 1, SampleCount)];
         _durations.AsSpan(0, sorted.Length).CopyTo(sorted);
         sorted.Sort();
-        return sorted.IsEmpty ? TimeSpan.Zero : sorted[(sorted.Length - 1) * 9 / 10];
+        var usual = sorted[(sorted.Length - 1) * 9 / 10];
+        return (usual, TimeMath.Min(usual, 4 * sorted[(sorted.Length - 1) / 4]));
     }
 }

@@ -41,7 +41,7 @@ internal sealed class OutlierDetector(List<HandlerRoute> routes)
         foreach (var route in routes)
         {
             var health = route.Health;
-            health.Fade(now);
+            health.Fade(now, attempts);
             if (!route.IsAvailable || health.IsEjected)
                 continue;
             candidateCount++;
@@ -62,11 +62,12 @@ internal sealed class OutlierDetector(List<HandlerRoute> routes)
             var isCounted = !health.IsEjected && health.Calls > 0;
             var othersCount = usedCount - (isCounted ? 1 : 0);
             var othersRate = othersCount == 0 ? 0 : Math.Clamp((failureRates - (isCounted ? health.FailureRate : 0)) / othersCount, 0, 1);
-            var isEjected = candidateCount > (health.IsEjected ? 0 : 1) && FailsMoreOften(health, othersRate);
-            candidateCount += (health.IsEjected ? 1 : 0) - (isEjected ? 1 : 0);
+            candidateCount -= health.IsEjected ? 0 : 1;
+            var failsMore = candidateCount > 0 && FailsMoreOften(health, othersRate);
             var isSlow = fastest is not null && health.Samples >= MinSamples
                 && health.Level - SlowLevel > Significance * Math.Sqrt(variances / measuredCount * ((1 / health.Samples) + (1 / fastest.Health.Samples)));
-            health.Judge(isEjected, isSlow, health.HasBeenSilent(MinSilence + (2 * usualDuration), now), now, attempts);
+            health.Judge(failsMore, isSlow, health.HasBeenSilent(MinSilence + (2 * usualDuration), now), routes.Count, now, attempts);
+            candidateCount += health.IsEjected ? 0 : 1;
             health.ScheduleProbe(lacksCapacity, now, attempts);
         }
 

@@ -38,8 +38,9 @@ internal sealed class RouteHealth
     private double _levelSum, _levelSquares;
     private TimeSpan _fadedAt, _unansweredSince, _demotedAt, _recoveredAt, _probedAt, _probeDelay = FirstProbeDelay;
     private long _attemptsAtProbe;
+    private long? _skippedUntilAttempt; // null unless the handler fails more calls than the others
     private int _unansweredCount, _failureStreak;
-    private bool _isStalled, _isProbeDue;
+    private bool _isStalled, _isProbeDue, _isFailureConfirmed;
 
     public double Calls { get; private set; }
 
@@ -62,17 +63,17 @@ internal sealed class RouteHealth
 
     public bool IsStalled => _isStalled;
 
-    /// <summary>A handler whose probe is due competes like a healthy handler for one call.</summary>
-    public RouteRank Rank => _isProbeDue ? RouteRank.Healthy
-        : IsEjected && _failureStreak >= FailingStreak ? RouteRank.Failing
-        : IsEjected || _isStalled ? RouteRank.Unreliable
-        : IsSlow ? RouteRank.Slow
-        : RouteRank.Healthy;
-
     private bool IsDemoted => IsEjected || IsSlow || _isStalled;
 
     /// <summary>Returns the logarithm of a duration, so that a few long calls do not dominate. Differences of a few milliseconds hardly count.</summary>
     public static double ToLevel(TimeSpan duration) => Math.Log((duration + Resolution).Ticks);
+
+    /// <summary>A handler whose probe is due competes like a healthy handler for one call.</summary>
+    public RouteRank GetRank(long attempts) => _isProbeDue ? RouteRank.Healthy
+        : IsEjected || attempts < _skippedUntilAttempt ? (_failureStreak >= FailingStreak ? RouteRank.Failing : RouteRank.Unreliable)
+        : _isStalled ? RouteRank.Unreliable
+        : IsSlow ? RouteRank.Slow
+        : RouteRank.Healthy;
 
     public void OnSent(TimeSpan now, long attempts)
     {
@@ -84,18 +85,17 @@ internal sealed class RouteHealth
         _probeDelay = TimeMath.Min(_probeDelay * 2, MaxProbeDelay);
     }
 
-    /// <summary>Records that the handler has replied, or that no call remains for which it owes a reply.</summary>
-    public void OnAnswered() => (_unansweredCount, _isStalled) = (0, false);
-
-    public void OnRefused() => _unansweredCount = Math.Max(0, _unansweredCount - 1);
+    /// <summary>Records that the handler has replied, or that no call remains for which it owes a reply. A refusal answers only its own call.</summary>
+    public void OnAnswered(bool isRefusal) => (_unansweredCount, _isStalled) = isRefusal ? (Math.Max(0, _unansweredCount - 1), _isStalled) : (0, false);
 
     /// <summary>Ignores a call from before the handler's recovery, because the calls of a hang time out long after the hang.</summary>
-    public void OnFailed(TimeSpan sentAt)
+    public void OnFailed(TimeSpan sentAt, long attempts)
     {
         if (sentAt < _recoveredAt)
             return;
         Calls++;
         Failures++;
+        _isFailureConfirmed = _isStalled || attempts > _skippedUntilAttempt;
         _failureStreak = Math.Min(_failureStreak + 1, FailingStreak);
     }
 
@@ -103,7 +103,7 @@ internal sealed class RouteHealth
     public void OnSucceeded(TimeSpan sentAt, bool isTypedError, double slowLevel, TimeSpan now)
     {
         if ((IsEjected || _isStalled) && sentAt > _demotedAt)
-            (IsEjected, Calls, Failures, _recoveredAt) = (false, 0, 0, sentAt);
+            (IsEjected, Calls, Failures, _recoveredAt, _skippedUntilAttempt) = (false, 0, 0, sentAt, null);
         _failureStreak = 0;
         Calls++;
         if (isTypedError)
@@ -122,11 +122,11 @@ internal sealed class RouteHealth
     public bool HasBeenSilent(TimeSpan duration, TimeSpan now) => _unansweredCount > 1 && now - _unansweredSince > duration;
 
     /// <summary>Lets old samples fade. The evidence against a demoted handler is kept, because that handler gets almost no new samples.</summary>
-    public void Fade(TimeSpan now)
+    public void Fade(TimeSpan now, long attempts)
     {
         var factor = Math.Pow(0.5, (now - _fadedAt) / HalfLife);
         _fadedAt = now;
-        if (!IsEjected && Calls > MinSamples)
+        if (!IsEjected && attempts >= _skippedUntilAttempt.GetValueOrDefault() && Calls > MinSamples)
         {
             var weight = Math.Max(factor, MinSamples / Calls);
             (Calls, Failures) = (Calls * weight, Failures * weight);
@@ -140,8 +140,12 @@ internal sealed class RouteHealth
     }
 
     /// <summary>Applies the result of a comparison. <paramref name="attempts"/> counts the caller's attempts on all routes.</summary>
-    public void Judge(bool isEjected, bool isSlow, bool isStalled, TimeSpan now, long attempts)
+    public void Judge(bool failsMore, bool isSlow, bool isStalled, int routeCount, TimeSpan now, long attempts)
     {
+        // Repeated invalid requests all reach the least loaded handler. Before an ejection, the others get two rounds of calls to fail too.
+        var isEjected = failsMore && (IsEjected || _isFailureConfirmed);
+        _skippedUntilAttempt = failsMore ? _skippedUntilAttempt ?? (attempts + (2 * routeCount)) : null;
+        _isFailureConfirmed &= failsMore;
         if (!IsDemoted && now - _probedAt > LongProbeDelay)
             _probeDelay = FirstProbeDelay;
         if ((isEjected && !IsEjected) || (!IsDemoted && (isSlow || isStalled)))

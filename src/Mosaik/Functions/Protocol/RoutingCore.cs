@@ -24,8 +24,8 @@ internal sealed class RoutingCore
 
     public IReadOnlyCollection<RoutedCall> Waiting => _queue.Calls;
 
-    /// <inheritdoc cref="CallQueue.UsualDuration"/>
-    public TimeSpan UsualDuration => _queue.UsualDuration;
+    /// <inheritdoc cref="CallQueue.Durations"/>
+    public (TimeSpan Usual, TimeSpan Needed) Durations => _queue.Durations;
 
     /// <summary>Limits each handler to one call while the first connections open, so that the fastest handler does not get a whole burst.</summary>
     public bool IsWarmingUp { get; set; }
@@ -49,12 +49,12 @@ internal sealed class RoutingCore
         var overflowRank = oldest.HasWaitedLong(now) ? RouteRank.Unreliable : RouteRank.Slow;
         if (FindNearest(call: null, overflowRank) is null)
             return null;
-        var next = _queue.IsTooLate(oldest, now) ? oldest.QueueNode : _queue.Next;
+        var next = _queue.GetNext(now);
         for (var isForward = next == oldest.QueueNode; next is { Value: var call }; next = isForward ? next.Next : next.Previous)
         {
             isShed = _queue.IsTooLate(call, now);
             if (isShed)
-                _queue.OnWaitedTooLong(call, isCanceled: false);
+                _queue.OnAbandoned(call, isCanceled: false, now);
             else if (!TryAssign(call, overflowRank, now) && HasSuitableRoute(call))
                 continue;
             _queue.Remove(call);
@@ -70,19 +70,15 @@ internal sealed class RoutingCore
         var route = call.Route!; // only an attempt gets a reply
         var hasNotStarted = status is ReplyStatus.NotServed or ReplyStatus.Busy or ReplyStatus.Rejected;
         FinishAttempt(call, route, hasNotStarted);
-        if (hasNotStarted)
-            route.Health.OnRefused();
-        else
+        if (!hasNotStarted)
             Learn(call, route, status, now);
+        route.Health.OnAnswered(isRefusal: hasNotStarted);
         if (status == ReplyStatus.Busy && route.Signature is not null)
             route.OfferedSlots = 0;
         if (status == ReplyStatus.Rejected)
             (call.RejectedBy ??= []).Add(route);
         var mayRunAgain = status == ReplyStatus.Interrupted && call.IsIdempotent && call.UnknownAttempts < MaxUnknownAttempts;
-        if (!hasNotStarted && !mayRunAgain)
-            return false;
-        _queue.Return(call);
-        return true;
+        return (hasNotStarted || mayRunAgain) && _queue.TryAdd(call, maxCalls: null);
     }
 
     /// <summary>Whether a call should leave its suspected handler. Other calls keep waiting, because the handler may only be paused.</summary>
@@ -92,8 +88,7 @@ internal sealed class RoutingCore
     /// <summary>Removes a call that has timed out or was canceled.</summary>
     public void Abandon(RoutedCall call, TimeSpan now)
     {
-        if (call.Route is null ? call == _queue.Oldest : call.SentAt - call.StartedAt > now - call.SentAt)
-            _queue.OnWaitedTooLong(call, isCanceled: now < call.Deadline);
+        _queue.OnAbandoned(call, isCanceled: now < call.Deadline, now);
         if (call.Route is not { } route)
         {
             _queue.Remove(call);
@@ -101,14 +96,14 @@ internal sealed class RoutingCore
         }
 
         FinishAttempt(call, route, hasNotStarted: false);
-        if (now - call.SentAt > UsualDuration) // a call that had less time says nothing about its handler
-            OnFailed(call, route, now);
+        if (now - call.SentAt > Durations.Usual) // a call that had less time says nothing about its handler
+            Learn(call, route, ReplyStatus.Interrupted, now);
     }
 
     /// <summary>Compares the handlers, and schedules their probes. Call it several times per second.</summary>
     public void Review(TimeSpan now)
     {
-        _outliers.Review(UsualDuration, lacksCapacity: _queue.Oldest?.HasWaitedLong(now) == true, now, _attemptCount);
+        _outliers.Review(Durations.Usual, lacksCapacity: _queue.Oldest?.HasWaitedLong(now) == true, now, _attemptCount);
         if (Routes.Exists(static route => route.IsAvailable))
             _restartExpectedUntil = now + RestartTime;
     }
@@ -135,7 +130,7 @@ internal sealed class RoutingCore
         route.Running--;
         Invariant.Holds(route.Running >= 0);
         if (route.Running == 0)
-            route.Health.OnAnswered();
+            route.Health.OnAnswered(isRefusal: false);
         if (hasNotStarted)
             return;
         call.UnknownAttempts++;
@@ -147,30 +142,20 @@ internal sealed class RoutingCore
         && (call.UnknownAttempts == 0 || handler.IsIdempotent)
         && call.RejectedBy?.Contains(route) != true;
 
-    private static bool IsBetter(HandlerRoute route, HandlerRoute other) => route.IsInOtherZone != other.IsInOtherZone ? other.IsInOtherZone
-        : route.Running != other.Running ? route.Running < other.Running
-        : route.LastAttempt < other.LastAttempt;
+    private static bool IsBetter(HandlerRoute route, HandlerRoute other) =>
+        (route.Running, route.IsInOtherZone, route.LastAttempt).CompareTo((other.Running, other.IsInOtherZone, other.LastAttempt)) < 0;
 
     private void Learn(RoutedCall call, HandlerRoute route, ReplyStatus status, TimeSpan now)
     {
         if (status is ReplyStatus.Response or ReplyStatus.Error)
         {
             route.Health.OnSucceeded(call.SentAt, isTypedError: status == ReplyStatus.Error, _outliers.SlowLevel, now);
-            _queue.OnSucceeded(now - call.SentAt);
-        }
-        else
-        {
-            OnFailed(call, route, now);
+            _queue.OnSucceeded(call, now);
+            return;
         }
 
-        route.Health.OnAnswered();
-    }
-
-    // A handler that fails at once would get many calls before the next regular review.
-    private void OnFailed(RoutedCall call, HandlerRoute route, TimeSpan now)
-    {
-        route.Health.OnFailed(call.SentAt);
-        Review(now);
+        route.Health.OnFailed(call.SentAt, _attemptCount);
+        Review(now); // a handler that fails at once would get many calls before the next regular review
     }
 
     private bool HasSuitableRoute(RoutedCall call) => Routes.Exists(route => route.IsNew || IsSuitable(route, call));
@@ -189,7 +174,7 @@ internal sealed class RoutingCore
         {
             if (!route.IsAvailable || (call is not null && !IsSuitable(route, call)))
                 continue;
-            var rank = route.Health.Rank;
+            var rank = route.Health.GetRank(_attemptCount);
             bestRank = rank < bestRank ? rank : bestRank;
             if (CanSend(route) && (nearest is null || rank < nearestRank || (rank == nearestRank && route.Rtt < nearest.Rtt)))
                 (nearest, nearestRank) = (route, rank);
@@ -208,11 +193,11 @@ internal sealed class RoutingCore
 
         if (FindNearest(call, overflowRank) is not { } nearest)
             return null;
-        var (rank, nearLimit) = (nearest.Health.Rank, GetNearLimit(nearest.Rtt));
+        var (rank, nearLimit) = (nearest.Health.GetRank(_attemptCount), GetNearLimit(nearest.Rtt));
         HandlerRoute? best = null;
         foreach (var route in Routes)
         {
-            if ((best is null || IsBetter(route, best)) && route.Rtt <= nearLimit && route.Health.Rank == rank && CanSend(route) && IsSuitable(route, call))
+            if ((best is null || IsBetter(route, best)) && route.Rtt <= nearLimit && route.Health.GetRank(_attemptCount) == rank && CanSend(route) && IsSuitable(route, call))
                 best = route;
         }
 
