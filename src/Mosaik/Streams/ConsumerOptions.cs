@@ -108,9 +108,9 @@ public sealed record ConsumerOptions<T>
     public IDatumCodec<T>? Codec { get; init; }
 
     /// <summary>
-    /// The serialization format of the messages. Null (the default) uses <see cref="NetworkOptions.Format"/>. If that option is not set either,
-    /// the consumer adopts postcard or JSON from each producer. Otherwise the formats of producer and consumer must have the same name. It
-    /// must not be set together with <see cref="Codec"/>.
+    /// The serialization format of the messages. Null (the default) uses <see cref="NetworkOptions.Format"/>, and adopts postcard or JSON from
+    /// each producer. If the node's format is set, adoption stops once a producer has that format. An explicit format must have the same name as
+    /// the producer's. It must not be set together with <see cref="Codec"/>.
     /// </summary>
     public DatumFormat? Format { get; init; }
 

@@ -174,8 +174,7 @@ public sealed partial class NetworkStreams
                 var format = StreamFormat<T>.Resolve(id, options.Format, _context.DefaultFormat);
                 id = format.Id;
                 // Mismatch lets the consumer warn about producers that publish the stream in another format.
-                var otherCodec = _context.IsFormatChosen ? null : format.OtherCodec;
-                options = options with { Codec = format.Codec, Format = null, Mismatch = format.Mismatch, OtherCodec = otherCodec };
+                options = options with { Codec = format.Codec, Format = null, Mismatch = format.Mismatch, OtherCodec = format.OtherCodec };
             }
 
             var driver = new ConsumerDriver<T>(_context, id, GetRustAlias<T>(id), options, RemoveConsumer);

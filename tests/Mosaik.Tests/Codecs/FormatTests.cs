@@ -100,13 +100,25 @@ public sealed partial class FormatTests : IDisposable
     });
 
     [Theory, InlineData(false), InlineData(true)]
-    public void A_consumer_adopts_no_format_if_its_node_has_set_one(bool isProducerJson) => _world.Run(async () =>
+    public void A_consumer_adopts_a_format_until_a_producer_has_that_of_its_node(bool isProducerJson) => _world.Run(async () =>
     {
         var (json, postcard) = await StartAsync(DatumFormat.Json(), DatumFormat.Postcard);
         var (from, to) = isProducerJson ? (json, postcard) : (postcard, json);
         var losses = new List<DatumLoss>();
         await using var consumer = to.Streams.Consume("prices", new ConsumerOptions<int> { OnLoss = losses.Add });
         await using var producer = from.Streams.Produce<int>("prices");
+        await producer.WriteAsync(21);
+        Assert.Equal(21, await consumer.ReadAsync());
+        Assert.Empty(losses);
+
+        var gateway = await _world.Nodes.Discovery.StartAsync(configure: o => o with { Format = isProducerJson ? DatumFormat.Postcard : DatumFormat.Json() });
+        await _world.Nodes.DiscoverAsync(gateway, to);
+        await using (var republished = gateway.Streams.Produce<int>("prices"))
+        {
+            await republished.WriteAsync(22);
+            Assert.Equal(22, await consumer.ReadAsync());
+        }
+
         await _world.DelayAsync(60);
         Assert.Empty(producer.Consumers);
         Assert.Single(losses);

@@ -7,8 +7,8 @@ using Mosaik.Streams.Protocol;
 namespace Mosaik.Streams.Driver;
 
 /// <content>
-/// Handles producers that advertise the stream in the other built-in format, and therefore under another id. If neither the consumer nor its
-/// node has chosen a format, the consumer subscribes under that id, with that format's codec. Otherwise the mismatch is reported on both nodes.
+/// Handles producers that advertise the stream in the other built-in format, and therefore under another id. A consumer without a format
+/// subscribes under that id, with that format's codec, unless the stream may be republished. Otherwise the mismatch is reported on both nodes.
 /// </content>
 internal sealed partial class ConsumerDriver<T>
 {
@@ -60,17 +60,19 @@ internal sealed partial class ConsumerDriver<T>
     }
 
     // A node is a gateway if it produces the stream in the other format, and a peer has produced it in the consumer's own format. Two gateways
-    // that adopted each other's format would pass each message back and forth forever.
+    // that adopted each other's format would pass each message back and forth forever. If the node has chosen its format, either sign is
+    // enough, because a consumer behind a gateway would receive each message twice.
     private void UpdateRepublishing(FormatGuard? guard, PeerUpdateSubscription rttFeed)
     {
-        if (AdoptableId is not { } id || Options.IncludeOwnNode)
+        if (AdoptableId is not { } id || (Options.IncludeOwnNode && !Context.IsFormatChosen))
             return;
-        var producesOtherFormat = Context.Discovery.Driver.Local.Entry.HasStream(id);
-        _hasSeenOwnFormat = _hasSeenOwnFormat || (producesOtherFormat && HasPeerWithOwnFormat());
-        if ((producesOtherFormat && _hasSeenOwnFormat) == _isRepublished)
+        var producesOtherFormat = !Options.IncludeOwnNode && Context.Discovery.Driver.Local.Entry.HasStream(id);
+        _hasSeenOwnFormat = _hasSeenOwnFormat || ((producesOtherFormat || Context.IsFormatChosen) && HasProducerWithOwnFormat());
+        if ((Context.IsFormatChosen ? producesOtherFormat || _hasSeenOwnFormat : producesOtherFormat && _hasSeenOwnFormat) == _isRepublished)
             return;
         _isRepublished = !_isRepublished;
         _mismatchedProducers.Clear();
+        EvaluateLocalNode(rttFeed);
         foreach (var peer in Context.Discovery.Catalog.PeersOf(id).Where(peer => peer.Id != Context.LocalId && !peer.Entry.HasStream(StreamId)))
         {
             var delta = new StreamPeerDelta(StreamPeerDeltaKind.AddedOrUpdated, peer.Id, peer.Entry, ContentChanged: false, Restarted: false);
@@ -78,6 +80,8 @@ internal sealed partial class ConsumerDriver<T>
             ReportMismatch(delta, Options.Mismatch!, guard!); // an adoptable id implies both
         }
     }
+
+    private bool HasProducerWithOwnFormat() => HasPeerWithOwnFormat() || (Options.IncludeOwnNode && Context.Discovery.Driver.Local.Entry.HasStream(StreamId));
 
     private bool HasPeerWithOwnFormat() => Context.Discovery.Catalog.PeersOf(StreamId).Any(peer => peer.Id != Context.LocalId);
 

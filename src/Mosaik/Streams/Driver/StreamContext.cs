@@ -30,7 +30,7 @@ internal sealed class StreamContext(NetworkDiscovery discovery, ILogger logger) 
     /// </summary>
     public bool IsFormatImplicit { get; init; }
 
-    /// <summary>Whether the application has set <see cref="DefaultFormat"/>. Consumers then adopt no other format.</summary>
+    /// <summary>Whether the application has set <see cref="DefaultFormat"/>. Consumers then adopt another format only until they see a producer with their own.</summary>
     public bool IsFormatChosen { get; init; }
 
     /// <summary>Whether an insecurely configured validator of tickets (credentials) causes an exception instead of a warning.</summary>
