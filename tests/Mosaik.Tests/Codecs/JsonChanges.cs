@@ -51,6 +51,8 @@ public static class JsonChanges
 
     public sealed record Taxed(string Email, int Credit, int TaxRate = 19);
 
+    public sealed record TaxReport<TRate>(string Email, int Credit, TRate TaxRate);
+
     public sealed record Raised(string Email, int Credit, int TaxRate = 21);
 
     [IntendedChange(nameof(TaxRate))]

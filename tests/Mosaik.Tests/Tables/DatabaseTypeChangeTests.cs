@@ -35,6 +35,21 @@ public sealed class DatabaseTypeChangeTests : IDisposable
     });
 
     [Theory, InlineData(0), InlineData(2)]
+    public void A_class_without_the_default_of_another_is_refused_only_by_the_strictness_level(int strictnessLevel) => _world.Run(async () =>
+    {
+        await StartAsync(strictnessLevel);
+        await DeployAsync<Taxed>();
+        if (strictnessLevel == 2)
+        {
+            await AssertRefusedAsync<TaxReport<int?>>("value.TaxRate");
+            return;
+        }
+
+        Assert.Equal(new("a", 250, 0), (await DeployAsync<TaxReport<int>>()).Rows.Find(1)?.Value);
+        Assert.Equal(new("a", 250, null), (await DeployAsync<TaxReport<int?>>()).Rows.Find(1)?.Value);
+    });
+
+    [Theory, InlineData(0), InlineData(2)]
     public void A_backfill_allows_a_required_property(int strictnessLevel) => _world.Run(async () =>
     {
         await StartAsync(strictnessLevel);
