@@ -48,6 +48,7 @@ public sealed partial class RuleTests
 
     [Fact]
     public void The_analysis_level_raises_every_rule() =>
+        Assert.Equal(Ids, FindIds(File.ReadAllText(Repository.PathOf("src", "Mosaik.Analyzers", "buildTransitive", "level-0.globalconfig"))));
         Assert.Equal(Ids, FindIds(File.ReadAllText(Repository.PathOf("src", "Mosaik.Analyzers", "buildTransitive", "level-1.globalconfig"))));
 
     [Fact]
