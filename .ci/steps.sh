@@ -60,6 +60,7 @@ long_step blazor             mixed       code    clone,release            eng/sc
 long_step hosts              mixed       code    clone,release            eng/scenarios/multiple-hosts
 long_step containers         mixed       tree    clone,release            eng/scenarios/containers
 long_step windows            mixed       tree    clone,release            eng/platforms/windows
+long_step runtime-tests      mixed       tree    clone,checked-build,release  'env -C "$checked" eng/platforms/dotnet-versions'
 long_step arm64              mixed       code    clone,release            eng/platforms/arm64
 long_step dashboard-hosts    alone       code    clone,release            eng/scenarios/dashboard
 long_step throttle-cpu       alone       code    clone,release            'eng/scenarios/throttle-cpu 120'

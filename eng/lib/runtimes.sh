@@ -1,5 +1,5 @@
-# What eng/platforms/windows and eng/platforms/arm64 share: they run the build of this machine on the .NET runtime of another system. Nothing is installed:
-# what they fetch is unpacked into a folder of its own below MOSAIK_CACHE, by default ~/.cache/mosaik. Read after eng/lib/common.sh.
+# Runs the build of this machine on the .NET runtime of another system or version. Nothing is installed:
+# each runtime is unpacked into a folder of its own below MOSAIK_CACHE, by default ~/.cache/mosaik. Read after eng/lib/common.sh.
 
 passed=0 failed=0 skipped=0
 # Short runs: it does not pay to profile code, to map it twice, or to spin.
@@ -51,6 +51,41 @@ END
         && mv "$files"/native/* "$files"/lib/net10.0/* "dotnet/shared/Microsoft.NETCore.App/$runtime" \
         && mv "packages/microsoft.netcore.app.host.$1/$runtime/runtimes/$1"/native/apphost* . \
         && rm -rf packages obj runtime.csproj
+}
+
+# The oldest and the newest version of .NET on which the packages run.
+dotnet_versions=(10.0.0 11.0.0)
+
+# fetch_version: fills the current folder, whose name ends with a version, with only that version of .NET and ASP.NET Core.
+fetch_version() {
+    local version=${PWD##*-} framework
+    cat >runtime.csproj <<END
+<Project Sdk="Microsoft.NET.Sdk">
+  <PropertyGroup><TargetFramework>net10.0</TargetFramework><NuGetAudit>false</NuGetAudit></PropertyGroup>
+  <ItemGroup><PackageDownload Include="Microsoft.NETCore.App.Runtime.linux-x64;Microsoft.AspNetCore.App.Runtime.linux-x64" Version="[$version]" /></ItemGroup>
+</Project>
+END
+    dotnet restore runtime.csproj --packages packages -v q --disable-build-servers || return
+    for framework in Microsoft.{NETCore,AspNetCore}.App; do
+        mkdir -p "shared/$framework/$version" \
+            && find "packages/${framework,,}.runtime.linux-x64/$version/runtimes" -type f -exec mv -t "shared/$framework/$version" {} + || return
+    done
+    mkdir -p "host/fxr/$version" && mv "shared/Microsoft.NETCore.App/$version/libhostfxr.so" "host/fxr/$version" \
+        && cp -L "$(command -v dotnet)" . && rm -rf packages obj runtime.csproj
+}
+
+fetch_versions() {
+    local version
+    for version in "${dotnet_versions[@]}"; do
+        fetch_once "$cache/dotnet-$version" fetch_version
+        exec {lock}>&- # runs only read the folder, so they can share it
+    done
+}
+
+# on_version VERSION COMMAND...: runs the command, and the programs that it starts, on a version that fetch_versions has fetched.
+on_version() {
+    local folder=$cache/dotnet-$1
+    PATH=$folder:$PATH DOTNET_ROOT=$folder DOTNET_ROOT_X64=$folder DOTNET_ROLL_FORWARD=Major "${@:2}"
 }
 
 # lay_out PROJECT FOLDER APPHOST: the release build of a project of tests in a folder, each of its programs with a starter of the other

@@ -20,6 +20,7 @@ public static class MosaikOutboxExtensions
         where TContext : DbContext
     {
         ArgumentNullException.ThrowIfNull(builder);
+        ContextInternals.VerifyVersion();
         var node = builder.Registration;
         if (builder.Services.Any(service => service.ServiceType == typeof(OutboxService<TContext>) && service.ServiceKey == node))
             return builder;

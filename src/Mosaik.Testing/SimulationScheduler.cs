@@ -34,6 +34,7 @@ public sealed class SimulationScheduler : TaskScheduler, IContinuationScheduler
     public const int LivelockSteps = 1_000_000;
 
     private readonly Lock _lock = new();
+    private readonly bool _isRuntimeUnsupported;
     private readonly Queue<object> _readyQueue = new(); // tasks and continuations
     private readonly VirtualTimeProvider _time;
     private readonly NameTable _names = RecentNames.CreateTable();
@@ -64,8 +65,8 @@ public sealed class SimulationScheduler : TaskScheduler, IContinuationScheduler
     /// <summary>The size of the timer queue, including stale entries. It is bounded by a multiple of the pending timers.</summary>
     internal int QueuedTimerCount => _time.QueueEntryCount;
 
-    /// <summary>If set, the simulation also runs the work that its thread hands to the thread pool.</summary>
-    internal LocalWorkQueue? LocalWork { get; init; }
+    /// <summary>If set, the simulation also runs the work that its thread hands to the thread pool. Assigning null marks the runtime as unsupported.</summary>
+    internal LocalWorkQueue? LocalWork { get; init => (field, _isRuntimeUnsupported) = (value, value is null); }
 
     /// <summary>
     /// An optional callback whose result, such as the state of the nodes, is appended to failure messages.
@@ -261,6 +262,8 @@ public sealed class SimulationScheduler : TaskScheduler, IContinuationScheduler
             $"{problem} at t={now.TotalSeconds:0.######} s while waiting for: {what}\n  step {Steps}, {_time.PendingTimerCount} timers");
         if (_time.NextDueTime is { } next)
             message += FormattableString.Invariant($", the next at t={next.TotalSeconds:0.######} s");
+        if (_isRuntimeUnsupported)
+            message += "\n" + LocalWorkQueue.UnsupportedRuntimeHint;
         if (Describe is { } describe)
             message += "\n" + describe();
         return new SimulationException(message, what, now);

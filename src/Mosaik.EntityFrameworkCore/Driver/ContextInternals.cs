@@ -1,3 +1,5 @@
+using System.Linq.Expressions;
+using System.Runtime.CompilerServices;
 using Microsoft.EntityFrameworkCore;
 using Microsoft.EntityFrameworkCore.ChangeTracking;
 using Microsoft.EntityFrameworkCore.ChangeTracking.Internal;
@@ -8,7 +10,7 @@ using Microsoft.EntityFrameworkCore.Update;
 namespace Mosaik.EntityFrameworkCore.Driver;
 
 /// <summary>
-/// Uses the internal API of EF Core, for which the package limits the version of that dependency. The properties remain readable
+/// Uses the internal API of EF Core, whose members <see cref="VerifyVersion"/> checks. The properties remain readable
 /// while the context is being disposed.
 /// </summary>
 internal sealed class ContextInternals(DbContext db)
@@ -22,6 +24,22 @@ internal sealed class ContextInternals(DbContext db)
     public IEnumerable<IUpdateEntry> Changes =>
         _tracker.GetEntriesForState(added: true, modified: true, deleted: true).Where(static entry => !OutboxSchema.IsRow(entry.EntityType));
 
+    /// <summary>Throws if EF Core lacks one of the internal members, which would otherwise fail in the middle of a transaction.</summary>
+    public static void VerifyVersion()
+    {
+        try
+        {
+            _ = BindMembers();
+        }
+        catch (Exception error) when (error is MissingMemberException or TypeLoadException)
+        {
+            throw new NotSupportedException(
+                $"This version of MosaikNet.EntityFrameworkCore does not support EF Core {typeof(DbContext).Assembly.GetName().Version}. "
+                + "Upgrade the package, or use EF Core 10 or 11.",
+                error);
+        }
+    }
+
     public static IUpdateEntry GetUpdateEntry(EntityEntry entry) => entry.GetInfrastructure();
 
     /// <summary>Unlike <see cref="EntityEntry.State"/>, the result reflects <see cref="ChangeTracker.Clear"/>.</summary>
@@ -33,6 +51,17 @@ internal sealed class ContextInternals(DbContext db)
     /// <inheritdoc cref="Insert"/>
     public Task InsertAsync(IEnumerable<EntityEntry> rows, CancellationToken cancellationToken) =>
         db.GetService<IDatabase>().SaveChangesAsync(Prepare(rows), cancellationToken);
+
+    // Building an expression resolves its members without calling them. It must name each internal member that this class uses.
+    [MethodImpl(MethodImplOptions.NoInlining)]
+    private static LambdaExpression BindMembers() => (IStateManager tracker, EntityEntry entry, InternalEntityEntry internalEntry) => new object?[]
+    {
+        tracker.SavingChanges,
+        tracker.GetEntriesForState(),
+        tracker.TryGetEntry(entry.Entity, entry.Metadata),
+        internalEntry.EntityState,
+        internalEntry.EntityType,
+    };
 
     private static List<IUpdateEntry> Prepare(IEnumerable<EntityEntry> rows)
     {

@@ -15,6 +15,14 @@ public sealed class SimulatedWaitTests : IDisposable
     public void Dispose() => _world.Dispose();
 
     [Fact]
+    public void A_failure_on_an_unsupported_runtime_names_its_version()
+    {
+        var scheduler = new SimulationScheduler { LocalWork = null };
+        var error = Assert.Throws<SimulationException>(() => scheduler.RunUntil(static () => false, Hour));
+        Assert.Contains($".NET {Environment.Version}", error.Message, StringComparison.Ordinal);
+    }
+
+    [Fact]
     public void A_test_can_block_on_work_that_it_has_handed_to_the_pool() => _world.Run(async () =>
     {
         await _world.DelayAsync(Hour);
