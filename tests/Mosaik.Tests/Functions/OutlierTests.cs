@@ -116,6 +116,18 @@ public sealed class OutlierTests
     }
 
     [Fact]
+    public void A_handler_that_has_failed_its_share_of_a_burst_gets_one_call_of_the_next() => Run(async w =>
+    {
+        var failures = 0;
+        w.A.Functions.Serve(Sleep, string (_, _) => throw new IOException($"No database for call {++failures}."));
+        w.Serve(w.B);
+        var caller = await w.ConnectAsync(2);
+        for (var burst = 0; burst < 2; burst++)
+            await Assert.ThrowsAsync<FunctionException>(() => CallManyAsync(caller, 20, 100));
+        Assert.Equal(11, failures);
+    });
+
+    [Fact]
     public void A_failing_handler_gets_no_overflow_but_serves_when_it_is_the_last() => Run(async w =>
     {
         var isSick = true;

@@ -71,7 +71,7 @@ internal sealed class RouteHealth
     /// <summary>A handler whose probe is due competes like a healthy handler for one call.</summary>
     public RouteRank GetRank(long attempts) => _isProbeDue ? RouteRank.Healthy
         : IsEjected || attempts < _skippedUntilAttempt ? (_failureStreak >= FailingStreak ? RouteRank.Failing : RouteRank.Unreliable)
-        : _isStalled ? RouteRank.Unreliable
+        : _isStalled || (_skippedUntilAttempt is not null && _unansweredCount > 0) ? RouteRank.Unreliable // a trial must not risk a whole burst
         : IsSlow ? RouteRank.Slow
         : RouteRank.Healthy;
 
@@ -95,7 +95,7 @@ internal sealed class RouteHealth
             return;
         Calls++;
         Failures++;
-        _isFailureConfirmed = _isStalled || attempts > _skippedUntilAttempt;
+        _isFailureConfirmed = _isStalled || attempts > _skippedUntilAttempt || (_recoveredAt > TimeSpan.Zero && sentAt - _recoveredAt < LongProbeDelay);
         _failureStreak = Math.Min(_failureStreak + 1, FailingStreak);
     }
 
