@@ -35,7 +35,7 @@ public sealed class DatabaseTypeChangeTests : IDisposable
     });
 
     [Theory, InlineData(0), InlineData(2)]
-    public void A_class_without_the_default_of_another_is_refused_only_by_the_strictness_level(int strictnessLevel) => _world.Run(async () =>
+    public void A_class_that_reads_null_for_a_default_is_refused_only_by_the_strictness_level(int strictnessLevel) => _world.Run(async () =>
     {
         await StartAsync(strictnessLevel);
         await DeployAsync<Taxed>();
@@ -45,7 +45,7 @@ public sealed class DatabaseTypeChangeTests : IDisposable
             return;
         }
 
-        Assert.Equal(new("a", 250, 0), (await DeployAsync<TaxReport<int>>()).Rows.Find(1)?.Value);
+        await AssertRefusedAsync<TaxReport<int>>("value.TaxRate");
         Assert.Equal(new("a", 250, null), (await DeployAsync<TaxReport<int?>>()).Rows.Find(1)?.Value);
     });
 

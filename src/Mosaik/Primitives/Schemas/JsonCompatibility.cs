@@ -76,9 +76,6 @@ internal sealed class JsonCompatibility
     private static bool AreEqual(string? left, string? right) => left == right
         || (decimal.TryParse(left, NumberStyles.Float, CultureInfo.InvariantCulture, out var x) && decimal.TryParse(right, NumberStyles.Float, CultureInfo.InvariantCulture, out var y) && x == y);
 
-    // A class without a default of its own contradicts no other class: its program may handle the missing value where it reads the property.
-    private static bool IsBlank(string? literal) => literal is "null" or "false" or "\"\"" || AreEqual(literal, "0");
-
     private void ComparePlace(JsonPlace read)
     {
         var written = _writer.Find(read.Path, IgnoresCase);
@@ -131,9 +128,10 @@ internal sealed class JsonCompatibility
         }
         else if (written is not null && JsonDefaults.IsLiteral(read.Default) && JsonDefaults.IsLiteral(written.Default) && read.UsesNames == written.UsesNames && !AreEqual(read.Default, written.Default))
         {
+            // Null contradicts no other default: it tells its program that the value is missing.
             Add(
                 JsonChangeKind.ChangedDefault, $"The default of {read.Path} has changed from {written.Default} to {read.Default}, which changes each value without it",
-                $"Keep the default until you {Backfill}", isProvable: !IsBlank(read.Default) && !IsBlank(written.Default));
+                $"Keep the default until you {Backfill}", isProvable: read.Default != "null" && written.Default != "null");
         }
 
         void Add(JsonChangeKind kind, string cause, string fix, bool isProvable = true) =>
