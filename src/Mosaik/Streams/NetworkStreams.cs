@@ -178,6 +178,12 @@ public sealed partial class NetworkStreams
             }
 
             var driver = new ConsumerDriver<T>(_context, id, GetRustAlias<T>(id), options, RemoveConsumer);
+            foreach (var other in _consumers)
+            {
+                other.OnOtherConsumer(id);
+                driver.OnOtherConsumer(other.StreamId);
+            }
+
             _consumers.Add(driver);
             return new Consumer<T>(driver);
         }

@@ -124,6 +124,19 @@ public sealed partial class FormatTests : IDisposable
         Assert.Single(losses);
     });
 
+    [Theory, InlineData(false), InlineData(true)]
+    public void A_node_with_a_consumer_for_each_format_subscribes_once(bool isPostcardFirst) => _world.Run(async () =>
+    {
+        var (json, postcard) = await StartAsync(DatumFormat.Json(), DatumFormat.Postcard);
+        var asPostcard = new ConsumerOptions<int> { Format = DatumFormat.Postcard };
+        await using var producer = postcard.Streams.Produce<int>("prices");
+        await using var first = json.Streams.Consume("prices", isPostcardFirst ? asPostcard : null);
+        await using var second = json.Streams.Consume("prices", isPostcardFirst ? null : asPostcard);
+        await _world.DelayAsync(10);
+        Assert.Empty((isPostcardFirst ? second : first).Producers);
+        Assert.Single(producer.Consumers);
+    });
+
     [Fact]
     public void Ordinary_types_round_trip() => _world.Run(async () =>
     {

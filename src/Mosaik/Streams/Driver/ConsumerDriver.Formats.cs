@@ -14,7 +14,7 @@ internal sealed partial class ConsumerDriver<T>
 {
     private readonly HashSet<PeerId> _mismatchedProducers = [];
     private bool _hasAdopted, _hasReportedBothFormats, _hasReportedEcho, _hasSeenOwnFormat;
-    private volatile bool _isRepublished;
+    private volatile bool _isRepublished, _hasConsumerOfOtherFormat;
 
     private StreamId? AdoptableId => Options.OtherCodec is null ? null : Options.Mismatch?.Id;
 
@@ -33,6 +33,14 @@ internal sealed partial class ConsumerDriver<T>
 
     /// <summary>Returns the codec for a requested stream id, or null if that id has the consumer's own format.</summary>
     public IDatumCodec<T>? FindAdoptedCodec(StreamId requestedId) => requestedId == AdoptableId ? Options.OtherCodec?.Value : null;
+
+    public void OnOtherConsumer(StreamId stream)
+    {
+        if (!Context.IsFormatChosen || stream != AdoptableId)
+            return;
+        _hasConsumerOfOtherFormat = true;
+        _signal.Set();
+    }
 
     private bool HasUnreadableFormat(PeerEntry producer) =>
         AdoptableId is { } id && producer.HasStream(id) && !producer.HasStream(GetRequestedStreamId(producer));
@@ -68,7 +76,7 @@ internal sealed partial class ConsumerDriver<T>
             return;
         var producesOtherFormat = !Options.IncludeOwnNode && Context.Discovery.Driver.Local.Entry.HasStream(id);
         _hasSeenOwnFormat = _hasSeenOwnFormat || ((producesOtherFormat || Context.IsFormatChosen) && HasProducerWithOwnFormat());
-        if ((Context.IsFormatChosen ? producesOtherFormat || _hasSeenOwnFormat : producesOtherFormat && _hasSeenOwnFormat) == _isRepublished)
+        if ((Context.IsFormatChosen ? producesOtherFormat || _hasSeenOwnFormat || _hasConsumerOfOtherFormat : producesOtherFormat && _hasSeenOwnFormat) == _isRepublished)
             return;
         _isRepublished = !_isRepublished;
         _mismatchedProducers.Clear();

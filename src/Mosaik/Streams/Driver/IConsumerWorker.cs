@@ -1,9 +1,16 @@
+using Mosaik.Primitives;
+
 namespace Mosaik.Streams.Driver;
 
 /// <summary>The non-generic view of a consumer, which the node uses for statistics and shutdown.</summary>
 internal interface IConsumerWorker
 {
     StreamTrafficCounters Counters { get; }
+
+    StreamId StreamId { get; }
+
+    /// <summary>Reports another consumer on this node, so that the two do not both receive one format.</summary>
+    void OnOtherConsumer(StreamId stream);
 
     void BeginStop();
 
