@@ -3,6 +3,7 @@ using Microsoft.AspNetCore.Builder;
 using Microsoft.AspNetCore.Components.Server.Circuits;
 using Microsoft.AspNetCore.Diagnostics;
 using Microsoft.AspNetCore.Hosting;
+using Microsoft.AspNetCore.Http;
 using Microsoft.AspNetCore.Routing;
 using Microsoft.AspNetCore.SignalR;
 using Microsoft.Extensions.Logging;
@@ -55,6 +56,7 @@ public static class MosaikReadYourWritesExtensions
         services.Insert(0, ServiceDescriptor.Singleton<IAuthorizationHandler>(hubScopes));
         services.Insert(0, ServiceDescriptor.Singleton<IConfigureOptions<HubOptions>>(new ConfigureOptions<HubOptions>(hubs => hubs.AddFilter(hubScopes))));
         services.Insert(0, ServiceDescriptor.Singleton<IExceptionHandler, UnavailableHandler>());
+        services.Insert(0, ServiceDescriptor.Singleton<IProblemDetailsWriter, ErrorDiagnostics.DefaultResponseObserver>());
         services.Insert(0, ServiceDescriptor.Singleton<IDeveloperPageExceptionFilter, UnavailableHandler>());
         return builder;
     }

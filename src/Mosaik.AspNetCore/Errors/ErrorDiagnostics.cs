@@ -1,5 +1,6 @@
 using Microsoft.AspNetCore.Builder;
 using Microsoft.AspNetCore.Diagnostics;
+using Microsoft.AspNetCore.Http;
 using Microsoft.Extensions.Logging;
 
 namespace Mosaik.AspNetCore.Errors;
@@ -37,7 +38,7 @@ internal static class ErrorDiagnostics
         foreach (var rule in rules.OrderBy(static rule => rule.CategoryName?.Length).ToList())
         {
             options.Rules.Add(new(rule.ProviderName, Category, rule.LogLevel, (provider, category, level) =>
-                Watched.Value is not { IsReplaced: true } && (rule.Filter?.Invoke(provider, category, level) ?? true)));
+                Watched.Value is not { IsReplaced: true, IsDefault: false } && (rule.Filter?.Invoke(provider, category, level) ?? true)));
         }
     }
 
@@ -46,5 +47,25 @@ internal static class ErrorDiagnostics
         var parts = (rule.CategoryName ?? "").Split('*');
         return Category.StartsWith(parts[0], StringComparison.OrdinalIgnoreCase)
             && (parts.Length == 1 || Category.EndsWith(parts[1], StringComparison.OrdinalIgnoreCase));
+    }
+
+    /// <summary>
+    /// Notices the problem details that the middleware writes if it has neither a path nor a delegate. Its options then decide what is logged,
+    /// and the log filter must not overrule options that the application has passed directly.
+    /// </summary>
+    internal sealed class DefaultResponseObserver : IProblemDetailsWriter
+    {
+        public bool CanWrite(ProblemDetailsContext context)
+        {
+            if (Watched.Value is { } response && context.Exception == response.Error
+                && context.AdditionalMetadata == context.HttpContext.Features.Get<IExceptionHandlerFeature>()?.Endpoint?.Metadata)
+            {
+                response.IsDefault = true;
+            }
+
+            return false;
+        }
+
+        public ValueTask WriteAsync(ProblemDetailsContext context) => ValueTask.CompletedTask;
     }
 }

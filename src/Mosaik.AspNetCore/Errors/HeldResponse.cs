@@ -24,6 +24,9 @@ internal sealed class HeldResponse : StreamResponseBodyFeature
 
     public Exception Error { get; }
 
+    /// <summary>Whether the framework has written this response, because the application has no handler for the exception.</summary>
+    public bool IsDefault { get; set; }
+
     /// <summary>Whether Mosaik's response will be sent instead of this response.</summary>
     public bool IsReplaced => _isCorrected && _response.StatusCode == _status;
 

@@ -25,19 +25,25 @@ internal sealed class BlazorPages(IServiceProvider provider) : IEndpointAddressS
 
     public IEnumerable<Endpoint> FindEndpoints(Page address) => [address.Endpoint];
 
-    // The pages of an application that uses MapBlazorHub have no endpoints.
+    // The pages of an application that uses MapBlazorHub have no endpoints. A route with parameters loses its attributes, because it could
+    // also match the URL of a library's page that needs current reads.
     [UnconditionalSuppressMessage("Trimming", "IL2026", Justification = "Blazor's router finds the pages in the same way, so a trimmed page cannot be shown.")]
     private static IEnumerable<RouteEndpoint> CreateEndpoints() =>
         from type in Assembly.GetEntryAssembly()?.GetExportedTypes() ?? []
         from route in type.GetCustomAttributes<RouteAttribute>(inherit: false)
-        select new RouteEndpoint(static _ => Task.CompletedTask, RoutePatternFactory.Parse(route.Template), order: 0, new(type.GetCustomAttributes(inherit: true)), type.Name);
+        let pattern = RoutePatternFactory.Parse(route.Template)
+        let attributes = pattern.Parameters.Count == 0 ? type.GetCustomAttributes(inherit: true) : []
+        select new RouteEndpoint(static _ => Task.CompletedTask, pattern, order: 0, new(attributes), type.Name);
 
     private Page[] Load()
     {
         var mapped = provider.GetRequiredService<EndpointDataSource>().Endpoints.OfType<RouteEndpoint>()
             .Where(static endpoint => endpoint.Metadata.GetMetadata<ComponentTypeMetadata>() is not null).ToList();
         var endpoints = mapped.Count > 0 ? mapped : CreateEndpoints();
-        return [.. endpoints.OrderBy(static endpoint => endpoint.RoutePattern.InboundPrecedence).Select(static endpoint => new Page(endpoint))];
+
+        // Pages on different host names can share a route.
+        return [.. endpoints.Select(static endpoint => new Page(endpoint))
+            .OrderBy(static page => (page.Endpoint.RoutePattern.InboundPrecedence, page.AllowsStaleReads))];
     }
 
     internal sealed record Page(RouteEndpoint Endpoint)

@@ -21,13 +21,29 @@ public sealed class BlazorPagesTests
         group.MapGet("/items/{name}", static (string name) => name).AllowStaleReads();
         group.MapGet("/items/{id:int}", static (int id) => id);
         group.MapGet("/items/on sale", static () => "");
+        group.MapGet("/stock", static () => "").RequireHost("shop.example").AllowStaleReads();
+        group.MapGet("/stock", static () => "").RequireHost("admin.example");
         app.UseRouting().UseEndpoints(static _ => { }); // publishes the endpoints without starting the server
 
         var pages = app.Services.GetRequiredService<BlazorPages>();
         foreach (var (url, allowsStaleReads) in ((string, bool?)[])
-            [("", true), ("?a=b", true), ("Items/apple/", true), ("items/7#top", false), ("items/on%20sale", false), ("other", null)])
+            [("", true), ("?a=b", true), ("Items/apple/", true), ("items/7#top", false), ("items/on%20sale", false), ("stock", false), ("other", null)])
         {
             Assert.Equal((url, allowsStaleReads), (url, pages.Find(url)?.AllowsStaleReads));
         }
+    }
+
+    [Fact]
+    public async Task A_catch_all_page_without_an_endpoint_does_not_exempt_the_pages_of_a_library()
+    {
+        var builder = WebApplication.CreateEmptyBuilder(new());
+        builder.WebHost.UseKestrelCore();
+        builder.Services.AddRouting().AddMosaik("shop").UseReadYourWrites();
+        await using var app = builder.Build();
+
+        var pages = app.Services.GetRequiredService<BlazorPages>();
+
+        Assert.True(pages.Find("news")?.AllowsStaleReads);
+        Assert.False(pages.Find("orders")?.AllowsStaleReads);
     }
 }

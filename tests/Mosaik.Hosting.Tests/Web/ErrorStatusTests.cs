@@ -65,6 +65,7 @@ public sealed class ErrorStatusTests
     }
 
     [Theory, InlineData("problem"), InlineData("no body"), InlineData("delegate"), InlineData("page"), InlineData("report all"), InlineData("muted")]
+    [InlineData("own options")]
     public async Task The_logs_show_the_status_that_the_client_gets(string style)
     {
         using var log = new CapturedLog();
@@ -85,6 +86,7 @@ public sealed class ErrorStatusTests
         {
             "delegate" => app.UseExceptionHandler(static errors => errors.Run(static context => Results.Problem().ExecuteAsync(context))),
             "page" => app.UseExceptionHandler("/error", createScopeForErrors: true),
+            "own options" => app.UseExceptionHandler(new ExceptionHandlerOptions { SuppressDiagnosticsCallback = static _ => false }),
             _ => app.UseExceptionHandler(),
         };
         app.Map("/error", static () => "error page");
@@ -98,7 +100,7 @@ public sealed class ErrorStatusTests
             log.Warnings.Clear();
             using var response = await client.GetAsync(new Uri($"{app.Urls.Single()}/throw/{name}"));
             Assert.Equal((status, status), ((int)response.StatusCode, await statuses.Reader.ReadAsync()));
-            var isReported = style == "report all" || (name == "bug" && style != "muted");
+            var isReported = style is "report all" or "own options" || (name == "bug" && style != "muted");
             Assert.Equal((name, isReported), (name, log.Warnings.Any(static line => line.Contains("unhandled exception", StringComparison.Ordinal))));
         }
     }
