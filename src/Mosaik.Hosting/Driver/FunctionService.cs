@@ -18,6 +18,8 @@ internal sealed class FunctionService(IServiceProvider provider, NodeRegistratio
     private Task _ordinaryCalls = Task.CompletedTask;
     private Task _drainLimit = Task.CompletedTask;
 
+    private IEnumerable<Type> HandlerTypes => provider.GetKeyedServices<HostedFunction>(node).Select(static function => function.HandlerType);
+
     public Task StartingAsync(CancellationToken cancellationToken) => Task.CompletedTask;
 
     public override Task StartAsync(CancellationToken cancellationToken) => Task.CompletedTask;
@@ -30,11 +32,11 @@ internal sealed class FunctionService(IServiceProvider provider, NodeRegistratio
         var scope = provider.CreateAsyncScope();
         await using (scope.ConfigureAwait(false))
         {
-            foreach (var function in provider.GetKeyedServices<HostedFunction>(node))
-                scope.ServiceProvider.GetRequiredService(function.HandlerType);
+            foreach (var type in HandlerTypes)
+                scope.ServiceProvider.GetRequiredService(type);
         }
 
-        _drain.Add(node, token => _ordinaryCalls = DrainAsync(isLeaderOnly: false, token));
+        _drain.Add(node, this, HandlerTypes, token => _ordinaryCalls = DrainAsync(isLeaderOnly: false, token));
         await base.StartAsync(cancellationToken).ConfigureAwait(false);
     }
 
@@ -73,7 +75,7 @@ internal sealed class FunctionService(IServiceProvider provider, NodeRegistratio
         foreach (var function in provider.GetKeyedServices<HostedFunction>(node))
             _handlers.Add(function.Serve(provider).Driver);
         if (_handlers.Exists(static handler => handler.Options.GetLeadershipToken is not null))
-            _drain.Add(node, token => DrainAsync(isLeaderOnly: true, token), isLast: true); // their calls cannot fail over while this node leads
+            _drain.Add(node, this, HandlerTypes, token => DrainAsync(isLeaderOnly: true, token), isLast: true); // their calls cannot fail over while this node leads
     }
 
     private async Task DrainAsync(bool isLeaderOnly, CancellationToken cancellationToken)

@@ -16,6 +16,8 @@ internal sealed class LeaderOnlyService(IServiceProvider provider, NodeComponent
 {
     private LeaderServiceSupervisor? _supervisor;
 
+    public Type ServiceType => serviceType;
+
     public Task StartAsync(CancellationToken cancellationToken)
     {
         if (provider.IsDesignTime)

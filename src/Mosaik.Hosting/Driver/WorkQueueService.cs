@@ -42,15 +42,16 @@ internal sealed class WorkQueueService<T>(IServiceProvider provider, NodeRegistr
 
         // Resolve each handler once, so that a missing dependency fails the startup. Otherwise every queued job would fail and become a
         // dead letter.
+        var types = registration.Middleware.Concat(registration.Handlers.Select(static handler => handler.ServiceType)).ToList();
         var scope = provider.CreateAsyncScope();
         await using (scope.ConfigureAwait(false))
         {
-            foreach (var type in registration.Middleware.Concat(registration.Handlers.Select(static handler => handler.ServiceType)))
+            foreach (var type in types)
                 scope.ServiceProvider.GetRequiredService(type);
         }
 
         if (_workers.Count > 0)
-            provider.GetRequiredService<DrainPhase>().Add(node, StopAsync);
+            provider.GetRequiredService<DrainPhase>().Add(node, this, types, StopAsync);
         await base.StartAsync(cancellationToken).ConfigureAwait(false);
     }
 

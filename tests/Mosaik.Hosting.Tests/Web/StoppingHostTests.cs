@@ -2,6 +2,7 @@ using System.Net;
 using System.Net.Sockets;
 using Microsoft.AspNetCore.Builder;
 using Microsoft.AspNetCore.Hosting;
+using Microsoft.AspNetCore.Hosting.Server;
 using Microsoft.AspNetCore.Hosting.Server.Features;
 using Microsoft.AspNetCore.Http;
 using Microsoft.AspNetCore.SignalR;
@@ -81,8 +82,28 @@ public sealed class StoppingHostTests
         await stop;
     }
 
-    [Theory, InlineData("job", 0), InlineData("call", 1), InlineData("job", 2)]
-    public async Task Later_services_wait_for_a_sixth_of_the_timeout_below_level_2(string work, int level)
+    [Fact]
+    public async Task A_handler_that_receives_the_web_server_can_send_requests_to_it()
+    {
+        var builder = WebApplication.CreateEmptyBuilder(new());
+        Listen(builder.WebHost);
+        var clock = new SkippingClock(ShutdownTimeout / 6);
+        AddNode(builder.Services.AddRouting().AddSingleton<TimeProvider>(clock).AddScoped<Handler, HandlerWith<IServer>>());
+        await using var app = builder.Build();
+        app.MapGet("/", static () => "open");
+        var call = await StartAsync(app, "call");
+
+        var stop = app.StopAsync();
+
+        await clock.Skipped;
+        using var client = new HttpClient { Timeout = BusyMachine.Timeout };
+        Assert.Equal("open", await client.GetStringAsync(new Uri(app.Urls.Single())));
+        _handler.Open();
+        await Task.WhenAll(call, stop);
+    }
+
+    [Theory, InlineData("job", 0, false), InlineData("call", 1, false), InlineData("job", 2, false), InlineData("job", 0, true), InlineData("call", 0, true)]
+    public async Task Later_services_wait_for_a_sixth_of_the_timeout_unless_a_handler_may_need_them(string work, int level, bool isNeeded)
     {
         var clock = new SkippingClock(ShutdownTimeout / 6);
         var upload = new Gate();
@@ -90,21 +111,24 @@ public sealed class StoppingHostTests
         upload.Open();
         using var host = Hosts.Build(services =>
         {
-            services.AddSingleton<TimeProvider>(clock);
-            services.AddSingleton<IHostedService>(new Service(() => Task.FromResult(hadFinished = _handler.HasPassed)));
+            var (earlier, later) = (new EarlierService(() => Task.FromResult(hadFinished = _handler.HasPassed)), new Service(upload.PassAsync));
+            services.AddSingleton<TimeProvider>(clock).AddSingleton(earlier).AddSingleton<IHostedService>(earlier);
+            services.AddScoped(typeof(Handler), isNeeded ? typeof(HandlerWith<Service>) : typeof(HandlerWith<EarlierService>));
             AddNode(services, level);
-            services.AddSingleton<IHostedService>(new Service(upload.PassAsync));
+            services.AddSingleton(later).AddSingleton<IHostedService>(later);
         });
         var call = await StartAsync(host, work);
 
         var stop = host.StopAsync();
 
-        if (level < 2)
+        await clock.Skipped;
+        if (level < 2 && !isNeeded)
             await upload.Entered;
+        else
+            Assert.False(upload.HasPassed);
         _handler.Open();
         await Task.WhenAll(call, stop);
         Assert.True(hadFinished);
-        Assert.Equal(level < 2, clock.HasSkipped);
     }
 
     private static IWebHostBuilder Listen(IWebHostBuilder web) => web.UseKestrelCore().ConfigureKestrel(static server => server.Listen(IPAddress.Loopback, 0));
@@ -155,11 +179,23 @@ public sealed class StoppingHostTests
         }
     }
 
-    private sealed class Handler(Gate gate) : IFunctionHandler<string>, IWorker<string>
+    private class Handler(Gate gate) : IFunctionHandler<string>, IWorker<string>
     {
         public Task HandleAsync(string request, CallContext context) => gate.PassAsync();
 
         public Task RunAsync(Job<string> job, CancellationToken cancellationToken) => gate.PassAsync();
+    }
+
+    private sealed class HandlerWith<T>(Gate gate, T dependency) : Handler(gate)
+    {
+        public T Dependency => dependency;
+    }
+
+    private sealed class EarlierService(Func<Task> stopAsync) : IHostedService
+    {
+        public Task StartAsync(CancellationToken cancellationToken) => Task.CompletedTask;
+
+        public Task StopAsync(CancellationToken cancellationToken) => stopAsync();
     }
 
     private sealed class Service(Func<Task> stopAsync) : IHostedService
@@ -172,14 +208,22 @@ public sealed class StoppingHostTests
     /// <summary>Fires the timers of one duration immediately.</summary>
     private sealed class SkippingClock(TimeSpan duration) : TimeProvider
     {
-        public bool HasSkipped { get; private set; }
+        private readonly TaskCompletionSource _skipped = new(TaskCreationOptions.RunContinuationsAsynchronously);
+
+        /// <summary>Completes after a timer has fired, and its synchronous continuations have run.</summary>
+        public Task Skipped => _skipped.Task.WaitAsync(BusyMachine.Timeout);
 
         public override ITimer CreateTimer(TimerCallback callback, object? state, TimeSpan dueTime, TimeSpan period)
         {
             if (dueTime != duration)
                 return base.CreateTimer(callback, state, dueTime, period);
-            HasSkipped = true;
-            return base.CreateTimer(callback, state, TimeSpan.Zero, period);
+            return base.CreateTimer(Fire, state, TimeSpan.Zero, period);
+
+            void Fire(object? argument)
+            {
+                callback(argument);
+                _skipped.TrySetResult();
+            }
         }
     }
 }
