@@ -97,8 +97,10 @@ internal sealed class SchedulerModel
         {
             if (until != TimeSpan.MaxValue)
                 After(until - Now, node, PollUnlessWoken);
+            return;
         }
-        else if (call.Phase == TransactionPhase.Settled)
+
+        if (call.Phase == TransactionPhase.Settled)
             Finish(call);
         else if (Attempt(call, pending: null) is var proposal && !node.Core.OnAttempt(call, _state, proposal, hasThrown: false, Now))
             Poll(call);

@@ -23,7 +23,7 @@ internal sealed partial class TransactionRunner
             proposal = proposal with { Marker = core.EndTurn(call) };
         }
 
-        if (round is null)
+        if (round is null || !TryFillChain(round))
             return CommitAsync(proposal, chain: null, GetRemainingTime(call), historyDiscarded, call.CancellationToken);
 
         // The round outlives a canceled head. Its other members would otherwise run again, and could commit twice.
@@ -35,12 +35,10 @@ internal sealed partial class TransactionRunner
     private async Task RunRoundAsync(SchedulerCore.Round round, Proposal first, Completion<ulong?> outcome, CancellationToken historyDiscarded)
     {
         var (chain, members, head) = (round.Chain, round.Members, (Call)round.Members[0]);
-        var settledCount = 0;
+        var settledCount = members.Count; // after an exception, the chain may have been applied
         try
         {
-            FillChain(round);
-            settledCount = members.Count; // after an exception, the chain may have been applied
-            var isDecided = members.Count > 1 && await TryCommitChainAsync(round, first, GetRemainingTime(head), historyDiscarded).ConfigureAwait(false);
+            var isDecided = await TryCommitChainAsync(round, first, GetRemainingTime(head), historyDiscarded).ConfigureAwait(false);
             for (settledCount = 0; settledCount < members.Count && chain.GetRevision(settledCount) is { } revision; settledCount++)
                 ((Call)members[settledCount]).Revision = revision;
             if (chain.Duplicate is { } refusal)
@@ -61,14 +59,27 @@ internal sealed partial class TransactionRunner
         _ = head.Error is { } headError ? outcome.TrySetException(headError) : outcome.TrySetResult(head.Revision);
     }
 
-    private void FillChain(SchedulerCore.Round round)
+    /// <summary>Returns false, and ends the round, if no transaction has joined the head.</summary>
+    private bool TryFillChain(SchedulerCore.Round round)
     {
-        while (TakeCandidate() is Call candidate)
+        var hasLinks = false;
+        try
         {
-            var proposal = candidate.Runner.RunInChain(candidate, round.Chain.Pending);
-            var maySubmit = proposal is not null && MaySubmit(proposal) && !driver.Outbox.NeedsActivation(proposal);
-            using (driver.Scheduler.Enter(out var core))
-                core.Offer(round, maySubmit ? proposal : null, context.Now);
+            while (TakeCandidate() is Call candidate)
+            {
+                var proposal = candidate.Runner.RunInChain(candidate, round.Chain.Pending);
+                var maySubmit = proposal is not null && MaySubmit(proposal) && !driver.Outbox.NeedsActivation(proposal);
+                using (driver.Scheduler.Enter(out var core))
+                    core.Offer(round, maySubmit ? proposal : null, context.Now);
+            }
+
+            return hasLinks = round.Members.Count > 1;
+        }
+        finally
+        {
+            using var scope = driver.Scheduler.Enter(out var core);
+            if (!hasLinks)
+                core.EndRound(round, settledCount: 0);
         }
 
         ScheduledTransaction? TakeCandidate()

@@ -68,6 +68,8 @@ internal sealed partial class SchedulerCore
             return;
         round.Members.RemoveAt(round.Members.Count - 1);
         candidate.Phase = TransactionPhase.Waiting;
+        if (proposal is { Writes.Length: 0 } && candidate.Obstacle is null) // only once, because it loses its place if it writes after all
+            round.Readers.Add(candidate);
         round.Obstacles[candidate.Obstacle ?? chain.Obstacle] = chain.Obstacle;
         candidate.Obstacle = chain.Obstacle;
         if (candidate.IsDeferred && proposal is not { Writes.Length: 0 })
@@ -82,6 +84,13 @@ internal sealed partial class SchedulerCore
             round.Members[i].Phase = i < settledCount ? TransactionPhase.Settled : TransactionPhase.Waiting;
             if (i < settledCount)
                 Woken.Add(round.Members[i]);
+        }
+
+        foreach (var reader in round.Readers.Where(static reader => reader.Phase == TransactionPhase.Waiting))
+        {
+            Leave(reader);
+            reader.LostAttempt = null;
+            Woken.Add(reader);
         }
 
         round.Queue.HasChain = false;
@@ -99,6 +108,9 @@ internal sealed partial class SchedulerCore
 
         /// <summary>The transactions of the chain, head first.</summary>
         public List<ScheduledTransaction> Members { get; } = [head];
+
+        /// <summary>The candidates that wrote nothing. They run again after the round, without waiting for the writers ahead of them.</summary>
+        public List<ScheduledTransaction> Readers { get; } = [];
 
         public Queue<ScheduledTransaction> Candidates { get; } = new(queue.Skip(1).Take(MaxCandidates));
 

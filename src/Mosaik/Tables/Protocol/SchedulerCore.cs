@@ -50,7 +50,7 @@ internal sealed partial class SchedulerCore(ulong ownSession, bool isDatabase)
     {
         if (proposal.Writes.Length == 0)
         {
-            if (!hasThrown)
+            if (!hasThrown || (transaction.Queue == _turnQueue && _turnQueue.Count == 1)) // an exception among writers does not make deferral useless
                 _hotRows.OnColdCall();
             Leave(transaction); // the transactions behind it must not wait for its read barrier, and can then share that barrier
             transaction.Phase = TransactionPhase.Running;
