@@ -49,6 +49,7 @@ long_step released-slow-tests clusters   code    clone,release,released-builds  
 long_step released-older-tests clusters  code    clone,release            'eng/lib/isolate-network eng/compat tests 10689126'
 long_step older-releases     clusters    code    clone,release,released-builds  'eng/compat nodes --older'
 long_step twelve-replicas    clusters    code    clone,release,released-builds  'eng/compat fleet'
+long_step contended-rollout  clusters    code    clone,release,released-builds  'eng/compat contention'
 long_step kill-replicas      clusters    code    clone,release            'eng/scenarios/kill-replicas 1'
 long_step kill-workers       clusters    code    clone,release            eng/scenarios/kill-workers
 long_step lose-volumes       clusters    code    clone,release            'eng/scenarios/lose-volumes "" 3'

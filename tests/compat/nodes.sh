@@ -2,7 +2,7 @@
 # - Every release: discovery, streams and a map both ways, mixed groups, and an upgrade with a rollback.
 #   107d35a8 has no data directories, and so no upgrade of durable replicas.
 # - The releases with tables also: rolling updates both ways with a table and a queue under load, and their directories and backups.
-# - The releases with databases also: a rolling update and a rollback while transactions contend for hot rows.
+# - The part "contention": a rolling update and a rollback while transactions contend for hot rows.
 # - 33af922e also: a rolling update and a rollback while a Rust 0.4 node tries to join (eng/scenarios/rust-rollback).
 # - 7419e619, which has no feature levels: it blocks a level, and is refused after the activation.
 without_rust_4=33af922e without_levels=7419e619 service=Mosaik.EndToEnd.Service
@@ -169,6 +169,5 @@ run_nodes() {
     members
     [ "$1" != $without_rust_4 ] || beside_rust
     [ ! -d "$old/$service" ] || deployed 'durable replicas: upgrade and rollback' An_upgrade_and_a_rollback_lose_no_write
-    [ ! -e "$releases/$1/src/Mosaik/Tables/Database.cs" ] || { contend; verdict 'contended transactions: upgrade and rollback' $?; }
     ! has_tables || deployed 'directories and backups' Released_directories_and_backups_open_whole
 }
