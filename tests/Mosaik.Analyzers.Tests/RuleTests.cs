@@ -47,8 +47,11 @@ public sealed partial class RuleTests
     public void Every_rule_has_a_case() => Assert.Equal(Ids, FindIds(string.Concat(Directory.GetFiles(Folder).Select(File.ReadAllText))));
 
     [Fact]
-    public void The_analysis_level_raises_every_rule() =>
+    public void Level_0_pins_every_rule() =>
         Assert.Equal(Ids, FindIds(File.ReadAllText(Repository.PathOf("src", "Mosaik.Analyzers", "buildTransitive", "level-0.globalconfig"))));
+
+    [Fact]
+    public void The_analysis_level_raises_every_rule() =>
         Assert.Equal(Ids, FindIds(File.ReadAllText(Repository.PathOf("src", "Mosaik.Analyzers", "buildTransitive", "level-1.globalconfig"))));
 
     [Fact]

@@ -23,7 +23,7 @@ internal sealed class StreamTraffic(string name, Choices choices, Surroundings s
     public async Task<Application> StartAsync(Cluster cluster)
     {
         // A node does not receive its own stream, so a single node gets a peer.
-        IReadOnlyList<Network> nodes = cluster.Nodes.Count > 1 ? cluster.Nodes : [cluster.Nodes[0], await cluster.StartNodeAsync()];
+        var nodes = cluster.Nodes.Count > 1 ? cluster.Nodes : [cluster.Nodes[0], await cluster.StartNodeAsync()];
         var options = new ProducerOptions<Reading> { Lagging = _lagging, BufferSize = _bufferSize };
         var producers = Load.Calls.Select(static call => call.Node).Distinct().ToDictionary(static i => i, i => nodes[i].Streams.Produce(name, options));
         var readers = new int[Load.Calls.Count];
