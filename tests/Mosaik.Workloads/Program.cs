@@ -35,6 +35,8 @@ static int Compare(List<Workload> workloads, string list, string[] builds)
     // A library is compared with itself on other network seeds, which shows whether chance can fail a comparison.
     var libraries = parts.Select((build, i) => new Library(build[0], build[1], i > 0 && build[0] == parts[0][0] ? 1000 : 0)).ToList();
     var known = KnownRegressions.Parse(libraries[0].Name == Library.Today ? File.ReadLines(list) : []);
+    if (known.Keys.FirstOrDefault(static key => !NamesTraffic(key.Split(' '))) is { } unknown)
+        throw new FormatException($"The known regression '{unknown}' must name a traffic of its workload.");
     var failed = 0;
     foreach (var workload in workloads)
     {
@@ -50,6 +52,12 @@ static int Compare(List<Workload> workloads, string list, string[] builds)
     libraries.ForEach(static library => library.Dispose());
     Console.WriteLine($"{(workloads.Count * (libraries.Count - 1)) - failed} passed, {failed} failed");
     return Math.Min(failed, 1);
+}
+
+static bool NamesTraffic(string[] columns)
+{
+    var workload = new Workload(ParseSeed(columns[1]));
+    return Enumerable.Range(0, workload.Traffic.Count).Any(position => workload.NameOf(position) == columns[2]);
 }
 
 static List<Workload> SelectWorkloads(string seeds, string kind)

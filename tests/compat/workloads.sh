@@ -17,7 +17,7 @@ build_workloads() {
     once "$1" source extract && once "$1" "workloads-$hash" compile_workloads
 }
 
-compile_workloads() { replace_program Mosaik.Workloads && rm -rf "$workloads" && cp -r "$tree/artifacts/bin/Mosaik.Workloads/release" "$workloads"; }
+compile_workloads() { replace_program Mosaik.Workloads && rm -rf "$tree"/workloads-* && cp -r "$tree/artifacts/bin/Mosaik.Workloads/release" "$workloads"; }
 
 part_workloads() {
     local seeds=$gate_seeds kind=all candidate=today names=() builds=() name
@@ -32,7 +32,10 @@ part_workloads() {
     done
     for name in "$candidate" "${names[@]:-${compared[@]}}"; do
         # The cache and the known regressions name a release by eight digits. A name such as HEAD would not stay the same commit.
-        [[ " today ${compared[*]} " == *" $name "* ]] || name=$(git rev-parse --verify --short=8 "$name^{commit}") || give_up "A release must be a commit of this clone."
+        if [[ " today ${compared[*]} " != *" $name "* ]]; then
+            git cat-file -e "$name^{commit}" 2>/dev/null || give_up "The release '$name' must be a commit of this clone."
+            name=$(git rev-parse "$name^{commit}" | cut -c1-8)
+        fi
         build_workloads "$name"
         builds+=("$name=$workloads")
     done

@@ -18,6 +18,8 @@ internal sealed class Comparison(Workload workload, Library release, Library can
             {
                 foreach (var metric in Enum.GetValues<Metric>())
                     Compare(position, metric);
+                if (release.Run(workload.Seed, 0).Traffic[position].Results is not null && candidate.Run(workload.Seed, 0).Traffic[position].Results is null)
+                    _findings.Add($"note  {release.Name} {workload.Seed} {workload.NameOf(position)}: Calls fail only on {candidate.Name}, so the results are not compared.");
             }
         }
         catch (InvalidDataException fault)
