@@ -42,6 +42,10 @@ internal sealed partial class DatabaseNodesWorld
         databases.RemoveAt(victim);
         await StopAsync(_pods[victim], crashes: !_random.OneIn(4));
         await disturbedCalls;
+
+        // One survivor now races, like a member of a release without turns.
+        await databases[0].Driver.Scheduler.StopAsync();
+        await RunCallersAsync(databases, calls: 150, isDisturbed: true);
         foreach (var database in databases)
             await database.Customers.SetAsync(0, new("last")); // follows all earlier batches of the node
         foreach (var database in databases)
