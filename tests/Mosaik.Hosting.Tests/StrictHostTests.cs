@@ -73,14 +73,14 @@ public sealed class StrictHostTests : ClusterHosts
     }
 
     [Theory]
-    [InlineData("Name=any", false), InlineData("Format=Json", true)]
-    public async Task The_default_format_of_a_cluster_is_not_a_choice_that_prevents_adoption(string setting, bool isChosen)
+    [InlineData("Name=any"), InlineData("Format=Json")]
+    public async Task The_format_of_a_cluster_does_not_prevent_adoption(string setting)
     {
         using var host = await StartAsync("Production", static builder => AddShop(builder).AddConsumer<int>(), [.. Production[..2], setting]);
         await using var console = await Network.StartAsync(
             "shop", Hosts.FastShutdown(new() { Key = Production[0][4..], Peers = [Hosts.AddressOf(host)], BindAddresses = [new(System.Net.IPAddress.Loopback, 0)] }));
         var producer = console.Streams.Produce<int>();
-        await (isChosen ? Log.UntilAsync("uses the format postcard") : BusyMachine.UntilAsync(() => producer.Consumers.Count == 1));
+        await BusyMachine.UntilAsync(() => producer.Consumers.Count == 1);
     }
 
     private static MosaikBuilder AddAudit(MosaikBuilder mosaik) => mosaik.Services.AddKeyedMosaik("audit", configure: Hosts.FastShutdown);
