@@ -120,6 +120,8 @@ public class TableSnapshot<TKey, TValue> : IReadOnlyCollection<TableRow<TKey, TV
 
     IEnumerator IEnumerable.GetEnumerator() => GetEnumerator();
 
+    RangeRead? ILazyRange.Read => _read;
+
     void ILazyRange.MarkAsRead() => Record(_span);
 
     internal static TableSnapshot<TKey, TValue> Create(

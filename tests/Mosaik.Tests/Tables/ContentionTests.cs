@@ -68,7 +68,7 @@ public sealed class ContentionTests : IDisposable
     });
 
     [Theory, InlineData(false), InlineData(true)]
-    public void A_function_depends_on_unread_rows_only_if_its_caller_reads_them(bool readsLater) => _world.Run(async () =>
+    public void A_function_depends_on_unread_rows_only_if_its_caller_keeps_them(bool readsLater) => _world.Run(async () =>
     {
         var shop = await OpenAsync();
         await shop.Orders.SetAsync(0, 0);
@@ -79,14 +79,58 @@ public sealed class ContentionTests : IDisposable
             await shop.TransactAsync(t =>
             {
                 runs++;
-                orders = t.Range(shop.Orders, 0, 100);
-                t.Remove(shop.Orders, orders.First().Key);
+                var range = t.Range(shop.Orders, 0, 100);
+                t.Remove(shop.Orders, range.First().Key);
+                orders = readsLater ? range.Where(static row => row.Value >= 0) : [];
             });
             await insert;
             Assert.Equal(readsLater || id == 1 ? 2 : 1, runs);
-            if (readsLater)
+            if (readsLater && id == 4)
                 Assert.Equal(id, orders.Last().Key);
         }
+    });
+
+    [Fact]
+    public void A_range_that_leaves_its_function_unnoticed_never_returns_unvalidated_rows() => _world.Run(async () =>
+    {
+        var shop = await OpenAsync();
+        await shop.Orders.SetAsync(0, 0);
+        var ranges = new TableSnapshot<int, int>[100]; // the search covers only the first elements
+        await PickAsync(1);
+        await PickAsync(2);
+        Assert.Throws<InvalidOperationException>(() => ranges[^1].Last());
+        await PickAsync(3);
+        Assert.Equal(3, ranges[^1].Last().Key);
+
+        Task PickAsync(int id) => Task.WhenAll(
+            shop.Orders.SetAsync(id, id).AsTask(),
+            shop.TransactAsync(t => t.Remove(shop.Orders, (ranges[^1] = t.Range(shop.Orders, 0, 100)).First().Key)).AsTask());
+    });
+
+    [Fact]
+    public void Calls_that_wait_for_one_key_keep_their_order_and_do_not_run_in_every_round() => _world.Run(async () =>
+    {
+        var shop = await OpenAsync();
+        var runs = 0;
+        var ids = await Task.WhenAll(Enumerable.Range(1, 100).Select(async call => await shop.TransactAsync(t =>
+        {
+            runs++;
+            var id = t.Next(shop.UserIds);
+            t.Set(shop.Users, id, call % 2 == 0 ? t.Range(shop.Users, -call, 1000).Count : 0);
+            return (int)id;
+        })));
+        Assert.Equal(Enumerable.Range(1, 100), ids);
+        Assert.InRange(runs, 100, 300);
+    });
+
+    [Fact]
+    public void Calls_without_an_execution_context_share_a_chain() => _world.Run(async () =>
+    {
+        var shop = await OpenAsync();
+        Task<double[]> calls;
+        using (ExecutionContext.SuppressFlow())
+            calls = Task.WhenAll(Enumerable.Range(0, 100).Select(_ => MeasureAsync(shop.TransactAsync(t => t.Set(shop.Users, t.Next(shop.UserIds), 0)))));
+        Assert.InRange((await calls).Max(), 1, 40);
     });
 
     [Fact]

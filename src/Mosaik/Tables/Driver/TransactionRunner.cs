@@ -103,6 +103,7 @@ internal sealed partial class TransactionRunner(
     private (Signal Signal, TimeSpan Timeout)? Poll(Call call)
     {
         var (now, isOnline) = (context.Now, Instance.Group.IsOnline);
+        call.CallerContext ??= ExecutionContext.Capture(); // null until the first await if the caller has suppressed its flow
         var mayDefer = call.Conflicts == 0 && MayDefer();
         using var scope = driver.Scheduler.Enter(out var core);
         if (mayDefer)
@@ -199,8 +200,9 @@ internal sealed partial class TransactionRunner(
         var (attempt, failure) = RunChecked(call.Transaction, state, pending);
         if (attempt.HasRanges)
         {
+            attempt.Transaction = call;
             using (driver.Scheduler.Enter(out var core))
-                attempt.History = core.GetHistory(call);
+                call.History = core.GetHistory(call);
         }
 
         var proposal = attempt.Close(pending is null ? call.Conflicts : 0, hasFailed: failure is not null);
@@ -253,7 +255,7 @@ internal sealed partial class TransactionRunner(
 
         public CancellationToken CancellationToken => cancellationToken;
 
-        public ExecutionContext? CallerContext { get; } = ExecutionContext.Capture();
+        public ExecutionContext? CallerContext { get; set; }
 
         public Signal? Signal { get; set; }
 

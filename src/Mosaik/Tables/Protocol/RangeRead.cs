@@ -47,6 +47,8 @@ internal sealed class RangeRead(Tree<StoredItem> rows, KeyBound from, KeyBound t
     /// <summary>Whether the function has read or counted any part of the range.</summary>
     public bool IsUsed { get; private set; }
 
+    public bool IsPartlyRead => IsUsed && !WasRead(Span);
+
     /// <summary>The spans of which only the number of rows is known.</summary>
     public IEnumerable<RowSpan> CountedSpans => _countedSpans.Where(span => !WasRead(span)).OrderBy(static span => (span.From, span.To));
 
@@ -119,7 +121,7 @@ internal sealed class RangeRead(Tree<StoredItem> rows, KeyBound from, KeyBound t
     /// <summary>Returns the sort keys of a span. Negative enums are stored last, so one span can have several ranges.</summary>
     public (byte[] From, byte[] To)[] GetStoredRanges(RowSpan span) => SignedEnumOrder.GetStoredRanges(GetBound(span.From), GetBound(span.To));
 
-    public void Close(List<RowSpan> readableSpans) => (_readSpans, _isClosed, _history, Attempt) = (readableSpans, true, Attempt?.History, null);
+    public void Close(List<RowSpan> readableSpans) => (_readSpans, _isClosed, _history, Attempt) = (readableSpans, true, Attempt?.Transaction?.History, null);
 
     private static void Add(List<RowSpan> spans, RowSpan span)
     {
@@ -173,5 +175,8 @@ internal sealed class RangeRead(Tree<StoredItem> rows, KeyBound from, KeyBound t
 /// <summary>A range whose rows a transaction validates only if they are read.</summary>
 internal interface ILazyRange
 {
+    /// <summary>The record of the reads, or null outside a transaction.</summary>
+    RangeRead? Read { get; }
+
     void MarkAsRead();
 }

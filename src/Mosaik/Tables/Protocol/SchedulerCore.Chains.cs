@@ -4,10 +4,11 @@ using Mosaik.Primitives;
 namespace Mosaik.Tables.Protocol;
 
 // The head of a queue runs the transactions behind it on its pending writes, and commits them together as a TransactionChain. A transaction that
-// cannot join keeps its place in the queue, and the chain continues behind it.
+// cannot join keeps its place in the queue. A chain of the turn queue, which serves unrelated rows, continues behind it.
 internal sealed partial class SchedulerCore
 {
     private const int MaxCandidates = 8 * TransactionChain.MaxTransactions;
+    private const int MaxExcessRefusals = 16;
 
     private static readonly TimeSpan MinChainTime = TimeSpan.FromMilliseconds(25);
 
@@ -45,6 +46,9 @@ internal sealed partial class SchedulerCore
                 continue; // running every waiting transaction in every round would take quadratic time
             }
 
+            if (candidate is { Obstacle: not null, IsDeferred: false } && round.Obstacles.Count > MaxExcessRefusals + round.Members.Count)
+                continue; // each transaction may have its own obstacle, such as a range that starts at its own time
+
             candidate.Phase = TransactionPhase.Chained;
             round.Members.Add(candidate);
             return candidate;
@@ -68,12 +72,12 @@ internal sealed partial class SchedulerCore
             return;
         round.Members.RemoveAt(round.Members.Count - 1);
         candidate.Phase = TransactionPhase.Waiting;
-        if (proposal is { Writes.Length: 0 } && candidate.Obstacle is null) // only once, because it loses its place if it writes after all
+        if (round.Queue == _turnQueue && proposal is { Writes.Length: 0 } && candidate.Obstacle is null) // only once, because it loses its place if it writes after all
             round.Readers.Add(candidate);
         round.Obstacles[candidate.Obstacle ?? chain.Obstacle] = chain.Obstacle;
         candidate.Obstacle = chain.Obstacle;
-        if (candidate.IsDeferred && proposal is not { Writes.Length: 0 })
-            round.Candidates.Clear(); // later calls must not overtake a deferred transaction
+        if (round.Queue != _turnQueue || (candidate.IsDeferred && proposal is not { Writes.Length: 0 }))
+            round.Candidates.Clear(); // later calls must overtake neither a transaction on their own key nor a deferred transaction
     }
 
     /// <summary>Unblocks the queue. The first members have their outcomes, and the other members run again.</summary>

@@ -16,7 +16,7 @@ internal sealed partial class TransactionAttempt
     private static readonly (KeyBound From, KeyBound To) AllKeys = (new([], []), new([byte.MaxValue], []));
 
     // These fields are null until their first use, so that a transaction without ranges does not allocate them.
-    private List<RangeRead>? _ranges;
+    private List<RangeRead>? _ranges, _capturedRanges;
     private List<ReadCondition>? _removals;
     private RowOverlay? _view; // the state with the attempt's writes applied
     private Dictionary<ulong, int>? _writesAppliedToView; // by table
@@ -26,8 +26,8 @@ internal sealed partial class TransactionAttempt
     /// <summary>Whether ranges are validated entirely if they fit the limits. Without it, a simulation reaches the other plans with few rows.</summary>
     public bool ValidatesEntireRanges { get; set; } = true;
 
-    /// <summary>The earlier calls of the function, or null if they are unknown.</summary>
-    public FunctionHistory? History { get; set; }
+    /// <summary>The call to which the attempt belongs, or null if it is unknown.</summary>
+    public ScheduledTransaction? Transaction { get; set; }
 
     public bool HasRanges => _ranges is not null;
 
@@ -120,7 +120,7 @@ internal sealed partial class TransactionAttempt
         }
 
         ranges.RemoveAll(IsIgnored);
-        var isPlanned = (ValidatesEntireRanges && TryPlan(range => range.IsOpenEnded || StaysInFunction(range) ? GetSpansForResult(range) : [range.Span]))
+        var isPlanned = (ValidatesEntireRanges && TryPlan(range => range.IsOpenEnded || CanOmitUnreadRows(range) ? GetSpansForResult(range) : [range.Span]))
             || TryPlan(GetSpansForResult)
             || TryPlan(static range => range.GetSpans(includeCounted: true))
             || TryPlan(static range => [range.Span]);
@@ -152,17 +152,15 @@ internal sealed partial class TransactionAttempt
             return true;
         }
 
-        // A read-only transaction has run on a current state, so all of its rows are valid. A range that unexpectedly leaves its function
-        // keeps the rows of this attempt, because a guess must not fail the caller.
-        void CloseRange(RangeRead range, List<RowSpan> spans) =>
-            range.Close(isReadOnly || (!range.IsOpenEnded && range.Span.Count <= MaxRows && StaysInFunction(range)) ? [range.Span] : spans);
+        // A read-only transaction has run on a current state, so all of its rows are valid.
+        void CloseRange(RangeRead range, List<RowSpan> spans) => range.Close(isReadOnly ? [range.Span] : spans);
     }
 
-    // Released programs also pass ranges out through captured variables, which only a finished call reveals. A range from which the function
-    // may have removed unread rows is exempt, because its caller would miss the rows that were inserted meanwhile.
-    private bool StaysInFunction(RangeRead range) =>
-        !_resultMayHoldRange && History is { HasFinishedAfterConflict: true, LeaksRanges: false }
-        && _removals?.Exists(removal => state.GetId(removal.From) == range.TableId) != true;
+    // Released programs also pass ranges out through variables and fields. The search cannot find all of those, so a function keeps its entire
+    // ranges until a conflict has shown their cost, and after any caller has read a range late.
+    private bool CanOmitUnreadRows(RangeRead range) =>
+        !_resultMayHoldRange && Transaction is { History: { HasFinishedAfterConflict: true, LeaksRanges: false }, Function: var function }
+        && range.IsPartlyRead && !(_capturedRanges ??= [.. CapturedRanges.Find(function)]).Contains(range);
 
     private IEnumerable<ReadCondition> GetWrittenRanges(RangeRead range) =>
         _writes.Take(range.WriteCount).Where(write => IsWriteTo(range.TableId, write)).Select(write => state.RemovePrefix(write.Range));
