@@ -4,11 +4,11 @@ namespace Mosaik;
 public sealed partial record NetworkOptions
 {
     /// <summary>The highest <see cref="StrictnessLevel"/> of this version. It is internal, so that an upgrade never raises a program's level.</summary>
-    internal const int HighestStrictnessLevel = 2;
+    internal const int HighestStrictnessLevel = 3;
 
     /// <summary>
     /// Which suspected mistakes the node refuses. With 0 (the default), the node refuses only proven mistakes, and warns about the others.
-    /// With 1 or 2, it also refuses the suspected mistakes that docs/compatibility.md#strictness-levels lists. A level never changes its meaning,
+    /// With 1, 2 or 3, it also refuses the suspected mistakes that docs/compatibility.md#strictness-levels lists. A level never changes its meaning,
     /// so a later version adds its refusals to a higher level. New applications should set the highest level.
     /// </summary>
     public int StrictnessLevel { get; init; }
