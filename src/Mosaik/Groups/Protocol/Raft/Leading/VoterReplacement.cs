@@ -186,13 +186,16 @@ internal sealed class VoterReplacement(
             && bonds.Find(swap.Added) is { IsStayingVoterOrStandby: true } planned)
             return planned;
 
-        // A missing disk and a crowded zone are corrected without the delays and measurements of the placement.
+        // A missing disk and a crowded zone are corrected without the delays and measurements of the placement. Only a disk displaces the leader.
+        var worst = _selection.GetRank(voterSet.Members[0], voterSet);
+        foreach (var member in voterSet.Members.AsSpan()[1..])
+            worst = _selection.GetRank(member, voterSet) is var rank && rank.CompareTo(worst) > 0 ? rank : worst;
+        var limit = (worst.LacksDisk ? 1 : 0, worst.IsFollower ? worst.ZonePeerCount : 0, 0);
         BondView? choice = null;
-        var zoneCrowding = _selection.GetZoneCrowding(voterSet);
         foreach (var bond in bonds)
         {
             var isReady = IsCaughtUpStandby(bond, voterSet, commitIndex) && IsResponsive(bond.Member);
-            if (isReady && _selection.WouldImprove(bond, voterSet, zoneCrowding) && HaveAllResponded(voterSet.Members, bond))
+            if (isReady && _selection.GetCost(bond.Member, voterSet, worst.Member).CompareTo(limit) < 0 && HaveAllResponded(voterSet.Members, bond))
                 choice = ChooseBetter(choice, bond, voterSet);
         }
 
@@ -305,7 +308,8 @@ internal sealed class VoterReplacement(
         var addedVoter = configs.Last?.Subject ?? default;
         if (_plannedSwap is { } swap && swap.Added == addedVoter && voterSet.Contains(swap.Removed))
             return (swap.Removed, VoterRemoval.Rebalanced);
-        return _selection.IsBetterVoter(addedVoter, worst, voterSet) ? (worst, VoterRemoval.Rebalanced) : (addedVoter, VoterRemoval.Surplus);
+        var isImprovement = _selection.GetCost(addedVoter, voterSet).CompareTo(_selection.GetCost(worst, voterSet)) < 0;
+        return isImprovement ? (worst, VoterRemoval.Rebalanced) : (addedVoter, VoterRemoval.Surplus);
     }
 
     // VoterRemoval is declared in removal order: restarted (Superseded), departed, exited, absent. Among absent voters, the one that has been

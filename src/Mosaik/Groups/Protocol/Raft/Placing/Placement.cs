@@ -52,6 +52,19 @@ internal static class Placement
             .FirstOrDefault(static swap => swap is not null);
     }
 
+    /// <summary>
+    /// What a member's vote adds to the number of voters without a disk, of pairs of voters in one zone, and of pairs on one host. Every choice
+    /// of a voter minimizes this cost, so no choice undoes another.
+    /// </summary>
+    public static (int Diskless, int SameZone, int SameHost) GetCost(
+        bool hasDisk, (string? Zone, string? Host) site, List<(string? Zone, string? Host)> otherVoters)
+    {
+        var (sameZone, sameHost) = (0, 0);
+        foreach (var other in otherVoters)
+            (sameZone, sameHost) = (sameZone + (other.Zone == site.Zone ? 1 : 0), sameHost + (other == site ? 1 : 0));
+        return (hasDisk ? 0 : 1, sameZone, sameHost);
+    }
+
     /// <summary>The time until a quorum has acknowledged an entry, given the latency of each voter.</summary>
     public static TimeSpan GetQuorumLatency(IEnumerable<TimeSpan> latencies)
     {
@@ -73,16 +86,11 @@ internal static class Placement
     // The lowest name is the least likely to lose its vote in a later step.
     private static GroupMember FirstByName(IEnumerable<PlacementMember> members) => members.OrderBy(static member => member.Name, NameOrder).First().Id;
 
-    // How a swap changes the number of voters without a disk, of pairs of voters in one zone, and of pairs on one host.
     private static (int Diskless, int SameZone, int SameHost) GetCostOfSwap(PlacementMember standby, PlacementMember voter, PlacementMember[] voters)
     {
-        var (added, removed) = (GetCost(standby), GetCost(voter));
+        List<(string?, string?)> others = [.. voters.Where(other => other.Id != voter.Id).Select(static other => (other.Zone, other.Host))];
+        var (added, removed) = (GetCost(standby.HasDisk, (standby.Zone, standby.Host), others), GetCost(voter.HasDisk, (voter.Zone, voter.Host), others));
         return (added.Diskless - removed.Diskless, added.SameZone - removed.SameZone, added.SameHost - removed.SameHost);
-
-        (int Diskless, int SameZone, int SameHost) GetCost(PlacementMember member) => (
-            member.HasDisk ? 0 : 1,
-            voters.Count(other => other.Id != voter.Id && other.Zone == member.Zone),
-            voters.Count(other => other.Id != voter.Id && other.Zone == member.Zone && other.Host == member.Host));
     }
 
     private static PlacementStep.Swap? CreateSwapIfAllowed(

@@ -6,7 +6,7 @@ namespace Mosaik.Groups.Protocol.Raft.Voting;
 /// <summary>
 /// Decides which members of a Raft group vote: at bootstrap, after a resize, and when a voter leaves (docs/protocol/groups.md#choosing-voters).
 /// New voters come from the <i>standbys</i>, the members that could vote but do not yet. Members with a disk are preferred, because the
-/// group needs them to survive a restart. The second goal is to spread the voters over zones (failure domains).
+/// group needs them to survive a restart. The second goal is to spread the voters over zones (failure domains) and hosts.
 /// </summary>
 /// <remarks>
 /// <para>A member that shuts down passes through the departure phases None (it is <i>staying</i>), Announced (shutdown has begun) and Final
@@ -17,7 +17,7 @@ namespace Mosaik.Groups.Protocol.Raft.Voting;
 /// </remarks>
 internal sealed class VoterSelection(RaftSettings settings, BondTable bonds, ConfigLog configs, KnownMembers knownMembers, DepartureTracker departure)
 {
-    private readonly ZoneCounter _zones = new(settings, bonds);
+    private readonly List<(string? Zone, string? Host)> _sites = []; // reused, because the leader compares costs in every step
 
     public bool UsesDisks
     {
@@ -81,12 +81,25 @@ internal sealed class VoterSelection(RaftSettings settings, BondTable bonds, Con
     /// Keeping the leader (this node) matters more than zone balance, because removing the leader causes an election, and an
     /// overrepresented zone always has another voter that can be removed.
     /// </summary>
-    public (bool IsLeaving, bool LacksDisk, bool IsFollower, int ZonePeerCount, GroupMember Member) GetRank(GroupMember member, VoterSet voterSet) => (
-        IsLeaving: departure.GetPhase(member) is > DeparturePhase.None,
-        LacksDisk: !HasDisk(member),
-        IsFollower: member != settings.Member,
-        ZonePeerCount: CountOtherVotersInZone(member, voterSet),
-        Member: member);
+    public (bool IsLeaving, bool LacksDisk, bool IsFollower, int ZonePeerCount, int HostPeerCount, GroupMember Member) GetRank(
+        GroupMember member, VoterSet voterSet)
+    {
+        var (diskless, sameZone, sameHost) = GetCost(member, voterSet);
+        return (departure.GetPhase(member) is > DeparturePhase.None, diskless > 0, member != settings.Member, sameZone, sameHost, member);
+    }
+
+    /// <summary>Returns the <see cref="Placement.GetCost"/> of a member beside the other voters that are connected and staying.</summary>
+    public (int Diskless, int SameZone, int SameHost) GetCost(GroupMember member, VoterSet voterSet, GroupMember? replacedVoter = null)
+    {
+        _sites.Clear();
+        foreach (var voter in voterSet.Members)
+        {
+            if (voter != member && voter != replacedVoter && IsStaying(voter))
+                _sites.Add(GetSite(voter));
+        }
+
+        return Placement.GetCost(HasDisk(member), GetSite(member), _sites);
+    }
 
     /// <summary>Chooses the first voter set, which need not contain the leader.</summary>
     public VoterSet ChooseInitialVoters(IReadOnlyCollection<GroupMember> eligibleMembers)
@@ -98,32 +111,6 @@ internal sealed class VoterSelection(RaftSettings settings, BondTable bonds, Con
             voterSet = voterSet.With(candidates.Where(member => !voterSet.Contains(member)).MinBy(member => GetRank(member, voterSet) with { Member = default }));
         return voterSet;
     }
-
-    /// <summary>Returns how many other voters share the zone of a voter at most, or 0 if no other zone is available.</summary>
-    public int GetZoneCrowding(VoterSet voterSet) => _zones.HasMultipleZones ? _zones.GetMaxOtherVotersInZone(voterSet) : 0;
-
-    /// <summary>
-    /// Whether swapping a voter for this standby would improve the set: the standby has a disk and the voter does not, or the standby's
-    /// zone has at least two fewer voters than another zone. Every swap is a strict improvement, so swapping cannot loop.
-    /// </summary>
-    /// <param name="standby">The standby.</param>
-    /// <param name="voterSet">The current voter set.</param>
-    /// <param name="zoneCrowding">The result of <see cref="GetZoneCrowding"/>, which is the same for all standbys.</param>
-    public bool WouldImprove(BondView standby, VoterSet voterSet, int zoneCrowding)
-    {
-        // Disks take precedence: zones are compared only if the standby and all voters have disks, or if none of them has a disk.
-        foreach (var member in voterSet.Members)
-        {
-            if (standby.IsDurable != HasDisk(member))
-                return standby.IsDurable;
-        }
-
-        return zoneCrowding > 0 && _zones.CountOtherVotersInZone(standby.Member, voterSet) < zoneCrowding;
-    }
-
-    /// <summary>Whether a member that was just added is a better voter than another member of the enlarged set.</summary>
-    public bool IsBetterVoter(GroupMember addedVoter, GroupMember voter, VoterSet voterSet) =>
-        HasDisk(addedVoter) == HasDisk(voter) ? CountOtherVotersInZone(voter, voterSet) > CountOtherVotersInZone(addedVoter, voterSet) : HasDisk(addedVoter);
 
     /// <summary>
     /// Returns the members that may be removed from an oversized voter set. A voter with a disk may be removed only if a voter with a disk
@@ -187,6 +174,6 @@ internal sealed class VoterSelection(RaftSettings settings, BondTable bonds, Con
     private bool CanLeadReducedSet(GroupMember member) =>
         IsStayingOrAnnounced(member) && bonds.Find(member) is null or { SupportsReducedVoterSets: true };
 
-    private int CountOtherVotersInZone(GroupMember member, VoterSet voterSet) =>
-        _zones.CountOtherVotersInZone(member, voterSet, includesLocalNode: departure.Phase == DeparturePhase.None);
+    private (string? Zone, string? Host) GetSite(GroupMember member) =>
+        member == settings.Member ? (settings.Zone, settings.Host) : bonds.Find(member) is { } bond ? (bond.Profile.Zone, bond.Profile.Host) : default;
 }
