@@ -1,17 +1,21 @@
 using System.Net;
 using Mosaik.Groups;
+using Mosaik.Groups.Protocol.Raft;
 using Mosaik.Simulation.Disks;
 using Mosaik.Testing;
+using Mosaik.Tests.Networking;
 using CounterGroup = Mosaik.Groups.Group<Mosaik.Tests.Groups.CounterCommand, Mosaik.Groups.Unit, long>;
 
 namespace Mosaik.Tests.Groups;
 
 /// <summary>Complete nodes move their votes and their leader toward the desired placement.</summary>
 [Slow]
-public sealed class PlacementTests : IDisposable
+public sealed partial class PlacementTests : IDisposable
 {
     private readonly GroupWorld _world = new();
     private readonly List<Replica> _replicas = [];
+    private readonly ListLogger _log = new();
+    private bool _reportsHealth;
 
     private Replica Leader => _replicas.Single(static replica => replica.Group.IsLeader);
 
@@ -128,6 +132,34 @@ public sealed class PlacementTests : IDisposable
         Assert.Same(reluctant, Leader);
     });
 
+    [Fact]
+    public void The_first_voters_are_spread_over_hosts() => _world.Run(async () =>
+    {
+        await StartAsync([0, 1, 2, 3, 4, 5], getHost: static number => $"host-{number / 2}");
+        Assert.Equal([0, 1, 2], Voters.Split(' ').Select(static number => (number[0] - '0') / 2));
+    });
+
+    [Theory, InlineData(true), InlineData(false)]
+    public void An_import_moves_the_leader_only_if_its_disk_is_slow(bool isDiskSlow) => _world.Run(async () =>
+    {
+        _world.Transports.Links.Default = new() { Bandwidth = 625_000 };
+        await StartAsync([0, 1, 2]);
+        var pages = _replicas.ConvertAll(static replica => replica.Node.Collections.Table<int, byte[]>("pages"));
+        await pages[0].SetAsync(0, []);
+        var importer = _replicas.FindIndex(replica => FindPages(replica).IsLeader);
+        var term = FindPages(_replicas[importer]).Term;
+        _replicas[importer].IsDiskSlow = () => isDiskSlow;
+        var end = _world.Now + TimeSpan.FromSeconds(75);
+        await Task.WhenAll(Enumerable.Range(0, 8).Select(async key =>
+        {
+            while (_world.Now < end && FindPages(_replicas[importer]).Term == term)
+                await pages[importer].SetAsync(key, new byte[16_000]);
+        }));
+        Assert.Equal(isDiskSlow, FindPages(_replicas[importer]).Term != term);
+
+        static RaftStatus FindPages(Replica replica) => replica.Node.Groups.Drivers.Single(driver => driver != replica.Group.Driver).Status.Current.Core;
+    });
+
     private static IPAddress AddressOf(int number) => IPAddress.Parse($"10.1.0.{number + 1}");
 
     private void SetRoundTrip(int number, int[] others, int milliseconds)
@@ -150,7 +182,7 @@ public sealed class PlacementTests : IDisposable
         }
     }
 
-    private async Task StartAsync(int[] numbers, bool hasDisks = true, string? host = null)
+    private async Task StartAsync(int[] numbers, bool hasDisks = true, string? host = null, Func<int, string>? getHost = null)
     {
         foreach (var number in numbers)
         {
@@ -158,8 +190,10 @@ public sealed class PlacementTests : IDisposable
             replica.Node = await _world.Discovery.StartAsync(new(), configure: options => options with
             {
                 Name = $"shop-{number}",
-                Host = host,
+                Host = getHost?.Invoke(number) ?? host,
                 Replicas = 3,
+                LoggerFactory = _log,
+                ReportsHealth = _reportsHealth,
                 BindAddresses = [new(AddressOf(number), 7001)],
                 Peers = [.. _replicas.Take(1).Select(static first => first.Node.Local.Address.ToString())],
                 Disk = new()

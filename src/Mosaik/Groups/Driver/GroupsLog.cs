@@ -150,6 +150,11 @@ internal static partial class GroupsLog
         + "which is at least twice as fast.", EventName = "LeaderIsSlow")]
     public static partial void LeaderIsSlow(ILogger logger, GroupId group, long milliseconds, PeerId successor);
 
+    [LoggerMessage(4241, LogLevel.Warning,
+        "Group {Group:N}: the link between {Node:N} and {Peer:N} is cut, although {Witness:N} reaches both. One of the two leads, so calls fail on "
+        + "the other until a voter that reaches both takes over. Allow UDP between the two nodes, or configure a relay.")]
+    public static partial void LinkIsCut(ILogger logger, GroupId group, PeerId node, PeerId peer, PeerId witness);
+
     [LoggerMessage(4230, LogLevel.Information, "Group {Group:N}: the voter count was changed to {Voters} at {Index}.", EventName = "Resized")]
     public static partial void VoterCountChanged(ILogger logger, GroupId group, int voters, LogIndex index);
 

@@ -1,5 +1,6 @@
 using Mosaik.Groups;
 using Mosaik.Groups.Protocol.Raft.Placing;
+using Mosaik.Primitives;
 
 namespace Mosaik.Tests.Groups.Raft;
 
@@ -15,6 +16,15 @@ public sealed class LatencySurveyTests
         Assert.Equal(Report, LatencyReport.Read([.. body, 9]));
         Assert.All(Enumerable.Range(0, body.Length), length => Assert.Null(LatencyReport.Read(body.AsSpan(0, length))));
         Assert.Null(LatencyReport.Read([2, 1, 3, 0xff, 0xff, 0xff, 0x7f]));
+    }
+
+    [Fact]
+    public void A_report_of_a_cut_link_must_be_complete()
+    {
+        var peer = SecretKey.FromText("witnessed").PeerId;
+        byte[] body = [2, 1, 3, 4, 1, .. peer.AsSpan(), 7];
+        Assert.Equal(Report with { Witness = (peer, 7) }, LatencyReport.Read([.. body, 9]));
+        Assert.All(Enumerable.Range(5, body.Length - 5), length => Assert.Null(LatencyReport.Read(body.AsSpan(0, length))));
     }
 
     [Fact]

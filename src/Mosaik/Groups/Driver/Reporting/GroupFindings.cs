@@ -48,6 +48,14 @@ internal static class GroupFindings
                 "Restart the reporting nodes. To prevent this, set Mosaik:Replicas.");
         }
 
+        if (status.Core.CutLink is var (leader, witness))
+        {
+            return Create(
+                "partition", $"{group.Context.LocalId:N} and {leader:N} cannot reach each other.", $"{witness:N} reaches both, and {leader:N} leads '{name}'.",
+                "Allow UDP between the two nodes: check firewalls, network policies and routes. Alternatively, configure a relay.") with
+            { Level = FindingLevel.Degraded };
+        }
+
         if (status.Core.IsLeader && group.Statistics.CommitStallDuration >= CommitStallThreshold)
         {
             return Create(

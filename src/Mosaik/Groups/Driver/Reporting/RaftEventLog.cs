@@ -36,6 +36,10 @@ internal sealed class RaftEventLog(GroupContext context)
             case RaftEvent.LeaderIsSlow e:
                 GroupsLog.LeaderIsSlow(logger, group, (long)e.WriteLatency.TotalMilliseconds, e.Successor);
                 break;
+            case RaftEvent.LinkIsCut e:
+                if (context.NodeContext.LogLimiter.ShouldLog($"{nameof(GroupsLog.LinkIsCut)} {e.Peer}", out _)) // all groups share the link
+                    GroupsLog.LinkIsCut(logger, group, context.LocalId, e.Peer, e.Witness);
+                break;
             case RaftEvent.RivalLeader e:
                 GroupsLog.RivalLeader(logger, group, e.Rival, e.Term);
                 break;

@@ -11,7 +11,10 @@ internal sealed partial class RaftCore
     private static readonly TimeSpan PlacementTransferTimeout = TimeSpan.FromSeconds(1);
 
     /// <summary>When the driver must call <see cref="ReviewPlacement"/>. <see cref="NextDeadline"/> does not include this time.</summary>
-    public TimeSpan PlacementDeadline => _leadership?.PlacementReview?.DueAt ?? TimeSpan.MaxValue;
+    public TimeSpan PlacementDeadline =>
+        TimeMath.Min(_leadership?.PlacementReview?.DueAt ?? TimeSpan.MaxValue, State == RaftState.Running ? _cutLinks.DueAt : TimeSpan.MaxValue);
+
+    private bool LacksLeader => _settings.IsMajorityMode && CurrentLeader is null;
 
     /// <summary>Reports whether this member's disk has no room for writes, while a quorum of other voters has.</summary>
     public void SetDiskFull(bool isFull) => _latencySurvey.IsDiskFull = isFull;
@@ -25,11 +28,13 @@ internal sealed partial class RaftCore
     public bool ReviewPlacement(bool isServing, bool mayMove, Func<PeerId, TimeSpan?> estimateRoundTrip, TimeSpan now, RaftEffects effects)
     {
         BeginInput(now, effects);
+        _cutLinks.AskForLeader(mayAsk: isServing && LacksLeader && !IsAwaitingBootstrapTurn, hasLog: !_log.Last.Index.IsZero);
+        var hasMoved = isServing && mayMove && TryBypassCutLink();
         PlacementStep? next = null;
-        if (_leadership is { PlacementReview: { } review } leadership)
+        if (_leadership is { PlacementReview: { } review } leadership && now >= review.DueAt)
         {
             if (isServing && State == RaftState.Running && leadership.SettledVoters is { } voterSet)
-                next = review.Run(voterSet, Committed.Index.Value, estimateRoundTrip, mayMove);
+                next = review.Run(voterSet, Committed.Index.Value, leadership.AppendedBytes, estimateRoundTrip, mayMove);
             else
                 review.Postpone();
             if (next is not null)
@@ -57,7 +62,41 @@ internal sealed partial class RaftCore
         }
 
         EndInput();
-        return next is not null;
+        return hasMoved || next is not null;
+    }
+
+    // This does not wait for a settled voter set, because the member that the leader lacks may be the one that would complete it.
+    private bool TryBypassCutLink()
+    {
+        if (_leadership is not { IsTransferring: false } leadership || _cutLinks.FindSuccessor(leadership.ProgressTracker) is not { } successor)
+            return false;
+        _latencySurvey.HoldWith(successor);
+        return BeginTransfer(successor.Peer, _step.Now + PlacementTransferTimeout);
+    }
+
+    // A member that hears both its leader and a member without a leader tells each about the other. Only a voter can offer to take over.
+    private bool OnLatencyProbe(BondView bond, ReadOnlySpan<byte> message)
+    {
+        if (!bond.ReportsLatency || message is not [_, var flags, ..] || (flags & LatencySurvey.LeaderlessFlag) == 0)
+            return _latencySurvey.TryReceiveProbe(bond, message);
+        if (!HasLeaderContact || LeaderBond is not { } leader || leader == bond)
+            return true;
+        var report = _latencySurvey.CreateReport();
+        _step.Send(bond, (report with { Witness = (leader.Peer, _bonds.Count) }).Encode());
+        if (leader.ReportsLatency && IsCommittedVoter && IsInSync && MayCampaign && !_quorum.QuorumStatus.LacksQuorum)
+            _step.Send(leader, (report with { Witness = (bond.Peer, _bonds.Count) }).Encode());
+        return true;
+    }
+
+    private bool OnLatencyReport(BondView bond, ReadOnlySpan<byte> message)
+    {
+        if (!bond.ReportsLatency || LatencyReport.Read(message[1..]) is not { } report)
+            return false;
+        if (report.Witness is not { } witness)
+            bond.Latency.OnReport(report, _step.Now);
+        else if (_settings.IsMajorityMode && LeaderBond is null)
+            _cutLinks.OnReport(bond, report, witness.Peer, Committed.Index.Value);
+        return true;
     }
 
     // A leader that has appended its own removal names its successor as soon as that entry is committed.

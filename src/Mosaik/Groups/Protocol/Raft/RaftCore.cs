@@ -67,6 +67,7 @@ internal sealed partial class RaftCore
     private readonly DepartureTracker _departure; // tracks which members are leaving gracefully, including this node
     private readonly CarriedCalls _callsAcrossLeaderTransfer;
     private readonly LatencySurvey _latencySurvey;
+    private readonly CutLinkDetector _cutLinks;
 
     private Term _term;
     private GroupMember? _votedFor;
@@ -103,6 +104,7 @@ internal sealed partial class RaftCore
         _departure = new DepartureTracker(settings, _step, _bonds, _log.Configs, _knownMembers);
         _callsAcrossLeaderTransfer = new CarriedCalls(settings, _step, _pendingCalls);
         _latencySurvey = new LatencySurvey(settings, _step, _bonds, _log.Configs, machine);
+        _cutLinks = new CutLinkDetector(settings, _step, _bonds, _latencySurvey);
         _quorum = settings.IsMajorityMode
             ? new MajorityQuorumPolicy(settings, _step, _bonds, _log.Configs, machine, _departure)
             : new AvailableQuorumPolicy(settings, _bonds, machine, random, _restartBarrier);
@@ -178,6 +180,7 @@ internal sealed partial class RaftCore
         LastLogEntry = _log.Last,
         DivergedAt = DivergedAt,
         Verdict = _verifier.Verdict,
+        CutLink = LacksLeader ? _cutLinks.Current : null,
     };
 
     /// <summary>The id of the bootstrap that wrote the entries of term 1; null if there are none, or the id is unknown.</summary>
@@ -339,6 +342,7 @@ internal sealed partial class RaftCore
             FlushResponse();
             AdvanceTransferAndDeparture();
             _latencySurvey.Flushes.Update(_log.Last.Index, _log.DurableIndex, now);
+            _cutLinks.Update(LacksLeader);
         }
 
         CheckSafety();
@@ -398,8 +402,8 @@ internal sealed partial class RaftCore
             RaftMessageKind.Wake => OnWake(bond),
             RaftMessageKind.Leaving => _departure.TryReceive(bond, message.Span),
             RaftMessageKind.Verify => _verifier.TryReceive(bond, message.Span),
-            RaftMessageKind.LatencyProbe => _latencySurvey.TryReceiveProbe(bond, message.Span),
-            RaftMessageKind.LatencyReport => _latencySurvey.TryReceiveReport(bond, message.Span),
+            RaftMessageKind.LatencyProbe => OnLatencyProbe(bond, message.Span),
+            RaftMessageKind.LatencyReport => OnLatencyReport(bond, message.Span),
             RaftMessageKind.MemberList => Mesh.TryReceiveList(bond, message.Span[1..]),
             RaftMessageKind.Spare => Mesh.TryReceiveSpare(bond, message.Span[1..]),
             RaftMessageKind.PreVote or RaftMessageKind.PreVoteGranted => TryHandlePreVote(bond, kind, message.Span),

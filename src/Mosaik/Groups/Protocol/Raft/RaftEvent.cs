@@ -20,6 +20,9 @@ internal abstract record RaftEvent
     /// <summary>This leader transfers leadership, because another voter has been much faster for a while.</summary>
     public sealed record LeaderIsSlow(TimeSpan WriteLatency, PeerId Successor) : RaftEvent;
 
+    /// <summary>This node and a peer, one of which leads, have had no bond for a while, although the witness hears from both.</summary>
+    public sealed record LinkIsCut(PeerId Peer, PeerId Witness) : RaftEvent;
+
     /// <summary>A second leader has appeared in the same term.</summary>
     public sealed record RivalLeader(PeerId Rival, Term Term) : RaftEvent;
 

@@ -44,6 +44,8 @@ internal static class ReadinessRule
             return ComponentReadiness.NotReady("does not admit this node, because the node has no valid ticket");
         if (status is { AwaitsBackup: true, Leader: null }) // the group may not start until the backup has been checked or restored
             return ComponentReadiness.NotReady($"has no data: {status.BootstrapBlocker}");
+        if (status.CutLink is var (leader, witness))
+            return ComponentReadiness.NotReady($"is led by {leader:N}, but the link between this node and that leader is cut: {witness:N} reaches both");
         if (!status.IsOnline)
         {
             var offlineResult = group.MissingVotersDescription is { } description

@@ -12,7 +12,7 @@ internal sealed partial class HealthAnalyzer
     /// <summary>Whether a finding is a symptom that any outage of its group also produces.</summary>
     private static bool IsSymptom(Finding finding) => finding.Code is "commit-stalled" or "jobs-stalled" or "jobs-hung";
 
-    private static bool IsRootCause(Finding finding) => finding.Level == FindingLevel.Unhealthy && !IsSymptom(finding);
+    private static bool IsRootCause(Finding finding) => finding.Code == "partition" || (finding.Level == FindingLevel.Unhealthy && !IsSymptom(finding));
 
     private void AddRemainingFindings() => AddFindings(finding => !IsRootCause(finding) && !IsSymptomOfListedOutage(finding));
 
@@ -22,7 +22,9 @@ internal sealed partial class HealthAnalyzer
 
     private void AddFindings(Func<Finding, bool> isIncluded)
     {
-        var reports = _overview.Nodes.SelectMany(node => node.Findings.Where(finding => isIncluded(finding) && !IsRestore(finding)),
+        var hasPartition = _problems.Exists(static problem => problem.Code == "partition");
+        var reports = _overview.Nodes.SelectMany(
+            node => node.Findings.Where(finding => isIncluded(finding) && !IsRestore(finding) && !(hasPartition && finding.Code == "partition")),
             static (node, finding) => (Node: node.Id, Finding: finding));
         foreach (var equalReports in reports.ToLookup(static report => (report.Finding.Code, Phrases.RemoveQuotes(report.Finding.Summary))))
         {

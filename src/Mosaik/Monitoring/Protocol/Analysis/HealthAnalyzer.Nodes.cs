@@ -54,7 +54,9 @@ internal sealed partial class HealthAnalyzer
         var splitStateMachines = splitBrainGroups.FindAll(static group => group.Store is null);
         static string FormatAcceptsWrites(List<GroupView> groups, string ending) =>
             FormatGroupSentence(groups, singular: $"accepts writes {ending}", plural: $"accept writes {ending}");
+        var nodesWithoutLeader = RunningNodes.Where(node => HasFinding(node, "partition")).ToList();
         var impact = Phrases.JoinSentences(
+            nodesWithoutLeader.Count == 0 ? "" : $"Writes wait or fail on {FormatNames(nodesWithoutLeader)}, which cannot reach a leader.",
             FormatGroupSentence(groupsWithoutQuorum, "cannot accept writes: no side has a quorum.", "cannot accept writes: no side has a quorum."),
             FormatAcceptsWrites(splitCollections, "on each side; they are merged when the partition heals."),
             FormatAcceptsWrites(splitStateMachines, "on each side (split brain); only one side's writes will be kept."),

@@ -25,6 +25,12 @@ internal sealed class NodeViewBuilder(DateTimeOffset epoch, TimeSpan now, IReadO
     /// <summary>Nodes are polled at different times, so the order of two observations within this margin is unknown.</summary>
     private static readonly TimeSpan TimingMargin = TimeSpan.FromSeconds(1);
 
+    /// <summary>With the default heartbeat, all bonds with a dead node have closed after this time.</summary>
+    private static readonly TimeSpan BondTimeout = TimeSpan.FromSeconds(7);
+
+    /// <summary>The watcher's id.</summary>
+    public PeerId LocalId { get; init; }
+
     public DateTimeOffset Now => epoch + now;
 
     /// <summary>Sums non-negative numbers without overflow, because nodes may report any value.</summary>
@@ -122,6 +128,13 @@ internal sealed class NodeViewBuilder(DateTimeOffset epoch, TimeSpan now, IReadO
                 paths.Add(new PathView(source, target.Id, probe.State) { Rtt = probe.Rtt, Since = ToWallClock(probedAt), Reason = probe.Reason });
         }
 
+        // A watcher that is one of the nodes needs no probe to know that its own path fails.
+        foreach (var target in nodes.Where(node => node.View.State == NodeState.UnreachableFromWatcher && byId.ContainsKey(LocalId)))
+        {
+            if (target.View.Outage is var (since, reason) && !paths.Exists(path => path.From == LocalId && path.To == target.Id))
+                paths.Add(new PathView(LocalId, target.Id, PeerProbeState.Unresponsive) { Since = since, Reason = reason });
+        }
+
         return paths;
 
         static bool IsStateKnownAfter(ObservedNode node, TimeSpan time) =>
@@ -130,7 +143,7 @@ internal sealed class NodeViewBuilder(DateTimeOffset epoch, TimeSpan now, IReadO
     }
 
     /// <summary>A node that has answered another node after it stopped answering the watcher is still running, and is marked as such.</summary>
-    private static List<ObservedNode> MarkNodesThatAnswerOthers(List<ObservedNode> nodes)
+    private List<ObservedNode> MarkNodesThatAnswerOthers(List<ObservedNode> nodes)
     {
         var successfulProbeTimes = GetReportedProbes(nodes)
             .Where(static report => report.Probe.State is PeerProbeState.Direct or PeerProbeState.Relayed)
@@ -140,7 +153,13 @@ internal sealed class NodeViewBuilder(DateTimeOffset epoch, TimeSpan now, IReadO
             : node);
 
         bool AnswersOthers(ObservedNode node) => node.PeerObservation.Reachability?.PendingSince is { } unansweredSince
-            && successfulProbeTimes[node.Id].Any(time => time > unansweredSince + TimingMargin);
+            && (successfulProbeTimes[node.Id].Any(time => time > unansweredSince + TimingMargin) || IsBondedOnlyWithOthers(node.Id, unansweredSince));
+
+        // The background evaluation requests no probes. A bond that has outlived the watcher's own bond shows as much, and costs no traffic.
+        bool IsBondedOnlyWithOthers(PeerId peer, TimeSpan since) => nodes.Exists(node => node.Id == LocalId && !HasBond(node, peer))
+            && nodes.Exists(node => node.CurrentSample?.ReceivedAt > since + BondTimeout && HasBond(node, peer));
+
+        static bool HasBond(ObservedNode node, PeerId peer) => node.CurrentSample?.Report.Bonds.Values.Any(bonds => bonds.Contains(peer)) == true;
     }
 
     /// <summary>Returns the probe results that the responsive nodes have reported, each with the time of the result.</summary>

@@ -81,7 +81,7 @@ internal sealed class WatchCore(NetworkId network, PeerId localId, string localN
     {
         if (_lastOverview is null || (wallTime - now - _wallTimeAtStart).Duration() > MaxClockDrift)
             _wallTimeAtStart = wallTime - now;
-        var builder = new NodeViewBuilder(_wallTimeAtStart, now, _userSuppliedNames);
+        var builder = new NodeViewBuilder(_wallTimeAtStart, now, _userSuppliedNames) { LocalId = localId };
         UpdateNodes(observations, builder, now);
         while (_stalls.TryPeek(out var oldestStall) && now - oldestStall.EndedAt > StallMemory)
             _stalls.Dequeue();

@@ -86,6 +86,8 @@ internal sealed class Leadership
     /// </summary>
     public bool IsTakingOver => _log.Committed.Index < _takeoverIndex;
 
+    public long AppendedBytes => _calls.AppendedBytes;
+
     public int QueuedCount => _calls.Count + _reads.Count;
 
     /// <summary>Whether a quorum has responded within the election timeout (check-quorum).</summary>

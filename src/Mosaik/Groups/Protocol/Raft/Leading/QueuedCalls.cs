@@ -19,6 +19,8 @@ internal sealed class QueuedCalls(RaftSettings settings, StepContext step, Pendi
 
     public int Count => _calls.Count;
 
+    public long AppendedBytes { get; private set; }
+
     /// <summary>Queues a call.</summary>
     /// <param name="token">Identifies a call from the local application; null for forwarded and internal calls.</param>
     /// <param name="sender">The connection on which the call was forwarded, if any.</param>
@@ -64,6 +66,7 @@ internal sealed class QueuedCalls(RaftSettings settings, StepContext step, Pendi
             }
             while (callIndex < _calls.Count && bytes + _calls[callIndex].Bytes <= settings.MaxBatchBytes
                 && _batch.Count + _calls[callIndex].Count <= settings.MaxBatchCommands);
+            AppendedBytes += bytes;
             replicator.Send(previous, CollectionsMarshal.AsSpan(_batch));
             OnAppended(firstCallIndex, callIndex, previous.Index.Value, term);
         }

@@ -14,14 +14,21 @@ internal sealed record LatencyReport(int Reluctance, bool HasSteppedDown, TimeSp
 {
     public const int NeverLeads = int.MaxValue;
 
+    private const byte WitnessTag = 1;
+
     /// <summary>The highest latency, which also stands for a latency that has not been measured.</summary>
     public static readonly TimeSpan MaxLatency = TimeSpan.FromMinutes(1);
+
+    /// <summary>Set if the sender reports a cut link: the peer that the receiver may lack, and the number of the sender's bonds.</summary>
+    public (PeerId Peer, int BondCount)? Witness { get; init; }
 
     /// <summary>Reads a report that follows the message kind, or returns null if it is malformed. Trailing bytes are reserved.</summary>
     public static LatencyReport? Read(ReadOnlySpan<byte> body)
     {
         var reader = new PostcardReader(body);
         var report = new LatencyReport((int)reader.ReadUInt32(NeverLeads), reader.ReadBool(), ReadLatency(ref reader), ReadLatency(ref reader));
+        if (reader.Unread.StartsWith(WitnessTag) && reader.TryReadByte(out _))
+            report = report with { Witness = (reader.ReadPeerUnchecked(), (int)reader.ReadUInt32(int.MaxValue)) };
         return reader.IsValid() ? report : null;
     }
 
@@ -32,6 +39,13 @@ internal sealed record LatencyReport(int Reluctance, bool HasSteppedDown, TimeSp
         writer.WriteBool(HasSteppedDown);
         writer.WriteUInt64((ulong)TimeMath.Min(FlushLatency, MaxLatency).TotalMicroseconds);
         writer.WriteUInt64((ulong)TimeMath.Min(WriteLatency, MaxLatency).TotalMicroseconds);
+        if (Witness is var (peer, bondCount))
+        {
+            writer.WriteByte(WitnessTag);
+            writer.WriteRaw(peer.AsSpan());
+            writer.WriteCount(bondCount);
+        }
+
         return RaftFrames.Encode(RaftMessageKind.LatencyReport, writer.ToArrayAndDispose());
     }
 

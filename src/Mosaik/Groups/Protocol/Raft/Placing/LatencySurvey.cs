@@ -10,11 +10,11 @@ namespace Mosaik.Groups.Protocol.Raft.Placing;
 /// </summary>
 internal sealed class LatencySurvey(RaftSettings settings, StepContext step, BondTable bonds, ConfigLog configs, IRaftMachine machine)
 {
-    private const byte FromLeaderFlag = 1, SuccessorFlag = 2;
+    public const byte FromLeaderFlag = 1, SuccessorFlag = 2, LeaderlessFlag = 4;
 
-    private static readonly TimeSpan StepDownMemory = TimeSpan.FromMinutes(10);
+    private static readonly TimeSpan StepDownMemory = TimeSpan.FromMinutes(10), HoldTime = TimeSpan.FromSeconds(61), BondCountMemory = TimeSpan.FromSeconds(5);
 
-    private TimeSpan? _steppedDownAt, _transferredWhileSlowAt;
+    private TimeSpan? _steppedDownAt, _transferredWhileSlowAt, _cutLinkAt, _heldAt, _lackedBondsAt;
 
     public FlushTimer Flushes { get; } = new();
 
@@ -23,6 +23,18 @@ internal sealed class LatencySurvey(RaftSettings settings, StepContext step, Bon
 
     /// <summary>When a slow leader last announced this member as its successor, although this member had been a slow leader shortly before.</summary>
     public TimeSpan? ChosenAgainAt { get; private set; }
+
+    /// <summary>Whether this member must not transfer leadership yet, so that a flapping link moves the leader at most once per minute.</summary>
+    public bool IsHeld => step.Now - _heldAt < HoldTime;
+
+    public void OnCutLink() => _cutLinkAt = step.Now;
+
+    /// <summary>Holds this leader and its successor, before a transfer for a cut link.</summary>
+    public void HoldWith(BondView successor)
+    {
+        _heldAt = step.Now;
+        SendFlag(successor, SuccessorFlag);
+    }
 
     /// <summary>Records that the application, an operator, a wrong clock or a full disk has asked this member to give up leadership.</summary>
     public void OnSteppingDown() => _steppedDownAt = step.Now;
@@ -40,14 +52,25 @@ internal sealed class LatencySurvey(RaftSettings settings, StepContext step, Bon
         // The followers can commit without the leader's disk, but the leader stops reading its input while that disk is backlogged.
         return new LatencyReport(
             machine.Preference.IsObserver || IsDiskFull ? LatencyReport.NeverLeads : machine.Preference.Factor - 1,
-            HasSteppedDown: step.Now - _steppedDownAt < StepDownMemory, flushLatency, TimeMath.Max(flushLatency, quorumLatency));
+            HasSteppedDown: step.Now - _steppedDownAt < StepDownMemory || step.Now - _lackedBondsAt < BondCountMemory,
+            flushLatency, TimeMath.Max(flushLatency, quorumLatency));
     }
 
-    /// <summary>As the leader, probes all voters and standbys. <paramref name="successor"/> is the target of a pending transfer.</summary>
-    public void ProbeMembers(GroupMember? successor)
+    /// <summary>As the leader, probes all voters and standbys.</summary>
+    /// <param name="successor">The target of a pending transfer.</param>
+    /// <param name="bondCount">The number of bonds that the next leader needs, or null if no pending step moves the leader.</param>
+    public void ProbeMembers(GroupMember? successor, int? bondCount)
     {
+        byte[] tail = bondCount is { } count ? [(byte)count, (byte)(count >> 8)] : [];
         foreach (var bond in bonds.Where(static bond => bond.IsStayingVoterOrStandby))
-            Probe(bond, (byte)(FromLeaderFlag | (bond.Member == successor ? SuccessorFlag : 0)));
+            Probe(bond, [(byte)(FromLeaderFlag | (bond.Member == successor ? SuccessorFlag : 0)), .. tail]);
+    }
+
+    /// <summary>Sends a probe that measures nothing.</summary>
+    public void SendFlag(BondView bond, byte flag)
+    {
+        if (bond.ReportsLatency)
+            step.Send(bond, RaftFrames.Encode(RaftMessageKind.LatencyProbe, [flag]));
     }
 
     /// <summary>Answers a probe. A voter then measures its own round trips for the leader's next probe. Returns false if it is malformed.</summary>
@@ -55,27 +78,25 @@ internal sealed class LatencySurvey(RaftSettings settings, StepContext step, Bon
     {
         if (!sender.ReportsLatency || message is not [_, var flags, ..])
             return false;
+
+        // A leader that intends to move says how many members it reaches. A voter that reaches fewer would cut a member off, and declines.
+        if (message is [_, _, var low, var high, ..] && low + (high << 8) > bonds.Count && configs.Current?.Contains(settings.Member) == true)
+            _lackedBondsAt = step.Now;
+        if ((flags & SuccessorFlag) != 0 && ((flags & FromLeaderFlag) == 0 || step.Now - _cutLinkAt < StepDownMemory))
+            _heldAt = step.Now;
         step.Send(sender, CreateReport().Encode());
         if ((flags & FromLeaderFlag) == 0 || configs.Current is not { } voterSet || !voterSet.Contains(settings.Member))
             return true;
         if ((flags & SuccessorFlag) != 0 && step.Now - _transferredWhileSlowAt < StepDownMemory)
             ChosenAgainAt = step.Now;
         foreach (var bond in bonds.Where(bond => voterSet.Contains(bond.Member)))
-            Probe(bond, flags: 0);
+            Probe(bond, [0]);
         return true;
     }
 
-    public bool TryReceiveReport(BondView sender, ReadOnlySpan<byte> message)
-    {
-        if (!sender.ReportsLatency || LatencyReport.Read(message[1..]) is not { } report)
-            return false;
-        sender.Latency.OnReport(report, step.Now);
-        return true;
-    }
-
-    private void Probe(BondView bond, byte flags)
+    private void Probe(BondView bond, ReadOnlySpan<byte> body)
     {
         if (bond.ReportsLatency && bond.Latency.TryStartProbe(step.Now))
-            step.Send(bond, RaftFrames.Encode(RaftMessageKind.LatencyProbe, [flags]));
+            step.Send(bond, RaftFrames.Encode(RaftMessageKind.LatencyProbe, body));
     }
 }

@@ -16,6 +16,9 @@ internal sealed class PeerLatency
 
     public LatencyReport? Report { get; private set; }
 
+    /// <summary>The peer's last report of a cut link, which answers no probe.</summary>
+    public (LatencyReport Report, TimeSpan At)? CutReport { get; set; }
+
     /// <summary>The round trip plus the peer's flush. An unanswered probe counts with its age.</summary>
     public TimeSpan GetAckLatency(TimeSpan now) => TimeMath.Max(_roundTrip, now - _probedAt ?? TimeSpan.Zero) + (Report?.FlushLatency ?? TimeSpan.Zero);
 

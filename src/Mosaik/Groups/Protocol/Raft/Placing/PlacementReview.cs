@@ -12,6 +12,9 @@ internal sealed class PlacementReview(RaftSettings settings, StepContext step, B
     // A follower reports the round trips that it measured after the previous probe, so a survey needs two rounds.
     private const int MinRounds = 2;
 
+    // From this rate on, the leader's probes may be waiting behind its own entries. Four followers then fill an uplink of 20 Mbit/s.
+    private const int BacklogBytesPerSecond = 512 * 1024;
+
     private static readonly TimeSpan IdleInterval = TimeSpan.FromSeconds(10), ProbeInterval = TimeSpan.FromSeconds(1);
     private static readonly TimeSpan RestPeriod = TimeSpan.FromSeconds(40), MinBondAge = TimeSpan.FromSeconds(20);
     private static readonly TimeSpan SwapDelay = TimeSpan.FromSeconds(3), TransferDelay = TimeSpan.FromSeconds(30);
@@ -23,6 +26,7 @@ internal sealed class PlacementReview(RaftSettings settings, StepContext step, B
     private (PlacementStep? Wish, TimeSpan Until)? _rest;
     private TimeSpan _holdUntil;
     private ulong _previousCommit;
+    private long _bytesBeforeTransfer; // the appended bytes when the pending transfer was first chosen
 
     // Soon after the election, so that a successor continues the moves of its predecessor.
     public TimeSpan DueAt { get; private set; } = step.Now + ProbeInterval;
@@ -33,19 +37,25 @@ internal sealed class PlacementReview(RaftSettings settings, StepContext step, B
     /// <summary>Runs the review that is due, and returns the step to take now, or null.</summary>
     /// <param name="voterSet">The committed voter set, which has its target size and contains this leader.</param>
     /// <param name="commitIndex">The commit index, which a stable member must reach by the next review.</param>
+    /// <param name="appendedBytes">The size of all commands that this leader has appended.</param>
     /// <param name="estimateRoundTrip">The transport's estimate for a peer, which only decides whether to measure.</param>
     /// <param name="mayMove">False if the node has just moved too many other groups.</param>
-    public PlacementStep? Run(VoterSet voterSet, ulong commitIndex, Func<PeerId, TimeSpan?> estimateRoundTrip, bool mayMove)
+    public PlacementStep? Run(VoterSet voterSet, ulong commitIndex, long appendedBytes, Func<PeerId, TimeSpan?> estimateRoundTrip, bool mayMove)
     {
+        var slowTime = _pending is (PlacementStep.Transfer, var since) ? step.Now - since : TimeSpan.Zero;
+        var isBacklogged = slowTime >= IdleInterval && appendedBytes - _bytesBeforeTransfer >= BacklogBytesPerSecond * slowTime.TotalSeconds;
+        if (slowTime == TimeSpan.Zero)
+            _bytesBeforeTransfer = appendedBytes;
         PlacementStep? next = null;
         if (_remainingRounds > 0)
-            next = Confirm(Placement.FindNextStep(DescribeMembers(voterSet, isMeasured: true), settings.Member), mayMove);
+            next = Confirm(Placement.FindNextStep(DescribeMembers(voterSet, isMeasured: true, isBacklogged), settings.Member), mayMove);
         if (_pending is not null || next is not null)
             _remainingRounds = MinRounds;
         else
             ContinueOrStartSurvey(voterSet, estimateRoundTrip);
+        var movesLeader = _pending?.Step is PlacementStep.Transfer or PlacementStep.Swap { Successor: not null };
         if (_remainingRounds > 0)
-            survey.ProbeMembers((_pending?.Step as PlacementStep.Transfer)?.Successor);
+            survey.ProbeMembers((_pending?.Step as PlacementStep.Transfer)?.Successor, movesLeader ? bonds.CountWhere(bond => !IsNew(bond)) : null);
         (DueAt, _previousCommit) = (step.Now + (_remainingRounds > 0 ? ProbeInterval : IdleInterval), commitIndex);
         return next;
     }
@@ -93,7 +103,7 @@ internal sealed class PlacementReview(RaftSettings settings, StepContext step, B
             return null;
         }
 
-        var isDue = mayMove && step.Now - since >= (isTransfer ? TransferDelay : SwapDelay);
+        var isDue = mayMove && !(isForSlowness && survey.IsHeld) && step.Now - since >= (isTransfer ? TransferDelay : SwapDelay);
         _pending = isDue ? null : (next, since);
         return isDue ? next : null;
     }
@@ -102,7 +112,7 @@ internal sealed class PlacementReview(RaftSettings settings, StepContext step, B
 
     private bool IsNew(BondView bond) => step.Now - bond.EstablishedAt < MinBondAge;
 
-    private List<PlacementMember> DescribeMembers(VoterSet voterSet, bool isMeasured)
+    private List<PlacementMember> DescribeMembers(VoterSet voterSet, bool isMeasured, bool isBacklogged = false)
     {
         var self = new PlacementMember(settings.Member, IsVoter: true)
         {
@@ -114,6 +124,8 @@ internal sealed class PlacementReview(RaftSettings settings, StepContext step, B
             IsStable = true,
         };
         List<PlacementMember> members = [isMeasured ? WithReport(self, survey.CreateReport(), survey.Flushes.GetLatency(step.Now)) : self];
+        if (isBacklogged) // every successor would inherit the round trips, whereas all voters already flush the same entries
+            members[0] = members[0] with { WriteLatency = members[0].AckLatency };
         foreach (var bond in bonds.Where(static bond => bond.IsVoterOrStandby))
         {
             var member = new PlacementMember(bond.Member, voterSet.Contains(bond.Member))
