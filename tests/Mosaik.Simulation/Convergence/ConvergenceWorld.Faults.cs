@@ -4,7 +4,7 @@ using Mosaik.Testing;
 
 namespace Mosaik.Simulation.Convergence;
 
-// The faults. Outages and operations follow one another, while slowness and false reports of closed ports overlap with them.
+// The faults. Outages, operations and partitions follow one another, while slowness and false reports of closed ports overlap with them.
 internal sealed partial class ConvergenceWorld
 {
     private static readonly LinkConditions SlowLink = new() { MinLatency = TimeSpan.FromMilliseconds(65), MaxLatency = TimeSpan.FromMilliseconds(75) };
@@ -16,6 +16,7 @@ internal sealed partial class ConvergenceWorld
     {
         var disturbances = Spawn("the disturbances", DisturbAsync);
         Func<Task>[] faults = [KillAsync, KillAsync, FailZoneAsync, UpdateAsync, ScaleAsync];
+        var partitions = RandomOf("partitions");
         for (var remaining = 1 + _random.NextBelow(4); remaining > 0 && Violation is null; remaining--)
         {
             await WaitUntilWholeAsync();
@@ -25,6 +26,8 @@ internal sealed partial class ConvergenceWorld
             if (!HasDisks)
                 await WaitUntilWholeAsync();
             await _random.Pick(faults)();
+            if (partitions.OneIn(2))
+                await PartitionAsync(partitions);
         }
 
         if (IsSparse && HasDisks && Violation is null)
@@ -64,7 +67,7 @@ internal sealed partial class ConvergenceWorld
             return;
         }
 
-        Faults.Count(FaultKind.Partition);
+        Faults.Count(FaultKind.Crash);
         var zone = PickVictim(_random).Zone;
         var victims = Array.FindAll(Running, instance => instance.Zone == zone);
         await Task.WhenAll(victims.Select(static victim => victim.CrashAsync(isHostRunning: false)));
@@ -127,6 +130,8 @@ internal sealed partial class ConvergenceWorld
             var victim = PickVictim(random);
             if (random.OneIn(2))
             {
+                if (_isTimingPartition)
+                    continue; // an election could give the leadership to an end of the cut link, which would start its time again
                 Faults.Count(FaultKind.Misconduct);
                 foreach (var instance in Running.Where(instance => instance != victim && !random.OneIn(3)))
                     instance.ReportClosedPort(victim);

@@ -64,6 +64,7 @@ internal sealed partial class ConvergenceWorld : NodeWorld
         CheckBonds();
         var placement = DescribePlacement();
         await Task.WhenAll(Running.Select(instance => ExpectAsync(CheckServesAsync(instance), 5, Serves, $"{instance.Name} serves")));
+        await ExpectStreamsAsync(1, Serves);
         for (var end = Now + RestTime; Now < end && Violation is null; await DelayAsync(TimeSpan.FromSeconds(1)))
             Require(DescribePlacement() == placement, Rests, $"the placement was {placement}, and is {DescribePlacement()}");
 
@@ -149,9 +150,9 @@ internal sealed partial class ConvergenceWorld : NodeWorld
     {
         public string Name => "convergence";
 
-        public int Plan => 1;
+        public int Plan => 2;
 
-        public string Summary => "5 to 15 complete nodes in zones return to the desired placement after kills, updates, scaling, and slow links and disks";
+        public string Summary => "5 to 15 complete nodes in zones return to the desired placement after kills, partitions, updates, scaling, and slow links and disks";
 
         public int SeedsAmongAll(int seeds) => (seeds + 29) / 30;
 

@@ -4,15 +4,19 @@ using Mosaik.Functions;
 using Mosaik.Groups;
 using Mosaik.Groups.Protocol.Raft;
 using Mosaik.Storage.Driver;
+using Mosaik.Streams;
 using Mosaik.Testing;
 
 namespace Mosaik.Simulation.Convergence;
 
-/// <summary>One instance of the service, with a table and a function. Its number, place and volume outlive its processes.</summary>
+/// <summary>One instance of the service, with a table, a function and a stream. Its number, place and volume outlive its processes.</summary>
 internal sealed class Instance(ConvergenceWorld world, int number, int zone, int host)
 {
     public const int Port = 7001;
 
+    private const int ProducerCount = 2;
+
+    private static readonly StreamDefinition<Tick> TickStream = new("ticks");
     private static readonly FunctionDefinition<int, int> Echo = new("echo");
     private static readonly TimeSpan FlushTime = TimeSpan.FromMilliseconds(60);
 
@@ -40,6 +44,9 @@ internal sealed class Instance(ConvergenceWorld world, int number, int zone, int
 
     public Caller<int, int> Caller => Running.Caller;
 
+    /// <summary>Null on most instances, because each subscription has its own connection.</summary>
+    public Producer<Tick>? Ticks => Running.Producer;
+
     public RaftStatus Status => Node.Groups.Drivers.Single().Status.Current.Core;
 
     public GroupBonds Bonds => Node.Groups.Drivers.Single().Bonds;
@@ -66,7 +73,22 @@ internal sealed class Instance(ConvergenceWorld world, int number, int zone, int
             Disk = _disk is null ? new DiskOverrides() : _disk.Mount(isEmpty: false, world.Time) with { Latency = WaitForDiskAsync },
         }, []);
         node.Functions.Serve(Echo, static (request, _) => ValueTask.FromResult(request));
-        _process = new(node, node.Collections.Table<int, int>("orders"), node.Functions.Caller(Echo));
+        _process = new(
+            node, node.Collections.Table<int, int>("orders"), node.Functions.Caller(Echo),
+            number < ProducerCount ? node.Streams.Produce(TickStream) : null, node.Streams.Consume(TickStream));
+    }
+
+    /// <summary>Reads the ticks that have arrived, and returns the number of a producer's last tick.</summary>
+    public int GetLastTick(Instance producer)
+    {
+        while (Running.Consumer.TryRead(out var tick))
+        {
+            if (tick.Number <= Running.LastTicks[tick.Producer])
+                world.Fail("a stream keeps its order", $"{Name} received {tick} after tick {Running.LastTicks[tick.Producer]}");
+            Running.LastTicks[tick.Producer] = tick.Number;
+        }
+
+        return Running.LastTicks[producer.Number];
     }
 
     public Task StopAsync()
@@ -106,5 +128,10 @@ internal sealed class Instance(ConvergenceWorld world, int number, int zone, int
 
     private Task WaitForDiskAsync() => HasSlowDisk ? world.DelayAsync(FlushTime) : Task.CompletedTask;
 
-    private sealed record Process(Network Node, Table<int, int> Orders, Caller<int, int> Caller);
+    internal sealed record Tick(int Producer, int Number);
+
+    private sealed record Process(Network Node, Table<int, int> Orders, Caller<int, int> Caller, Producer<Tick>? Producer, Consumer<Tick> Consumer)
+    {
+        public int[] LastTicks { get; } = new int[ProducerCount];
+    }
 }
