@@ -58,7 +58,7 @@ public sealed class HealthSharingTests : IDisposable
         var (standby, voter) = (GetStandby(), GetVoters().MaxBy(name => _shop[name].Local.Id)!); // the group has voters
         _shop.Partition([standby], [voter]);
         await _shop.DelayAsync(60);
-        Assert.Contains(FindLines(_logs[standby], 9340, "node-down"), line => line.Contains(voter, StringComparison.Ordinal));
+        Assert.Contains(FindLines(_logs[standby], 9340, "partition"), line => line.Contains(voter, StringComparison.Ordinal));
     });
 
     [Fact]

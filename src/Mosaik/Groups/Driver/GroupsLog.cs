@@ -152,7 +152,7 @@ internal static partial class GroupsLog
 
     [LoggerMessage(4241, LogLevel.Warning,
         "Group {Group:N}: the link between {Node:N} and {Peer:N} is cut, although {Witness:N} reaches both. One of the two leads, so calls fail on "
-        + "the other until a voter that reaches both takes over. Allow UDP between the two nodes, or configure a relay.")]
+        + "the other unless leadership can move to a voter that reaches both. Allow UDP between the two nodes, or configure a relay.")]
     public static partial void LinkIsCut(ILogger logger, GroupId group, PeerId node, PeerId peer, PeerId witness);
 
     [LoggerMessage(4230, LogLevel.Information, "Group {Group:N}: the voter count was changed to {Voters} at {Index}.", EventName = "Resized")]

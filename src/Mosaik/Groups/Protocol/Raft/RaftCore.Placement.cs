@@ -74,7 +74,8 @@ internal sealed partial class RaftCore
         return BeginTransfer(successor.Peer, _step.Now + PlacementTransferTimeout);
     }
 
-    // A member that hears both its leader and a member without a leader tells each about the other. Only a voter can offer to take over.
+    // A member that hears both its leader and a member without a leader tells each about the other. Only a voter can offer to take over,
+    // and not for a learner, which may be a distant reader or a tool that must not restart the leader-only services.
     private bool OnLatencyProbe(BondView bond, ReadOnlySpan<byte> message)
     {
         if (!bond.ReportsLatency || message is not [_, var flags, ..] || (flags & LatencySurvey.LeaderlessFlag) == 0)
@@ -83,7 +84,7 @@ internal sealed partial class RaftCore
             return true;
         var report = _latencySurvey.CreateReport();
         _step.Send(bond, (report with { Witness = (leader.Peer, _bonds.Count) }).Encode());
-        if (leader.ReportsLatency && IsCommittedVoter && IsInSync && MayCampaign && !_quorum.QuorumStatus.LacksQuorum)
+        if (bond.IsVoterOrStandby && leader.ReportsLatency && IsCommittedVoter && IsInSync && MayCampaign && !_quorum.QuorumStatus.LacksQuorum)
             _step.Send(leader, (report with { Witness = (bond.Peer, _bonds.Count) }).Encode());
         return true;
     }
