@@ -7,7 +7,11 @@ internal sealed class ConnectOperation(
     QuicEndpointDriver driver, IPEndPoint remote, ReadOnlyMemory<byte> peerKey, string? serverName, IReadOnlyList<string> alpn)
     : DriverOperation<QuicConnection>(driver)
 {
+    /// <summary>A peer that has sent nothing for this long would probably miss a close too.</summary>
+    private static readonly TimeSpan SilentPeerTime = TimeSpan.FromMilliseconds(800);
+
     private ConnectionDriver? _connection;
+    private TimeSpan _startedAt;
 
     protected override void CompleteOrWait()
     {
@@ -18,6 +22,7 @@ internal sealed class ConnectOperation(
         }
         try
         {
+            _startedAt = Driver.Now;
             _connection = Driver.Connect(remote, peerKey, serverName, alpn);
         }
         catch (QuicException e)
@@ -36,7 +41,10 @@ internal sealed class ConnectOperation(
         if (_connection is null)
             return;
         _connection.PendingConnect = null;
-        _connection.Core.Close(Driver.Now, 0, "");
+        if (!_connection.Core.HasReceivedAuthenticPacket && Driver.Now - _startedAt >= SilentPeerTime)
+            _connection.Core.Abort(Driver.Now);
+        else
+            _connection.Core.Close(Driver.Now, 0, "");
         Driver.EventLoop.RequestTurn();
     }
 }

@@ -6,8 +6,11 @@ namespace Mosaik.Quic.Recovery;
 // it lost at the time threshold. Otherwise it is the probe timeout, which requeues the oldest unacknowledged frames and then doubles.
 internal sealed partial class LossDetector
 {
-    private TimeSpan ApplyBackoff(TimeSpan period) =>
-        TimeSpan.FromTicks(period.Ticks << Math.Min(ProbeTimeoutCount, MaxBackoffExponent));
+    // Unlike RFC 9002 §6.2.1, an established connection stops doubling at one second or four periods, whichever is longer. The connection
+    // would otherwise stay idle after an outage for as long as the outage has lasted.
+    private TimeSpan ApplyBackoff(TimeSpan period) => TimeSpan.FromTicks(Math.Min(
+        period.Ticks << Math.Min(ProbeTimeoutCount, MaxBackoffExponent),
+        IsHandshakeConfirmed ? Math.Max(4 * period.Ticks, TimeSpan.TicksPerSecond) : long.MaxValue));
 
     /// <summary>
     /// Whether the peer has validated our address. Always true on a server. True on a client once a Handshake packet is acknowledged or the

@@ -99,7 +99,9 @@ public sealed partial class LocalNode
             if (endPointsChanged)
             {
                 _dialThrottle.OnLocalAddressChanged();
-                pendingDials = [.. _pendingDials];
+                pendingDials = [.. _pendingDials.Keys];
+                foreach (var silent in _silentPeers.Values)
+                    silent.Retry(Now);
             }
 
             UpdateOnlineState();

@@ -13,7 +13,7 @@ namespace Mosaik.Networking;
 /// </summary>
 // A link is a connection with one stream of framed messages. The node opens a link in three steps:
 // 1. Find the peer's addresses in the AddressBook, or else through a lookup such as mDNS.
-// 2. Wait for the rate limit on connection attempts (DialThrottle).
+// 2. Wait while the peer is silent (PeerStateCore.Outage), and for the rate limit on connection attempts (DialThrottle).
 // 3. Connect ("dial"). If the peer is slow to respond, start further attempts in parallel (HedgedDial).
 public sealed partial class LocalNode
 {
@@ -27,7 +27,7 @@ public sealed partial class LocalNode
     private readonly LiveConnections _connections = new();
     private readonly ReverseDialer _reverseDialer; // connects back to a peer for NAT hole punching
     private readonly DialThrottle _dialThrottle;
-    private readonly HashSet<HedgedDial> _pendingDials = [];
+    private readonly Dictionary<HedgedDial, PeerId> _pendingDials = [];
     private readonly List<IAddressLookup> _addressLookups = [];
     private readonly ConditionSource _onlineCondition;
     private readonly Action<string, Exception> _onFailed;
@@ -191,6 +191,8 @@ public sealed partial class LocalNode
         try
         {
             var resolvedAddresses = await ResolveAsync(address, deadline.Token).ConfigureAwait(false);
+            if (protocol.ProbePeriod is { } probePeriod)
+                await WaitWhileSilentAsync(peer, resolvedAddresses, probePeriod, deadline.Token).ConfigureAwait(false);
             await _dialThrottle.WaitAsync(peer, deadline.Token).ConfigureAwait(false);
             ValueTask<ITransportConnection> AttemptAsync(CancellationToken token)
             {
@@ -200,7 +202,7 @@ public sealed partial class LocalNode
                     : AuthenticatedTransport.ConnectAnyAsync(peer, candidates, [preferredProtocol.Alpn, protocol.Alpn], token);
             }
 
-            var connection = await DialAsync(peer, AttemptAsync, deadline.Token).ConfigureAwait(false);
+            var connection = await DialAsync(peer, protocol, resolvedAddresses, AttemptAsync, deadline.Token).ConfigureAwait(false);
             NetworkLog.Connected(_context.Logger, peer, connection.RemoteAddress, connection.Alpn);
             _dialThrottle.OnSuccess(peer);
             TrackOutbound(connection);
@@ -358,14 +360,19 @@ public sealed partial class LocalNode
     }
 
     private async ValueTask<ITransportConnection> DialAsync(
-        PeerId peer, Func<CancellationToken, ValueTask<ITransportConnection>> connect, CancellationToken token)
+        PeerId peer, WireProtocol protocol, IReadOnlyList<TransportAddress> addresses,
+        Func<CancellationToken, ValueTask<ITransportConnection>> connect, CancellationToken token)
     {
         var dial = new HedgedDial(connect, _context.TimeProvider, _context.Scheduler);
+        var hedgeDelays = HedgeDelayProvider(peer);
+        using var watch = protocol.ProbePeriod is { Ticks: > 0 } probePeriod
+            ? WatchForSilence(peer, addresses, probePeriod, minDelay: hedgeDelays is [.., var last] ? last : TimeSpan.Zero)
+            : null;
         lock (_lock)
-            _pendingDials.Add(dial);
+            _pendingDials.Add(dial, peer);
         try
         {
-            return await dial.RunAsync(HedgeDelayProvider(peer), () => _dialThrottle.TryReserveAdditional(peer), token).ConfigureAwait(false);
+            return await dial.RunAsync(hedgeDelays, () => _dialThrottle.TryReserveAdditional(peer), token).ConfigureAwait(false);
         }
         finally
         {
@@ -397,6 +404,7 @@ public sealed partial class LocalNode
         RecordOpened(connection); // for monitoring
         if (!isOutbound)
             _dialThrottle.OnInboundConnection(connection.RemoteId); // after the update, so that woken attempts see the new address
+        EndOutage(connection.RemoteId, hasAnswered: true);
         if (!isOutbound && remoteAddress is TransportAddress.Relay && Endpoint.LocalEndPoints.Count > 0)
             StartReverseDial(connection.RemoteId); // NAT hole punching, so that the peer can move from the relay to a direct path
     }

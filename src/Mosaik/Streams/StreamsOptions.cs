@@ -38,7 +38,8 @@ public sealed record StreamsOptions
 
     /// <summary>
     /// A function that creates the reconnection backoff for each subscription. Null (the default) uses
-    /// <see cref="ExponentialBackoff"/>, with delays from 0.5 to 60 seconds for a total of 5 minutes.
+    /// <see cref="ExponentialBackoff"/>, with delays from 0.5 to 60 seconds for a total of 5 minutes. Only that default skips its delays
+    /// for an unreachable producer, and reconnects as soon as the producer is back.
     /// </summary>
     public Func<IBackoff>? Backoff { get; init; }
 

@@ -78,6 +78,8 @@ internal sealed partial class DiscoveryDriver
         _metrics.SetCatalogSize(state.CountPeers(now.WallMs));
         foreach (var change in changes)
         {
+            if (change.NewEntry is not null)
+                Node.RetrySilentPeer(change.Id); // only a running peer publishes entries
             switch (change.Kind)
             {
                 case PeerChangeKind.Added:

@@ -34,6 +34,7 @@ internal sealed partial class DiscoveryDriver
             throw new ArgumentException("A node cannot sync its catalog with itself. Pass the address of another node.", nameof(address));
         cancellationToken.ThrowIfCancellationRequested();
         Node.UpdateAddresses((book, now) => book.Add(address.Id, AddressSource.Explicit, address.Addresses, now));
+        Node.RetrySilentPeer(address.Id);
         var waiter = new SyncWaiter(Scheduler);
         await InvokeAsync(_ => JoinOrStartSync(address.Id, waiter), cancellationToken).ConfigureAwait(false);
         try
@@ -58,6 +59,8 @@ internal sealed partial class DiscoveryDriver
             foreach (var peer in peers)
                 book.Add(peer.Id, AddressSource.Explicit, peer.Addresses, now);
         });
+        foreach (var peer in peers)
+            Node.RetrySilentPeer(peer.Id);
         await InvokeAsync(
             now =>
             {

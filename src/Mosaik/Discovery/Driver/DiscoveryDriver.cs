@@ -164,6 +164,7 @@ internal sealed partial class DiscoveryDriver : ISubsystem
         Local.Changed = OnLocalEntryChanged;
         Node.AddressChanged = OnAddressChanged;
         Node.ConnectionLost = peer => Post(new DiscoveryInput.Command(now => _core.OnConnectionLost(peer, now)));
+        Node.PeerReturned = peer => Post(new DiscoveryInput.Command(now => _core.OnPeerReturned(peer, now)));
         Local.Change(e => e.WithAddress(Node.Address, TimeProvider.GetUtcNow())); // may have changed since construction
         Node.Links.RttObserver = RecordRttSample;
         // Bootstrap peers may not have started yet, so they get extra (hedged) connection attempts.
@@ -193,7 +194,7 @@ internal sealed partial class DiscoveryDriver : ISubsystem
     public async ValueTask DisposeAsync()
     {
         Node.AddressChanged = null;
-        Node.ConnectionLost = null;
+        Node.ConnectionLost = Node.PeerReturned = null;
         Node.Links.RttObserver = null;
         Local.Changed = null;
         if (_announcer is not null)

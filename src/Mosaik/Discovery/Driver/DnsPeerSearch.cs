@@ -145,7 +145,10 @@ internal sealed partial class DnsPeerSearch(
             dialedPeers.Remove(staleEndPoint);
 
         // Probe a random sample of the unknown addresses. An isolated node treats all addresses as unknown.
-        var known = IsIsolated ? [] : discovery.Catalog.SignedPeers.SelectMany(static p => p.Entry.Address.EndPoints).ToHashSet();
+        var known = (IsIsolated ? [] : discovery.Catalog.SignedPeers.SelectMany(static p => p.Entry.Address.EndPoints.Select(at => (At: at, p.Id))))
+            .ToLookup(static peer => peer.At, static peer => peer.Id);
+        foreach (var endPoint in remoteEndPoints.Where(known.Contains))
+            dialedPeers[endPoint] = known[endPoint].Max();
         var hasKnownPeer = endPoints.Exists(endPoint => !IsLocalEndPoint(endPoint) && known.Contains(endPoint));
         endPoints.RemoveAll(endPoint => IsLocalEndPoint(endPoint) || known.Contains(endPoint));
         while (endPoints.Count > MaxProbes)
@@ -162,7 +165,21 @@ internal sealed partial class DnsPeerSearch(
     {
         var (result, problem) = await IdentifyAsync(_node, endPoint, IdentifyTimeout, cancellationToken).ConfigureAwait(false);
         if (result is not { } peer)
+        {
+            // The name still lists the address, so the node keeps waiting for the silent peer that was there, however long a partition lasts.
+            PeerId lastPeer;
+            lock (dialedPeers)
+                lastPeer = dialedPeers.GetValueOrDefault(endPoint);
+            if (_node.IsSilent(lastPeer))
+            {
+                _node.UpdateAddresses((book, now) => book.Add(lastPeer, AddressSource.Gossip, [new TransportAddress.Ip(endPoint)], now));
+                await discovery.RedialAsync(lastPeer).ConfigureAwait(false);
+            }
+
             return discovery.Seeds.DescribeAddressFamilyMismatch(endPoint) ?? problem;
+        }
+
+        _node.RetrySilentPeer(peer);
         discovery.Seeds.OnPeerIdentified(endPoint, peer);
         if (peer == _node.Id)
             return $"{endPoint} is this node, or shares its secret key";

@@ -49,6 +49,9 @@ internal abstract class ModuleContext(NetworkDiscovery discovery, WireProtocol p
     /// <summary>The monotonic time to pass to the protocol state machines.</summary>
     public TimeSpan Now => TimeProvider.GetElapsedTime(_startTimestamp);
 
+    /// <inheritdoc cref="LocalNode.IsSilent"/>
+    public bool IsSilent(PeerId peer) => _node.IsSilent(peer);
+
     /// <summary>Adds an event to the node's diagnostic history.</summary>
     public void RecordEvent(NodeEvent item) => _node.RecordEvent(item);
 

@@ -257,6 +257,13 @@ internal sealed partial class DiscoveryCore
             MarkMissing(entry.Entry, now);
     }
 
+    /// <summary>Handles a silent peer that has answered. The sync that follows also joins the peer's gossip.</summary>
+    public void OnPeerReturned(PeerId id, DiscoveryTime now)
+    {
+        using var input = BeginInput(now);
+        _syncs.OnPeerReturned(id);
+    }
+
     /// <summary>Handles an inbound sync that has completed or failed.</summary>
     public void OnInboundSyncFinished(PeerId id, bool isCompleted, DiscoveryTime now)
     {

@@ -145,7 +145,7 @@ internal sealed partial class CallerDriver
             Context.Changed.Set();
         var session = route.Session;
         session?.Unbind(route);
-        route.OnUnbound(problem, isIncompatible, Context.Now);
+        route.OnUnbound(problem, isIncompatible, Context.IsSilent(route.Peer), Context.Now);
         session?.RerouteUnsentCalls(route);
     }
 

@@ -67,7 +67,7 @@ internal class HandlerRoute(PeerId peer)
         _retryDelay = TimeSpan.Zero;
     }
 
-    public void OnUnbound(string problem, bool isIncompatible, TimeSpan now)
+    public void OnUnbound(string problem, bool isIncompatible, bool isPeerSilent, TimeSpan now)
     {
         Signature = null;
         Problem = problem;
@@ -75,7 +75,7 @@ internal class HandlerRoute(PeerId peer)
         OfferedSlots = null;
         IsSuspected = false;
         _unboundAt = now;
-        _retryDelay = TimeMath.Min((_retryDelay * 2) + FirstRetryDelay, MaxRetryDelay);
+        _retryDelay = TimeMath.Min((_retryDelay * 2) + FirstRetryDelay, isPeerSilent ? MaxUrgentRetryDelay : MaxRetryDelay);
     }
 
     public TimeSpan GetRetryTime(bool hasWaitingCalls) => _unboundAt + (hasWaitingCalls ? TimeMath.Min(_retryDelay, MaxUrgentRetryDelay) : _retryDelay);

@@ -22,7 +22,7 @@ internal sealed class StatusPoller(
 
     private static readonly TimeSpan ShortRetryDelay = TimeSpan.FromMilliseconds(500), LongRetryDelay = TimeSpan.FromSeconds(5);
 
-    /// <summary>A peer that has been unresponsive for this long is retried less often.</summary>
+    /// <summary>A peer that has refused polls for this long is retried less often.</summary>
     private static readonly TimeSpan BackoffThreshold = TimeSpan.FromMinutes(1);
 
     private readonly Lock _lock = new();
@@ -150,7 +150,7 @@ internal sealed class StatusPoller(
             if ((error as LinkException)?.RemoteCode == CloseCode.GracefulShutdown)
                 node.RecordEvent(new NodeEvent(NodeEventKind.Left, peer));
             RecordFailure(GetOutageReason(error));
-            return node.Now - GetReachability().PendingSince > BackoffThreshold ? LongRetryDelay : ShortRetryDelay;
+            return !node.IsSilent(peer) && node.Now - GetReachability().PendingSince > BackoffThreshold ? LongRetryDelay : ShortRetryDelay;
         }
     }
 

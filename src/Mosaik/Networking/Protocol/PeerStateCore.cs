@@ -14,7 +14,7 @@ namespace Mosaik.Networking.Protocol;
 /// own connection, because heartbeats keep arriving from a peer that this node can no longer reach.</para>
 /// </remarks>
 /// <param name="readCounters">Returns a connection's current counters.</param>
-internal sealed class PeerStateCore(Func<PeerStateCore.Connection, (long Acknowledgements, long ReceivedBytes)> readCounters)
+internal sealed partial class PeerStateCore(Func<PeerStateCore.Connection, (long Acknowledgements, long ReceivedBytes)> readCounters)
 {
     public static readonly TimeSpan ProbeInterval = TimeSpan.FromMilliseconds(500);
 
@@ -32,11 +32,15 @@ internal sealed class PeerStateCore(Func<PeerStateCore.Connection, (long Acknowl
 
     public bool IsEmpty => _connections.Count == 0;
 
+    /// <summary>A number that grows whenever the peer completes a handshake, or a sample finds a new acknowledgement.</summary>
+    public long AnswerCount { get; private set; }
+
     public void Add(Connection connection)
     {
         Sample(); // earlier traffic must not appear to have followed the new connection
         connection.Number = connection.NewestAtLastContact = ++_lastNumber;
         _connections.Add(connection);
+        AnswerCount++;
     }
 
     public void Remove(Connection connection)
@@ -98,7 +102,7 @@ internal sealed class PeerStateCore(Func<PeerStateCore.Connection, (long Acknowl
             if (counters == connection.Counters)
                 continue;
             if (counters.Acknowledgements != connection.Counters.Acknowledgements)
-                oldestAcknowledged = Math.Min(oldestAcknowledged, connection.Number);
+                (oldestAcknowledged, AnswerCount) = (Math.Min(oldestAcknowledged, connection.Number), AnswerCount + 1);
             (connection.Counters, connection.NewestAtLastContact) = (counters, _lastNumber);
             (connection.HasAnswered, connection.IsPortClosed) = (true, false);
         }

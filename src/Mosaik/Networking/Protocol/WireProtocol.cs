@@ -39,6 +39,7 @@ internal sealed class WireProtocol
             MaxConnectionsPerPeer = 4,
             ConnectionOverflowPolicy = OverflowPolicy.ReplaceOldest,
             RefusalCode = CloseCode.None,
+            ProbePeriod = TimeSpan.Zero, // gossip tries many peers that have left, and needs no particular one
         };
 
     /// <summary>Exchange of whole catalogs (each node's list of known peers).</summary>
@@ -47,6 +48,7 @@ internal sealed class WireProtocol
         {
             MaxInboundPayload = 64 * MiB,
             FirstMessageTimeout = TimeSpan.FromSeconds(10),
+            ProbePeriod = TimeSpan.FromMinutes(3), // lasts until discovery's next attempt
             MaxConnectionsPerPeer = 2,
             MaxTotalConnections = 16,
             ConnectionOverflowPolicy = OverflowPolicy.Wait,
@@ -57,6 +59,7 @@ internal sealed class WireProtocol
         new("ping", "/mosaik/discovery/ping/1.0")
         {
             MaxInboundPayload = 256 * 1024,
+            ProbePeriod = null,
             MaxConnectionsPerPeer = 2,
             MaxTotalConnections = 64,
             ConnectionOverflowPolicy = OverflowPolicy.Wait,
@@ -106,6 +109,7 @@ internal sealed class WireProtocol
         new("cluster", "/mosaik/cluster/1")
         {
             MaxInboundPayload = 64 * MiB, // a response may hold the largest item of a collection; the handler has its own request limit
+            ProbePeriod = null,
             MaxConnectionsPerPeer = 4,
             MaxTotalConnections = 16,
             ConnectionOverflowPolicy = OverflowPolicy.Wait,
@@ -181,6 +185,12 @@ internal sealed class WireProtocol
     /// <summary>How long the acceptor waits for the stream and the first message.</summary>
     public TimeSpan FirstMessageTimeout { get; private init; } = TimeSpan.FromSeconds(5);
 
+    /// <summary>
+    /// How long a connection attempt makes the node probe a silent peer. Null means that the attempt does not wait for a silent peer, because
+    /// an application or an operator has asked for it.
+    /// </summary>
+    public TimeSpan? ProbePeriod { get; private init; } = TimeSpan.FromSeconds(10);
+
     /// <summary>The limit on inbound connections from one peer.</summary>
     public int MaxConnectionsPerPeer { get; private init; }
 
@@ -206,6 +216,7 @@ internal sealed class WireProtocol
         new(alpn, alpn, alternativeAlpn)
         {
             IsCustom = true,
+            ProbePeriod = null,
             MaxInboundPayload = maxPayload,
             MaxConnectionsPerPeer = maxConnectionsPerPeer,
             MaxTotalConnections = maxTotalConnections,

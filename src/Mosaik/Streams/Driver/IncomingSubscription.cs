@@ -259,6 +259,10 @@ internal sealed partial class IncomingSubscription<T> : IAsyncDisposable
             RecordUndecodableEvent();
             return (SubscriptionEndReason.Refused, CloseCode.ProtocolViolation, IsHealthy());
         }
+        catch (MosaikTimeoutException) when (link is null && (_consumer.Options.ReceiveHooks is not null || (_consumer.Options.Backoff ?? _context.Options.Backoff) is null) && _context.IsSilent(ProducerId))
+        {
+            return (SubscriptionEndReason.Silent, Code: null, Healthy: false);
+        }
         catch (MosaikException error)
         {
             // The producer's close code may be in the exception or on the connection.

@@ -20,6 +20,9 @@ internal enum SubscriptionEndReason
     /// <summary>Connecting failed or timed out, the connection was lost, or the stream ended without a close.</summary>
     Lost,
 
+    /// <summary>Connecting timed out while the node was waiting for the silent producer, and the application has set no backoff.</summary>
+    Silent,
+
     /// <summary>The producer closed with an application code.</summary>
     ClosedByPeer,
 
@@ -77,6 +80,8 @@ internal sealed class ReconnectCore(IBackoff backoff, RandomSource random)
         if (endReason != SubscriptionEndReason.ClosedByPeer || code != CloseCode.NoCapacity)
             (_noCapacitySince, _capacityDelay) = (null, InitialCapacityDelay);
 
+        if (endReason == SubscriptionEndReason.Silent) // the next attempt sends nothing until the producer is back
+            return new NextAttempt(OnTriggered(), TerminatesChannel: false, NeedsCatalogSync: false);
         if (endReason == SubscriptionEndReason.Refused)
             return ScheduleSlowRetry();
         if (endReason == SubscriptionEndReason.ClosedByPeer && code is { } reason)

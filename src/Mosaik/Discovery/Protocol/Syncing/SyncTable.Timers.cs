@@ -55,6 +55,18 @@ internal sealed partial class SyncTable
         }
     }
 
+    /// <summary>Starts a pending sync with a peer that was silent, ahead of the syncs with peers that still are.</summary>
+    public void OnPeerReturned(PeerId id)
+    {
+        if (!_peers.TryGetValue(id, out var peer))
+            return;
+        peer.FailureCount = 0;
+        if (peer.Phase is not (SyncPhase.Failed or SyncPhase.Queued))
+            return;
+        peer.SetPhase(SyncPhase.Queued);
+        _priorityQueue.Add(id);
+    }
+
     /// <summary>
     /// Schedules a sync after a connection was lost without a graceful close. Applies only to peers that are retried even without a catalog
     /// entry: bootstrap peers, peers that the application specified, and peers that have gone missing.

@@ -173,7 +173,7 @@ internal sealed partial class BondManager
             var hasJustReachedLimit = _dialTable.RecordCapacity(dial.Peer, hasCapacity: !IsCapacityRejection(dial, outcome.Code));
             if (hasJustReachedLimit)
                 GroupsLog.ConnectionLimitReached(_context.Logger, _context.GroupId, dial.Peer);
-            _dialTable.OnDialFailed(dial.Peer, dial.Number, isRefused, _context.Now);
+            _dialTable.OnDialFailed(dial.Peer, dial.Number, isRefused, _context.Now, _context.NodeContext.IsSilent(dial.Peer));
             if (outcome.Code == CloseCode.GroupNotFound && _membershipEvidence.TryGetValue(dial.Peer, out var evidence))
             {
                 // Another member may have hinted that the peer is a member, but the peer has left. If it rejoins, its own discovery record

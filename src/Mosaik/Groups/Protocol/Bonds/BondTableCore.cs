@@ -13,7 +13,8 @@ namespace Mosaik.Groups.Protocol.Bonds;
 /// <remarks>
 /// <para>Both sides may dial, with at most one dial in flight per peer. To avoid most collisions, the node with the larger id first waits
 /// 100–250 ms (<see cref="DialPhase.Delayed"/>). After a failed dial or a lost bond, the backoff starts at 500 ms and doubles up to 30 s,
-/// with ±20% jitter. The backoff is reset when a bond has lasted 10 s, or when the peer's entry (its discovery record) changes.</para>
+/// with ±20% jitter. The backoff is reset when a bond has lasted 10 s, or when the peer's entry (its discovery record) changes.
+/// Silence does not increase the backoff, because the node waits for a silent peer within the dial.</para>
 /// <para>Of two competing connections, the one initiated by the node with the smaller id is kept. If the same node initiated both, the
 /// older connection is kept. An existing bond is replaced only if the peer proves that it knows the group key, and has restarted or
 /// missed a heartbeat.</para>
@@ -192,13 +193,15 @@ internal sealed class BondTableCore(PeerId localId, RandomSource random)
     }
 
     /// <summary>Records a failed dial, and schedules a retry. A rejection that is likely to recur gets the maximum backoff.</summary>
-    public void OnDialFailed(PeerId peer, long dialNumber, bool isPersistentRejection, TimeSpan now)
+    public void OnDialFailed(PeerId peer, long dialNumber, bool isPersistentRejection, TimeSpan now, bool isPeerSilent = false)
     {
         if (!IsCurrentDial(peer, dialNumber))
             return;
         var state = _peers[peer];
         if (isPersistentRejection)
             state.Backoff = MaxBackoff;
+        else if (isPeerSilent)
+            state.Backoff = TimeSpan.Zero;
         BackOff(peer, state, now);
         CheckInvariants();
     }

@@ -107,8 +107,8 @@ internal sealed partial class QueueClient
 
             if (link is null && Context.Now - startedAt >= _silenceTimeout)
                 _silenceTimeout = Min(2 * _silenceTimeout, MaxSilenceTimeout);
-            var hasCalls = Update(static core => core.HasCalls);
-            _pause = Min(2 * _pause, hasCalls ? MaxPause : MaxIdlePause);
+            var isWaiting = Update(static core => core.HasCalls) || _dialer.FindMembers().Exists(member => Context.IsSilent(member.Peer.GetValueOrDefault()));
+            _pause = Min(2 * _pause, isWaiting ? MaxPause : MaxIdlePause);
             await _wake.WaitAsync(_pause, stop).ConfigureAwait(false);
         }
     }

@@ -56,6 +56,17 @@ internal sealed class PeerMonitor(TimeProvider timeProvider)
             return _connections.GetValueOrDefault(connection);
     }
 
+    /// <summary>Returns the peer's current <see cref="PeerStateCore.AnswerCount"/>, or zero if the peer has no connection.</summary>
+    public long CountAnswers(PeerId id)
+    {
+        lock (_lock)
+        {
+            var peer = _peers.GetValueOrDefault(id);
+            peer?.Sample();
+            return peer?.AnswerCount ?? 0;
+        }
+    }
+
     private sealed class WatchedConnection(PeerMonitor monitor, PeerStateCore peer, IProbedConnection transport) : PeerStateCore.Connection, IPeerWatch
     {
         public event EventHandler? PortClosed;
