@@ -272,6 +272,12 @@ public sealed partial class LocalNode
             return _connections.GetRtt(peer);
     }
 
+    /// <summary>The number of open connections, of all protocols and in both directions.</summary>
+    internal int ConnectionCount => _connections.Count;
+
+    /// <summary>Exempts a connection from the rate limit on connection attempts, because its peer has accepted it for lasting use.</summary>
+    internal void RefundDial() => _dialThrottle.Refund();
+
     /// <summary>Adds an address lookup. Must be called before the node accepts connections.</summary>
     internal void AddLookup(IAddressLookup lookup) => _addressLookups.Add(lookup);
 

@@ -85,14 +85,14 @@ public sealed class RouterTests : IDisposable
     });
 
     [Fact]
-    public void A_stream_connection_above_256_is_refused_with_10509() => _world.Run(async () =>
+    public void A_stream_connection_above_1024_is_refused_with_10509() => _world.Run(async () =>
     {
         Start(WireProtocol.Streams);
-        for (var i = 0; i < 256; i++)
+        for (var i = 0; i < 1024; i++)
             await DialAsync(WireProtocol.Streams.Alpn);
         var refused = await DialAsync(WireProtocol.Streams.Alpn);
         Assert.Equal(CloseCode.NoCapacity, (await refused.WaitClosedAsync()).RemoteCode);
-        Assert.Equal(256, _handler.Served.Count);
+        Assert.Equal(1024, _handler.Served.Count);
     });
 
     [Fact]

@@ -1,5 +1,6 @@
 using Mosaik.Groups.Driver.Definitions;
 using Mosaik.Groups.Protocol.Raft.Voting;
+using Mosaik.Networking.Driver;
 using Mosaik.Primitives;
 
 namespace Mosaik.Groups.Driver;

@@ -6,7 +6,7 @@ using Mosaik.Waiting;
 namespace Mosaik.Networking.Driver;
 
 /// <summary>Enforces the per-peer and total limits on the inbound connections of one protocol.</summary>
-internal sealed class ConnectionSlots(WireProtocol protocol, TaskScheduler scheduler)
+internal sealed class ConnectionSlots(WireProtocol protocol, TaskScheduler scheduler, bool hasNetworkKey = false)
 {
     /// <summary>The maximum number of connections per peer that may wait for a slot. Further connections are refused.</summary>
     internal const int MaxWaitersPerPeer = 8;
@@ -91,7 +91,7 @@ internal sealed class ConnectionSlots(WireProtocol protocol, TaskScheduler sched
 
     private bool HasFreeSlot(PeerId peer) =>
         _totalCount < protocol.MaxTotalConnections
-        && (!_connectionsByPeer.TryGetValue(peer, out var peerConnections) || peerConnections.Count < protocol.MaxConnectionsPerPeer);
+        && ((hasNetworkKey && protocol.HasNoLimitWithKey) || (_connectionsByPeer.GetValueOrDefault(peer)?.Count ?? 0) < protocol.MaxConnectionsPerPeer);
 
     private void AssignSlot(ITransportConnection connection)
     {

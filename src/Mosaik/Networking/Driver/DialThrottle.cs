@@ -53,6 +53,12 @@ internal sealed class DialThrottle(TimeProvider timeProvider, TaskScheduler sche
             return _budget.TryReserveAdditional(peer, now);
     }
 
+    public void Refund()
+    {
+        lock (_lock)
+            _budget.Refund();
+    }
+
     public void OnSuccess(PeerId peer)
     {
         lock (_lock)

@@ -51,10 +51,10 @@ internal sealed class LinkContext(
         : null;
 
     /// <summary>Counts a connection that was refused or closed because of a limit or a violation, and logs it with rate limiting.</summary>
-    public void OnRefused(string reason, PeerId peer, string alpn)
+    public void OnRefused(string reason, PeerId peer, string alpn, string? detail = null)
     {
         Metrics.OnRefused(reason);
         if (_logLimiter.ShouldLog(reason, out var suppressed))
-            NetworkLog.ConnectionRefused(Logger, reason, peer, alpn, suppressed);
+            NetworkLog.ConnectionRefused(Logger, detail ?? reason, peer, alpn, suppressed);
     }
 }

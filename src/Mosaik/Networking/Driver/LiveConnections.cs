@@ -11,8 +11,11 @@ internal sealed class LiveConnections
 {
     private readonly Dictionary<PeerId, List<ITransportConnection>> _byPeer = [];
 
+    public int Count { get; private set; }
+
     public void Add(ITransportConnection connection)
     {
+        Count++;
         if (_byPeer.TryGetValue(connection.RemoteId, out var connections))
             connections.Add(connection);
         else
@@ -23,7 +26,8 @@ internal sealed class LiveConnections
     {
         if (!_byPeer.TryGetValue(connection.RemoteId, out var connections))
             return;
-        connections.Remove(connection);
+        if (connections.Remove(connection))
+            Count--;
         if (connections.Count == 0)
             _byPeer.Remove(connection.RemoteId);
     }

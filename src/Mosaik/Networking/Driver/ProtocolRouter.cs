@@ -107,7 +107,7 @@ internal sealed class ProtocolRouter(
 
     private IEnumerable<KeyValuePair<string, Route>> CreateRoutes(WireProtocol protocol, IProtocolHandler handler)
     {
-        var route = new Route(protocol, handler, new ConnectionSlots(protocol, context.Scheduler));
+        var route = new Route(protocol, handler, new ConnectionSlots(protocol, context.Scheduler, hasNetworkKey: transport is KeyedTransport));
         return protocol.AcceptedAlpn.Select(alpn => KeyValuePair.Create(alpn, route)); // all names share one connection limit
     }
 

@@ -58,6 +58,9 @@ internal sealed class DialBudget
         return true;
     }
 
+    /// <summary>Exempts an earlier attempt from the limit across all peers.</summary>
+    public void Refund() => _tokens = Math.Min(GlobalBurstSize, _tokens + 1);
+
     /// <summary>Resets all per-peer limits, because failures from the previous local address are no longer meaningful.</summary>
     public void OnLocalAddressChanged() => _peerLimits.Clear();
 

@@ -70,7 +70,8 @@ internal sealed class WireProtocol
         new("streams", "/mosaik/streams/1.0")
         {
             MaxInboundPayload = 4096,
-            MaxConnectionsPerPeer = 256,
+            MaxConnectionsPerPeer = 1024, // includes handshakes; SubscriptionLimits restricts the subscriptions
+            HasNoLimitWithKey = true,
             RefusalCode = CloseCode.NoCapacity,
         };
 
@@ -193,6 +194,9 @@ internal sealed class WireProtocol
 
     /// <summary>The limit on inbound connections from one peer.</summary>
     public int MaxConnectionsPerPeer { get; private init; }
+
+    /// <summary>Whether a peer that has proved the network key is exempt from <see cref="MaxConnectionsPerPeer"/>.</summary>
+    public bool HasNoLimitWithKey { get; private init; }
 
     /// <summary>The limit on inbound connections from all peers.</summary>
     public int MaxTotalConnections { get; private init; } = int.MaxValue;

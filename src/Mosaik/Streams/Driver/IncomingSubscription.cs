@@ -36,6 +36,7 @@ internal sealed partial class IncomingSubscription<T> : IAsyncDisposable
     private volatile ChannelInfo? _channel; // the public view of this subscription, listed in Consumer.Producers
     private CriteriaMatcher<T>? _filter; // set if the consumer has a filter that the producer does not apply
     private string? _layoutConflict; // why the producer's type was incompatible in the latest handshake
+    private string? _reachedLimit; // the limit on subscriptions that has refused the latest attempt
     private long _receivedCount;
     private bool _isRepeatedFailure;
     private bool _needsRttCheck;
@@ -187,6 +188,7 @@ internal sealed partial class IncomingSubscription<T> : IAsyncDisposable
         _isRepeatedFailure = true;
         _consumer.SetFailure(ProducerId, outcome switch
         {
+            SubscriptionEndReason.ClosedByPeer when _reachedLimit is not null => $"cannot serve this consumer: {code}. {_reachedLimit}",
             SubscriptionEndReason.ClosedByPeer => $"has closed the subscription: {code}",
             SubscriptionEndReason.Refused when _layoutConflict is not null => $"has an incompatible type. {_layoutConflict.TrimEnd('.')}",
             SubscriptionEndReason.Refused => $"has sent data that this consumer rejects: {code}",
@@ -217,11 +219,25 @@ internal sealed partial class IncomingSubscription<T> : IAsyncDisposable
         Link? link = null;
         long? connectedAt = null;
         var initialReceivedCount = _receivedCount;
+        var isBroadcast = _consumer.Options.ReceiveHooks is not null;
+        IDisposable? slot = null;
+        _reachedLimit = null;
         try
         {
+            var turn = new Completion(_context.Scheduler);
+            if (!isBroadcast && !_context.Limits.Dials.TryAdmit(ProducerId, this, () => turn.TrySetResult()))
+                await turn.WaitAsync(_stop.Token).ConfigureAwait(false);
+            slot = _context.Limits.TryAcquire(ProducerId, isInbound: false, isBroadcast, out var limit);
+            if (slot is null)
+            {
+                _reachedLimit = limit;
+                return (SubscriptionEndReason.ClosedByPeer, CloseCode.NoCapacity, Healthy: false);
+            }
+
             link = await Deadline.RunAsync(
                 _context.TimeProvider, _context.Options.ConnectTimeout, "Connecting", ProducerId,
                 OpenLinkAsync, _stop.Token).ConfigureAwait(false);
+            _context.Limits.Dials.Remove(ProducerId, this);
             if (_needsRttCheck && !CheckEligibility(link.Rtt))
             {
                 await link.CloseAsync(CloseCode.Cancelled).ConfigureAwait(false);
@@ -237,6 +253,8 @@ internal sealed partial class IncomingSubscription<T> : IAsyncDisposable
             }
 
             connectedAt = _context.TimeProvider.GetTimestamp();
+            if (ProducerId != _context.LocalId)
+                _context.Discovery.Driver.Node.RefundDial();
             var channel = GetOrAddChannel();
             _isRepeatedFailure = false;
             _disconnectSignal = new Signal(_context.Scheduler, _context.TimeProvider);
@@ -259,7 +277,8 @@ internal sealed partial class IncomingSubscription<T> : IAsyncDisposable
             RecordUndecodableEvent();
             return (SubscriptionEndReason.Refused, CloseCode.ProtocolViolation, IsHealthy());
         }
-        catch (MosaikTimeoutException) when (link is null && (_consumer.Options.ReceiveHooks is not null || (_consumer.Options.Backoff ?? _context.Options.Backoff) is null) && _context.IsSilent(ProducerId))
+        catch (MosaikTimeoutException) when (link is null && (isBroadcast || (_consumer.Options.Backoff ?? _context.Options.Backoff) is null)
+            && _context.IsSilent(ProducerId))
         {
             return (SubscriptionEndReason.Silent, Code: null, Healthy: false);
         }
@@ -267,10 +286,14 @@ internal sealed partial class IncomingSubscription<T> : IAsyncDisposable
         {
             // The producer's close code may be in the exception or on the connection.
             var code = (error as LinkException)?.RemoteCode ?? link?.Connection.CloseInfo?.RemoteCode;
+            if (code == CloseCode.NoCapacity && link?.Connection.CloseInfo?.Reason is { Length: > 0 } reason && reason != CloseCode.NoCapacity.Name)
+                _reachedLimit = SettingText.EscapeAndTruncate(reason, SubscriptionLimits.MaxReasonLength);
             return (code is null ? SubscriptionEndReason.Lost : SubscriptionEndReason.ClosedByPeer, code, IsHealthy());
         }
         finally
         {
+            _context.Limits.Dials.Remove(ProducerId, this);
+            slot?.Dispose();
             if (link is not null)
                 await link.DisposeAsync().ConfigureAwait(false);
         }

@@ -36,6 +36,8 @@ internal sealed class StreamContext(NetworkDiscovery discovery, ILogger logger) 
     /// <summary>Whether an insecurely configured validator of tickets (credentials) causes an exception instead of a warning.</summary>
     public bool RejectsUnsafeTicketValidators { get; init; }
 
+    public SubscriptionLimits Limits { get; } = new(discovery.Driver.Node);
+
     public FramePool Frames { get; } = new();
 
     /// <summary>The peers of all broadcasts of the node.</summary>

@@ -62,11 +62,19 @@ internal sealed class StreamsAcceptor(StreamContext context, NetworkStreams stre
         var refusal = CheckHandshake(payload, out var producer, out var requestedStreamId, out var criteria);
         if (producer is not null && context.FindPeer(inbound.RemoteId) is { } peer)
         {
-            context.Metrics.OnConnectionAccepted();
             peer = new PeerInfo(peer.Entry, context.Discovery.PreviewSmoothedRtt(peer.Id, inbound.Connection.Rtt));
 
             // A broadcast listener appends this marker if it tolerates gaps in the sequence numbers.
             var canSkipMessagesForOtherNodes = payload.Span[StreamHandshake.Size..].StartsWith(StreamHandshake.AddressingMarker);
+            using var slot = context.Limits.TryAcquire(peer.Id, isInbound: true, isBroadcast: canSkipMessagesForOtherNodes, out var limit);
+            if (slot is null)
+            {
+                context.Discovery.Driver.Node.Links.OnRefused("too many connections", peer.Id, link.Alpn, limit);
+                await link.Connection.CloseAsync(CloseCode.NoCapacity, limit).ConfigureAwait(false);
+                return;
+            }
+
+            context.Metrics.OnConnectionAccepted();
             await producer.ServeAsync(link, peer, requestedStreamId, criteria, canSkipMessagesForOtherNodes).ConfigureAwait(false);
         }
         else

@@ -1,6 +1,6 @@
 using Mosaik.Primitives;
 
-namespace Mosaik.Groups.Driver;
+namespace Mosaik.Networking.Driver;
 
 /// <summary>
 /// Limits the concurrent operations per target node, such as the attempts of this node's groups to connect to it. Without a limit, hundreds
@@ -11,7 +11,7 @@ internal sealed class AdmissionQueue(Func<PeerId, int> getLimit)
 {
     private readonly Lock _lock = new();
 
-    // The first getLimit(node) operations of a queue are admitted, and the rest wait. The number of open groups bounds each queue.
+    // The first getLimit(node) operations of a queue are admitted, and the rest wait. The number of open groups or consumers bounds each queue.
     private readonly Dictionary<PeerId, OrderedDictionary<object, Action>> _queues = [];
 
     /// <summary>
