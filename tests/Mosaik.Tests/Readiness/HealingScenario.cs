@@ -71,7 +71,7 @@ internal sealed class HealingScenario(int run) : IDisposable
     {
         await FailLeaderAsync(Isolate);
         await _tables[Follower].SetAsync(2, 2);
-        await DelayAsync(86 + (run * 4)); // the reconnection backoff has reached its maximum, and the runs meet it in different phases
+        await DelayAsync(86 + (run * 4)); // the connections have timed out, and the runs meet the probes in different phases
         StartClock();
         _service.World.Transports.Links.Heal();
         await UntilAsync(() => _tables[_leader].ContainsKey(2) && _service[_leader].CheckReadiness().IsReady);
