@@ -55,6 +55,23 @@ public sealed class OwnNodeTests : IDisposable
         Assert.Contains("IncludeOwnNode", Assert.Single(_log.Lines, l => l.Id == 3023).Text, StringComparison.Ordinal);
     });
 
+    [Theory, InlineData(false), InlineData(true)]
+    public void A_waiting_write_names_the_local_consumer_that_ignores_it(bool hasRule) => _world.Run(async () =>
+    {
+        var node = await _world.StartAsync(log: _log);
+        var consumer = node.Streams.Consume(Stream, new ConsumerOptions<int> { SubscribeIf = hasRule ? static _ => true : null });
+        var producer = node.Streams.Produce<int>(Stream);
+        using var stop = new CancellationTokenSource();
+        var write = producer.WriteAsync(1, stop.Token).AsTask();
+        await _world.DelayAsync(20);
+        Assert.Contains(_log.Lines, static l => l.Level == Microsoft.Extensions.Logging.LogLevel.Warning && l.Text.Contains("IncludeOwnNode", StringComparison.Ordinal));
+
+        await consumer.DisposeAsync();
+        Assert.DoesNotContain("IncludeOwnNode", producer.When.Online().WaitReason, StringComparison.Ordinal);
+        stop.Cancel();
+        await Assert.ThrowsAnyAsync<OperationCanceledException>(() => write);
+    });
+
     [Fact]
     public void Rules_and_conditions_follow_changes_of_the_local_entry() => _world.Run(async () =>
     {

@@ -190,6 +190,7 @@ internal sealed partial class ConsumerDriver<T>
         else if (isProduced)
         {
             _hasLoggedLocalProducer = true;
+            Context.IgnoredLocalStreams[this] = GetRequestedStreamId(localEntry);
             StreamsLog.LocalProducerIgnored(Context.Logger, Name);
         }
     }

@@ -320,6 +320,7 @@ internal sealed partial class ConsumerDriver<T> : IConsumerWorker, IAsyncDisposa
     private void Close()
     {
         _isClosed = true;
+        Context.IgnoredLocalStreams.TryRemove(this, out _);
         if (IsAdvertised)
             Context.Consumers.Remove(StreamId, Options.IncludeOwnNode);
         Channels.Close(CloseCode.Cancelled, CreateClosedException);

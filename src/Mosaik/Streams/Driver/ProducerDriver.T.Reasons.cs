@@ -43,6 +43,8 @@ internal sealed partial class ProducerDriver<T>
             yield return $"The producer has rejected consumer {consumer:N}: {code}.";
         else if (_context.Discovery.Catalog.PeersCount > 0)
             yield return "Check that a consumer uses the same stream name and format, and that its access rules allow this node.";
+        if (_context.IgnoredLocalStreams.Any(consumer => Ids.Contains(consumer.Value)))
+            yield return "To deliver to the consumer on this node, set IncludeOwnNode in its options.";
         foreach (var cause in _context.Discovery.Driver.GetLikelyCauses())
             yield return cause;
     }

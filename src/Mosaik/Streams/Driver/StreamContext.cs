@@ -1,3 +1,4 @@
+using System.Collections.Concurrent;
 using Microsoft.Extensions.Logging;
 using Mosaik.Discovery;
 using Mosaik.Discovery.Driver;
@@ -44,6 +45,9 @@ internal sealed class StreamContext(NetworkDiscovery discovery, ILogger logger) 
     public BroadcastPeers BroadcastPeers => LazyInitializer.EnsureInitialized(ref field, () => new BroadcastPeers(this));
 
     public ConsumerAdvertisements Consumers => LazyInitializer.EnsureInitialized(ref field, () => new ConsumerAdvertisements(this));
+
+    /// <summary>The open consumers that ignore a producer on this node for lack of <c>IncludeOwnNode</c>, with that producer's stream.</summary>
+    public ConcurrentDictionary<IConsumerWorker, StreamId> IgnoredLocalStreams { get; } = [];
 
     /// <summary>Returns the error that stopped the node, or null.</summary>
     public required Func<Exception?> GetFailure { get; init; }
