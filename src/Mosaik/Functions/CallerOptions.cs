@@ -5,8 +5,8 @@ namespace Mosaik.Functions;
 /// <summary>The options of a caller of a function.</summary>
 public sealed record CallerOptions
 {
-    /// <summary>The time allowed for a call, including the wait for a handler. The default is 30 seconds, and the maximum is 30 days.</summary>
-    public TimeSpan Timeout { get; init; } = TimeSpan.FromSeconds(30);
+    /// <summary>The time allowed for a call, including the wait for a handler: at most 30 days. The default is 30 seconds, or 30 minutes under a debugger.</summary>
+    public TimeSpan Timeout { get; init => (field, HasTimeout) = (value, true); } = TimeSpan.FromSeconds(30);
 
     /// <summary>
     /// The maximum number of this node's calls of the function that wait for a free handler. A further call fails immediately with
@@ -14,7 +14,7 @@ public sealed record CallerOptions
     /// </summary>
     public int MaxWaitingCalls { get; init; } = 10_000;
 
-    internal static CallerOptions Default { get; } = new();
+    internal bool HasTimeout { get; private init; }
 
     internal void Validate()
     {

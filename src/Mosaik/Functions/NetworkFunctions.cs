@@ -123,7 +123,7 @@ public sealed class NetworkFunctions
         var client = Subsystem.Client;
         var driver = client.Find(key) ?? new CallerDriver(
             client, key, function.Name, new FunctionCodecs<TRequest, TResponse>(function, client.Context.DefaultFormat));
-        return new Caller<TRequest, TResponse>(driver, options ?? CallerOptions.Default);
+        return new Caller<TRequest, TResponse>(driver, options ?? new());
     }
 
     internal FunctionsSnapshot GetSnapshot() => new(Subsystem.Server.GetSnapshots(), Subsystem.Client.GetSnapshots());

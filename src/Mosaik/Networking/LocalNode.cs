@@ -87,6 +87,9 @@ public sealed partial class LocalNode
     /// <summary>The network this node belongs to.</summary>
     public NetworkId NetworkId { get; }
 
+    /// <summary>Whether a breakpoint can pause the process while the node's clock runs on. Virtual time pauses too. Only tests set this property.</summary>
+    internal bool IsDebugged { get => field || (System.Diagnostics.Debugger.IsAttached && _context.TimeProvider == TimeProvider.System); set; }
+
     /// <summary>This node's id, which is the public key of <see cref="SecretKey"/>.</summary>
     public PeerId Id => SecretKey.PeerId;
 

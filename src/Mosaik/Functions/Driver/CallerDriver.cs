@@ -38,7 +38,7 @@ internal sealed partial class CallerDriver(FunctionClient client, CallerKey key,
         bool isAlone;
         lock (client.Lock)
         {
-            call = new OutgoingCall(client.Activate(this), request, options.Timeout);
+            call = new OutgoingCall(client.Activate(this), request, options.HasTimeout ? options.Timeout : Context.Discovery.Driver.GetCallTimeout(key.Id, options.Timeout));
             session = call.Caller.Add(call, options.MaxWaitingCalls);
             isAlone = session is { IsAlone: true };
         }
