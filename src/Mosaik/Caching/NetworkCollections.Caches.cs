@@ -52,6 +52,7 @@ public sealed partial class NetworkCollections
         options ??= new CacheOptions();
         options.Validate();
         ValidateKeyType<TKey>(nameof(TKey));
+        WarnOfDateTimeKey<TKey>(StoreId.From(name));
         var valueCodec = CreateValueCodec<TValue>(StoreId.From(name), options.Format);
         var channel = GetCacheChannel(name, GetTypeNames([typeof(TKey), typeof(TValue)], valueCodec.Format));
         lock (_lock)

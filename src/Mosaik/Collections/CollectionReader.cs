@@ -1,6 +1,5 @@
 using System.Diagnostics.CodeAnalysis;
 using System.Runtime.CompilerServices;
-using Mosaik.Codecs.Decoding;
 using Mosaik.Codecs.Protocol;
 using Mosaik.Collections.Driver;
 using Mosaik.Collections.Protocol;
@@ -112,8 +111,6 @@ public abstract partial class CollectionReader : IAsyncDisposable, IDisposable
 
     /// <summary>The revision for the result of a write, which must not wait for a <see cref="ReadScope"/>.</summary>
     private protected Revision LocalRevision => new(Instance.PublishedState.Revision);
-
-    private protected DecodedValueCache DecodedCache => _handle.Collections.DecodedCache;
 
     /// <summary>Returns the layout (schema) of the types that the other members use, or null if it is unknown. The CLI uses it.</summary>
     internal ValueTask<Postcard.Layouts.Layout?> GetPeerLayoutAsync() => View.GetPeerLayoutAsync();

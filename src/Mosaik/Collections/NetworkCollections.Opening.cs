@@ -1,3 +1,4 @@
+using Mosaik.Codecs.Decoding;
 using Mosaik.Codecs.Protocol;
 using Mosaik.Collections.Protocol;
 using Mosaik.Collections.Protocol.Migrating;
@@ -161,7 +162,8 @@ public sealed partial class NetworkCollections
     private Driver.CollectionHandleContext OpenMap<TKey, TValue>(StoreId store, CollectionOptions? options, bool isWriter)
     {
         ValidateKeyType<TKey>(nameof(TKey));
-        var valueCodec = CreateValueCodec<TValue>(store, options?.Format);
+        WarnOfDateTimeKey<TKey>(store);
+        var valueCodec = CreateValueCodec<TKey, TValue>(store, options?.Format);
         return Open(
             CollectionKind.Map, store, options, isWriter,
             createCore: () => new MapCore(CanonicalCodec<TKey>.Instance, valueCodec.ComparisonNormalizer),
@@ -186,6 +188,7 @@ public sealed partial class NetworkCollections
             options?.Format is null or { IsPostcard: true }, nameof(options.Format),
             "must not be set for a set: its elements are keys, which always use postcard. Use a map to store values in another format");
         ValidateKeyType<T>(nameof(T));
+        WarnOfDateTimeKey<T>(store);
         return Open(
             CollectionKind.Set, store, options, isWriter, static () => new SetCore(CanonicalCodec<T>.Instance),
             types: [typeof(T)], valueCodec: null, keyParts: [DescribeKeyType<T>("element")],
@@ -217,8 +220,9 @@ public sealed partial class NetworkCollections
         if (capacity == 0)
             Driver.CollectionsLog.ZeroCapacity(_logger, store);
         ValidateKeyType<TKey>(nameof(TKey));
+        WarnOfDateTimeKey<TKey>(store);
         var priorityOrdering = CreatePriorityOrdering<TPriority, TKey>(store, options?.PriorityOrder ?? PriorityOrder.Unspecified);
-        var valueCodec = CreateValueCodec<TValue>(store, options?.Format);
+        var valueCodec = CreateValueCodec<TKey, TValue>(store, options?.Format);
         return Open(
             CollectionKind.PriorityQueue with { Capacity = capacity }, store, options, isWriter,
             () => new QueueCore(priorityOrdering, CanonicalCodec<TKey>.Instance, valueCodec.ComparisonNormalizer, capacity),
@@ -241,8 +245,17 @@ public sealed partial class NetworkCollections
     internal ValueCodec<T> CreateValueCodec<T>(StoreId store, DatumFormat? format)
     {
         var valueCodec = ValueCodec.Create<T>(format ?? _context.DefaultFormat, store);
-        var needsCopyPerRead = _context.Policy.CopiesMutableValues && !Immutability.IsImmutable(typeof(T));
-        valueCodec.Cache = needsCopyPerRead ? null : DecodedCache;
+        valueCodec.Cache = GetDecodedCache<T>();
+        return valueCodec;
+    }
+
+    /// <summary>Returns the cache through which readers share objects of a type, or null if each read needs its own copy.</summary>
+    internal DecodedValueCache? GetDecodedCache<T>() => _context.Policy.CopiesMutableValues && !Immutability.IsImmutable(typeof(T)) ? null : DecodedCache;
+
+    private ValueCodec<TValue> CreateValueCodec<TKey, TValue>(StoreId store, DatumFormat? format)
+    {
+        var valueCodec = CreateValueCodec<TValue>(store, format);
+        valueCodec.KeyCache = valueCodec.Cache is null ? null : GetDecodedCache<TKey>();
         return valueCodec;
     }
 

@@ -1,3 +1,4 @@
+using System.Collections.Concurrent;
 using Microsoft.Extensions.Logging;
 using Mosaik.Codecs.Decoding;
 using Mosaik.Codecs.Protocol;
@@ -41,6 +42,7 @@ public sealed partial class NetworkCollections
     private readonly GroupsContext _context;
     private readonly ILogger _logger;
     private readonly WireNameResolver _nameResolver;
+    private readonly ConcurrentDictionary<Type, bool> _checkedKeyTypes = [];
 
     internal NetworkCollections(ServiceRegistry services, NetworkStreams streams, ILogger logger)
     {
@@ -254,8 +256,15 @@ public sealed partial class NetworkCollections
         if (KeyRules.FindProblem<T>() is { } reason)
             throw new MosaikConfigurationException(name, $"cannot be {typeof(T).GetDisplayName()}: {reason}. Keys are compared by "
                 + "their serialized bytes");
-        if (KeyRules.FindMutableMember<T>() is { } mutableMember)
+        if (!_context.Policy.CopiesMutableValues && KeyRules.FindMutableMember<T>() is { } mutableMember)
             CollectionsLog.MutableKey(_logger, typeof(T).Name, mutableMember);
+    }
+
+    /// <summary>Warns once for each key type. Tables need no warning, because they compare the instants of their keys.</summary>
+    private void WarnOfDateTimeKey<T>(StoreId store)
+    {
+        if (_checkedKeyTypes.TryAdd(typeof(T), true) && KeyRules.Contains<T>(typeof(DateTime)))
+            CollectionsLog.DateTimeKey(_logger, store, typeof(T).GetDisplayName());
     }
 
     private PriorityOrdering CreatePriorityOrdering<TPriority, TKey>(StoreId store, PriorityOrder order)

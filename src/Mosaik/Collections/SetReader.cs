@@ -1,4 +1,5 @@
 using System.Collections;
+using Mosaik.Codecs.Decoding;
 using Mosaik.Collections.Driver;
 using Mosaik.Collections.Protocol;
 
@@ -12,10 +13,10 @@ namespace Mosaik.Collections;
 public class SetReader<T> : CollectionReader, IReadOnlySet<T>
     where T : notnull
 {
+    private readonly DecodedValueCache? _elementCache;
+
     internal SetReader(CollectionHandleContext handle)
-        : base(handle)
-    {
-    }
+        : base(handle) => _elementCache = handle.Collections.GetDecodedCache<T>();
 
     /// <summary>Returns an immutable snapshot of this node's current state, with its revision.</summary>
     /// <returns>An immutable set.</returns>
@@ -73,5 +74,5 @@ public class SetReader<T> : CollectionReader, IReadOnlySet<T>
     IEnumerator IEnumerable.GetEnumerator() => GetEnumerator();
 
     private SetSnapshot<T> GetSnapshot(CollectionState state) =>
-        state.GetOrCreateView(this, static (s, set) => new SetSnapshot<T>(s, set.DecodedCache, set.StoreId));
+        state.GetOrCreateView(this, static (s, set) => new SetSnapshot<T>(s, set._elementCache, set.StoreId));
 }

@@ -52,9 +52,11 @@ public sealed partial class NetworkCollections
     {
         ValidateTableKey<TKey>(isRaw: false);
         var format = TableKind.Instance.ResolveFormat(options.Format ?? database.Options.Format, _context.DefaultFormat);
-        var codec = CreateValueCodec<TValue>(DatabaseTableView.GetStoreId(database.Instance, alias ?? name), format);
+        var codec = CreateValueCodec<TKey, TValue>(DatabaseTableView.GetStoreId(database.Instance, alias ?? name), format);
         if (!_context.Policy.AllowsSharedValues && !Immutability.IsImmutable(typeof(TValue)))
             codec.Cache = null; // other readers would see a modification that was never committed
+        if (codec.Cache is null || (!_context.Policy.AllowsSharedValues && !Immutability.IsImmutable(typeof(TKey))))
+            codec.KeyCache = null;
         var typeNames = GetTypeNames([typeof(TKey), typeof(TValue)], format);
         var key = DescribeKeyType<TKey>("key");
         var access = options.Migration is null ? TableAccess.Open : TableAccess.Filling;

@@ -22,7 +22,7 @@ public sealed partial class NetworkCollections
     {
         ValidateTableKey<TKey>(isRaw: options?.TypeNames is not null);
         var format = TableKind.Instance.ResolveFormat(options?.Format, _context.DefaultFormat);
-        var codec = new RowCodec<TKey, TValue>(store, CreateValueCodec<TValue>(store, format));
+        var codec = new RowCodec<TKey, TValue>(store, CreateValueCodec<TKey, TValue>(store, format));
 
         // A table has its own state machine (the last argument), so it needs no core for the state machine that other collections share.
         return new(Open(

@@ -76,7 +76,7 @@ public sealed class TableRow<TKey, TValue> : IDecodedRow
 
     private TKey DecodeKey() => _bypassesDecodeCache
         ? CanonicalCodec<TKey>.Instance.DecodeKey(Item.GetPart(KeyPart), _codec.Store)
-        : StoredItemReader.DecodeKey<TKey>(Item, KeyPart, _codec.Cache, _codec.Store);
+        : StoredItemReader.DecodeKey<TKey>(Item, KeyPart, _codec.KeyCache, _codec.Store);
 
     private TValue DecodeValue()
     {

@@ -17,6 +17,9 @@ internal abstract class ValueCodec(DatumFormat format, StoreId store)
     /// <summary>The node's cache for the decoded keys and values of this collection; null if they are not cached.</summary>
     public DecodedValueCache? Cache { get; set; }
 
+    /// <summary>The cache of the collection's decoded keys, or null if each read decodes its own key.</summary>
+    public DecodedValueCache? KeyCache { get; set; }
+
     public abstract Type Type { get; }
 
     /// <summary>

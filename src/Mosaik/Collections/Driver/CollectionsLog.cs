@@ -51,6 +51,11 @@ internal static partial class CollectionsLog
         + "modifying a key hides its entry from them. Make the property init-only.")]
     public static partial void MutableKey(ILogger logger, string type, string member);
 
+    [LoggerMessage(5016, LogLevel.Warning,
+        "Collection {Store:N} has the key type {Type}. Keys are compared by their bytes, so equal DateTime values of different kinds, such as "
+        + "UtcNow.Date and a parsed date, are different keys. Use DateOnly or DateTimeOffset, or give all keys the same kind.")]
+    public static partial void DateTimeKey(ILogger logger, StoreId store, string type);
+
     [LoggerMessage(5007, LogLevel.Warning,
         "Collection {Store:N}: a network partition has healed, and the other side's history was kept. {Merged} "
         + "changes from this side are merged into it; {Contested} were discarded because they conflict with changes "

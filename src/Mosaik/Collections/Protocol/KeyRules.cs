@@ -17,9 +17,7 @@ internal static class KeyRules
         if (FindProblem(typeof(T)) is { } reason)
             return reason;
 
-        // Check built-in types without their type shape (serialization metadata). Under Native AOT, shapes exist only for application
-        // types.
-        if (PostcardSerializer.CanEncodeWithoutShape<T>() || typeof(T).Namespace == typeof(Primitives.PeerId).Namespace)
+        if (NeedsNoShape<T>())
             return typeof(T).GenericTypeArguments.Select(FindProblem).FirstOrDefault(static r => r is not null);
         return FindProblem(PostcardSerializer.ShapeOf<T>(), visitedTypes: []);
     }
@@ -34,6 +32,11 @@ internal static class KeyRules
             ? null
             : shape.Properties.FirstOrDefault(static p => IsMutable(p.MemberInfo))?.Name;
 
+    /// <summary>Whether a key is or contains a serialized value of the given type.</summary>
+    /// <typeparam name="T">A valid key type.</typeparam>
+    public static bool Contains<T>(Type part) =>
+        NeedsNoShape<T>() ? Contains(typeof(T), part) : Contains(PostcardSerializer.ShapeOf<T>(), part, visitedTypes: []);
+
     public static bool IsComparable<T>() => typeof(T).IsAssignableTo(typeof(IComparable<T>)) || typeof(T).IsAssignableTo(typeof(IComparable));
 
     /// <summary>Whether the type's default order depends on the current culture, and can therefore differ between nodes.</summary>
@@ -46,6 +49,16 @@ internal static class KeyRules
     /// </summary>
     public static Type? FindComparableType<T>() =>
         IsSimpleBuiltIn(typeof(T)) ? null : FindComparableType(PostcardSerializer.ShapeOf<T>(), visitedTypes: []);
+
+    // Built-in types are checked without their type shape (serialization metadata). Under Native AOT, shapes exist only for application types.
+    private static bool NeedsNoShape<T>() => PostcardSerializer.CanEncodeWithoutShape<T>() || typeof(T).Namespace == typeof(Primitives.PeerId).Namespace;
+
+    private static bool Contains(Type? type, Type part) =>
+        type is not null && (type == part || type.GenericTypeArguments.Append(type.GetElementType()).Any(child => Contains(child, part)));
+
+    private static bool Contains(ITypeShape shape, Type part, HashSet<Type> visitedTypes) => shape.Type == part
+        || (visitedTypes.Add(shape.Type) && !IsSimpleBuiltIn(shape.Type) && !HasCustomConverter(shape)
+            && GetChildShapes(shape).Any(child => Contains(child, part, visitedTypes)));
 
     private static bool IsSimpleBuiltIn(Type type) => IsBuiltIn(type) && !type.IsGenericType && !type.IsArray;
 

@@ -103,7 +103,7 @@ public sealed class MapSnapshot<TKey, TValue> : IReadOnlyDictionary<TKey, TValue
         return changes;
     }
 
-    private static TKey DecodeKey(StoredItem item, ValueCodec codec) => StoredItemReader.DecodeKey<TKey>(item, 0, codec.Cache, codec.Store);
+    private static TKey DecodeKey(StoredItem item, ValueCodec codec) => StoredItemReader.DecodeKey<TKey>(item, 0, codec.KeyCache, codec.Store);
 
     private static TValue DecodeValue(StoredItem item, ValueCodec<TValue> codec) =>
         StoredItemReader.TryGetValue(item, 1, codec, out var value) ? value : throw codec.CreateDecodingException(item.GetPart(1), DecodeKey(item, codec));

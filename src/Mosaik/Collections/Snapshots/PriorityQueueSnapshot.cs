@@ -99,7 +99,7 @@ public sealed class PriorityQueueSnapshot<TPriority, TKey, TValue> : IReadOnlyCo
             if (StoredItem.AreEqual(oldItem, newItem))
                 continue; // rewritten with the same content
             changes.Add(new PriorityChange<TPriority, TKey, TValue>(
-                StoredItemReader.DecodeKey<TKey>(newItem ?? oldItem!, KeyPart, codec.Cache, codec.Store), // at most one is null
+                StoredItemReader.DecodeKey<TKey>(newItem ?? oldItem!, KeyPart, codec.KeyCache, codec.Store), // at most one is null
                 oldItem is null ? default(Optional<PriorityEntry<TPriority, TKey, TValue>>) : DecodeEntry(oldItem, codec),
                 newItem is null ? default(Optional<PriorityEntry<TPriority, TKey, TValue>>) : DecodeEntry(newItem, codec)));
         }
@@ -109,8 +109,8 @@ public sealed class PriorityQueueSnapshot<TPriority, TKey, TValue> : IReadOnlyCo
 
     private static PriorityEntry<TPriority, TKey, TValue> DecodeEntry(StoredItem item, ValueCodec<TValue> codec) =>
         StoredItemReader.TryGetValue(item, ValuePart, codec, out var value)
-            ? new(DecodePriority(item), StoredItemReader.DecodeKey<TKey>(item, KeyPart, codec.Cache, codec.Store), value)
-            : throw codec.CreateDecodingException(item.GetPart(ValuePart), StoredItemReader.DecodeKey<TKey>(item, KeyPart, codec.Cache, codec.Store));
+            ? new(DecodePriority(item), StoredItemReader.DecodeKey<TKey>(item, KeyPart, codec.KeyCache, codec.Store), value)
+            : throw codec.CreateDecodingException(item.GetPart(ValuePart), StoredItemReader.DecodeKey<TKey>(item, KeyPart, codec.KeyCache, codec.Store));
 
     private bool TryPeek(int position, out PriorityEntry<TPriority, TKey, TValue> entry)
     {

@@ -19,10 +19,10 @@ public sealed class SetSnapshot<T> : IReadOnlySet<T>
     where T : notnull
 {
     private readonly CollectionState _state;
-    private readonly DecodedValueCache _cache;
+    private readonly DecodedValueCache? _cache;
     private readonly StoreId _store;
 
-    internal SetSnapshot(CollectionState state, DecodedValueCache cache, StoreId store) => (_state, _cache, _store) = (state, cache, store);
+    internal SetSnapshot(CollectionState state, DecodedValueCache? cache, StoreId store) => (_state, _cache, _store) = (state, cache, store);
 
     /// <summary>Gets the revision of this snapshot.</summary>
     public Revision Revision => new(_state.Revision);
