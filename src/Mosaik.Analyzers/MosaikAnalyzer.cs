@@ -11,7 +11,7 @@ internal sealed class MosaikAnalyzer : DiagnosticAnalyzer
     public override ImmutableArray<DiagnosticDescriptor> SupportedDiagnostics { get; } =
     [
         Rules.NondeterministicApply, Rules.EffectInApply, Rules.LeakedState, Rules.RepeatedEffect, Rules.BypassedTransaction, Rules.DeferredWork,
-        Rules.UnawaitedWrite, Rules.IgnoredComparison, Rules.DroppedLock, Rules.UnsafeRetry, Rules.UnpreservedType,
+        Rules.UnawaitedWrite, Rules.IgnoredComparison, Rules.DroppedLock, Rules.UnsafeRetry, Rules.UnpreservedType, Rules.DateTimeKey,
     ];
 
     public override void Initialize(AnalysisContext context)

@@ -41,6 +41,9 @@ internal static class Rules
     public static DiagnosticDescriptor UnpreservedType { get; } = Create(
         "MOSAIK011", "A stored type must be read as it was written", "{0} {1}");
 
+    public static DiagnosticDescriptor DateTimeKey { get; } = Create(
+        "MOSAIK012", "A key must not contain a DateTime", "{0} is not a reliable key, because keys are compared by their bytes, and equal DateTime values of different kinds have different bytes. Use DateOnly or DateTimeOffset.");
+
     private static DiagnosticDescriptor Create(string id, string title, string message) => new(
         id, title, message, "Mosaik", DiagnosticSeverity.Info, isEnabledByDefault: true, helpLinkUri: $"{Page}#{id.ToLowerInvariant()}");
 

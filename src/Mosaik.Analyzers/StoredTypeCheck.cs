@@ -5,7 +5,7 @@ using Microsoft.CodeAnalysis.Operations;
 
 namespace Mosaik.Analyzers;
 
-/// <summary>Checks the key and value types where a collection, table, work queue or group is opened: the rule MOSAIK011.</summary>
+/// <summary>Checks the key and value types where a collection, table, work queue or group is opened: the rules MOSAIK011 and MOSAIK012.</summary>
 internal sealed class StoredTypeCheck(OperationAnalysisContext context, SourceIndex source, bool isJson, bool checksDefaults = false)
 {
     private const int MaxTypes = 256;
@@ -23,6 +23,10 @@ internal sealed class StoredTypeCheck(OperationAnalysisContext context, SourceIn
         var types = method.TypeArguments;
         if (kind is "Table" or "Map" or "Set" or "PriorityQueue")
             new StoredTypeCheck(context, source, isJson: false).CheckKey(types[kind is "PriorityQueue" ? 1 : 0]);
+        // A table compares the instants of its keys.
+        if (kind is "Map" or "Set" or "PriorityQueue" or "Cache" && types[kind is "PriorityQueue" ? 1 : 0] is var key
+            && new StoredTypeCheck(context, source, isJson: false).ContainsDateTime(key))
+            context.Report(Rules.DateTimeKey, call, key.Quote());
         var value = kind switch
         {
             "Join" or "Group" => FindTypedState(call),
@@ -49,9 +53,13 @@ internal sealed class StoredTypeCheck(OperationAnalysisContext context, SourceIn
             return;
         if (type.SpecialType is SpecialType.System_Decimal or SpecialType.System_Double or SpecialType.System_Single)
             Report(type, "is not a reliable key, because keys are compared by their bytes, and equal numbers can have different bytes. Use an integer, such as a number of cents.");
-        foreach (var part in GetElementTypes(type).Concat(GetStoredMembers(type).Select(GetMemberType)))
+        foreach (var part in GetParts(type))
             CheckKey(part);
     }
+
+    private bool ContainsDateTime(ITypeSymbol type) => TryEnter(type) && (type.SpecialType is SpecialType.System_DateTime || GetParts(type).Any(ContainsDateTime));
+
+    private static IEnumerable<ITypeSymbol> GetParts(ITypeSymbol type) => GetElementTypes(type).Concat(GetStoredMembers(type).Select(GetMemberType));
 
     private void CheckValue(ITypeSymbol type, ISymbol holder)
     {

@@ -51,8 +51,13 @@ public sealed partial class RuleTests
         Assert.Equal(Ids, FindIds(File.ReadAllText(Repository.PathOf("src", "Mosaik.Analyzers", "buildTransitive", "level-0.globalconfig"))));
 
     [Fact]
-    public void The_analysis_level_raises_every_rule() =>
-        Assert.Equal(Ids, FindIds(File.ReadAllText(Repository.PathOf("src", "Mosaik.Analyzers", "buildTransitive", "level-1.globalconfig"))));
+    public void Each_rule_belongs_to_one_level_and_released_levels_never_change()
+    {
+        Assert.Equal(Ids[..11], GetRules(level: 1));
+        Assert.Equal(Ids[11..], GetRules(level: 2));
+
+        static string[] GetRules(int level) => FindIds(File.ReadAllText(Repository.PathOf("src", "Mosaik.Analyzers", "buildTransitive", $"level-{level}.globalconfig")));
+    }
 
     [Fact]
     public void Every_rule_is_a_suggestion_that_links_to_its_section() => Assert.All(new MosaikAnalyzer().SupportedDiagnostics, static rule =>
