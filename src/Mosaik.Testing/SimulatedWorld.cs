@@ -88,7 +88,10 @@ public sealed class SimulatedWorld : IDisposable
 
         var random = _random.Stream($"node/{_nodes.Count}");
         var clock = SelectClock(options.TimeProvider);
+        if (options.HasSafeDefaults && SingleNode.IsRequested(options)) // the simulated transport would hide this request
+            options = SingleNode.Isolate(options with { Random = random }) with { BindAddresses = [], AddressDirectory = null };
         var seedNode = _nodes
+            .Where(node => !options.Policy.IsSoleNode && !node.Groups.Context.Policy.IsSoleNode)
             .Where(node => node.NetworkId == network && !_crashedNodes.Contains(node) && !node.Local.Termination.IsCancellationRequested)
             .OrderBy(node => Links.IsIsolated(GetHostAddress(node)))
             .ThenBy(_nodesWithCustomClock.Contains) // a seed node with a skewed clock may reject all peers

@@ -169,7 +169,8 @@ internal sealed class ClusterRequirements(NetworkOptions options, bool isHosted,
         if (options is { Key: null, Reach: not Reach.ThisMachine } && !isDevelopment)
         {
             yield return (Allowances.OpenNetwork,
-                "Key is missing, so anyone who can reach the node could read and change its data. Give all replicas the same result of 'openssl rand -hex 32'");
+                "Key is missing, so anyone who can reach the node could read and change its data. Give all replicas the same result of 'openssl rand -hex 32'"
+                + (SingleNode.IsRequested(options with { Replicas = options.Replicas ?? 1 }) ? ", or set Replicas to 1 for a single node that meets no other node" : ""));
         }
 
         if (!hasDurableGroups)

@@ -1,11 +1,15 @@
+using Microsoft.Extensions.Logging;
 using Mosaik.Diagnostics;
 using Mosaik.Primitives;
+using Mosaik.Storage.Driver;
 
 namespace Mosaik;
 
-/// <content>Chooses the options with which the CLI reaches this node's network, for the commands that the log recommends.</content>
+/// <content>Tells the CLI how to reach this node's network, in the commands that the log recommends and in the address file.</content>
 public sealed partial class Network
 {
+    private string? _addressFile;
+
     /// <summary>Returns null until the node has an address.</summary>
     private CommandAdvice? CreateCommandAdvice()
     {
@@ -14,9 +18,9 @@ public sealed partial class Network
         var network = NetworkId.Name is { } name && CommandAdvice.IsPlain(name) && NetworkId.From(name) == NetworkId ? name : $"{NetworkId}";
         var networkOption = CommandAdvice.FormatOption("--network", network);
 
-        // The CLI reads the address and the generated key of a development node from its project's directory.
+        // The CLI reads the address and the generated key of a single node from its address file.
         if (_options.Policy.IsSoleNode)
-            return new CommandAdvice([networkOption], "Run the command in the project's directory.");
+            return new CommandAdvice([networkOption], $"Run the command in the {(_options.Policy.IsDevelopment ? "project's" : "node's data")} directory.");
         var needsKey = _options.Key is not null && _options.Key != _rendezvous?.UserKey;
         return new CommandAdvice([networkOption, .. GetConnectionOptions()], needsKey ? CommandAdvice.KeyNote : null);
     }
@@ -36,4 +40,36 @@ public sealed partial class Network
             ? [CommandAdvice.FormatOption("--peer", $"{address.Id}@{relay}"), CommandAdvice.FormatOption("--relay", relay)]
             : [];
     }
+
+    private void WriteAddressFile()
+    {
+        if (_options.AddressDirectory is not { } directory || Local.Address.EndPoints.FirstOrDefault() is not { } address)
+            return;
+        var network = NetworkId.Name is { } name && NetworkId.From(name) == NetworkId ? name : $"{NetworkId}";
+        var key = _options is { IsKeyGenerated: true, Key: { } generatedKey } ? generatedKey : "";
+        try
+        {
+            _addressFile = new NodeAddressFile(Environment.ProcessId, network, $"{Local.Id}@{address}", key).Write(directory);
+        }
+        catch (Exception error) when (error is IOException or UnauthorizedAccessException)
+        {
+            LogAddressFileFailed(_logger, error, directory); // a node with a full disk must still start
+        }
+    }
+
+    private void DeleteAddressFile()
+    {
+        try
+        {
+            if (_addressFile is not null)
+                File.Delete(_addressFile);
+        }
+        catch (Exception error) when (error is IOException or UnauthorizedAccessException)
+        {
+            LogAddressFileFailed(_logger, error, _options.AddressDirectory);
+        }
+    }
+
+    [LoggerMessage(9461, LogLevel.Information, "The address file in {Directory} could not be updated, so the CLI may not find this node.")]
+    private static partial void LogAddressFileFailed(ILogger logger, Exception error, string? directory);
 }

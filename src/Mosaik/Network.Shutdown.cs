@@ -96,6 +96,7 @@ public sealed partial class Network
             _transport.Abort();
         }
 
+        DeleteAddressFile(); // while the directory is locked, so that the file cannot belong to the next run
         _dataDirectory?.Dispose();
         NetworkLog.Stopped(_logger, NetworkId);
         if (cause is null)

@@ -191,7 +191,11 @@ public sealed partial class Network : IAsyncDisposable, IDisposable
             throw new MosaikConfigurationException(nameof(networkId), "must not be an empty string; pass the name of the network");
         options.Validate();
         if (options is { HasSafeDefaults: true, Policy.IsStrict: false }) // otherwise the host has applied them
+        {
+            options = SingleNode.IsRequested(options) ? SingleNode.Isolate(options) : options;
             options = new ClusterRequirements(options, isHosted: false, isDevelopment: false).Apply(hasDurableGroups: false);
+        }
+
         cancellationToken.ThrowIfCancellationRequested();
         var network = await CreateAsync(networkId, options).ConfigureAwait(false);
         try
@@ -305,6 +309,7 @@ public sealed partial class Network : IAsyncDisposable, IDisposable
             NetworkLog.MetricsPortTaken(_logger, _metricsEndpoint.LocalEndPoint);
         if (_options is { Reach: Reach.Internet, Key: null, ReportsHealth: false } && !_options.Allow.HasFlag(Allowances.OpenNetwork))
             DiscoveryLog.OpenToInternet(_logger); // a node that reports its health is hosted, and the host has its own warning
+        WriteAddressFile();
         NetworkLog.Started(_logger, NetworkId, Local.Id, string.Join(", ", Local.Address.Addresses));
         if (_options.Scheduler == TaskScheduler.Default)
             RegisterThreadPoolStarvationLogging(_logger, _termination.Token);

@@ -11,6 +11,10 @@ public sealed partial record NetworkOptions
     /// <see cref="Replicas"/>, a durable <see cref="DataDirectory"/> and a way to find peers. It serializes values as JSON, and logs its
     /// health findings. <see cref="Allow"/> names deliberate exceptions.
     /// </summary>
+    /// <remarks>
+    /// With <see cref="Replicas"/> set to 1, and without a key, peers or <see cref="BindAddresses"/>, the node is a single node. It needs no
+    /// key, because it listens only on loopback and meets no other node.
+    /// </remarks>
     public static NetworkOptions SafeDefaults => new() { HasSafeDefaults = true, Format = DatumFormat.Json(), IsFormatChosen = false, ReportsHealth = true };
 
     /// <summary>The risks that the node accepts deliberately. The default is <see cref="Allowances.None"/>.</summary>
@@ -21,4 +25,10 @@ public sealed partial record NetworkOptions
 
     /// <summary>The configuration section in which a missing <see cref="ClusterId"/> is a finding, or null if the id is optional.</summary>
     internal string? ClusterIdSection { get; init; }
+
+    /// <summary>The directory in which the node records its address for the CLI, or null.</summary>
+    internal string? AddressDirectory { get; init; }
+
+    /// <summary>Whether <see cref="SingleNode"/> has generated <see cref="Key"/>, which the CLI then gets with the node's address.</summary>
+    internal bool IsKeyGenerated { get; init; }
 }

@@ -23,7 +23,8 @@ public sealed class SafeDefaultsTests : ClusterHosts
 
     [Theory]
     [InlineData("", "Key Replicas Peers DataDirectory")]
-    [InlineData("Replicas=1", "Key DataDirectory")]
+    [InlineData("Replicas=1", "DataDirectory")]
+    [InlineData("Replicas=1;" + Listen, "Key DataDirectory")]
     [InlineData("Replicas=3;" + Key, "Peers DataDirectory")]
     [InlineData("Reach=ThisMachine", "Replicas DataDirectory")]
     [InlineData("Allow=opennetwork, NoPersistence,NoPeers", "Replicas")]
@@ -48,6 +49,21 @@ public sealed class SafeDefaultsTests : ClusterHosts
         using var host = await StartAsync("Production", static builder => AddShop(builder).AddCache<string, int>("prices").AddRateLimits(), Key, Listen);
         var error = Assert.Throws<MosaikConfigurationException>(() => Get<Network>(host).Collections.Map<string, int>("stock"));
         Assert.Contains("Mosaik:DataDirectory is missing", error.Message, StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public async Task A_single_node_in_production_needs_no_key_and_keeps_the_crash_limit_of_jobs()
+    {
+        for (var start = 1; start <= 2; start++)
+        {
+            using var host = await StartAsync(
+                "Production", static builder => AddShop(builder).AddVec<int>("starts"), "Replicas=1", "DataDirectory=data", "Allow=TemporaryDirectory");
+            await Get<Vec<int>>(host).PushBackAsync(start);
+            Assert.Equal(start, Get<Vec<int>>(host).Count);
+            Assert.True(Get<Network>(host).Groups.Context.Policy is { IsSoleNode: true, IsDevelopment: false });
+            Assert.True(File.Exists(Path.Combine(Root.FullName, "data", "address")));
+            await host.StopAsync();
+        }
     }
 
     [Fact]

@@ -1,16 +1,18 @@
 using System.CommandLine;
 using System.Diagnostics;
-using Mosaik.Hosting.Settings;
+using Mosaik.Primitives;
+using Mosaik.Storage.Driver;
+using Mosaik.Storage.Protocol.Redo;
 
 namespace Mosaik.Cli.Commands;
 
 /// <summary>
-/// Connects a command that names no peer to a development node: a local run of the project or solution in the working directory, which
-/// records its address in a <see cref="DevelopmentNodeFile"/>.
+/// Connects a command that names no peer to a development node or a single node: a local run of the project or solution in the working directory, which
+/// records its address in a <see cref="NodeAddressFile"/>.
 /// </summary>
 internal static class DevelopmentNodes
 {
-    private const int MaxDepth = 3, MaxDirectories = 2000;
+    private const int MaxDepth = 3, MaxDataDepth = 7, MaxDirectories = 2000; // src/App/bin/Debug/net10.0/data/single has seven levels
 
     /// <summary>Returns the arguments that select the development node, or no arguments if the command does not need or find a node.</summary>
     /// <exception cref="UsageException">Nodes of several networks are running, and the command does not name a network.</exception>
@@ -26,12 +28,12 @@ internal static class DevelopmentNodes
 
         var name = parseResult.GetResult(NodeOptions.Network)?.Tokens is [var token] ? token.Value : null;
         var nodes = Find(new DirectoryInfo(directory))
-            .Where(node => name is null || node.Network == name)
+            .Where(node => name is null || node.Network == name || node.Network == $"{NetworkId.From(name)}")
             .DistinctBy(static node => (node.Network, node.Key)).ToList();
         if (nodes.Count > 1)
         {
             throw new UsageException($"several development nodes are running ({string.Join(", ", nodes.Select(static node => node.Network))}); "
-                + "select one with --network, or run the command in its project's directory");
+                + "select one with --network, or run the command in its project's directory or data directory");
         }
 
         if (nodes is not [var selectedNode])
@@ -46,29 +48,37 @@ internal static class DevelopmentNodes
         bool IsAnySpecified(params Option[] options) => options.Any(option => parseResult.GetResult(option) is { Implicit: false });
     }
 
-    /// <summary>Searches the directory and its ancestors first, and then its subdirectories.</summary>
-    private static IEnumerable<DevelopmentNodeFile> Find(DirectoryInfo start)
+    /// <summary>Searches the directory and its ancestors first, and then its subdirectories. A single node's file is in its data directory.</summary>
+    private static IEnumerable<NodeAddressFile> Find(DirectoryInfo start)
     {
         for (var directory = start; directory is not null; directory = directory.Parent)
         {
             if (ReadRunningNodes(directory) is [_, ..] nodes)
                 return nodes;
+            if (ReadSingleNode(directory) is { } node)
+                return [node];
         }
 
-        return start.EnumerateDirectories("*", new EnumerationOptions { RecurseSubdirectories = true, MaxRecursionDepth = MaxDepth - 1 })
-            .Take(MaxDirectories).SelectMany(ReadRunningNodes);
+        return GetSubdirectories(MaxDepth).SelectMany(ReadRunningNodes)
+            .Concat(GetSubdirectories(MaxDataDepth).Select(ReadSingleNode).OfType<NodeAddressFile>());
+
+        IEnumerable<DirectoryInfo> GetSubdirectories(int depth) =>
+            start.EnumerateDirectories("*", new EnumerationOptions { RecurseSubdirectories = true, MaxRecursionDepth = depth - 1 }).Take(MaxDirectories);
     }
 
-    private static List<DevelopmentNodeFile> ReadRunningNodes(DirectoryInfo project) =>
-        new DirectoryInfo(Path.Combine(project.FullName, DevelopmentNodeFile.RootDirectoryName)) is { Exists: true } root
-            ? [.. root.EnumerateDirectories("*", new EnumerationOptions()).Select(ReadIfRunning).OfType<DevelopmentNodeFile>()]
+    private static NodeAddressFile? ReadSingleNode(DirectoryInfo directory) =>
+        File.Exists(Path.Combine(directory.FullName, RedoFence.NodeFileName)) ? ReadIfRunning(directory) : null;
+
+    private static List<NodeAddressFile> ReadRunningNodes(DirectoryInfo project) =>
+        new DirectoryInfo(Path.Combine(project.FullName, NodeAddressFile.DevelopmentDirectoryName)) is { Exists: true } root
+            ? [.. root.EnumerateDirectories("*", new EnumerationOptions()).Select(ReadIfRunning).OfType<NodeAddressFile>()]
             : [];
 
-    private static DevelopmentNodeFile? ReadIfRunning(DirectoryInfo directory)
+    private static NodeAddressFile? ReadIfRunning(DirectoryInfo directory)
     {
         try
         {
-            var node = DevelopmentNodeFile.Parse(File.ReadAllText(Path.Combine(directory.FullName, DevelopmentNodeFile.FileName)));
+            var node = NodeAddressFile.Read(directory.FullName);
             using var process = node is null ? null : Process.GetProcessById(node.ProcessId); // throws if it has exited
             return node;
         }

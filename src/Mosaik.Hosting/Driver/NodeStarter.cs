@@ -225,7 +225,7 @@ internal sealed class NodeStarter(IServiceProvider provider, NodeRegistration re
             return isBesideCluster ? WarnOfMissingSettings(options) : WarnOfOpenNetwork(options);
         options.Validate();
         Development = provider.IsDevelopment ? new DevelopmentNode(provider, network) : null;
-        options = Development?.AddDefaults(options) ?? options;
+        options = Development?.AddDefaults(options) ?? (SingleNode.IsRequested(options) ? SingleNode.Isolate(options) : options);
         return WarnOfOpenNetwork(hasSafeDefaults ? ClusterPreset.Apply(options, provider, registration) : options);
     }
 

@@ -1,7 +1,7 @@
 using System.Diagnostics;
 using System.Globalization;
-using Mosaik.Hosting.Settings;
 using Mosaik.Networking;
+using Mosaik.Storage.Driver;
 
 namespace Mosaik.Hosting.Driver;
 
@@ -29,13 +29,13 @@ internal static class SecondInstance
         try
         {
             var id = FindLinuxProcess(Path.GetFullPath(Path.Combine(directory, "lock")))
-                ?? DevelopmentNodeFile.Parse(File.ReadAllText(Path.Combine(directory, DevelopmentNodeFile.FileName)))?.ProcessId;
+                ?? NodeAddressFile.Read(directory)?.ProcessId;
             using var process = id is null ? null : Process.GetProcessById(id.Value);
             return process is null ? UnknownOwner : FormattableString.Invariant($"process {process.Id} ({process.ProcessName})");
         }
         catch (Exception error) when (error is IOException or UnauthorizedAccessException or ArgumentException or InvalidOperationException)
         {
-            return UnknownOwner; // only a development node has an address file, and the process in that file may have exited
+            return UnknownOwner; // only a single or development node has an address file, and the process in that file may have exited
         }
     }
 

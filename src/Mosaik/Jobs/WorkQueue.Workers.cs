@@ -34,7 +34,7 @@ public sealed partial class WorkQueue<T>
     {
         // A job becomes a dead letter after MaxCrashes process crashes. On a single development node, a crash usually means that the
         // developer has stopped debugging, so lift the default limit.
-        if (Driver.Context.Policy.IsSoleNode && options.MaxCrashes == new WorkerOptions().MaxCrashes)
+        if (Driver.Context.Policy.IsDevelopment && options.MaxCrashes == new WorkerOptions().MaxCrashes)
             options = options with { MaxCrashes = int.MaxValue };
         ConcurrentDictionary<string, bool> skippedTypes = new(StringComparer.Ordinal);
         using var stopSource = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken, _disposeSource.Token);

@@ -29,6 +29,25 @@ public sealed class DevelopmentNodeTests : IDisposable
         Assert.Empty(GetArguments(project));
     }
 
+    [Fact, Slow]
+    public async Task The_CLI_finds_a_single_node_from_above_and_inside_its_data_directory()
+    {
+        var data = _solution.CreateSubdirectory("src/App/bin/Debug/net10.0/data/single");
+        await File.WriteAllTextAsync(Path.Combine(_solution.CreateSubdirectory("letters").FullName, "address"), $"{Environment.ProcessId}\nMain Street\nTown\nCountry\n");
+        var options = NetworkOptions.SafeDefaults with { Replicas = 1, DataDirectory = data.FullName, Allow = Allowances.TemporaryDirectory };
+        await using (var node = await Network.StartAsync("app", options))
+        {
+            await using var queue = node.Jobs.WorkQueue<int>("deliveries");
+            await queue.EnqueueAsync(1);
+            var found = GetArguments(_solution);
+            Assert.Equal(found, GetArguments(data));
+            await using var cli = ToolProcess.Mosaik(["jobs", "list", .. found]);
+            await cli.OutputAsync(static output => output.Contains("deliveries", StringComparison.Ordinal), "the queue");
+        }
+
+        Assert.Empty(GetArguments(_solution));
+    }
+
     private static string[] GetArguments(DirectoryInfo directory, params string[] given) =>
         DevelopmentNodes.GetArguments(new Command("status") { NodeOptions.Network, NodeOptions.Peers }.Parse(given), directory.FullName);
 }

@@ -1,19 +1,18 @@
-using System.Net;
 using System.Reflection;
 using Microsoft.Extensions.Configuration;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Logging;
 using Mosaik.Groups;
-using Mosaik.Hosting.Settings;
 using Mosaik.Monitoring.Driver;
 using Mosaik.Networking;
+using Mosaik.Storage.Driver;
 
 namespace Mosaik.Hosting.Driver.Presets;
 
 /// <summary>Supplies the settings that <c>AddMosaikCluster</c> does not require in the Development environment (docs/guides/hosting.md#development).</summary>
 /// <remarks>
-/// Without settings, the application runs as a <i>sole node</i>: one voter on loopback, with its data in a local directory under the content
+/// Without settings, the application runs as a <see cref="SingleNode"/>, with its data in a local directory under the content
 /// root. The node writes an <i>address file</i> into that directory, from which the <c>mosaik</c> CLI learns how to connect.
 /// </remarks>
 internal sealed partial class DevelopmentNode(IServiceProvider provider, string networkName) : IDisposable
@@ -26,7 +25,7 @@ internal sealed partial class DevelopmentNode(IServiceProvider provider, string 
 
     private readonly IHostEnvironment _environment = provider.GetRequiredService<IHostEnvironment>();
     private readonly ILogger _logger = provider.Logger;
-    private string? _generatedKey, _localDirectory, _temporaryDirectory, _addressFile;
+    private string? _temporaryDirectory;
 
     /// <summary>
     /// Whether a test runs the application: the clock is fake, or another executable has loaded the application's assembly.
@@ -46,18 +45,13 @@ internal sealed partial class DevelopmentNode(IServiceProvider provider, string 
             options = options with { Replicas = 1 };
         }
 
-        var isSoleNode = !canFindPeers && options is { Replicas: 1, BindAddresses: [], Relay.Urls: [], TransportFactory: null };
-        if (isSoleNode)
+        if (SingleNode.IsAlone(options))
         {
-            if (options.Key is null)
-                _generatedKey = GroupKey.Generate().ToSecretText();
-            options = options with
+            options = SingleNode.Isolate(options with
             {
-                BindAddresses = [new(IPAddress.Loopback, 0)],
-                Key = options.Key ?? _generatedKey,
                 LoggerFactory = options.LoggerFactory is { } loggers ? new QuietLoggerFactory(loggers) : null, // demotes Information to Debug
-                Policy = options.Policy with { IsSoleNode = true },
-            };
+                Policy = options.Policy with { IsDevelopment = true },
+            });
         }
 
         // Replicas of a project share the content root, so their ports tell their directories apart. A replica without a fixed port could
@@ -65,27 +59,17 @@ internal sealed partial class DevelopmentNode(IServiceProvider provider, string 
         var port = options.BindAddresses is [var first, ..] ? first.Port : 0;
         var hasStableDirectoryName = port != 0 || !canFindPeers;
         var needsLocalDirectory = options.DataDirectory is null || options.Policy.IsSoleNode; // for the data, or for the CLI's address file
-        if (!IsTest && hasStableDirectoryName && needsLocalDirectory)
-            _localDirectory = CreateLocalDirectory(port == 0 ? networkName : FormattableString.Invariant($"{networkName}-{port}"));
-        if (options.DataDirectory is null && _localDirectory is null)
+        var localDirectory = !IsTest && hasStableDirectoryName && needsLocalDirectory
+            ? CreateLocalDirectory(port == 0 ? networkName : FormattableString.Invariant($"{networkName}-{port}"))
+            : null;
+        if (options.DataDirectory is null && localDirectory is null)
             _temporaryDirectory = Directory.CreateTempSubdirectory("mosaik-").FullName;
-        return options with { DataDirectory = options.DataDirectory ?? _localDirectory ?? _temporaryDirectory };
+        return options with { DataDirectory = options.DataDirectory ?? localDirectory ?? _temporaryDirectory, AddressDirectory = localDirectory };
     }
 
-    /// <summary>Writes the address file for the CLI, and logs the start. A sole node also waits until its data can be read.</summary>
+    /// <summary>Logs the start. A single node also waits until its data can be read.</summary>
     public async Task OnOpenedAsync(Network node, NetworkOptions options, CancellationToken cancellationToken)
     {
-        if (_localDirectory is not null && node.Local.Address.EndPoints.FirstOrDefault() is { } address)
-        {
-            // The file contains the network key, and GetTempFileName creates a file that only this user can read.
-            var file = Path.GetTempFileName();
-            var content = new DevelopmentNodeFile(Environment.ProcessId, networkName, $"{node.Local.Id}@{address}", _generatedKey ?? "");
-            await File.WriteAllTextAsync(file, content.Format(), CancellationToken.None).ConfigureAwait(false);
-            Directory.CreateDirectory(_localDirectory);
-            _addressFile = Path.Combine(_localDirectory, DevelopmentNodeFile.FileName);
-            File.Move(file, _addressFile, overwrite: true);
-        }
-
         if (provider.GetService<IHostApplicationLifetime>() is { } lifetime)
             lifetime.ApplicationStarted.Register(() => LogStarted(_logger, networkName, options.DataDirectory, DescribeDashboard(lifetime)));
         if (!options.Policy.IsSoleNode)
@@ -100,8 +84,6 @@ internal sealed partial class DevelopmentNode(IServiceProvider provider, string 
     {
         try
         {
-            if (Interlocked.Exchange(ref _addressFile, null) is { } file)
-                File.Delete(file);
             if (Interlocked.Exchange(ref _temporaryDirectory, null) is { } directory)
                 Directory.Delete(directory, recursive: true);
         }
@@ -140,7 +122,7 @@ internal sealed partial class DevelopmentNode(IServiceProvider provider, string 
 
     private string CreateLocalDirectory(string name)
     {
-        var root = Directory.CreateDirectory(Path.Combine(_environment.ContentRootPath, DevelopmentNodeFile.RootDirectoryName)).FullName;
+        var root = Directory.CreateDirectory(Path.Combine(_environment.ContentRootPath, NodeAddressFile.DevelopmentDirectoryName)).FullName;
         using (var gitIgnore = new FileStream(Path.Combine(root, ".gitignore"), FileMode.OpenOrCreate, FileAccess.Write, FileShare.ReadWrite))
             gitIgnore.Write("*\n"u8);
         return Path.Combine(root, Uri.EscapeDataString(name));

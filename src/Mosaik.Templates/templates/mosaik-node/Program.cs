@@ -1,6 +1,6 @@
 // Nodes that share a map, and keep it on disk:
 //
-//   dotnet run         a single node
+//   dotnet run         a single node, which meets no other node
 //   dotnet run -- 1    a cluster of three nodes: also run it with 2 and with 3, each in its own terminal
 using System.Text.Json.Serialization;
 using Mosaik;
@@ -9,10 +9,10 @@ using Mosaik.Primitives;
 var number = args.FirstOrDefault();
 await using var network = await Network.StartAsync(number is null ? "MosaikNode1-single" : "MosaikNode1", NetworkOptions.SafeDefaults with
 {
-    Reach = Reach.ThisMachine, // on several hosts, set Key, Peers and BindAddresses instead
+    Reach = number is null ? Reach.Configured : Reach.ThisMachine, // on several hosts, set Key, Peers and BindAddresses instead
     Replicas = number is null ? 1 : 3, // the number of voters
     DataDirectory = Path.Combine("data", number ?? "single"), // each node needs its own directory
-    StrictnessLevel = 2, // refuses suspected mistakes, instead of warning about them
+    StrictnessLevel = 3, // refuses suspected mistakes, instead of warning about them
     Format = DatumFormat.Json(NodeJson.Default), // JSON lets types change between releases, and this context also works with Native AOT
 });
 

@@ -39,8 +39,11 @@ internal sealed record NodePolicy
     /// <summary>Whether the application has promised not to modify the values of local reads, so that even a database shares them.</summary>
     public bool AllowsSharedValues { get; init; }
 
-    /// <summary>Whether this is a development node that no other replica can find.</summary>
+    /// <summary>Whether this is a single node that no other replica can find.</summary>
     public bool IsSoleNode { get; init; }
+
+    /// <summary>Whether this is a single node in the Development environment, whose process a debugger routinely kills.</summary>
+    public bool IsDevelopment { get; init; }
 
     /// <summary>
     /// A test's clock for TTLs, delays and schedules, or null to use the node's clock. Elections, leases and timeouts never use this clock,

@@ -191,7 +191,7 @@ internal sealed partial class JobDriver : SessionDriver<JobCommand, Unit>, IAsyn
             var process = replica.FindProcess(session);
             return (process?.Heartbeat.Node, process?.RunningJobs.Values.ToArray() ?? []);
         });
-        if (node is null || jobs.Length == 0 || IsSoleMember) // a single development node is routinely killed by the debugger
+        if (node is null || jobs.Length == 0 || (IsSoleMember && Context.Policy.IsDevelopment)) // a single development node is routinely killed by the debugger
             return;
         var atCrashLimit = jobs.Count(static assignment => assignment.Job.History is { } history && history.CrashCount + 1 >= assignment.MaxCrashes);
         JobsLog.LeaseExpired(Logger, Name, SettingText.Visible(node), jobs.Length, atCrashLimit);
