@@ -188,8 +188,8 @@ internal sealed class VoterReplacement(
 
         // A missing disk and a crowded zone are corrected without the delays and measurements of the placement. Only a disk displaces the leader.
         var worst = _selection.GetRank(voterSet.Members[0], voterSet);
-        foreach (var member in voterSet.Members.AsSpan()[1..])
-            worst = _selection.GetRank(member, voterSet) is var rank && rank.CompareTo(worst) > 0 ? rank : worst;
+        foreach (var voter in voterSet.Members.AsSpan()[1..])
+            worst = _selection.GetRank(voter, voterSet) is var rank && rank.CompareTo(worst) > 0 ? rank : worst;
         var limit = (worst.LacksDisk ? 1 : 0, worst.IsFollower ? worst.ZonePeerCount : 0, 0);
         BondView? choice = null;
         foreach (var bond in bonds)
