@@ -149,7 +149,11 @@ internal sealed class JsonCompatibility
             if (_reader.Find(lost.Parent?.Path, IgnoresCase) is not { IsIntended: false } owner)
                 continue;
             if (owner.RejectsUnknown || (lost.Step == JsonStep.Subclass && owner.Kind == NodeKind.Union))
-                AddUnreadable(lost, $"This release lacks {lost.Path}, and cannot read a value that has it", "Keep it");
+            {
+                var name = lost.Step == JsonStep.Subclass ? $"the subclass {lost.TypeName} at {lost.Path}" : lost.Path;
+                AddUnreadable(lost, $"This release lacks {name}, and cannot read a value that has it", "Keep it");
+            }
+
             if (lost.Step == JsonStep.Subclass || Array.Exists(between, later => later.HasDropped(lost, IgnoresCase)))
                 continue;
             var sibling = byParent[owner].MinBy(place => (place.TypeText != lost.TypeText, paired.Contains(place)));
