@@ -60,18 +60,19 @@ public partial class Group<TCommand, TQuery, TResult>
 
     /// <summary>
     /// Returns an exception if some member cannot fully decode the commands, or null if all members can. Such commands must not be
-    /// committed: a member that fails to decode a command stops, and a member that ignores part of a command diverges.
+    /// committed: a member that fails to decode a command stops, and a member that ignores part of a command diverges. For JSON, the
+    /// second case is only a warning below strictness level 3.
     /// </summary>
     private GroupOfflineException<TCommand>? GetUpgradePendingError(ReadOnlySpan<TCommand> commands)
     {
-        if (_driver.Context.Layouts is not { Members: { HasUndecodableCommands: true } members })
+        if (_driver.Context.Layouts is not { Members.HasUndecodableCommands: true } layouts)
             return null;
         var buffer = new LimitedBuffer();
         foreach (var command in commands)
         {
             buffer.Bytes.ResetWrittenCount();
             CommandEncoder.Encode(_instance.Machine.CommandCodec, command, buffer);
-            if (members.FindDecodingProblem(buffer.Bytes.WrittenSpan) is { } unsupportedPart)
+            if (layouts.FindRefusal(buffer.Bytes.WrittenSpan) is { } unsupportedPart)
                 return new(Id, commands.ToArray(), OfflineOutcome.NotSubmitted, OfflineReason.UpgradePending, assigned: null, unsupportedPart);
         }
 

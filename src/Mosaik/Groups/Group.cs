@@ -378,7 +378,8 @@ public partial class Group<TCommand, TQuery, TResult> : IAsyncDisposable, IDispo
         var (outcome, reason) = result.Failure ?? new(OfflineOutcome.Unknown, OfflineReason.ReplyLost);
         if (reason == OfflineReason.NoLeader && _driver.Context.Migrator?.IsPending(Status.Core) == true)
             reason = OfflineReason.MigrationPending;
-        return new(Id, commands, outcome, reason, result.AssignedRange, MissingVoters);
+        var upgradeDetail = reason == OfflineReason.UpgradePending ? GetUpgradePendingError(commands)?.Detail : null; // a retry was held back
+        return new(Id, commands, outcome, reason, result.AssignedRange, upgradeDetail ?? MissingVoters);
     }
 
     private ValueTask<QueryResultAt<TResult>> QueryLeaderAsync(TQuery query, RetrySettings? retry, CancellationToken cancellationToken)

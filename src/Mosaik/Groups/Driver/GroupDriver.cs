@@ -177,6 +177,7 @@ internal sealed partial class GroupDriver : IBondObserver
         // Messages that arrived before the bond closed are still processed.
         while (bond.TryDequeue(out var message))
             Receive(bond, message);
+        _context.Layouts?.Members.Find(bond.PeerId)?.HasDeparted = bond.HasDeparted;
         var hasExited = bond.SharedHeartbeat is { Connection.HasPeerExited: true };
         _core.OnBondDown(bond.PeerId, bond.HasDeparted, _context.Now, _effects.Current, bond.LastReceivedAt, hasExited);
         Gate?.OnBondDown(bond.PeerId, _context.Now, _effects.Current);

@@ -3,6 +3,7 @@ using System.Diagnostics.CodeAnalysis;
 using System.Runtime.InteropServices;
 using Mosaik.Diagnostics;
 using Mosaik.Groups.Driver.Calls;
+using Mosaik.Groups.Driver.Layouts;
 using Mosaik.Groups.Driver.States;
 using Mosaik.Groups.Driver.Traces;
 using Mosaik.Groups.Protocol;
@@ -130,6 +131,9 @@ internal class StateMachineAdapter<TCommand, TQuery, TResult> : IRaftMachine
 
     private GroupLoop? Loop => _context?.Loop;
 
+    // The commands of a built-in data type change only with its feature level.
+    private LayoutGuard? Layouts => _builtIn is null ? _context?.Layouts : null;
+
     private bool HasHeaders => Time is not null || Deduplication is not null;
 
     /// <summary>
@@ -201,14 +205,16 @@ internal class StateMachineAdapter<TCommand, TQuery, TResult> : IRaftMachine
     private void ParseAndApplyRuns(ReadOnlySpan<ReadOnlyMemory<byte>> commands, ulong firstIndex, in RaftApplyContext context)
     {
         var runStart = 0;
+        var skipCheck = Layouts is { MaySkipValues: true } layouts ? layouts : null;
         for (var i = 0; i < commands.Length; i++)
         {
             var payload = commands[i].Span;
             var isValid = TryStripHeaders(ref payload, out var id)
                 && (AppliesInPlace || CommandCodec.TryDecode(payload, out _decodedCommands[i]!)); // the value is not used on failure
-            if (!isValid)
+            var unknownData = isValid ? skipCheck?.CheckSkippedValues(payload) : Layouts?.ExplainDecodingFailure(payload);
+            if (!isValid || unknownData is not null)
                 throw new MosaikDecodeException(
-                    $"committed command {firstIndex + (ulong)i} is not a valid {typeof(TCommand).GetDisplayName()}", 0);
+                    $"committed command {firstIndex + (ulong)i} is not a valid {typeof(TCommand).GetDisplayName()}", 0, unknownData);
             if (AppliesInPlace)
                 _commandsWithoutHeaders.Add(commands[i][^payload.Length..]);
             if (Time is { } time && time.IsChangedBy(commands[i].Span, out var timestamp))
@@ -317,12 +323,31 @@ internal class StateMachineAdapter<TCommand, TQuery, TResult> : IRaftMachine
         try
         {
             // Decode the command here too, because an entry that cannot be decoded would stop the group on every member.
-            return TryStripHeaders(ref command, out _) && Machine.IsWellFormed(command) && (AppliesInPlace || CommandCodec.TryDecode(command, out _));
+            var entry = command;
+            return TryStripHeaders(ref command, out _) && Machine.IsWellFormed(command) && (AppliesInPlace || CommandCodec.TryDecode(command, out _))
+                && !WouldStopMember(entry);
         }
         catch (Exception failure) when (failure is not OutOfMemoryException)
         {
             return false;
         }
+    }
+
+    /// <summary>
+    /// Whether this node or a connected member runs a release that would stop at a valid entry. The sender checks that too, but it may not
+    /// have met all members yet. Absent voters do not count, because a sender that does not know them could not report the reason.
+    /// </summary>
+    public bool WouldStopMember(ReadOnlySpan<byte> entry)
+    {
+        if (Layouts is not { } layouts || !TryStripHeaders(ref entry, out _))
+            return false;
+        if (layouts.StopsAt(entry))
+            return true;
+        if (!layouts.Members.HasUndecodableCommands)
+            return false;
+        if (layouts.Local.PostcardCommands is not null && CommandCodec.TryDecode(entry, out var command))
+            entry = LimitedBuffer.Encode(CommandCodec, command, int.MaxValue); // the sender's release may have fewer fields
+        return layouts.Members.FindUnknownPart(entry, onlyConnected: true) is { Part.IsUnreadable: true };
     }
 
     /// <summary>

@@ -45,7 +45,7 @@ public enum OfflineReason
     Diverged,
 
     /// <summary>
-    /// A command uses a property, enum value, union case or integer range that another member's release cannot decode. The call will
+    /// A command uses a property, enum value, union case or integer range that another member's release does not know. The call will
     /// succeed once all members have been upgraded. This reason is also reported when a required feature level (a version of a built-in
     /// state machine) is not active or cannot be activated yet.
     /// </summary>

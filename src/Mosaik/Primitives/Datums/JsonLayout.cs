@@ -90,6 +90,18 @@ internal sealed class JsonLayout(bool recordsDefaults)
         return new JsonHistory([schema], schema).AddTo(layout, maxBytes);
     }
 
+    /// <summary>
+    /// Returns the layout of a group's commands, with a <see cref="JsonDefaultTable"/> and a <see cref="JsonHistory"/>. That history lists the
+    /// schema without defaults, by which every version of this library recognizes a release.
+    /// </summary>
+    public static Layout? CreateForCommands(JsonTypeInfo type, int maxBytes)
+    {
+        var layout = Extend(keyLayout: null, type, maxBytes);
+        return layout is not null && ExtractSchema(layout) is { } schema
+            ? new JsonHistory([schema], schema).AddTo(JsonDefaultTable.AddTo(layout, type, maxBytes), maxBytes)
+            : layout;
+    }
+
     /// <summary>Whether a schema was built for a <see cref="JsonHistory"/>.</summary>
     public static bool HasDefaults(Layout schema) => schema.Roles[0].Tag != 0;
 

@@ -28,6 +28,27 @@ internal static class JsonDeclarations
                 : [change.Property, ToJsonName(type, change.Property)])
             .Distinct(StringComparer.Ordinal).Order(StringComparer.Ordinal);
 
+    /// <summary>Returns the contracts of a type, and of the types and subclasses that its values may contain.</summary>
+    public static List<JsonTypeInfo> GetReachableContracts(this JsonTypeInfo root)
+    {
+        List<JsonTypeInfo> contracts = [];
+        HashSet<Type> visitedTypes = [];
+        Visit(root.Options.FindContract(root.Type));
+        return contracts;
+
+        void Visit(JsonTypeInfo? type)
+        {
+            if (type is null || !visitedTypes.Add(type.Type))
+                return;
+            contracts.Add(type);
+            foreach (var property in type.Properties.Where(type.IsDeserialized))
+                Visit(property.GetValueContract());
+            Visit(type.GetElementContract());
+            foreach (var derived in type.PolymorphismOptions?.DerivedTypes ?? [])
+                Visit(type.Options.FindContract(derived.DerivedType));
+        }
+    }
+
     private static string ToJsonName(JsonTypeInfo type, string name) => type.Options.PropertyNamingPolicy?.ConvertName(name) ?? name;
 
     // On a positional record, an attribute without a target belongs to the constructor's parameter.

@@ -35,6 +35,20 @@ internal sealed class JsonDefaults(JsonTypeInfo type)
     /// <summary>Returns the JSON of a property's default, a marker, or null if the default is unknown.</summary>
     public string? Find(JsonPropertyInfo property) => property.IsRequired ? null : Probe(() => Describe(property));
 
+    /// <summary>Returns the JSON of a property's default, even if it is not a literal. Returns null if the default is unknown or varies.</summary>
+    public string? FindValue(JsonPropertyInfo property)
+    {
+        var json = Write(_first);
+        return json?.Length <= MaxLength && json == Write(_second) ? json : null;
+
+        // Only the whole object shows the effect of a property's own converter, but a computed property may throw for the empty object.
+        string? Write(object? owner) =>
+            Probe(() => owner is null ? null : JsonSerializer.SerializeToElement(owner, GetLenientContract(type)).GetProperty(property.Name).GetRawText())
+            ?? Probe(() => (owner is null ? property.AssociatedParameter?.DefaultValue : property.Get?.Invoke(owner)) is { } value && property.GetValueContract() is { } contract
+                ? JsonSerializer.Serialize(value, contract)
+                : null);
+    }
+
     private static T? Probe<T>(Func<T?> run)
         where T : class
     {

@@ -50,6 +50,13 @@ internal sealed class JsonHistory(ImmutableArray<Layout> schemas, Layout current
         Read(local) is { } release && Read(stored) is { } history ? history.FindChanges(release.Current) : [];
 
     /// <summary>
+    /// Like <see cref="FindChanges(Layout?, Layout?)"/>, but for a log of commands. A member finds an affected command when it applies the log,
+    /// so a rollback is never a suspicion, and a new release is compared only with the release that has run last.
+    /// </summary>
+    public static List<JsonChange> FindCommandChanges(Layout local, Layout stored) =>
+        JsonLayout.ExtractSchema(local) is { } schema && Read(stored)?.Schemas.Contains(schema) == true ? [] : FindChanges(RemoveFrom(local), RemoveFrom(stored));
+
+    /// <summary>
     /// Whether a schema's release is certainly new. A library that recorded no history may have run any program, so its successor is not.
     /// </summary>
     public bool IsNewRelease(Layout schema) => !schemas.Contains(schema) && JsonLayout.HasDefaults(current);

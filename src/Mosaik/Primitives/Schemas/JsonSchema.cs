@@ -39,9 +39,7 @@ internal sealed class JsonSchema
                 && (ancestors.Contains(type) || parent?.Path.Length > MaxPathLength || schema._places.Count + pending.Count + children.Count >= MaxPlaces);
             var place = schema.Add(new(parent, step, member.Name)
             {
-                Kind = isCut || node is { Kind: NodeKind.Scalar, Name: "Object" or "JsonElement" or "JsonDocument" or "JsonNode" or "JsonObject" or "JsonArray" or "JsonValue" }
-                    ? NodeKind.Opaque
-                    : node.Kind,
+                Kind = isCut || IsOpaque(node) ? NodeKind.Opaque : node.Kind,
                 TypeName = node.Name,
                 IsNullable = isNullable,
                 IsRequired = step == JsonStep.Property && member.Tag == JsonLayout.RequiredTag,
@@ -63,6 +61,10 @@ internal sealed class JsonSchema
             .DistinctBy(static member => member.Name, StringComparer.Ordinal)
             .ToImmutableSortedDictionary(static member => member.Name, static member => LayoutText.FormatTag(member.Tag), StringComparer.Ordinal));
     }
+
+    /// <summary>Whether a type may have any JSON.</summary>
+    public static bool IsOpaque(LayoutNode node) =>
+        node is { Kind: NodeKind.Opaque } or { Kind: NodeKind.Scalar, Name: "Object" or "JsonElement" or "JsonDocument" or "JsonNode" or "JsonObject" or "JsonArray" or "JsonValue" };
 
     public JsonPlace? Find(string? path, bool ignoresCase = false) =>
         path is null ? null : _byPath.GetValueOrDefault(path) ?? (ignoresCase ? _byPathIgnoringCase.GetValueOrDefault(path) : null);

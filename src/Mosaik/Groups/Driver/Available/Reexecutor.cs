@@ -97,6 +97,8 @@ internal sealed class Reexecutor<TCommand, TQuery, TResult>(
                 continue;
             }
 
+            if (machine.WouldStopMember(encoded.Span))
+                return NotSubmitted; // until that member is upgraded
             commands.Add(encoded);
             bytes += encoded.Length;
         }

@@ -16,9 +16,9 @@ namespace Mosaik.Groups.Driver.Layouts;
 /// <remarks>
 /// <para>An incompatible data directory suspends this node, which then takes no part in the group. An incompatible peer is refused, and the
 /// less established node is suspended, such as the node without log entries (docs/protocol/layouts.md#groups).</para>
-/// <para>Used only on the group's event loop, except for <see cref="Members"/>.</para>
+/// <para>Used only on the group's event loop, except for <see cref="Members"/> and <see cref="FindRefusal"/>.</para>
 /// </remarks>
-internal sealed class LayoutGuard(GroupContext context, GroupLayouts localLayouts)
+internal sealed partial class LayoutGuard(GroupContext context, GroupLayouts localLayouts)
 {
     // The connected members and voters whose version of this library would stop at a key that it cannot decode.
     private readonly List<PeerId> _fixedKeyMembers = [];
@@ -59,6 +59,7 @@ internal sealed class LayoutGuard(GroupContext context, GroupLayouts localLayout
     /// <summary>Resets the guard if the group id has changed. Called before the Raft core starts.</summary>
     public void ResetIfGroupChanged()
     {
+        _isCatchingUp = true;
         if (_group == context.GroupId)
             return;
         _group = context.GroupId;
@@ -102,8 +103,14 @@ internal sealed class LayoutGuard(GroupContext context, GroupLayouts localLayout
             Record = Record.Merge(backupLayout);
     }
 
-    public LayoutClaim CreateClaim(LocalProgress progress, int memberCount) =>
-        new(Record.Layout, progress, memberCount) { Query = localLayouts.Query, Result = localLayouts.Result, KeysMayGrow = true };
+    public LayoutClaim CreateClaim(LocalProgress progress, int memberCount) => new(Record.Layout, progress, memberCount)
+    {
+        Query = localLayouts.Query,
+        Result = localLayouts.Result,
+        KeysMayGrow = true,
+        RefusesSkippedValues = RefusesSkippedValues,
+        RejectsUnknownSubclasses = localLayouts.RejectsUnknownSubclasses,
+    };
 
     /// <summary>Checks the layouts in the handshake of an authenticated peer. A peer that sends no layout is trusted.</summary>
     /// <returns>True if the layouts are compatible, so that the two nodes may connect.</returns>
@@ -112,7 +119,7 @@ internal sealed class LayoutGuard(GroupContext context, GroupLayouts localLayout
         _fixedKeyMembers.Remove(peer.Id);
         if (extension?.Layouts is not { } claim)
         {
-            Members.Set(peer.Id, undecodableParts: null, queryConflict: null);
+            Members.Remove(peer.Id);
             return true;
         }
 
@@ -126,7 +133,14 @@ internal sealed class LayoutGuard(GroupContext context, GroupLayouts localLayout
             var isNewcomer = claim.Progress < local.Progress;
             var mayRefuseItself = isNewcomer && FindJsonChange(claim.Data, Record.Layout) is not null;
             Record = Record.Merge(mayRefuseItself ? JsonHistory.RemoveSchemasFrom(claim.Data) : claim.Data, isNewcomer);
-            Members.Set(peer.Id, localLayouts.FindUnreadableParts(claim), localLayouts.FindQueryConflict(claim));
+            Members.Set(new(peer.Id, peer.Version.Start)
+            {
+                Postcard = localLayouts.FindUnreadableParts(claim),
+                Json = localLayouts.FindJsonDifference(claim),
+                HasOtherFields = localLayouts.HasOtherFields(claim),
+                RefusesSkippedValues = claim.RefusesSkippedValues,
+                QueryConflict = localLayouts.FindQueryConflict(claim),
+            });
             return true;
         }
 
@@ -156,12 +170,15 @@ internal sealed class LayoutGuard(GroupContext context, GroupLayouts localLayout
             SetConflict(null);
 
         // Keep the type information of disconnected voters. A voter may restart with the same release, and must then apply the commands
-        // that were committed in its absence.
-        foreach (var member in Members.Peers)
+        // that were committed in its absence. A voter whose group has failed is no reason to wait: it may have stopped at such a command.
+        foreach (var member in Members.All)
         {
-            if (!bonds.TryGet(member, out _) && !IsVoter(core, member))
-                Members.Set(member, undecodableParts: null, queryConflict: null);
+            member.IsConnected = bonds.TryGet(member.Peer, out _);
+            if (!member.IsConnected && (!IsVoter(core, member.Peer) || (!member.HasDeparted && RunsWithoutGroup(member.Peer, member.ProcessStart))))
+                Members.Remove(member.Peer);
         }
+
+        _isCatchingUp = !core.IsOnline;
 
         for (var i = _fixedKeyMembers.Count - 1; i >= 0; i--)
         {
@@ -193,8 +210,9 @@ internal sealed class LayoutGuard(GroupContext context, GroupLayouts localLayout
         return null;
     }
 
-    private static JsonChange? FindJsonChange(Layout release, Layout storedLayout) =>
-        JsonHistory.FindChanges(release, storedLayout).Find(static change => !change.NeedsValue);
+    private JsonChange? FindJsonChange(Layout release, Layout storedLayout) =>
+        (localLayouts.JsonCommands is null ? JsonHistory.FindChanges(release, storedLayout) : JsonHistory.FindCommandChanges(release, storedLayout))
+            .Find(static change => !change.NeedsValue);
 
     private void SetConflict(GroupSuspension? conflict, (PeerId Peer, long Start)? untilExitOf = null)
     {
@@ -204,6 +222,9 @@ internal sealed class LayoutGuard(GroupContext context, GroupLayouts localLayout
 
     private bool IsStillInGroup(PeerId peer, long processStart) =>
         context.Discovery.Catalog.GetSigned(peer) is { } entry && entry.Version.Start == processStart && entry.Entry.Groups.Contains(_group);
+
+    private bool RunsWithoutGroup(PeerId peer, long processStart) =>
+        context.Discovery.Catalog.GetSigned(peer) is { } entry && entry.Version.Start == processStart && !entry.Entry.Groups.Contains(_group);
 
     private static bool IsVoter(RaftCore core, PeerId peer) => core.Voters.Any(voter => voter.PeerId == peer);
 

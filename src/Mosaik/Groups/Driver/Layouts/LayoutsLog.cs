@@ -26,6 +26,16 @@ internal static partial class LayoutsLog
         "The group continues, and this node retries. If the error persists, check the disk.")]
     public static partial void NotRecorded(ILogger logger, Exception error, GroupId group);
 
+    [LoggerMessage(4274, LogLevel.Warning,
+        "Group {Group:N}: this node sends a command that uses {Part}, which {Peer:N} does not know, so the members' states may differ. " +
+        "Finish the rollout before you send such commands, or set StrictnessLevel to 3, which refuses them.")]
+    public static partial void MemberSkipsValue(ILogger logger, GroupId group, PeerId peer, string part);
+
+    [LoggerMessage(4275, LogLevel.Warning,
+        "Group {Group:N}: {Source} of another release uses {Part}, which this release does not know, so this member's state may differ from the others. " +
+        "Run the release that has added it. With StrictnessLevel 3, the group stops on this node instead.")]
+    public static partial void SkipsValue(ILogger logger, GroupId group, string source, string part);
+
     [LoggerMessage(5701, LogLevel.Warning,
         "Group {Group:N}: this release may misread the JSON values that another release has stored. {Change}. StrictnessLevel 2 refuses such a release.")]
     public static partial void JsonChanged(ILogger logger, GroupId group, string change);

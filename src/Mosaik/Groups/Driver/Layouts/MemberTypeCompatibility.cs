@@ -4,7 +4,7 @@ using Mosaik.Primitives;
 namespace Mosaik.Groups.Driver.Layouts;
 
 /// <summary>
-/// Tracks the group members that cannot decode all of this node's commands or queries. During a rolling update, for example, an older
+/// Tracks the group members whose commands or queries differ from those of this node. During a rolling update, for example, an older
 /// release may not know a new kind of command. There is at most one entry per connected member or voter. Only the group's event loop writes
 /// to this class; any thread may read it.
 /// </summary>
@@ -12,47 +12,94 @@ internal sealed class MemberTypeCompatibility
 {
     private volatile Member[] _members = [];
 
-    /// <summary>Whether some member cannot read all commands.</summary>
-    public bool HasUndecodableCommands => Array.Exists(_members, static member => member.UndecodableParts is not null);
+    /// <summary>Whether some member may be unable to read a command.</summary>
+    public bool HasUndecodableCommands => Array.Exists(_members, static member => member.Postcard is not null || member.Json is not null);
 
-    public PeerId[] Peers => _members is [_, ..] members ? Array.ConvertAll(members, static member => member.Peer) : [];
+    /// <summary>Whether some member may send a command with a part that this node skips.</summary>
+    public bool HasOtherWriters => Array.Exists(_members, static member => member.HasOtherFields || member.Json is not null);
 
-    /// <summary>
-    /// Records which parts of the command type a member cannot decode (<paramref name="undecodableParts"/>) and why it cannot answer queries
-    /// (<paramref name="queryConflict"/>). Removes the member if both arguments are null.
-    /// </summary>
-    public void Set(PeerId peer, LayoutDifference? undecodableParts, string? queryConflict)
+    public ReadOnlySpan<Member> All => _members;
+
+    /// <summary>Replaces the entry of a member. A member without differences needs no entry.</summary>
+    public void Set(Member member)
     {
-        var others = Array.FindAll(_members, member => member.Peer != peer);
-        _members = undecodableParts is null && queryConflict is null ? others : [.. others, new Member(peer, undecodableParts, queryConflict)];
+        var others = Array.FindAll(_members, other => other.Peer != member.Peer);
+        _members = member is { Postcard: null, Json: null, QueryConflict: null, HasOtherFields: false } ? others : [.. others, member];
     }
 
-    /// <summary>
-    /// Checks whether all members can decode a command. Returns null if they can, or otherwise a message that names a member and the part
-    /// of the command that this member cannot decode.
-    /// </summary>
-    public string? FindDecodingProblem(ReadOnlySpan<byte> command)
+    public void Remove(PeerId peer) => _members = Array.FindAll(_members, member => member.Peer != peer);
+
+    public Member? Find(PeerId peer)
     {
         foreach (var member in _members)
         {
-            if (member.UndecodableParts?.FindUnknownPart(command) is { } unknownPart)
-                return $"{member.Peer:N} does not know {unknownPart}";
+            if (member.Peer == peer)
+                return member;
         }
 
         return null;
+    }
+
+    /// <summary>
+    /// Returns a member and the part of a command that this member does not know, or null if all members know the whole command. A member
+    /// that would stop at the part takes precedence over a member that would skip it.
+    /// </summary>
+    /// <param name="command">A command without headers. This release must have encoded a postcard command.</param>
+    /// <param name="onlyConnected">Whether to ignore absent voters, which is possible only on the loop.</param>
+    public (PeerId Peer, UnknownPart Part)? FindUnknownPart(ReadOnlySpan<byte> command, bool onlyConnected = false)
+    {
+        (PeerId, UnknownPart)? skipped = null;
+        (JsonDifference? Difference, UnknownPart? Part) last = default; // most members of a large group run the same release
+        foreach (var member in _members)
+        {
+            if (onlyConnected && !member.IsConnected)
+                continue;
+            if (member.Postcard?.FindUnknownPart(command) is { } name)
+                return (member.Peer, new(name, IsUnreadable: true));
+            if (member.Json is not { } json)
+                continue;
+            if (!json.HasSameReader(last.Difference))
+                last = (json, json.FindUnknownPart(command));
+            if (last.Part is not { } part)
+                continue;
+            if (part.IsUnreadable || member.RefusesSkippedValues)
+                return (member.Peer, part with { IsUnreadable = true });
+            skipped ??= (member.Peer, part);
+        }
+
+        return skipped;
     }
 
     /// <summary>Returns the reason why the leader cannot answer this node's queries, or null if the query types are compatible.</summary>
-    public string? FindQueryConflict(PeerId leader)
+    public string? FindQueryConflict(PeerId leader) => Find(leader)?.QueryConflict;
+
+    /// <summary>What one member has announced in its last handshake.</summary>
+    /// <param name="peer">The member.</param>
+    /// <param name="processStart">The start time of the member's process.</param>
+    internal sealed class Member(PeerId peer, long processStart)
     {
-        foreach (var member in _members)
-        {
-            if (member.Peer == leader)
-                return member.QueryConflict;
-        }
+        public PeerId Peer => peer;
 
-        return null;
+        public long ProcessStart => processStart;
+
+        /// <summary>The parts of postcard commands that the member cannot read, or null.</summary>
+        public LayoutDifference? Postcard { get; init; }
+
+        /// <summary>The difference from the member's JSON commands, or null if the schemas are equal or unknown.</summary>
+        public JsonDifference? Json { get; init; }
+
+        /// <summary>Whether the member's postcard commands have other fields than those of this node.</summary>
+        public bool HasOtherFields { get; init; }
+
+        /// <summary>Whether the member stops at a value that it would have to skip.</summary>
+        public bool RefusesSkippedValues { get; init; }
+
+        /// <summary>Why the member cannot answer this node's queries, or null.</summary>
+        public string? QueryConflict { get; init; }
+
+        public bool IsConnected { get; set; } = true;
+
+        /// <summary>Whether the member has said that it leaves, which a member whose group fails does not.</summary>
+        public bool HasDeparted { get; set; }
     }
-
-    private sealed record Member(PeerId Peer, LayoutDifference? UndecodableParts, string? QueryConflict);
 }

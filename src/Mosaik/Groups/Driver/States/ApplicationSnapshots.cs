@@ -1,3 +1,6 @@
+using Mosaik.Groups.Driver.Layouts;
+using Mosaik.Primitives;
+
 namespace Mosaik.Groups.Driver.States;
 
 /// <summary>
@@ -25,6 +28,8 @@ internal sealed class ApplicationSnapshots(Func<ISnapshotable> getMachine, Actio
 
     private GroupMemory Memory => context.NodeContext.Memory;
 
+    private bool RefusesSkippedValues => context.NodeContext.Policy.StrictnessLevel >= UnknownPart.StrictnessLevel;
+
     // Measuring pauses the group, so only a state that approaches the quota is measured in small steps, which keep its warning timely.
     private long MaxUnmeasuredGrowth => Math.Max(StateBytes > Memory.HeapLimit / 5 ? _snapshotBytes / 6 : _snapshotBytes, SmallStateBytes);
 
@@ -48,7 +53,9 @@ internal sealed class ApplicationSnapshots(Func<ISnapshotable> getMachine, Actio
         if (copy.FileError is { } fileError)
             ReportLargeCopy(fileError);
         RecordSize(copy.Bytes);
-        return copy.Release();
+        return RefusesSkippedValues && getMachine().TypedState is { } state
+            ? copy.Release().Select((chunk, index) => index == 0 ? state.AddTypes(chunk) : chunk)
+            : copy.Release();
     }
 
     public void Load(IReadOnlyList<ReadOnlyMemory<byte>> pieces) => Consume(new(pieces));
@@ -60,6 +67,8 @@ internal sealed class ApplicationSnapshots(Func<ISnapshotable> getMachine, Actio
         _hasState = true;
         _commandBytesSinceMeasuring = 0; // the earlier commands have not caused this size
         RecordSize(pieces.Sum(static chunk => (long)chunk.Length));
+        if (_isTyped && _snapshotBytes <= Memory.MaxDecodedJsonBytes)
+            CheckSkippedValues(pieces);
         if (_isTyped && _snapshotBytes > Memory.MaxSnapshotCopyBytes)
         {
             // The heap may have no room for both the chunks and the state.
@@ -119,6 +128,17 @@ internal sealed class ApplicationSnapshots(Func<ISnapshotable> getMachine, Actio
             _commandBytesSinceMeasuring = 0;
             context.ReportFailedSnapshot(error);
         }
+    }
+
+    // A snapshot replaces the commands that would show that another release's addition was used.
+    private void CheckSkippedValues(Queue<ReadOnlyMemory<byte>> pieces)
+    {
+        if (getMachine().TypedState?.FindUnknownPart([.. pieces]) is not { } part)
+            return;
+        var cause = UnknownDataException.Create("its snapshot", part.Name, canBeDiscarded: !part.IsUnreadable);
+        if (RefusesSkippedValues)
+            throw new InvalidDataException($"The group stops on this node, because {cause.Message}.", cause);
+        LayoutsLog.SkipsValue(context.Logger, context.GroupId, "the snapshot", part.Name);
     }
 
     /// <summary>Returns false, and leaves the chunks in the queue, if the instance has visibly not taken the state of the snapshot.</summary>

@@ -4,6 +4,7 @@ using System.Reflection;
 using System.Runtime.CompilerServices;
 using System.Text.Json;
 using System.Text.Json.Serialization.Metadata;
+using Mosaik.Groups.Protocol.Layouts;
 using Mosaik.Postcard;
 using Mosaik.Postcard.Layouts;
 using Mosaik.Primitives;
@@ -18,6 +19,7 @@ namespace Mosaik.Groups.Driver.States;
 internal sealed class StateSchema
 {
     private const string FormatName = "mosaik.net/typed-state/1", EnumPrefix = "enum ";
+    private const string TypesPrefix = $"{EnumPrefix}types:"; // earlier versions ignore this line, because it names no enum member
     private const int MaxPaths = 10_000;
 
     private static readonly ConditionalWeakTable<JsonTypeInfo, StateSchema> Schemas = [];
@@ -25,20 +27,15 @@ internal sealed class StateSchema
     private readonly SortedSet<string> _storedPaths = new(StringComparer.Ordinal);
     private readonly HashSet<string> _ignoredPaths = [], _intendedPaths = [], _pathsWithoutDefault = [];
     private readonly SortedDictionary<string, string> _enumNumbers = new(StringComparer.Ordinal);
+    private readonly Lazy<Layout?> _layout;
 
     private StateSchema(JsonTypeInfo contract)
     {
         AddChildren("State", contract, ancestors: []);
-        var bytes = new ArrayBufferWriter<byte>();
-        using (var writer = new Utf8JsonWriter(bytes))
-        {
-            writer.WriteStartArray();
-            foreach (var text in _storedPaths.Prepend(FormatName).Concat(EnumLines))
-                writer.WriteStringValue(text);
-            writer.WriteEndArray();
-        }
-
-        Header = bytes.WrittenMemory;
+        Header = WriteHeader([]);
+        _layout = new(() => JsonLayout.Extend(keyLayout: null, contract, GroupLayouts.MaxBytes) is { } layout
+            ? JsonDefaultTable.AddTo(layout, contract, GroupLayouts.MaxBytes)
+            : null);
     }
 
     /// <summary>The first chunk of a snapshot: a JSON array with the format's name and the paths.</summary>
@@ -66,6 +63,40 @@ internal sealed class StateSchema
         // The header has no types, so the other kinds of change appear only when the state is decoded.
         if (JsonCompatibility.Compare(local, CreateSchema(lines, local: null)).Find(static change => change.Kind != JsonChangeKind.Unreadable) is { } change)
             throw new InvalidDataException($"The snapshot is from another release. {SettingText.EscapeAndTruncate(change.Reason, minLengthBeforeTruncation: 2000)}.");
+    }
+
+    /// <summary>
+    /// Adds the types and defaults of the state to a snapshot's header, so that another release can find out whether it would drop a value.
+    /// Any other chunk is returned unchanged.
+    /// </summary>
+    public ReadOnlyMemory<byte> AddTypes(ReadOnlyMemory<byte> header) =>
+        header.Span.SequenceEqual(Header.Span) && _layout.Value is { } layout ? WriteHeader([TypesPrefix + new LayoutRecord(layout).Text]) : header;
+
+    /// <summary>Returns the difference from the types in a header, or null if it has no types or this release knows all their parts.</summary>
+    public JsonDifference? FindDifference(ReadOnlySpan<byte> header)
+    {
+        if (ReadStrings(header) is not [FormatName, .., var line] || !line.StartsWith(TypesPrefix, StringComparison.Ordinal))
+            return null;
+        if (LayoutRecord.Parse(line[TypesPrefix.Length..]) is not { } saved || JsonLayout.ExtractSchema(saved) is not { } writer)
+            return null;
+        var difference = JsonLayout.ExtractSchema(_layout.Value) is { } reader && !reader.Equals(writer)
+            ? new JsonDifference(writer, reader, new JsonDefaultTable(saved)) { AcceptsUnreadProperties = true }
+            : null;
+        return difference is { HasAdditions: true } ? difference : null;
+    }
+
+    private ReadOnlyMemory<byte> WriteHeader(string[] lastLines)
+    {
+        var bytes = new ArrayBufferWriter<byte>();
+        using (var writer = new Utf8JsonWriter(bytes))
+        {
+            writer.WriteStartArray();
+            foreach (var text in _storedPaths.Prepend(FormatName).Concat(EnumLines).Concat(lastLines))
+                writer.WriteStringValue(text);
+            writer.WriteEndArray();
+        }
+
+        return bytes.WrittenMemory;
     }
 
     private static JsonSchema CreateSchema(IEnumerable<string> lines, StateSchema? local)

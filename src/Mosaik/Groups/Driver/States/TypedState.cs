@@ -1,6 +1,7 @@
 using System.Runtime.CompilerServices;
 using System.Text.Json;
 using System.Text.Json.Serialization.Metadata;
+using Mosaik.Groups.Driver.Layouts;
 using Mosaik.Groups.Protocol.Sync;
 using Mosaik.Networking;
 using Mosaik.Postcard;
@@ -45,6 +46,16 @@ internal sealed class TypedState<TState>(ISnapshotable<TState> machine) : ITyped
         {
             throw new MosaikConfigurationException("State", $"of {name} cannot be saved. {error.Message.TrimEnd('.')}");
         }
+    }
+
+    public ReadOnlyMemory<byte> AddTypes(ReadOnlyMemory<byte> header) => Schema.AddTypes(header);
+
+    public UnknownPart? FindUnknownPart(IReadOnlyList<ReadOnlyMemory<byte>> chunks)
+    {
+        if (chunks.Count < 2 || Schema.FindDifference(chunks[0].Span) is not { } difference)
+            return null;
+        Schema.CheckCanRead(chunks[0].Span); // a rename has its own advice
+        return difference.FindUnknownPart(ChunkAssembler.Concatenate([.. chunks.Skip(1)]));
     }
 
     public long Measure()
@@ -116,7 +127,9 @@ internal sealed class TypedState<TState>(ISnapshotable<TState> machine) : ITyped
     }
 
     private TState Decode(ReadOnlySpan<byte> json) => Codec.Decode(json, out var state) is { } error
-        ? throw new InvalidDataException($"The snapshot cannot be read as {typeof(TState).GetDisplayName()}: {error.GetBaseException().Message}", error)
+        ? throw new InvalidDataException(
+            $"The snapshot cannot be read as {typeof(TState).GetDisplayName()}: {error.GetBaseException().Message}",
+            new UnknownDataException($"its snapshot is not a valid {typeof(TState).GetDisplayName()}. Run the release that has saved it. See log event 4003", error))
         : state;
 
     // The check for values knows the fix for more mistakes, and needs no fields, which Native AOT may not list. The other check is stricter.

@@ -1,4 +1,5 @@
 using System.IO.Hashing;
+using System.Text.Json.Serialization.Metadata;
 using Mosaik.Postcard;
 using Mosaik.Postcard.Layouts;
 using Mosaik.Primitives;
@@ -17,13 +18,22 @@ internal sealed record GroupLayouts(Layout Data)
     /// </summary>
     public const int MaxBytes = 40 * 1024;
 
-    private const string CommandRole = "command"; // a role is the name of a top-level type in a layout
+    public const string CommandRole = "command"; // a role is the name of a top-level type in a layout
 
     /// <summary>The layout of the queries; null if it is not known.</summary>
     public Layout? Query { get; private init; }
 
     /// <summary>The layout of the query results; null if it is not known.</summary>
     public Layout? Result { get; private init; }
+
+    /// <summary>The schema of the commands if they are JSON; otherwise null.</summary>
+    public Layout? JsonCommands { get; private init; }
+
+    /// <summary>The serializer of the commands if they are postcard; otherwise null.</summary>
+    public PostcardConverter? PostcardCommands { get; private init; }
+
+    /// <inheritdoc cref="JsonDifference.RejectsUnknownSubclasses"/>
+    public bool RejectsUnknownSubclasses { get; private init; }
 
     // The serializers of the types that Data describes.
     private IReadOnlyList<PostcardConverter?> Converters { get; init; } = [];
@@ -35,7 +45,7 @@ internal sealed record GroupLayouts(Layout Data)
     public static GroupLayouts? Create<TCommand, TQuery, TResult>(IDatumCodec<TCommand> commands, IDatumCodec<TQuery> queries, IDatumCodec<TResult> results)
     {
         if (commands is RoundTripVerifyingCodec<TCommand> { Inner: JsonDatumCodec<TCommand> json })
-            return JsonLayout.Extend(keyLayout: null, json.ReadContract, MaxBytes) is { } layout ? new GroupLayouts(layout) : null;
+            return CreateForJson(json.ReadContract);
         if (typeof(TCommand) == typeof(Unit) || commands is not PostcardDatumCodec<TCommand> postcard)
             return null;
         var builder = new LayoutBuilder();
@@ -43,7 +53,7 @@ internal sealed record GroupLayouts(Layout Data)
         var commandType = data.Nodes[data.Roles[0].Type];
         if (commandType.Kind == NodeKind.Opaque)
             return null; // a custom converter hides the structure of the command type
-        return new GroupLayouts(data) { Converters = builder.Converters, Query = GetLayout(queries), Result = GetLayout(results) };
+        return new GroupLayouts(data) { Converters = builder.Converters, PostcardCommands = postcard.Converter, Query = GetLayout(queries), Result = GetLayout(results) };
     }
 
     /// <summary>Returns a hash that is equal on members that can read each other's commands, queries and results completely.</summary>
@@ -60,6 +70,16 @@ internal sealed record GroupLayouts(Layout Data)
     /// </summary>
     public LayoutDifference? FindUnreadableParts(LayoutClaim memberLayouts) => LayoutDifference.Compute(Data, Converters, memberLayouts.Data, CommandRole);
 
+    /// <summary>Like <see cref="FindUnreadableParts"/>, but for JSON commands. Returns null if the schemas are equal or unknown.</summary>
+    public JsonDifference? FindJsonDifference(LayoutClaim memberLayouts) =>
+        JsonCommands is { } schema && JsonLayout.ExtractSchema(memberLayouts.Data) is { } other && !other.Equals(schema)
+            ? new(schema, other, new JsonDefaultTable(Data)) { RejectsUnknownSubclasses = memberLayouts.RejectsUnknownSubclasses }
+            : null;
+
+    /// <summary>Whether a member's postcard commands have another number of fields than the local commands.</summary>
+    public bool HasOtherFields(LayoutClaim memberLayouts) =>
+        ForeignCommands.GetFields(Data).Count() != ForeignCommands.GetFields(memberLayouts.Data).Count(static field => !field.IsRemoved);
+
     /// <summary>
     /// Checks that the leader can read this node's queries, and that this node can read the leader's results. Returns a description of the
     /// problem, or null.
@@ -72,6 +92,14 @@ internal sealed record GroupLayouts(Layout Data)
             return $"its query type is incompatible. As seen by the leader: {queryConflict}";
         return null;
     }
+
+    private static GroupLayouts? CreateForJson(JsonTypeInfo contract) => JsonLayout.CreateForCommands(contract, MaxBytes) is { } layout
+        ? new(layout)
+        {
+            JsonCommands = JsonLayout.ExtractSchema(layout),
+            RejectsUnknownSubclasses = !contract.GetReachableContracts().Exists(static type => type.PolymorphismOptions is { IgnoreUnrecognizedTypeDiscriminators: true }),
+        }
+        : null;
 
     private static Layout? GetLayout(object codec) => codec is ILayoutSource { Layout: { Encoded.Length: <= MaxBytes } layout } ? layout : null;
 }

@@ -14,6 +14,8 @@ namespace Mosaik.Groups.Protocol.Layouts;
 /// <param name="MemberCount">The number of members that the sender is connected to, plus one for the sender.</param>
 internal sealed record LayoutClaim(Layout Data, LocalProgress Progress, int MemberCount)
 {
+    private const byte KeysMayGrowFlag = 1, RefusesSkippedValuesFlag = 2, RejectsUnknownSubclassesFlag = 4;
+
     /// <inheritdoc cref="GroupLayouts.Query"/>
     public Layout? Query { get; init; }
 
@@ -22,6 +24,12 @@ internal sealed record LayoutClaim(Layout Data, LocalProgress Progress, int Memb
 
     /// <summary>Whether the sender's version of this library replicates keys that it cannot decode.</summary>
     public bool KeysMayGrow { get; init; }
+
+    /// <summary>Whether the sender's strictness level makes it stop at a command with a value that it would have to skip.</summary>
+    public bool RefusesSkippedValues { get; init; }
+
+    /// <inheritdoc cref="GroupLayouts.RejectsUnknownSubclasses"/>
+    public bool RejectsUnknownSubclasses { get; init; }
 
     /// <summary>
     /// Decodes the announcement, or returns null if it is malformed or unsupported. Trailing bytes are ignored, so that later releases can
@@ -36,10 +44,17 @@ internal sealed record LayoutClaim(Layout Data, LocalProgress Progress, int Memb
             return null;
         if (!reader.TryReadBytes(out var data) || !reader.TryReadBytes(out var query) || !reader.TryReadBytes(out var result))
             return null;
-        var keysMayGrow = reader.TryReadByte(out var flags) && (flags & 1) != 0;
-        return Layout.Decode(data) is { } layout
-            ? new LayoutClaim(layout, (LocalProgress)progress, (int)members) { Query = Layout.Decode(query), Result = Layout.Decode(result), KeysMayGrow = keysMayGrow }
-            : null;
+        if (Layout.Decode(data) is not { } layout)
+            return null;
+        var flags = reader.TryReadByte(out var bits) ? bits : 0;
+        return new LayoutClaim(layout, (LocalProgress)progress, (int)members)
+        {
+            Query = Layout.Decode(query),
+            Result = Layout.Decode(result),
+            KeysMayGrow = (flags & KeysMayGrowFlag) != 0,
+            RefusesSkippedValues = (flags & RefusesSkippedValuesFlag) != 0,
+            RejectsUnknownSubclasses = (flags & RejectsUnknownSubclassesFlag) != 0,
+        };
     }
 
     public byte[] Encode()
@@ -49,7 +64,8 @@ internal sealed record LayoutClaim(Layout Data, LocalProgress Progress, int Memb
         writer.WriteCount(MemberCount);
         foreach (var layout in (ReadOnlySpan<Layout?>)[Data, Query, Result])
             writer.WriteBytes(layout is null ? [] : layout.Encoded.Span);
-        writer.WriteBool(KeysMayGrow);
+        writer.WriteByte((byte)((KeysMayGrow ? KeysMayGrowFlag : 0) | (RefusesSkippedValues ? RefusesSkippedValuesFlag : 0)
+            | (RejectsUnknownSubclasses ? RejectsUnknownSubclassesFlag : 0)));
         return writer.ToArrayAndDispose();
     }
 

@@ -1,0 +1,13 @@
+namespace Mosaik.Groups.Driver.Layouts;
+
+/// <summary>
+/// The inner exception of a failure that stops a group because of another release's data. Its message is a clause without application
+/// data, so the readiness check can show it.
+/// </summary>
+internal sealed class UnknownDataException(string message, Exception? cause = null) : Exception(message, cause)
+{
+    /// <summary>Describes a part of a command or snapshot (the <paramref name="source"/>) that this release does not know.</summary>
+    public static UnknownDataException Create(string source, string part, bool canBeDiscarded) => new(
+        $"{source} uses {part}, which this release does not know. Run the release that has added it"
+        + (canBeDiscarded ? ", or discard the value with [IntendedChange] on the property's class" : ""));
+}
