@@ -48,7 +48,8 @@ internal sealed class DrainPhase(IServiceProvider provider, IServiceCollection s
         var dependencies = new ServiceDependencies(services, handlers);
         var needsServices = node.ResolveNetwork(provider).Groups.Context.Policy.StrictnessLevel >= FullWaitLevel
             || dependencies.HasWebServer || dependencies.CanReach(FindServicesThatStopBefore(owner));
-        _webServer ??= WebServerService.FindIfFirstToStop(provider, services);
+        if (_participants.IsEmpty)
+            _webServer = WebServerService.FindIfFirstToStop(provider, services);
         _participants.Enqueue(new(drainAsync, isLast, needsServices, dependencies.HasWebServer));
     }
 

@@ -202,7 +202,7 @@ internal sealed partial class TransactionRunner(
         {
             attempt.Transaction = call;
             using (driver.Scheduler.Enter(out var core))
-                call.History = core.GetHistory(call);
+                core.GetHistory(call);
         }
 
         var proposal = attempt.Close(pending is null ? call.Conflicts : 0, hasFailed: failure is not null);
