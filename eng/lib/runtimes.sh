@@ -36,16 +36,21 @@ END
     apt-get -c "$state/apt.conf" -qq update --error-on=any && apt-get -c "$state/apt.conf" -qq download "$@" && rm -rf "$state"
 }
 
-# from_nuget RID: the runtime of that system in ./dotnet, in the version of this machine, and what starts its programs as ./apphost.
-from_nuget() {
-    local files=packages/microsoft.netcore.app.runtime.$1/$runtime/runtimes/$1
+# download_packs 'NAME;NAME' VERSION: unpacks these packages into ./packages.
+download_packs() {
     cat >runtime.csproj <<END
 <Project Sdk="Microsoft.NET.Sdk">
   <PropertyGroup><TargetFramework>net10.0</TargetFramework><NuGetAudit>false</NuGetAudit></PropertyGroup>
-  <ItemGroup><PackageDownload Include="Microsoft.NETCore.App.Runtime.$1;Microsoft.NETCore.App.Host.$1" Version="[$runtime]" /></ItemGroup>
+  <ItemGroup><PackageDownload Include="$1" Version="[$2]" /></ItemGroup>
 </Project>
 END
-    dotnet restore runtime.csproj --packages packages -v q --disable-build-servers \
+    dotnet restore runtime.csproj --packages packages -v q --disable-build-servers
+}
+
+# from_nuget RID: the runtime of that system in ./dotnet, in the version of this machine, and what starts its programs as ./apphost.
+from_nuget() {
+    local files=packages/microsoft.netcore.app.runtime.$1/$runtime/runtimes/$1
+    download_packs "Microsoft.NETCore.App.Runtime.$1;Microsoft.NETCore.App.Host.$1" "$runtime" \
         && mkdir -p "dotnet/host/fxr/$runtime" "dotnet/shared/Microsoft.NETCore.App/$runtime" \
         && mv "$files"/native/*hostfxr.* "dotnet/host/fxr/$runtime" \
         && mv "$files"/native/* "$files"/lib/net10.0/* "dotnet/shared/Microsoft.NETCore.App/$runtime" \
@@ -59,13 +64,7 @@ dotnet_versions=(10.0.0 11.0.0)
 # fetch_version: fills the current folder, whose name ends with a version, with only that version of .NET and ASP.NET Core.
 fetch_version() {
     local version=${PWD##*-} framework
-    cat >runtime.csproj <<END
-<Project Sdk="Microsoft.NET.Sdk">
-  <PropertyGroup><TargetFramework>net10.0</TargetFramework><NuGetAudit>false</NuGetAudit></PropertyGroup>
-  <ItemGroup><PackageDownload Include="Microsoft.NETCore.App.Runtime.linux-x64;Microsoft.AspNetCore.App.Runtime.linux-x64" Version="[$version]" /></ItemGroup>
-</Project>
-END
-    dotnet restore runtime.csproj --packages packages -v q --disable-build-servers || return
+    download_packs 'Microsoft.NETCore.App.Runtime.linux-x64;Microsoft.AspNetCore.App.Runtime.linux-x64' "$version" || return
     for framework in Microsoft.{NETCore,AspNetCore}.App; do
         mkdir -p "shared/$framework/$version" \
             && find "packages/${framework,,}.runtime.linux-x64/$version/runtimes" -type f -exec mv -t "shared/$framework/$version" {} + || return
