@@ -30,6 +30,10 @@ internal sealed partial class CallerDriver(FunctionClient client, CallerKey key,
 
     public FunctionMetrics Metrics { get; } = new(client.Context, name, "caller", "ok", "error", "failed", "canceled", "not_started", "unknown");
 
+    // A call without a known handler keeps the usual timeout under a debugger, so that it reports the mistake soon.
+    private bool MayHitBreakpoint => Context.Node.IsDebugged
+        && (Context.Discovery.Driver.Local.Entry.HasFunction(key.Id) || Context.Discovery.Driver.State.HandlersByFunction.ContainsKey(key.Id));
+
     public ValueTask<CallReply> CallAsync(byte[] request, CallerOptions options, CancellationToken cancellationToken)
     {
         cancellationToken.ThrowIfCancellationRequested();
@@ -38,7 +42,7 @@ internal sealed partial class CallerDriver(FunctionClient client, CallerKey key,
         bool isAlone;
         lock (client.Lock)
         {
-            call = new OutgoingCall(client.Activate(this), request, options.HasTimeout ? options.Timeout : Context.Discovery.Driver.GetCallTimeout(key.Id, options.Timeout));
+            call = new OutgoingCall(client.Activate(this), request, !options.HasTimeout && MayHitBreakpoint ? TimeSpan.FromMinutes(30) : options.Timeout);
             session = call.Caller.Add(call, options.MaxWaitingCalls);
             isAlone = session is { IsAlone: true };
         }
