@@ -64,6 +64,22 @@ public sealed class ProbeTimeoutTests
         Assert.Equal(275, h.TimeoutInMs);
     }
 
+    [Theory]
+    [InlineData(10, 1000)]
+    [InlineData(100, 4 * 325)]
+    public void An_established_connection_stops_doubling_at_one_second_or_four_periods(int rttMs, int maxMs)
+    {
+        var h = new LossHarness().Established(rttMs);
+        h.Send();
+        for (var i = 0; i < 8; i++)
+        {
+            Expire(h);
+            h.Send();
+        }
+
+        Assert.Equal(maxMs, h.TimeoutInMs);
+    }
+
     [Fact]
     public void An_ack_resets_the_back_off()
     {

@@ -1,6 +1,5 @@
 using Mosaik.Functions;
 using Mosaik.Groups;
-using Mosaik.Jobs;
 using Mosaik.Monitoring.Driver;
 using Mosaik.Monitoring.Protocol.Details;
 using Mosaik.Primitives;
@@ -28,7 +27,7 @@ public sealed class PartitionHealingTests
             for (var i = 0; i <= Voters; i++)
                 nodes.Add(await cluster.StartAsync(static options => options with { Replicas = Voters }));
             List<Func<Task>> senders = [];
-            var checks = nodes.Index().SelectMany(node => OpenSubsystems(cluster, nodes, node.Index, senders)).ToList();
+            var checks = Enumerable.Range(0, nodes.Count).SelectMany(index => OpenSubsystems(cluster, nodes, index, senders)).ToList();
             Assert.InRange((await MeasureAsync(cluster, checks, senders)).Values.Max(), 0, 60);
             foreach (var (round, seconds) in durations.Index())
             {
@@ -137,7 +136,8 @@ public sealed class PartitionHealingTests
 
         var reportedAt = double.MinValue;
         var timing = new PollTiming(Interval: TimeSpan.FromSeconds(0.5), ReconnectInterval: TimeSpan.FromSeconds(0.5), Timeout: TimeSpan.FromSeconds(3));
-        new StatusPoller(node.Local, nodes[next].Local.Id, timing, static () => new StatusRequest(StatusDepth.Name), _ => (reportedAt = cluster.Now) >= 0).Start();
+        new StatusPoller(node.Local, nodes[next].Local.Id, timing, static () => new StatusRequest(StatusDepth.Name), _ => (reportedAt = cluster.Now) >= 0)
+            .Start();
         yield return new("status poll", since => Task.FromResult(reportedAt >= since));
     }
 

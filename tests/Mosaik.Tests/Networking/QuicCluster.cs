@@ -1,5 +1,4 @@
 using System.Net;
-using Mosaik.Primitives;
 using Mosaik.Testing;
 
 namespace Mosaik.Tests.Networking;
