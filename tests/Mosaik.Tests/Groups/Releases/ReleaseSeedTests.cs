@@ -155,6 +155,15 @@ public sealed class ReleaseSeedTests
                 () => _members.All(static member => member.Host.Running is null || member.IsReady || member.HasStopped)
                     && Ready.All(member => member.Replica.BondCount == Ready.Length - 1) && Ready.Any(static member => member.Replica.IsLeader),
                 120, "each replica is ready, or says why not");
+
+            // Discovery spreads the failure of a group. After several crashes, that can take until the node's next periodic announcement.
+            foreach (var stopped in _members.Where(static member => member.HasStopped))
+            {
+                await stored.World.UntilAsync(
+                    () => Ready.All(member => member.Host.Node.Discovery.Catalog.GetSigned(stopped.Host.Node.Local.Id) is not { Entry.Groups.Count: > 0 }),
+                    300, $"all catalogs show that {stopped} has stopped");
+            }
+
             await stored.World.DelayAsync(2);
         }
 
