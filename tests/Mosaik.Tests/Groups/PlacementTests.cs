@@ -142,14 +142,14 @@ public sealed partial class PlacementTests : IDisposable
     [Theory, InlineData(true), InlineData(false)]
     public void An_import_moves_the_leader_only_if_its_disk_is_slow(bool isDiskSlow) => _world.Run(async () =>
     {
-        _world.Transports.Links.Default = new() { Bandwidth = 625_000 };
+        _world.Transports.Links.Default = new() { Bandwidth = 625_000, MinLatency = TimeSpan.FromMilliseconds(3), MaxLatency = TimeSpan.FromMilliseconds(3) };
         await StartAsync([0, 1, 2]);
         var pages = _replicas.ConvertAll(static replica => replica.Node.Collections.Table<int, byte[]>("pages"));
         await pages[0].SetAsync(0, []);
         var importer = _replicas.FindIndex(replica => FindPages(replica).IsLeader);
         var term = FindPages(_replicas[importer]).Term;
         _replicas[importer].IsDiskSlow = () => isDiskSlow;
-        var end = _world.Now + TimeSpan.FromSeconds(75);
+        var end = _world.Now + TimeSpan.FromSeconds(90);
         await Task.WhenAll(Enumerable.Range(0, 8).Select(async key =>
         {
             while (_world.Now < end && FindPages(_replicas[importer]).Term == term)
