@@ -8,7 +8,7 @@ internal sealed partial class ConvergenceWorld
 {
     private const string Bypassed = "a cut link disables no replica", Heals = "everything works soon after a partition";
     private const int LinkIsCutEvent = 4241;
-    private const double BypassSeconds = 15, HoldSeconds = 61, HealingSeconds = 100;
+    private const double BypassSeconds = 15, HoldSeconds = 61, HealingSeconds = 5;
 
     // A bond that hears nothing closes within this time. Until then, a replica may not have noticed the fault.
     private static readonly TimeSpan DetectionTime = TimeSpan.FromSeconds(7);
@@ -58,7 +58,13 @@ internal sealed partial class ConvergenceWorld
         _partitionEndsAt = Now;
         await Task.WhenAll(
             UntilAsync(() => Array.TrueForAll(running, static instance => instance.IsServing), HealingSeconds, Heals, "all instances are ready", PollInterval),
-            ExpectStreamsAsync(HealingSeconds, Heals));
+            ExpectStreamsAsync(HealingSeconds, Heals), SendKeepAlivesAsync());
+
+        async Task SendKeepAlivesAsync()
+        {
+            await DelayAsync(TimeSpan.FromSeconds(1));
+            Array.ForEach(running, static instance => instance.SendKeepAlives());
+        }
 
         void BlockInAnyDirection(Instance[] first, Instance[] second)
         {

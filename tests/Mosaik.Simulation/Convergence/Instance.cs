@@ -116,6 +116,19 @@ internal sealed class Instance(ConvergenceWorld world, int number, int zone, int
             connection.ReportClosedPort();
     }
 
+    /// <summary>
+    /// Repeats QUIC's unacknowledged keep-alives, which the in-memory transport lacks. They reveal a connection that only the peer has closed
+    /// during a one-way partition.
+    /// </summary>
+    public void SendKeepAlives()
+    {
+        lock (world.Transports.Lock)
+        {
+            foreach (var connection in Transport.Connections.Where(static connection => connection.RemoteSide.CloseInfo is not null).ToList())
+                connection.RemoteSide.RespondAfterClose();
+        }
+    }
+
     public override string ToString() => $"{Name} zone {zone} host {host} "
         + (IsRunning ? $"{Node.Local.Id:S} {(Status.IsLeader ? "leader" : Status.IsVoter ? "voter" : "standby")} {Node.CheckReadiness()}" : "down");
 
