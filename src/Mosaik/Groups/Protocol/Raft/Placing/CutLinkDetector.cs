@@ -38,7 +38,7 @@ internal sealed class CutLinkDetector(RaftSettings settings, StepContext step, B
             survey.SendFlag(bond, LatencySurvey.LeaderlessFlag);
     }
 
-    /// <summary>Handles a witness's report about a peer. The third report confirms the cut, because a starting member bonds with one peer after another.</summary>
+    /// <summary>Handles a report about a peer. Only the third confirms the cut, because a starting member bonds with one peer after another.</summary>
     public void OnReport(BondView witness, LatencyReport report, PeerId peer, ulong commitIndex)
     {
         if (peer == settings.LocalId || bonds.Contains(peer))
