@@ -214,7 +214,8 @@ internal class StateMachineAdapter<TCommand, TQuery, TResult> : IRaftMachine
             var unknownData = isValid ? skipCheck?.CheckSkippedValues(payload) : Layouts?.ExplainDecodingFailure(payload);
             if (!isValid || unknownData is not null)
                 throw new MosaikDecodeException(
-                    $"committed command {firstIndex + (ulong)i} is not a valid {typeof(TCommand).GetDisplayName()}", 0, unknownData);
+                    $"committed command {firstIndex + (ulong)i} is not a valid {typeof(TCommand).GetDisplayName()}{(unknownData is null ? "" : $": {unknownData.Message}")}",
+                    0, unknownData);
             if (AppliesInPlace)
                 _commandsWithoutHeaders.Add(commands[i][^payload.Length..]);
             if (Time is { } time && time.IsChangedBy(commands[i].Span, out var timestamp))

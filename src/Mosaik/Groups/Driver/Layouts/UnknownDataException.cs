@@ -9,5 +9,5 @@ internal sealed class UnknownDataException(string message, Exception? cause = nu
     /// <summary>Describes a part of a command or snapshot (the <paramref name="source"/>) that this release does not know.</summary>
     public static UnknownDataException Create(string source, string part, bool canBeDiscarded) => new(
         $"{source} uses {part}, which this release does not know. Run the release that has added it"
-        + (canBeDiscarded ? ", or discard the value with [IntendedChange] on the property's class" : ""));
+        + (canBeDiscarded ? ". To discard a property instead, name it in [IntendedChange] on its class" : ""));
 }
