@@ -245,6 +245,7 @@ public sealed partial class NetworkCollections
     internal ValueCodec<T> CreateValueCodec<T>(StoreId store, DatumFormat? format)
     {
         var valueCodec = ValueCodec.Create<T>(format ?? _context.DefaultFormat, store);
+        _context.Initializers.Run(valueCodec.JsonContract);
         valueCodec.Cache = GetDecodedCache<T>();
         return valueCodec;
     }

@@ -250,6 +250,8 @@ public sealed partial class NetworkGroups
         if (options.IsIdentifiedByKey && adapter.BuiltIn is null)
             throw new InvalidOperationException($"{machine.GetType().Name} is the state machine of a data type, so it must implement {nameof(IBuiltInMachine)}.");
         ValidateStateSync(machine, sync, hasOwnScheme: adapter.BuiltIn?.SyncSchemeFactory is not null);
+        Context.Initializers.Run(((adapter.CommandCodec as RoundTripVerifyingCodec<TCommand>)?.Inner as JsonDatumCodec<TCommand>)?.UnderlyingReadContract);
+        Context.Initializers.Run(sync is SnapshotSync ? (machine as ISnapshotable)?.TypedState?.Contract : null);
         if (adapter.Format.IsPostcard) // with this format, the state machine's type name is part of the group id
             _wireNames.Resolve(machine.GetType());
         var definition = CreateDefinition(key, callerKey, machine, adapter, options, sync);

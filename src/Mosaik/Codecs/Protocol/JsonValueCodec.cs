@@ -1,5 +1,6 @@
 using System.Diagnostics.CodeAnalysis;
 using System.Text.Json;
+using System.Text.Json.Serialization.Metadata;
 using Mosaik.Groups.Protocol.Layouts;
 using Mosaik.Postcard;
 using Mosaik.Postcard.Layouts;
@@ -24,6 +25,8 @@ internal sealed class JsonValueCodec<T>(DatumFormat format, JsonDatumCodec<T> co
         CommentHandling = JsonCommentHandling.Skip,
         MaxDepth = codec.Options.MaxDepth,
     };
+
+    public override JsonTypeInfo? JsonContract => codec.UnderlyingReadContract;
 
     public override byte[] Encode(T value, int maxBytes)
     {

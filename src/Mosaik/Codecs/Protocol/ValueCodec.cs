@@ -1,4 +1,5 @@
 using System.Diagnostics.CodeAnalysis;
+using System.Text.Json.Serialization.Metadata;
 using Mosaik.Codecs.Decoding;
 using Mosaik.Collections;
 using Mosaik.Postcard;
@@ -31,6 +32,9 @@ internal abstract class ValueCodec(DatumFormat format, StoreId store)
 
     /// <summary>The postcard converter of the values; null for any other format.</summary>
     public virtual PostcardConverter? Converter => null;
+
+    /// <summary>The JSON contract of the values; null for any other format.</summary>
+    public virtual JsonTypeInfo? JsonContract => null;
 
     /// <summary>Returns the layout (schema) of the key and value types, or null if they are all built-in types, which cannot change.</summary>
     /// <param name="keys">The label, use and converter of each key type.</param>

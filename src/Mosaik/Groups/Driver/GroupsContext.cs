@@ -5,6 +5,7 @@ using Mosaik.Discovery.Driver;
 using Mosaik.Groups.Driver.Bonds;
 using Mosaik.Groups.Driver.Bonds.Heartbeats;
 using Mosaik.Groups.Driver.Definitions;
+using Mosaik.Groups.Driver.Layouts;
 using Mosaik.Groups.Driver.Migrating;
 using Mosaik.Groups.Driver.Ports;
 using Mosaik.Groups.Driver.Traces;
@@ -24,6 +25,8 @@ internal sealed class GroupsContext(NetworkDiscovery discovery, ILogger logger) 
     public required Meter Meter { get; init; }
 
     public NodePolicy Policy => Options.Policy;
+
+    public InitializerCheck Initializers => LazyInitializer.EnsureInitialized(ref field, () => new InitializerCheck(this));
 
     /// <summary>The monotonic time that measures TTLs. The time follows <see cref="NodePolicy.ApplicationTime"/> if that clock is set.</summary>
     public TimeSpan ApplicationNow => Policy.ElapsedApplicationTime ?? Now;

@@ -4,6 +4,7 @@ using System.Reflection;
 using System.Runtime.CompilerServices;
 using System.Text.Json;
 using System.Text.Json.Serialization.Metadata;
+using Mosaik.Postcard;
 
 namespace Mosaik.Primitives;
 
@@ -31,6 +32,22 @@ internal sealed class JsonDefaults(JsonTypeInfo type)
     public static JsonTypeInfo GetLenientContract(JsonTypeInfo type) => LenientOptions.GetValue(type.Options, CreateLenientOptions).GetTypeInfo(type.Type);
 
     public static bool IsLiteral(string? json) => json is not (null or Varying or Date or ForbiddenNull or Unwritten);
+
+    /// <summary>
+    /// Returns an <c>init</c> property to which the constructor gives a constant that the type's source-generated contract overwrites, or null.
+    /// An empty string, a time and a generated id are no defaults.
+    /// </summary>
+    public static string? FindIgnoredInitializer(JsonTypeInfo type) => Probe(() =>
+    {
+        var properties = type.Properties.Where(static property => property is { AssociatedParameter.IsMemberInitializer: true, IsRequired: false }).ToList();
+        if (properties.Count == 0 || type.ConstructorAttributeProvider is not ConstructorInfo constructor)
+            return null;
+        var arguments = new object?[constructor.GetParameters().Length];
+        var (first, second) = (constructor.Invoke(arguments), constructor.Invoke(arguments));
+        var ignored = properties.Find(property => property.Get?.Invoke(first) is { } value && value is (ValueType or string) and not ("" or DateTime or DateTimeOffset or DateOnly)
+            && !IsZero(value, property.PropertyType) && value.Equals(property.Get(second)));
+        return ignored is null ? null : $"{type.Type.GetDisplayName()}.{(ignored.AttributeProvider as MemberInfo)?.Name ?? ignored.Name}";
+    });
 
     /// <summary>Returns the JSON of a property's default, a marker, or null if the default is unknown.</summary>
     public string? Find(JsonPropertyInfo property) => property.IsRequired ? null : Probe(() => Describe(property));

@@ -36,6 +36,11 @@ internal static partial class LayoutsLog
         "Run the release that has added it. With StrictnessLevel 3, the group stops on this node instead.")]
     public static partial void SkipsValue(ILogger logger, GroupId group, string source, string part);
 
+    [LoggerMessage(4276, LogLevel.Warning,
+        "{Property} has an initializer that a source-generated JSON context ignores, so a value without the property reads as zero or null. " +
+        "Replace init with set, or use a constructor parameter with a default. StrictnessLevel 3 refuses such a type.")]
+    public static partial void InitializerIgnored(ILogger logger, string property);
+
     [LoggerMessage(5701, LogLevel.Warning,
         "Group {Group:N}: this release may misread the JSON values that another release has stored. {Change}. StrictnessLevel 2 refuses such a release.")]
     public static partial void JsonChanged(ILogger logger, GroupId group, string change);

@@ -1,3 +1,4 @@
+using System.Text.Json.Serialization.Metadata;
 using Mosaik.Primitives;
 
 namespace Mosaik.Groups.Driver.States;
@@ -6,6 +7,8 @@ namespace Mosaik.Groups.Driver.States;
 internal interface ITypedState
 {
     object? Value { get; }
+
+    JsonTypeInfo Contract { get; }
 
     /// <summary>Checks the state machine's fields, the type of its state, and its initial state.</summary>
     /// <exception cref="Networking.MosaikConfigurationException">A snapshot would not preserve the state.</exception>

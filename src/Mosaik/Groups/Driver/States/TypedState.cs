@@ -22,9 +22,9 @@ internal sealed class TypedState<TState>(ISnapshotable<TState> machine) : ITyped
     /// <summary>The limits of the process's heap. Only tests change them.</summary>
     public GroupMemory Memory { get => field ??= new(); init; }
 
-    private JsonDatumCodec<TState> Codec => field ??= CreateCodec(machine.SerializerOptions);
+    public JsonTypeInfo Contract => Codec.UnderlyingReadContract ?? Codec.ReadContract;
 
-    private JsonTypeInfo Contract => Codec.UnderlyingReadContract ?? Codec.ReadContract;
+    private JsonDatumCodec<TState> Codec => field ??= CreateCodec(machine.SerializerOptions);
 
     private StateSchema Schema => StateSchema.Of(Contract);
 

@@ -1,0 +1,95 @@
+using System.Text.Json;
+using System.Text.Json.Serialization;
+using Mosaik.Groups;
+using Mosaik.Networking;
+using Mosaik.Primitives;
+using Mosaik.Testing;
+using Mosaik.Tests.Networking;
+
+namespace Mosaik.Tests.Codecs;
+
+/// <summary>A source-generated JSON context ignores the initializers of <c>init</c> properties.</summary>
+public sealed partial class InitializerTests : IDisposable
+{
+    private readonly SimulatedWorld _world = new();
+    private readonly ListLogger _log = new();
+    private int _nodeCount;
+
+    public void Dispose()
+    {
+        _world.Dispose();
+        _log.Dispose();
+    }
+
+    [Theory, InlineData("command"), InlineData("state"), InlineData("map"), InlineData("table"), InlineData("queue")]
+    public void An_ignored_default_gets_one_warning_and_level_3_refuses_it(string use) => _world.Run(async () =>
+    {
+        Assert.Equal(0, JsonSerializer.Deserialize("{}", ScaleJson.Default.Line)?.Scale);
+        var node = await StartAsync(level: 2, DatumFormat.Json(ScaleJson.Default));
+        Open(node, "first");
+        Open(node, "second");
+        Assert.StartsWith("Line.Scale", Assert.Single(_log.Lines, static line => line.Id == 4276).Text.Replace("InitializerTests.", "", StringComparison.Ordinal), StringComparison.Ordinal);
+
+        var strict = await StartAsync(level: 3, DatumFormat.Json(ScaleJson.Default));
+        for (var attempt = 0; attempt < 2; attempt++)
+            Assert.EndsWith("Line.Scale", Assert.Throws<MosaikConfigurationException>(() => Open(strict, "first")).Property, StringComparison.Ordinal);
+
+        void Open(Network network, string name) => _ = use switch
+        {
+            "command" => network.Groups.Join(GroupKey.Generate(), static () => new Machine<Order, int>(0)),
+            "state" => network.Groups.Join(GroupKey.Generate(), static () => new Machine<int, Order>(new([]))),
+            "map" => network.Collections.Map<int, Order>(name),
+            "table" => network.Collections.Table<int, Order>(name),
+            _ => (object)network.Jobs.WorkQueue<Order>(name),
+        };
+    });
+
+    [Fact]
+    public void Defaults_that_are_honored_or_are_no_constants_are_accepted() => _world.Run(async () =>
+    {
+        await (await StartAsync(level: 3, DatumFormat.Json(ScaleJson.Default))).Collections.Map<int, Harmless>("generated").SetAsync(1, new());
+        await (await StartAsync(level: 3, DatumFormat.Json())).Collections.Map<int, Order>("reflected").SetAsync(1, new([new("a")]));
+        Assert.DoesNotContain(_log.Lines, static line => line.Id == 4276);
+    });
+
+    private async Task<Network> StartAsync(int level, DatumFormat format) =>
+        await _world.StartAsync($"shop-{++_nodeCount}", new() { Replicas = 1, StrictnessLevel = level, Format = format, LoggerFactory = _log });
+
+    private sealed record Order(List<Line> Lines);
+
+    private sealed record Line(string Sku)
+    {
+        public int Scale { get; init; } = 1;
+    }
+
+    private sealed record Harmless(int Parameter = 1)
+    {
+        public int Settable { get; set; } = 1;
+
+        public int Zero { get; init; }
+
+        public string Name { get; init; } = "";
+
+        public List<Harmless> Children { get; init; } = [];
+
+        public Guid Id { get; init; } = Guid.NewGuid();
+    }
+
+    private sealed class Machine<TCommand, TState>(TState initial) : IStateMachine<TCommand, int, int>, ISnapshotable<TState>
+    {
+        public TState State { get; set; } = initial;
+
+        public JsonSerializerOptions SerializerOptions => ScaleJson.Default.Options;
+
+        public UniqueId Signature => UniqueId.From("initializers");
+
+        public void Apply(TCommand command, in ApplyContext context)
+        {
+        }
+
+        public int Query(int query) => query;
+    }
+
+    [JsonSerializable(typeof(Order)), JsonSerializable(typeof(Harmless))]
+    private sealed partial class ScaleJson : JsonSerializerContext;
+}
