@@ -90,41 +90,6 @@ public sealed class ContentionTests : IDisposable
         }
     });
 
-    [Theory]
-    [InlineData("row", false), InlineData("record", false), InlineData("tuple", false), InlineData("list", false)]
-    [InlineData("nested range", true), InlineData("query", true), InlineData("closure", true), InlineData("enumerator", true), InlineData("last of many", true)]
-    public void A_function_depends_on_unread_rows_only_if_its_result_may_hold_them(string kind, bool holdsRange) => _world.Run(async () =>
-    {
-        var shop = await OpenAsync();
-        await shop.Orders.SetAsync(0, 0);
-        for (var id = 1; id < 4; id++)
-        {
-            var runs = 0;
-            var insert = shop.Orders.SetAsync(id, id);
-            await shop.TransactAsync<object>(t =>
-            {
-                runs++;
-                var range = t.Range(shop.Orders, 0, 100);
-                var first = range.First();
-                t.Remove(shop.Orders, first.Key);
-                return kind switch
-                {
-                    "row" => first,
-                    "record" => new { Id = first.Key, Name = "first", At = DateTimeOffset.UnixEpoch, Revision = (Revision?)first.Revision },
-                    "tuple" => (first.Key, first),
-                    "list" => Enumerable.Range(0, 100).Select(static line => new { Line = line }).ToList(),
-                    "nested range" => new { Parts = new Dictionary<int, object> { [0] = range } },
-                    "query" => new { Values = range.Select(static row => row.Value) },
-                    "closure" => new Lazy<int>(() => range.Last().Key),
-                    "enumerator" => new { Rest = range.GetEnumerator() },
-                    _ => Enumerable.Range(0, 5000).Select(i => i == 4999 ? range : null).ToArray(),
-                };
-            });
-            await insert;
-            Assert.Equal(holdsRange || id == 1 ? 2 : 1, runs);
-        }
-    });
-
     [Fact]
     public void A_range_that_leaves_its_function_unnoticed_never_returns_unvalidated_rows() => _world.Run(async () =>
     {

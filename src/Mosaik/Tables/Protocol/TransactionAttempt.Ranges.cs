@@ -21,9 +21,7 @@ internal sealed partial class TransactionAttempt
     private RowOverlay? _view; // the state with the attempt's writes applied
     private Dictionary<ulong, int>? _writesAppliedToView; // by table
     private int _openedRangeCount;
-    private bool _hasLazyResult;
-    private object? _result; // null unless its type could hold a range
-    private bool? _resultLacksRanges;
+    private bool _hasLazyResult, _resultMayHoldRange;
 
     /// <summary>Whether ranges are validated entirely if they fit the limits. Without it, a simulation reaches the other plans with few rows.</summary>
     public bool ValidatesEntireRanges { get; set; } = true;
@@ -69,7 +67,7 @@ internal sealed partial class TransactionAttempt
     {
         if (_ranges is null)
             return;
-        _result = RuntimeHelpers.IsReferenceOrContainsReferences<T>() && result is not string ? result : null;
+        _resultMayHoldRange = RuntimeHelpers.IsReferenceOrContainsReferences<T>() && result is not (null or string);
         MarkResultAsRead(result);
     }
 
@@ -114,7 +112,7 @@ internal sealed partial class TransactionAttempt
     private void CloseRanges(List<RangeRead> ranges, bool isReadOnly)
     {
         // Opening a whole table must not make a transaction conflict with every write, unless the unused table may be meant for the caller.
-        bool IsIgnored(RangeRead range) => range.IsUnusedWhole && (range.IsNarrowed || _result is null || range.Span.Count > MaxRows);
+        bool IsIgnored(RangeRead range) => range.IsUnusedWhole && (range.IsNarrowed || !_resultMayHoldRange || range.Span.Count > MaxRows);
         foreach (var range in ranges)
         {
             if (IsIgnored(range))
@@ -161,9 +159,8 @@ internal sealed partial class TransactionAttempt
     // Released programs also pass ranges out through variables and fields. The search cannot find all of those, so a function keeps its entire
     // ranges until a conflict has shown their cost, and after any caller has read a range late.
     private bool CanOmitUnreadRows(RangeRead range) =>
-        Transaction is { History: { HasFinishedAfterConflict: true, LeaksRanges: false }, Function: var function } && range.IsPartlyRead
-        && (_result is null || (_resultLacksRanges ??= CapturedRanges.AreAbsentFrom(_result)))
-        && !(_capturedRanges ??= [.. CapturedRanges.Find(function)]).Contains(range);
+        !_resultMayHoldRange && Transaction is { History: { HasFinishedAfterConflict: true, LeaksRanges: false }, Function: var function }
+        && range.IsPartlyRead && !(_capturedRanges ??= [.. CapturedRanges.Find(function)]).Contains(range);
 
     private IEnumerable<ReadCondition> GetWrittenRanges(RangeRead range) =>
         _writes.Take(range.WriteCount).Where(write => IsWriteTo(range.TableId, write)).Select(write => state.RemovePrefix(write.Range));
