@@ -44,6 +44,13 @@ public sealed class JsonDifferenceTests
     }
 
     [Fact]
+    public void Finding_the_defaults_runs_no_computed_property()
+    {
+        Assert.NotNull(Describe<Series>().Data.FindRole("json-defaults"));
+        Assert.Equal(0, Series.Computations);
+    }
+
+    [Fact]
     public void An_enum_member_is_skipped_as_a_number_and_unreadable_as_a_name()
     {
         Check<Box<NewSize[]>, Box<OldSize[]>>(new([NewSize.Small]), null);
@@ -119,6 +126,13 @@ public sealed class JsonDifferenceTests
     }
 
     private sealed record Box<T>(T Value);
+
+    private sealed record Series(int Step, int Limit = 3)
+    {
+        public static int Computations { get; private set; }
+
+        public int Count => ++Computations + (Limit / Step);
+    }
 
     private sealed record OldOrder(int Amount, OldOrder? Next = null);
 

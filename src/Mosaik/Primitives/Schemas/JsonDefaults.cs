@@ -23,7 +23,7 @@ internal sealed class JsonDefaults(JsonTypeInfo type)
 
     private const int MaxLength = 200;
 
-    private static readonly ConditionalWeakTable<JsonSerializerOptions, JsonSerializerOptions> LenientOptions = [];
+    private static readonly ConditionalWeakTable<JsonSerializerOptions, JsonSerializerOptions> LenientOptions = [], StoredOptions = [];
 
     private readonly object? _first = Probe(() => JsonSerializer.Deserialize("{}", GetLenientContract(type)));
     private readonly object? _second = Probe(() => JsonSerializer.Deserialize("{}", GetLenientContract(type)));
@@ -58,9 +58,10 @@ internal sealed class JsonDefaults(JsonTypeInfo type)
         var json = Write(_first);
         return json?.Length <= MaxLength && json == Write(_second) ? json : null;
 
-        // Only the whole object shows the effect of a property's own converter, but a computed property may throw for the empty object.
+        // Only the whole object shows the effect of a property's own converter. Computed properties must not run, because the object is made up.
         string? Write(object? owner) =>
-            Probe(() => owner is null ? null : JsonSerializer.SerializeToElement(owner, GetLenientContract(type)).GetProperty(property.Name).GetRawText())
+            Probe(() => owner is null ? null : JsonSerializer.SerializeToElement(owner, StoredOptions.GetValue(type.Options, CreateStoredOptions).GetTypeInfo(type.Type))
+                .GetProperty(property.Name).GetRawText())
             ?? Probe(() => (owner is null ? property.AssociatedParameter?.DefaultValue : property.Get?.Invoke(owner)) is { } value && property.GetValueContract() is { } contract
                 ? JsonSerializer.Serialize(value, contract)
                 : null);
@@ -118,6 +119,18 @@ internal sealed class JsonDefaults(JsonTypeInfo type)
         var lenient = new JsonSerializerOptions(options) { TypeInfoResolver = resolver, RespectNullableAnnotations = false, RespectRequiredConstructorParameters = false };
         lenient.MakeReadOnly();
         return lenient;
+    }
+
+    private static JsonSerializerOptions CreateStoredOptions(JsonSerializerOptions options)
+    {
+        var resolver = options.TypeInfoResolver?.WithAddedModifier(static type =>
+        {
+            foreach (var property in type.Properties.Where(static property => property is { Set: null, AssociatedParameter: null }))
+                property.Get = null;
+        });
+        var stored = new JsonSerializerOptions(options) { TypeInfoResolver = resolver, RespectNullableAnnotations = false };
+        stored.MakeReadOnly();
+        return stored;
     }
 
     private string? Describe(JsonPropertyInfo property)
