@@ -51,10 +51,17 @@ internal sealed class JsonHistory(ImmutableArray<Layout> schemas, Layout current
 
     /// <summary>
     /// Like <see cref="FindChanges(Layout?, Layout?)"/>, but for a log of commands. A member finds an affected command when it applies the log,
-    /// so a rollback is never a suspicion, and a new release is compared only with the release that has run last.
+    /// so a new release is compared only with the release that has run last. A rollback is a suspicion only if it would round numbers unnoticed.
     /// </summary>
-    public static List<JsonChange> FindCommandChanges(Layout local, Layout stored) =>
-        JsonLayout.ExtractSchema(local) is { } schema && Read(stored)?.Schemas.Contains(schema) == true ? [] : FindChanges(RemoveFrom(local), RemoveFrom(stored));
+    public static List<JsonChange> FindCommandChanges(Layout local, Layout stored)
+    {
+        var changes = FindChanges(RemoveFrom(local), RemoveFrom(stored));
+        if (changes.Count == 0 || JsonLayout.ExtractSchema(local) is not { } schema || Read(stored)?.Schemas.Contains(schema) != true)
+            return changes;
+        var reader = JsonSchema.FromLayout(schema);
+        return changes.FindAll(change => change is { Kind: JsonChangeKind.Unreadable, Present: { } written }
+            && (written.TypeName, reader.Find(written.Path)?.TypeName) is ("Double" or "Decimal", "Single" or "Half") or ("Single", "Half"));
+    }
 
     /// <summary>
     /// Whether a schema's release is certainly new. A library that recorded no history may have run any program, so its successor is not.

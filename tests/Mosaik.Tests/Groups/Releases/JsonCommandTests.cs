@@ -127,6 +127,18 @@ public sealed class JsonCommandTests : IDisposable
     });
 
     [Fact]
+    public void A_rollback_that_would_round_a_number_is_refused() => _stored.Run(async () =>
+    {
+        await StartAsync(level: 2);
+        await DeployAsync<NarrowCommand>(_hosts);
+        await (await DeployAsync<WideCommand>(_hosts))[0].ExecuteAsync(new WideCommand.Deposit(0, 16_777_217), Retries);
+        await RestartAsync<NarrowCommand>(_hosts[2]);
+        await World.DelayAsync(20);
+        Assert.False(_hosts[2].Node.CheckReadiness().IsReady);
+        Assert.Contains(_hosts[2].Log.Lines, static line => line.Text.Contains("Single in this release and Double in the other", StringComparison.Ordinal));
+    });
+
+    [Fact]
     public void A_leader_keeps_out_a_command_whose_sender_has_not_checked_it() => _stored.Run(async () =>
     {
         await StartAsync(level: 0, count: 4);
@@ -355,6 +367,22 @@ public sealed class JsonCommandTests : IDisposable
         public sealed record Deposit(int Amount) : OtherCommand;
 
         public sealed record Audit : OtherCommand;
+    }
+
+    [DerivedTypeShape(typeof(Deposit), Tag = 0)]
+    private abstract record NarrowCommand : IAmount
+    {
+        public long GetChange() => (long)((Deposit)this).Bonus;
+
+        public sealed record Deposit(int Amount, float Bonus = 0) : NarrowCommand;
+    }
+
+    [DerivedTypeShape(typeof(Deposit), Tag = 0)]
+    private abstract record WideCommand : IAmount
+    {
+        public long GetChange() => (long)((Deposit)this).Bonus;
+
+        public sealed record Deposit(int Amount, double Bonus = 0) : WideCommand;
     }
 
     private sealed class OldState
