@@ -1,4 +1,5 @@
 using Mosaik.Functions;
+using Mosaik.Primitives;
 using Mosaik.Streams;
 using Mosaik.Tests.Networking;
 
@@ -42,6 +43,19 @@ public sealed class SubscriptionLimitTests : IDisposable
         await _cluster.UntilAsync(() => refused.Exists(static consumer => consumer.IsOnline), 5, "a free place is used");
 
         static NetworkOptions WithoutKey(NetworkOptions options) => options with { Key = null };
+    });
+
+    [Fact, Slow]
+    public void Many_consumers_with_their_own_backoff_give_up_a_dead_producer_together() => _cluster.Run(async () =>
+    {
+        var streams = new StreamsOptions { Backoff = static () => new ExponentialBackoff { MaxElapsed = TimeSpan.FromSeconds(5) } };
+        Network gateway = await _cluster.StartAsync(), collector = await _cluster.StartAsync(options => options with { Streams = streams });
+        var (_, consumers) = Open(gateway, collector, count: 200);
+        await _cluster.UntilAsync(() => consumers.TrueForAll(static consumer => consumer.IsOnline), 10, "the subscriptions");
+        await _cluster.PowerOffAsync(gateway);
+
+        // The idle timeout of 30 s is followed by one attempt, which can wait and connect for 10 s each.
+        await _cluster.UntilAsync(() => consumers.TrueForAll(static consumer => consumer.Producers.Count == 0), 65, "all channels terminate");
     });
 
     private static (List<Producer<int>> Producers, List<Consumer<int>> Consumers) Open(Network gateway, Network collector, int count) => (

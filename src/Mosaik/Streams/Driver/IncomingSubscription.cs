@@ -214,6 +214,13 @@ internal sealed partial class IncomingSubscription<T> : IAsyncDisposable
         }
     }
 
+    private bool HasCustomBackoff => (_consumer.Options.Backoff ?? _context.Options.Backoff) is not null;
+
+    // An application's backoff counts failed attempts, so its attempts must not queue behind others without a limit.
+    private async ValueTask WaitForTurnAsync(Completion<bool> turn) => _ = await (HasCustomBackoff
+        ? Deadline.RunAsync(_context.TimeProvider, _context.Options.ConnectTimeout, "Connecting", ProducerId, turn.WaitAsync, _stop.Token)
+        : turn.WaitAsync(_stop.Token)).ConfigureAwait(false);
+
     private async Task<(SubscriptionEndReason End, CloseCode? Code, bool Healthy)> AttemptAsync()
     {
         Link? link = null;
@@ -224,9 +231,9 @@ internal sealed partial class IncomingSubscription<T> : IAsyncDisposable
         _reachedLimit = null;
         try
         {
-            var turn = new Completion(_context.Scheduler);
-            if (!isBroadcast && !_context.Limits.Dials.TryAdmit(ProducerId, this, () => turn.TrySetResult()))
-                await turn.WaitAsync(_stop.Token).ConfigureAwait(false);
+            var turn = new Completion<bool>(_context.Scheduler);
+            if (!isBroadcast && !_context.Limits.Dials.TryAdmit(ProducerId, this, () => turn.TrySetResult(true)))
+                await WaitForTurnAsync(turn).ConfigureAwait(false);
             slot = _context.Limits.TryAcquire(ProducerId, isInbound: false, isBroadcast, out var limit);
             if (slot is null)
             {
@@ -277,8 +284,7 @@ internal sealed partial class IncomingSubscription<T> : IAsyncDisposable
             RecordUndecodableEvent();
             return (SubscriptionEndReason.Refused, CloseCode.ProtocolViolation, IsHealthy());
         }
-        catch (MosaikTimeoutException) when (link is null && (isBroadcast || (_consumer.Options.Backoff ?? _context.Options.Backoff) is null)
-            && _context.IsSilent(ProducerId))
+        catch (MosaikTimeoutException) when (link is null && (isBroadcast || !HasCustomBackoff) && _context.IsSilent(ProducerId))
         {
             return (SubscriptionEndReason.Silent, Code: null, Healthy: false);
         }
