@@ -139,23 +139,54 @@ public sealed partial class PlacementTests : IDisposable
         Assert.Equal([0, 1, 2], Voters.Split(' ').Select(static number => (number[0] - '0') / 2));
     });
 
-    [Theory, InlineData(true), InlineData(false)]
-    public void An_import_moves_the_leader_only_if_its_disk_is_slow(bool isDiskSlow) => _world.Run(async () =>
+    // Only real QUIC reports the round trip of a saturated link, which starts the leader's survey.
+    [Fact]
+    public void An_import_that_saturates_the_links_does_not_move_the_leader()
     {
-        _world.Transports.Links.Default = new() { Bandwidth = 625_000, MinLatency = TimeSpan.FromMilliseconds(3), MaxLatency = TimeSpan.FromMilliseconds(3) };
-        await StartAsync([0, 1, 2]);
+        using var cluster = new QuicCluster(seed: 1);
+        cluster.SetRoundTrip(0.0005);
+        cluster.Wire.Links.Default = cluster.Wire.Links.Default with { Bandwidth = 900_000 };
+        cluster.Run(async () =>
+        {
+            List<Network> nodes = [];
+            for (var i = 0; i < 3; i++)
+                nodes.Add(await cluster.StartAsync(static options => options with { Replicas = 3 }));
+            var pages = nodes.ConvertAll(static node => node.Collections.Table<int, byte[]>("pages"));
+            await pages[0].SetAsync(0, []);
+            await cluster.DelayAsync(22);
+            var importer = nodes.FindIndex(static node => GetStatus(node).IsLeader);
+            var (term, end) = (GetStatus(nodes[importer]).Term, cluster.Now + 100);
+            await Task.WhenAll(Enumerable.Range(0, 16).Select(async key =>
+            {
+                while (cluster.Now < end)
+                    await pages[importer].SetAsync(key, new byte[16_000]);
+            }));
+            Assert.Equal(term, GetStatus(nodes[importer]).Term);
+        });
+
+        static RaftStatus GetStatus(Network node) => node.Groups.Drivers.Single().Status.Current.Core;
+    }
+
+    [Theory, InlineData(true, 30, 90), InlineData(false, 300, 450)]
+    public void An_import_keeps_a_slow_leader_only_for_a_limited_time(bool isDiskSlow, int minSeconds, int maxSeconds) => _world.Run(async () =>
+    {
+        await StartAsync([0, 1, 2], hasDisks: isDiskSlow);
         var pages = _replicas.ConvertAll(static replica => replica.Node.Collections.Table<int, byte[]>("pages"));
         await pages[0].SetAsync(0, []);
         var importer = _replicas.FindIndex(replica => FindPages(replica).IsLeader);
-        var term = FindPages(_replicas[importer]).Term;
-        _replicas[importer].IsDiskSlow = () => isDiskSlow;
-        var end = _world.Now + TimeSpan.FromSeconds(90);
-        await Task.WhenAll(Enumerable.Range(0, 8).Select(async key =>
+        var (term, start) = (FindPages(_replicas[importer]).Term, _world.Now);
+        if (isDiskSlow)
+            _replicas[importer].IsDiskSlow = static () => true;
+        else
+            SetRoundTrip(importer, [0, 1, 2], milliseconds: 140);
+        while ((_world.Now - start).TotalSeconds <= maxSeconds && FindPages(_replicas[importer]).Term == term)
         {
-            while (_world.Now < end && FindPages(_replicas[importer]).Term == term)
-                await pages[importer].SetAsync(key, new byte[16_000]);
-        }));
-        Assert.Equal(isDiskSlow, FindPages(_replicas[importer]).Term != term);
+            var pause = _world.DelayAsync(0.2);
+            await pages[importer].SetAsync(0, new byte[120_000]);
+            await pause;
+        }
+
+        Assert.InRange((_world.Now - start).TotalSeconds, minSeconds, maxSeconds);
 
         static RaftStatus FindPages(Replica replica) => replica.Node.Groups.Drivers.Single(driver => driver != replica.Group.Driver).Status.Current.Core;
     });

@@ -21,12 +21,16 @@ internal sealed class PlacementReview(RaftSettings settings, StepContext step, B
     private static readonly TimeSpan InheritanceWindow = TimeSpan.FromSeconds(20), InheritanceDelay = TimeSpan.FromSeconds(5);
     private static readonly TimeSpan InheritedSlownessHold = TimeSpan.FromMinutes(30);
 
+    // A backlog hides a distant leader too, so it excuses the round trips only for a while. The gap exceeds the time between two surveys.
+    private static readonly TimeSpan MaxBacklogTime = TimeSpan.FromMinutes(5), MaxBacklogGap = TimeSpan.FromMinutes(2);
+
     private int _remainingRounds; // 0 between surveys
     private (PlacementStep Step, TimeSpan Since)? _pending;
     private (PlacementStep? Wish, TimeSpan Until)? _rest;
     private TimeSpan _holdUntil;
     private ulong _previousCommit;
     private long _bytesBeforeTransfer; // the appended bytes when the pending transfer was first chosen
+    private (TimeSpan Since, TimeSpan LastSeenAt)? _backlog;
 
     // Soon after the election, so that a successor continues the moves of its predecessor.
     public TimeSpan DueAt { get; private set; } = step.Now + ProbeInterval;
@@ -43,7 +47,13 @@ internal sealed class PlacementReview(RaftSettings settings, StepContext step, B
     public PlacementStep? Run(VoterSet voterSet, ulong commitIndex, long appendedBytes, Func<PeerId, TimeSpan?> estimateRoundTrip, bool mayMove)
     {
         var slowTime = _pending is (PlacementStep.Transfer, var since) ? step.Now - since : TimeSpan.Zero;
-        var isBacklogged = slowTime >= IdleInterval && appendedBytes - _bytesBeforeTransfer >= BacklogBytesPerSecond * slowTime.TotalSeconds;
+        var isBacklogged = false;
+        if (slowTime >= IdleInterval && appendedBytes - _bytesBeforeTransfer >= BacklogBytesPerSecond * slowTime.TotalSeconds)
+        {
+            var startedAt = _backlog is { } backlog && step.Now - backlog.LastSeenAt < MaxBacklogGap ? backlog.Since : step.Now;
+            (_backlog, isBacklogged) = ((startedAt, step.Now), step.Now - startedAt < MaxBacklogTime);
+        }
+
         if (slowTime == TimeSpan.Zero)
             _bytesBeforeTransfer = appendedBytes;
         PlacementStep? next = null;
