@@ -18,6 +18,12 @@ internal sealed partial class QuicEndpointCore
     private static readonly TimeSpan MinResetInterval = TimeSpan.FromMilliseconds(20);
 
     /// <summary>
+    /// The resets that each idle timeout exempts from <see cref="MinResetInterval"/>, one per probe packet, and their maximum. After a one-way
+    /// partition, peers still have these connections and probe them all at once.
+    /// </summary>
+    private const int ExtraResetsPerTimeout = 2, MaxExtraResets = 8192;
+
+    /// <summary>
     /// The maximum burst of Version Negotiation packets, enforced by a token bucket that regains one token per
     /// <see cref="NegotiationInterval"/>. The limit is needed because half of all random datagrams parse as an unknown QUIC version, and
     /// replying costs far more than receiving.
@@ -28,6 +34,7 @@ internal sealed partial class QuicEndpointCore
 
     private readonly Queue<(PathAddress Path, byte[] Bytes)> _replies = new();
     private TimeSpan? _lastResetAt;
+    private int _extraResets;
     private TimeSpan _negotiationBucketFullAt; // the token bucket's only state: taking a token delays this time by one interval
 
     /// <summary>Queues a datagram of another protocol that shares the UDP socket, or drops it if the queue is full.</summary>
@@ -52,12 +59,16 @@ internal sealed partial class QuicEndpointCore
         // Make the reset shorter than the datagram that triggered it, so that two endpoints cannot exchange resets indefinitely (RFC 9000
         // §10.3.3).
         var length = Math.Min(triggerLength - 1, MaxStatelessResetLength);
+        var isEarly = now - _lastResetAt < MinResetInterval;
         if (length < StatelessResetToken.MinDatagramLength || _replies.Count >= MaxQueuedReplies
-            || (_lastResetAt is { } last && now - last < MinResetInterval))
+            || (isEarly && _extraResets == 0))
         {
             return false;
         }
-        _lastResetAt = now;
+        if (isEarly)
+            _extraResets--;
+        else
+            _lastResetAt = now;
         var reset = new byte[length];
         _random.Fill(reset.AsSpan(0, length - StatelessResetToken.Length));
         reset[0] = (byte)((reset[0] & 0x3f) | PacketHeader.FixedBit); // the top bits 01 imitate a short header

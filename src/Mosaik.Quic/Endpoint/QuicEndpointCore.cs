@@ -311,6 +311,8 @@ internal sealed partial class QuicEndpointCore : IConnectionOwner
 
     private void Remove(QuicConnectionCore connection)
     {
+        if (connection.CloseInfo?.Kind == QuicCloseKind.IdleTimeout)
+            _extraResets = Math.Min(_extraResets + ExtraResetsPerTimeout, MaxExtraResets);
         connection.Bookkeeping.IsRegistered = false;
         _timers.SetDeadline(connection, deadline: null);
         _connectionsByNumber.Remove(connection.Id);

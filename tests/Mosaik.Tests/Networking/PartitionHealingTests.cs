@@ -14,8 +14,8 @@ public sealed class PartitionHealingTests
     [Theory, Slow]
     [InlineData("isolated", 2.5, new[] { 4.3, 8.1, 17.6, 32.4, 100.2, 310.5, 599.7 })]
     [InlineData("separated", 2.5, new[] { 7.2, 28.5, 170.3, 599.4 })]
-    [InlineData("deaf", 2.5, new[] { 12.7, 130.1 })]
-    [InlineData("mute", 2.5, new[] { 21.2, 420.6 })]
+    [InlineData("deaf", 2.5, new[] { 12.7, 130.1, 31.2 })]
+    [InlineData("mute", 2.5, new[] { 21.2, 420.6, 31.2, 58.4 })]
     [InlineData("separated", 10, new[] { 7500.5 })]
     public void Every_subsystem_works_soon_after_a_partition(string kind, double limit, double[] durations)
     {
@@ -39,6 +39,42 @@ public sealed class PartitionHealingTests
                 var summary = $"{kind} for {seconds} s: " + string.Join(", ", times.Select(static time => $"{time.Key} {time.Value:F2}"));
                 TestContext.Current.TestOutputHelper?.WriteLine(summary);
                 Assert.True(times.Values.Max() <= limit, summary);
+            }
+        });
+    }
+
+    // The producer closes its connections after 30 s, whereas the consumer has kept receiving, and needs a stateless reset for each.
+    [Fact, Slow]
+    public void Many_streams_work_soon_after_a_partition_that_only_the_producer_has_noticed()
+    {
+        using var cluster = new QuicCluster(seed: 1);
+        cluster.Run(async () =>
+        {
+            var (sender, receiver) = (await cluster.StartAsync(), await cluster.StartAsync());
+            var sentAt = new double[20];
+            var producers = sentAt.Select((_, index) => sender.Streams.Produce<double>($"times/{index}")).ToList();
+            foreach (var index in Enumerable.Range(0, sentAt.Length))
+                _ = ReadAsync(receiver.Streams.Consume<double>($"times/{index}"), time => sentAt[index] = time);
+            await SendAsync(seconds: 10);
+            foreach (var seconds in (double[])[31.2, 40.4, 55.7])
+            {
+                cluster.Wire.Links.Block(QuicCluster.HostOf(receiver), QuicCluster.HostOf(sender));
+                await SendAsync(seconds);
+                cluster.Wire.Links.Heal();
+                var healedAt = cluster.Now;
+                await SendAsync(seconds: 2.4);
+                Assert.DoesNotContain(sentAt, time => time < healedAt);
+                await SendAsync(seconds: 5);
+            }
+
+            async Task SendAsync(double seconds)
+            {
+                var end = cluster.Now + seconds;
+                while (cluster.Now < end)
+                {
+                    producers.ForEach(producer => producer.TrySend(cluster.Now));
+                    await cluster.DelayAsync(0.1);
+                }
             }
         });
     }
