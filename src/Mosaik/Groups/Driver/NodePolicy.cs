@@ -15,6 +15,9 @@ internal sealed record NodePolicy
     /// <summary>The node's <c>StrictnessLevel</c>. A check that only suspects a mistake warns, unless this level includes the check.</summary>
     public int StrictnessLevel { get; init; }
 
+    /// <summary>Whether the node refuses a command or a snapshot of which it would skip a value.</summary>
+    public bool RefusesSkippedValues => StrictnessLevel >= UnknownPart.StrictnessLevel;
+
     /// <summary>The names of the groups and collections that the .NET host registers, or null without a host.</summary>
     public IReadOnlySet<string>? RegisteredNames { get; init; }
 

@@ -12,7 +12,7 @@ namespace Mosaik.Primitives;
 /// know a property loses nothing while the property has that value. Immutable.
 /// </summary>
 /// <remarks>
-/// A default may come from the configuration. The table is therefore a role of its own, and not a part of the schema that identifies a release.
+/// A default may come from the configuration. The table is therefore kept apart from the schema that identifies a release.
 /// </remarks>
 internal sealed class JsonDefaultTable(Layout layout)
 {

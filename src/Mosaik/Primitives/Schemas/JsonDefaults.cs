@@ -109,28 +109,20 @@ internal sealed class JsonDefaults(JsonTypeInfo type)
         };
     }
 
-    private static JsonSerializerOptions CreateLenientOptions(JsonSerializerOptions options)
-    {
-        var resolver = options.TypeInfoResolver?.WithAddedModifier(static type =>
-        {
-            foreach (var property in type.Properties)
-                property.IsRequired = false;
-        });
-        var lenient = new JsonSerializerOptions(options) { TypeInfoResolver = resolver, RespectNullableAnnotations = false, RespectRequiredConstructorParameters = false };
-        lenient.MakeReadOnly();
-        return lenient;
-    }
+    private static JsonSerializerOptions CreateLenientOptions(JsonSerializerOptions options) => ModifyProperties(options, static property => property.IsRequired = false);
 
-    private static JsonSerializerOptions CreateStoredOptions(JsonSerializerOptions options)
+    private static JsonSerializerOptions CreateStoredOptions(JsonSerializerOptions options) => ModifyProperties(options, static property =>
     {
-        var resolver = options.TypeInfoResolver?.WithAddedModifier(static type =>
-        {
-            foreach (var property in type.Properties.Where(static property => property is { Set: null, AssociatedParameter: null }))
-                property.Get = null;
-        });
-        var stored = new JsonSerializerOptions(options) { TypeInfoResolver = resolver, RespectNullableAnnotations = false };
-        stored.MakeReadOnly();
-        return stored;
+        if (property is { Set: null, AssociatedParameter: null })
+            property.Get = null;
+    });
+
+    private static JsonSerializerOptions ModifyProperties(JsonSerializerOptions options, Action<JsonPropertyInfo> modify)
+    {
+        var resolver = options.TypeInfoResolver?.WithAddedModifier(type => type.Properties.ToList().ForEach(modify));
+        var modified = new JsonSerializerOptions(options) { TypeInfoResolver = resolver, RespectNullableAnnotations = false, RespectRequiredConstructorParameters = false };
+        modified.MakeReadOnly();
+        return modified;
     }
 
     private string? Describe(JsonPropertyInfo property)

@@ -12,8 +12,6 @@ namespace Mosaik.Groups.Driver.Layouts;
 /// </summary>
 internal sealed class InitializerCheck(GroupsContext context)
 {
-    private const int StrictnessLevel = 3;
-
     private readonly ConcurrentDictionary<Type, bool> _checkedTypes = [];
 
     /// <summary>Warns once for each type. Null stands for a format other than JSON.</summary>
@@ -23,7 +21,7 @@ internal sealed class InitializerCheck(GroupsContext context)
         if (root is not { OriginatingResolver: JsonSerializerContext } || _checkedTypes.ContainsKey(root.Type))
             return;
         var property = root.GetReachableContracts().Select(JsonDefaults.FindIgnoredInitializer).FirstOrDefault(static name => name is not null);
-        if (property is not null && context.Policy.StrictnessLevel >= StrictnessLevel)
+        if (property is not null && context.Policy.StrictnessLevel >= UnknownPart.StrictnessLevel)
         {
             throw new MosaikConfigurationException(property, "has an initializer that a source-generated JSON context ignores, so a value without the property "
                 + "would read as zero or null. Replace init with set, or use a constructor parameter with a default");

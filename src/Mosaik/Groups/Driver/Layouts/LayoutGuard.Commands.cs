@@ -1,5 +1,4 @@
 using Mosaik.Groups.Protocol.Layouts;
-using Mosaik.Primitives;
 
 namespace Mosaik.Groups.Driver.Layouts;
 
@@ -19,7 +18,7 @@ internal sealed partial class LayoutGuard
     /// </summary>
     public bool MaySkipValues => (_isCatchingUp || Members.HasOtherWriters) && Foreign.MaySkip;
 
-    private bool RefusesSkippedValues => context.NodeContext.Policy.StrictnessLevel >= UnknownPart.StrictnessLevel;
+    private bool RefusesSkippedValues => context.NodeContext.Policy.RefusesSkippedValues;
 
     private ForeignCommands Foreign => _foreign is { } foreign && ReferenceEquals(foreign.Record, Record.Layout) ? foreign : _foreign = new(localLayouts, Record.Layout);
 

@@ -1,6 +1,5 @@
 using Mosaik.Discovery.Driver.Readiness;
 using Mosaik.Discovery.Protocol.Readiness;
-using Mosaik.Groups.Driver.Layouts;
 using Mosaik.Groups.Protocol.Definitions;
 using Mosaik.Groups.Protocol.Raft;
 using Mosaik.Groups.Protocol.Raft.Voting;
@@ -88,8 +87,6 @@ internal sealed class GroupReadiness(GroupsContext context, GroupInstance group)
                 TimeWithoutLeader = now - (_leaderlessSince ?? now),
             };
             var result = ReadinessRule.Evaluate(inputs, readinessContext);
-            if (inputs.Failure?.InnerException is UnknownDataException unknownData)
-                result = ComponentReadiness.NotReady($"has stopped on this node: {unknownData.Message}");
             _wasReady |= result.State == ComponentState.Ready;
             _previousResult = result;
             _bootstrappingSince = result.State == ComponentState.Bootstrapping ? _bootstrappingSince ?? now : null;

@@ -1,4 +1,5 @@
 using Mosaik.Groups.Driver.Layouts;
+using Mosaik.Groups.Protocol.Layouts;
 using Mosaik.Primitives;
 
 namespace Mosaik.Groups.Driver.States;
@@ -28,7 +29,7 @@ internal sealed class ApplicationSnapshots(Func<ISnapshotable> getMachine, Actio
 
     private GroupMemory Memory => context.NodeContext.Memory;
 
-    private bool RefusesSkippedValues => context.NodeContext.Policy.StrictnessLevel >= UnknownPart.StrictnessLevel;
+    private bool RefusesSkippedValues => context.NodeContext.Policy.RefusesSkippedValues;
 
     // Measuring pauses the group, so only a state that approaches the quota is measured in small steps, which keep its warning timely.
     private long MaxUnmeasuredGrowth => Math.Max(StateBytes > Memory.HeapLimit / 5 ? _snapshotBytes / 6 : _snapshotBytes, SmallStateBytes);

@@ -1,7 +1,7 @@
 using System.Runtime.CompilerServices;
 using System.Text.Json;
 using System.Text.Json.Serialization.Metadata;
-using Mosaik.Groups.Driver.Layouts;
+using Mosaik.Groups.Protocol.Layouts;
 using Mosaik.Groups.Protocol.Sync;
 using Mosaik.Networking;
 using Mosaik.Postcard;

@@ -1,4 +1,5 @@
 using Mosaik.Discovery.Protocol.Readiness;
+using Mosaik.Groups.Protocol.Layouts;
 using Mosaik.Groups.Protocol.Raft;
 using Mosaik.Groups.Protocol.Raft.Voting;
 using Mosaik.Primitives;
@@ -153,6 +154,7 @@ internal static class ReadinessRule
     private static ComponentReadiness EvaluateTerminated(Exception? failure) => failure switch
     {
         null => ComponentReadiness.NotReady("is closed, because the node is stopping"),
+        { InnerException: UnknownDataException unknownData } => Stopped(unknownData.Message),
         StorageException { Problem: StorageProblem.Full } => StoppedUntilRestart("its disk is full"),
         StorageException { Problem: StorageProblem.Failed } => StoppedUntilRestart("its disk has failed"),
         StorageException { Problem: StorageProblem.Damaged } => Stopped("its directory is corrupted. Restore a backup"),

@@ -1,4 +1,4 @@
-namespace Mosaik.Groups.Driver.Layouts;
+namespace Mosaik.Groups.Protocol.Layouts;
 
 /// <summary>
 /// The inner exception of a failure that stops a group because of another release's data. Its message is a clause without application
