@@ -177,6 +177,41 @@ public sealed class ClusterCommandTests : IAsyncDisposable
     }
 
     [Fact]
+    public async Task Compacting_erases_a_removed_value_from_all_disks_and_needs_all_voters()
+    {
+        List<Table<int, string>> tables = [];
+        foreach (var name in (string[])["a", "b", "c"])
+        {
+            var node = await StartAsync(name, 3, hasDisk: true, [.. _nodes.Take(1).Select(static first => first.Local.Address.ToString())]);
+            tables.Add(node.Collections.Table<int, string>("customers", LongTimeout));
+        }
+
+        await tables[0].SetAsync(1, "ann@example.com");
+        await tables[0].SetAsync(2, "bob@example.com");
+        foreach (var table in tables)
+            await table.GetAsync(2);
+        await RunAsync(0, "compacted", "cluster", "compact"); // the value is now also in snapshots
+        await tables[0].RemoveAsync(1);
+        Assert.Equal(3, CountDisksWith("ann@example.com"u8.ToArray()));
+        await RunAsync(0, """{"group":"customers","node":"c","result":"compacted"}""", "cluster", "compact", "--json");
+        Assert.Equal((0, 3), (CountDisksWith("ann@example.com"u8.ToArray()), CountDisksWith("bob@example.com"u8.ToArray())));
+
+        await _nodes[2].DisposeAsync();
+        await RunAsync(1, "a voter is missing", "cluster", "compact", "customers");
+
+        int CountDisksWith(byte[] value) => _root.GetDirectories().Count(disk => disk.GetDirectories("groups")[0]
+            .EnumerateFiles("*", SearchOption.AllDirectories).Any(file => Read(file).AsSpan().IndexOf(value) >= 0));
+
+        static byte[] Read(FileInfo file)
+        {
+            using var stream = file.Open(FileMode.Open, FileAccess.Read, FileShare.ReadWrite | FileShare.Delete);
+            using var copy = new MemoryStream();
+            stream.CopyTo(copy);
+            return copy.ToArray();
+        }
+    }
+
+    [Fact]
     public async Task An_operator_moves_a_leader_to_a_voter_and_away_from_it()
     {
         List<Group<int, Unit, int>> groups = [];

@@ -27,10 +27,10 @@ internal static class ClusterCommands
 
     public static readonly Option<bool> Yes = new("--yes", "-y") { Description = "Skips the confirmation prompt." };
 
-    public static Command Create() => new("cluster", "Verifies a running cluster, moves its leaders, and recovers it from a lost quorum, a split brain or differing states.")
+    public static Command Create() => new("cluster", "Verifies or compacts a running cluster, moves its leaders, and recovers it from a lost quorum, a split brain or differing states.")
     {
         ClusterRecoverCommand.Create(), ClusterResolveCommand.Create(), ClusterVerifyCommand.Create(), ClusterRepairCommand.Create(),
-        ClusterMoveLeaderCommand.Create(),
+        ClusterMoveLeaderCommand.Create(), ClusterCompactCommand.Create(),
     };
 
     public static Command Create(string name, string description, Func<ClusterSession, CancellationToken, Task<int>> run, Argument<string?>? group = null)

@@ -56,7 +56,9 @@ internal sealed partial class GroupDriver
 
     private async Task<string?> ReplaceStateAsync(PeerId source)
     {
-        if (source == _context.LocalId && HasSnapshots)
+        if (source == _context.LocalId && !HasSnapshots)
+            return "it has no snapshots, so it needs its whole log; correct a state machine by restarting the node, which replays the log";
+        if (source == _context.LocalId)
             return Status.Current is { IsOnline: true, Committed.IsZero: false } ? await SaveStateAsync().ConfigureAwait(false) : "this node has not caught up; try again";
         if (Status.Current.Core.IsLeader && !await StepDownAsync().ConfigureAwait(false))
             return "this node is its leader, and no other member has taken over";
