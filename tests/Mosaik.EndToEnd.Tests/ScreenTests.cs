@@ -1,6 +1,8 @@
 using Mosaik.Cli.Watching;
+using Mosaik.Monitoring.Driver;
 using Mosaik.Monitoring.Protocol.Analysis;
 using Mosaik.Monitoring.Protocol.Details;
+using Mosaik.Monitoring.Protocol.Presentation;
 using Mosaik.Monitoring.Protocol.Watching;
 using Mosaik.Primitives;
 
@@ -84,6 +86,17 @@ public sealed class ScreenTests
     {
         Assert.Contains("EVENTS", OverviewRenderer.RenderLines(Example, screen: After("e")));
         Assert.Equal((null, null), (After("q"), After("\e")));
+    }
+
+    [Fact]
+    public void Different_builds_are_named_and_keep_their_column_in_a_narrow_terminal()
+    {
+        var build = StatusSource.ShortenCommit($"0.2.0+{new string('a', 40)}");
+        var mixed = WithoutHealth with { Nodes = [Nodes[0] with { Version = build }, Nodes[1] with { Version = "0.1.0" }, Nodes[2] with { Version = build }] };
+        Assert.Equal(["The versions of Mosaik differ: 0.1.0 on web-1; 0.2.0+aaaaaaaa on web-0 and web-2."], HealthText.DescribeVersions(mixed));
+        Assert.Contains(OverviewRenderer.RenderLines(mixed, 60), static line => line.Contains("0.2.0+aaaaaaaa", StringComparison.Ordinal));
+        Assert.Contains("""{"version":"0.1.0","nodes":["web-1"]}""", OverviewJson.Format(mixed, isHealthOnly: true), StringComparison.Ordinal);
+        Assert.Equal(["The version of Mosaik is 0.1.0."], HealthText.DescribeVersions(mixed with { Nodes = [mixed.Nodes[1]] }));
     }
 
     private static ScreenState? After(string keys) => keys.Aggregate<char, ScreenState?>(new ScreenState(), static (view, key) => view?.HandleKey(new ConsoleKeyInfo(

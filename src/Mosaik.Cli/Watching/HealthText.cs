@@ -1,5 +1,6 @@
 using Mosaik.Monitoring.Protocol.Analysis;
 using Mosaik.Monitoring.Protocol.Details;
+using Mosaik.Monitoring.Protocol.Presentation;
 using Mosaik.Monitoring.Protocol.Watching;
 
 namespace Mosaik.Cli.Watching;
@@ -30,6 +31,14 @@ internal static class HealthText
 
         return parts.SelectMany(part => TextWidth.Wrap(part.Label, part.Text, width));
     }
+
+    /// <summary>Returns a sentence about the nodes' versions, or nothing if no node has reported one.</summary>
+    public static IEnumerable<string> DescribeVersions(NetworkOverview overview) => OverviewJson.GetVersions(overview) switch
+    {
+        [] => [],
+        [var nodes] => [$"The version of Mosaik is {nodes.Key}."],
+        var versions => [$"The versions of Mosaik differ: {string.Join("; ", versions.Select(static nodes => $"{nodes.Key} on {Phrases.FormatList(nodes)}"))}."],
+    };
 
     public static string FormatIndentedName(SchemaObject item) => item.IsIndex ? $"    {item.Index}" : $"  {item.Table}";
 

@@ -85,7 +85,7 @@ internal static class OverviewRenderer
         var table = new TextTable(
         [
             ("NAME", 0), ("STATE", 0), ("REACHES", 3), ("LEADS", 5), ("PATH", 2), ("RTT", 1), ("CPU %", 4),
-            .. zoneColumn, ("ID", 6), ("ADDRESS", 8), ("VERSION", 9), ("TAGS", 7),
+            .. zoneColumn, ("ID", 6), ("ADDRESS", 8), ("VERSION", OverviewJson.GetVersions(overview).Count > 1 ? 1 : 9), ("TAGS", 7),
         ]);
 
         // Nodes probe each other. REACHES shows how many of the running nodes answered a node's probes.

@@ -24,8 +24,10 @@ function renderNodes() {
     { ...createNumberColumn('Memory', 'memory'), cell: node => node.state === 'up' ? formatBytes(node.memory) : UNKNOWN },
     { title: 'Version', cell: node => node.version ?? UNKNOWN, sort: node => node.version },
   ];
+  const upNodes = cluster.nodes.filter(isNodeUp);
+  const versionCount = new Set(upNodes.map(node => node.version).filter(Boolean)).size;
   return [
-    renderCard('Members', `${cluster.nodes.filter(isNodeUp).length} of ${cluster.nodes.length} up`,
+    renderCard('Members', `${upNodes.length} of ${cluster.nodes.length} up${versionCount > 1 ? `, with ${versionCount} versions of Mosaik` : ''}`,
       renderTable({ id: 'node-list', rows: nodes, columns, details: renderNodeDetails, empty: 'No node has been found yet.' })),
     renderVoterPlacement(),
     renderConnectivity(nodes.length > 1 ? nodes : cluster.nodes),

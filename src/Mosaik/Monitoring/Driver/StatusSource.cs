@@ -35,13 +35,16 @@ internal sealed class StatusSource(
     Func<FunctionsSnapshot> readFunctions)
 {
     private static readonly string Version =
-        typeof(StatusSource).Assembly.GetCustomAttribute<AssemblyInformationalVersionAttribute>()?.InformationalVersion.Split('+')[0] ?? "";
+        ShortenCommit(typeof(StatusSource).Assembly.GetCustomAttribute<AssemblyInformationalVersionAttribute>()?.InformationalVersion ?? "");
 
     private readonly LocalNode _node = discovery.Driver.Node;
     private readonly PeerProber _prober = new(discovery, streams, peerNames);
 
     /// <inheritdoc cref="LocalNode.IsGracefulShutdown"/>
     public bool IsGracefulShutdown => _node.IsGracefulShutdown;
+
+    /// <summary>Keeps eight digits of the commit that a Release build appends to its version. They tell two builds of one version apart.</summary>
+    public static string ShortenCommit(string version) => version.Split('+') is [var number, { Length: 40 } commit] ? $"{number}+{commit[..8]}" : version;
 
     /// <summary>Returns a minimal report with only the node's name, uptime and version.</summary>
     public NodeFigures ReadMinimalReport() => new() { Peer = _node.Id, Name = _node.Name, Uptime = _node.Now, Version = Version };

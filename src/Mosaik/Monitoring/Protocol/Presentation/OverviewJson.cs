@@ -30,6 +30,7 @@ internal static class OverviewJson
             ("problems", overview.Health.Problems.Select(ToJson)),
             ("notices", overview.Health.Notices.Select(ToJson)),
             ("quotas", GetQuotas(overview).Select(ToJson)),
+            ("versions", GetVersions(overview).Select(static nodes => new (string, object?)[] { ("version", nodes.Key), ("nodes", nodes) })),
             ("nodes", details?.Nodes.Select(node => ToJson(node, overview))),
             ("streams", details?.Streams.Select(stream => ToJson(stream, overview))),
             ("functions", details?.Functions.Select(ToJson)),
@@ -45,6 +46,13 @@ internal static class OverviewJson
     /// </summary>
     public static string GetJsonValue(GroupView group, NetworkOverview overview) =>
         group.Store is { } store && overview.UserSuppliedNames.TryGetValue(store, out var name) ? $"{name}: {group.Type}" : group.Type;
+
+    /// <summary>Returns the names of the running nodes by their version of Mosaik.</summary>
+    public static List<IGrouping<string, string>> GetVersions(NetworkOverview overview) =>
+    [
+        .. overview.Nodes.Where(static node => node is { State: NodeState.Up, Version.Length: > 0 })
+            .GroupBy(static node => node.Version ?? "", static node => node.Name, StringComparer.Ordinal).OrderBy(static nodes => nodes.Key, Phrases.NaturalOrder),
+    ];
 
     public static IEnumerable<(string Node, string Resource, Usage Usage)> GetQuotas(NetworkOverview overview)
     {
