@@ -26,6 +26,13 @@ groups:
         annotations:
           summary: A deployment has not finished ({{ $labels.code }}). Run 'mosaik status' for the cause and the fix.
 
+      - alert: MosaikSchemaChanged
+        expr: max by (network) (mosaik_health_findings{code="schema-changed"}) > 0
+        labels:
+          severity: warning
+        annotations:
+          summary: A release may misread stored rows. Run 'mosaik status' for the property and the fix.
+
       - alert: MosaikAbsent
         expr: max by (network) (max_over_time(mosaik_health_level[1d])) unless max by (network) (mosaik_health_level)
         for: 2m

@@ -109,6 +109,7 @@ public sealed class TestCluster : ITestCluster
             Format = options.Format,
             IsFormatChosen = options.IsFormatChosen,
             StrictnessLevel = options.StrictnessLevel,
+            IsStrictnessChosen = options.IsStrictnessChosen,
             Allow = options.Allow,
             MemoryQuota = options.MemoryQuota,
             DiskQuota = options.DiskQuota,

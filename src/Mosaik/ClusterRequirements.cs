@@ -32,11 +32,19 @@ internal sealed class ClusterRequirements(NetworkOptions options, bool isHosted,
     };
 
     /// <summary>
-    /// Returns a finding (an item of the node's health report) if the cluster has been bootstrapped (<c>Anchor</c> is set) but its id is not
-    /// configured. The setting cannot be required, because the id exists only after the first deployment.
+    /// Returns a finding (an item of the node's health report) for each advisable setting that cannot be required. A strictness level is an
+    /// opt-in, and the cluster id exists only after the cluster has been bootstrapped (<c>Anchor</c> is set).
     /// </summary>
-    public static IEnumerable<Finding> FindMissingClusterId(Network node, string section)
+    public static IEnumerable<Finding> FindMissingSettings(Network node, string section, bool hasStrictnessLevel)
     {
+        if (!hasStrictnessLevel)
+        {
+            yield return new Finding(
+                "strictness-unset", FindingLevel.Notice, $"{section}:StrictnessLevel is not set.", "Without a level, Mosaik only warns about suspected mistakes.",
+                "A release that renames a stored property is admitted, and reads that property as empty.",
+                $"Set StrictnessLevel to {NetworkOptions.HighestStrictnessLevel} once you no longer need to roll back to an older Mosaik, or to 0 to keep only the warnings.");
+        }
+
         if (node.Groups.Context is not { ClusterId: null, Definitions.Anchor: not null } context)
             yield break;
         yield return new Finding(
@@ -58,7 +66,7 @@ internal sealed class ClusterRequirements(NetworkOptions options, bool isHosted,
         Check(hasDurableGroups);
         return options with
         {
-            ClusterIdSection = isDevelopment ? null : section,
+            ProductionSection = isDevelopment ? null : section,
             AdjustBackup = backup => options.AdjustBackup(backup with { ChecksMount = !isDevelopment, DataDirectory = options.DataDirectory, DestinationRisk = _backupRisk?.Text }),
             Policy = options.Policy with
             {

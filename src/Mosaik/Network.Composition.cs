@@ -336,8 +336,8 @@ public sealed partial class Network
         _monitor = new NetworkMonitor(
             Local, source, settings => new Watcher(Discovery, source, settings, UsesSystemSockets ? ClosedPortProbe.IsClosedAsync : null));
         _ = Local.Findings.Register(() => source.ReadFindings(_options.HungJobThreshold)); // findings are self-diagnosed health problems
-        if (_options.ClusterIdSection is { } section)
-            _ = Local.Findings.Register(() => ClusterRequirements.FindMissingClusterId(this, section));
+        if (_options.ProductionSection is { } section)
+            _ = Local.Findings.Register(() => ClusterRequirements.FindMissingSettings(this, section, _options.IsStrictnessChosen));
         var reportsHealth = _options.ReportsHealth || _options.PrometheusEndpoint is not null;
         AddIsolationReporter(reportsHealth);
         var healthExchange = reportsHealth ? new HealthExchange(Local) : null;

@@ -23,8 +23,8 @@ public sealed partial record NetworkOptions
     /// <summary>Whether the options derive from <see cref="SafeDefaults"/>, so that the node applies <see cref="ClusterRequirements"/>.</summary>
     internal bool HasSafeDefaults { get; init; }
 
-    /// <summary>The configuration section in which a missing <see cref="ClusterId"/> is a finding, or null if the id is optional.</summary>
-    internal string? ClusterIdSection { get; init; }
+    /// <summary>The configuration section of a production node with the safe defaults, whose missing settings are findings. Null for other nodes.</summary>
+    internal string? ProductionSection { get; init; }
 
     /// <summary>The directory in which the node records its address for the CLI, or null.</summary>
     internal string? AddressDirectory { get; init; }

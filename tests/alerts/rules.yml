@@ -26,6 +26,18 @@ tests:
       - { expr: *firing, eval_time: 20m, exp_samples: [{ labels: '{alertname="MosaikDegraded"}', value: 1 }] }
       - { expr: *firing, eval_time: 21m, exp_samples: [] }
 
+  - name: A changed type alerts at once, although its finding is a notice
+    interval: 1m
+    input_series:
+      - series: mosaik_health_findings{network="n", instance="a", code="schema-changed", level="notice"}
+        values: 0 1 1 0
+      - series: mosaik_health_findings{network="n", instance="a", code="strictness-unset", level="notice"}
+        values: 1+0x3
+    promql_expr_test:
+      - { expr: *firing, eval_time: 0m, exp_samples: [] }
+      - { expr: *firing, eval_time: 1m, exp_samples: [{ labels: '{alertname="MosaikSchemaChanged"}', value: 1 }] }
+      - { expr: *firing, eval_time: 3m, exp_samples: [] }
+
   - name: A rolling update alerts only if it does not finish
     interval: 1m
     input_series:

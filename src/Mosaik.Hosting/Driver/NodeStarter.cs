@@ -186,6 +186,7 @@ internal sealed class NodeStarter(IServiceProvider provider, NodeRegistration re
             Reach = settings.Reach,
             Allow = settings.Allow,
             StrictnessLevel = settings.StrictnessLevel ?? DefaultNode?.GetConfiguredOptions().StrictnessLevel ?? 0,
+            IsStrictnessChosen = settings.StrictnessLevel is not null || DefaultNode?.GetConfiguredOptions().IsStrictnessChosen == true,
             Mdns = settings.Mdns,
             DhtNodes = settings.DhtNodes,
             RelayToken = settings.RelayToken,
