@@ -3,7 +3,7 @@ namespace Mosaik.Architecture.Tests;
 /// <summary>Excluding a released test hides a break, unless the upgrade steps tell users about it.</summary>
 public sealed class CorrectedResultTests
 {
-    private const string Results = "tests/compat/corrected-results.txt", Page = "docs/compatibility.md";
+    private const string Results = "tests/compat/corrected-results.txt", Page = "docs/upgrading.md";
 
     private static readonly string[] Exemptions = ["no step: a message", "no step: timing", "no step: a refused call now succeeds"];
 
