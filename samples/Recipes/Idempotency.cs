@@ -15,7 +15,8 @@ internal static class Idempotency
 {
     public static WebApplication Build(WebApplicationBuilder builder)
     {
-        builder.AddMosaikCluster("payments").UseReadYourWrites().AddTable<Guid, Receipt>("receipts").AddWorkQueue<Receipt>("transfers");
+        builder.AddMosaikCluster("payments", static options => options with { StrictnessLevel = 3 })
+            .UseReadYourWrites().AddTable<Guid, Receipt>("receipts").AddWorkQueue<Receipt>("transfers");
         var app = builder.Build();
         app.MapPost("/payments", PayAsync);
         return app;

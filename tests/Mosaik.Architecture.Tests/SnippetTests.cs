@@ -51,6 +51,29 @@ public sealed partial class SnippetTests
         }
     }
 
+    /// <summary>Readers copy these programs, so none of them may lack the protection that the templates have.</summary>
+    [Fact]
+    public void Every_hosted_example_and_every_sample_sets_the_level_of_the_templates()
+    {
+        var level = StrictnessSetting().Match(File.ReadAllText(Repository.PathOf("src", "Mosaik.Templates", "templates", "mosaik-node", "Program.cs"))).Groups["level"].Value;
+        Assert.NotEmpty(level);
+        SourceText.AssertNone(
+            from document in SourceText.Files
+            where document is "README.md" || (document.StartsWith("docs/", StringComparison.Ordinal) && document.EndsWith(".md", StringComparison.Ordinal))
+            where !File.ReadLines(Repository.PathOf(document)).First().StartsWith("# Tutorial:", StringComparison.Ordinal) // the shop has the template's settings
+            from snippet in Snippets(Repository.PathOf(document))
+            where (snippet.Code.Contains("AddMosaikCluster(", StringComparison.Ordinal) || StrictnessSetting().IsMatch(snippet.Code)) && !SetsLevel(snippet.Code)
+            select $"{document}:{snippet.Line}");
+        SourceText.AssertNone(
+            from file in SourceText.Files
+            where file.Split('/') is ["samples", _, _, ..] && Path.GetExtension(file) is ".cs" or ".json"
+            group file by file.Split('/')[1] into sample
+            where !sample.Any(file => SetsLevel(File.ReadAllText(Repository.PathOf(file))))
+            select sample.Key);
+
+        bool SetsLevel(string text) => StrictnessSetting().Match(text).Groups["level"].Value == level;
+    }
+
     [Theory]
     [InlineData("OrderBook"), InlineData("QuickStart")]
     public void Released_samples_compile(string sample)
@@ -149,6 +172,9 @@ public sealed partial class SnippetTests
             }
         }
     }
+
+    [GeneratedRegex(@"StrictnessLevel("":| =) (?<level>\d+)", RegexOptions.ExplicitCapture)]
+    private static partial Regex StrictnessSetting();
 
     [GeneratedRegex("^\\s*```(csharp|cs)\\s*$")]
     private static partial Regex Fence();
