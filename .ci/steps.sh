@@ -38,6 +38,7 @@ long_step all-workloads      background  code    clone,analyzers,released-builds
 long_step workload-noise     background  code    clone,released-builds    'eng/compat workloads --all --candidate 61998491 61998491'
 long_step mutants            background  code    clone,mutant-build       eng/mutation/run
 long_step soak               background  code    clone,checked-build      eng/soak
+long_step soak-processes     soak        code    clone,release            eng/scenarios/soak
 long_step fleet              background  code    clone,checked-build      eng/fleet
 long_step large-cases        background  code    clone,analyzers          large_cases
 long_step native             build       code    clone,restore            'nice eng/platforms/native-aot'
