@@ -288,6 +288,7 @@ public sealed partial class Network
             SharedName = _options.SharesStatus ? Local.Name : null,
             ClusterId = _options.ClusterId is { } cluster ? Guid.Parse(cluster) : null,
             VoteHandoverTimeout = _options.ShutdownTimeout * VoteHandoverFraction, // how long a stopping voter waits to be replaced
+            QuorumHoldTime = _options.QuorumHoldTime,
             DefaultSafety = _options.Replicas is { } replicas ? Safety.Majority(replicas) : Safety.Available,
             Meter = MosaikDiagnostics.GetMeter(_options.MeterFactory),
         };

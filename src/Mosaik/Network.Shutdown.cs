@@ -1,5 +1,6 @@
 using Mosaik.Discovery.Driver;
 using Mosaik.Networking.Driver;
+using Mosaik.Primitives;
 using Mosaik.Waiting;
 
 namespace Mosaik;
@@ -13,6 +14,21 @@ public sealed partial class Network
     private const double VoteHandoverFraction = 0.5; // hand over the Raft votes; each group measures this from the start of its handover
     private const double DepartureFraction = 0.8; // drain the queues, and notify the peers
     private const double DisposalFraction = 0.95; // dispose the subsystems; the rest of the time is for the transport
+
+    /// <summary>Hands over the votes, and stays for up to <see cref="NetworkOptions.QuorumHoldTime"/> while a quorum needs them.</summary>
+    /// <param name="timeout">The time for the final writes, and for waiting for a standby.</param>
+    /// <param name="mayHold">Whether the application has started. A release that fails must not delay its own rollback.</param>
+    internal async Task HoldQuorumAsync(TimeSpan timeout, bool mayHold = true)
+    {
+        if (_groups is not { } groups)
+            return;
+        timeout = TimeMath.Max(timeout, groups.Context.VoteHandoverTimeout);
+        var holdTime = mayHold && CheckReadiness() is { IsReady: true } or { IsOutageShared: true } ? _options.QuorumHoldTime : null;
+        using (var deadline = new Deadline(_options.TimeProvider, timeout, "Final writes", cancellationToken: _abort.Token))
+            await WaitOrAbandonAsync(RunStep("groups", () => new(groups.BeforeLeaving())), deadline.Token).ConfigureAwait(false);
+        var handover = RunStep("groups", () => new(Task.WhenAll(groups.Drivers.Select(driver => driver.HandOverVoteAsync(timeout, holdTime)))));
+        await WaitOrAbandonAsync(handover, _abort.Token).ConfigureAwait(false);
+    }
 
     private void Fail(string component, Exception cause)
     {
@@ -48,6 +64,10 @@ public sealed partial class Network
         // Running calls may need every other subsystem, so they finish first, within the DrainTimeout of their handlers.
         if (isGraceful && _functions?.Subsystem.Server is { } functions && functions.BeginLeaving())
             await WaitOrAbandonAsync(RunStep("function calls", () => functions.DrainAsync(_abort.Token)), _abort.Token).ConfigureAwait(false);
+
+        // The hold precedes the timed phases, because the node must still accept the connections of a returning voter.
+        if (isGraceful && _options.QuorumHoldTime is not null)
+            await HoldQuorumAsync(TimeSpan.Zero).ConfigureAwait(false);
 
         var startedAt = _options.TimeProvider.GetTimestamp();
         if (isGraceful && _streams is { } streams && streams.MustLinger())

@@ -207,6 +207,14 @@ public sealed partial record NetworkOptions
     /// </summary>
     public TimeSpan ShutdownTimeout { get; init; } = TimeSpan.FromSeconds(5);
 
+    /// <summary>
+    /// How long a stopping node keeps voting while a group would lose its quorum without it, as in a rolling update while another replica
+    /// is down. The time is added to <see cref="ShutdownTimeout"/>, and a group's own <c>QuorumHoldTime</c> overrides it. A node does not
+    /// wait if it is not ready, if all replicas stop, or in a group with fewer than three voters. Disposing a group or collection before
+    /// the node leaves that group without this wait. If null (the default), the node does not wait.
+    /// </summary>
+    public TimeSpan? QuorumHoldTime { get; init; }
+
     /// <summary>The clock for all of the node's timestamps and timers. The default is the system clock.</summary>
     public TimeProvider TimeProvider { get; init; } = TimeProvider.System;
 
@@ -435,6 +443,8 @@ public sealed partial record NetworkOptions
             throw CreateOptionException(nameof(OnlineTimeout), "must not be negative");
         if (ShutdownTimeout <= TimeSpan.Zero)
             throw CreateOptionException(nameof(ShutdownTimeout), "must be longer than zero");
+        if (QuorumHoldTime <= TimeSpan.Zero)
+            throw CreateOptionException(nameof(QuorumHoldTime), "must be longer than zero, or not be set");
         if (BusyPolling < TimeSpan.Zero || BusyPolling > QuicOptions.LongestBusyPolling)
             throw CreateOptionException(nameof(BusyPolling), $"must be between zero and {QuicOptions.LongestBusyPolling.TotalSeconds} s");
         if (!Enum.IsDefined(CongestionControl))

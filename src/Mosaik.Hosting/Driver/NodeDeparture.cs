@@ -8,7 +8,7 @@ namespace Mosaik.Hosting.Driver;
 /// <summary>
 /// Makes a node leave its network after all other hosted services have stopped, but no later than shortly before the host's shutdown
 /// timeout. A process supervisor may kill the process when that timeout expires. If the node had not left by then, its peers would have to
-/// wait for failure detection.
+/// wait for failure detection. Only a <c>QuorumHoldTime</c> lets the departure outlast that timeout.
 /// </summary>
 /// <remarks>This service is registered first, so the host stops it last.</remarks>
 internal sealed class NodeDeparture(IServiceProvider provider, NodeStarter starter) : IHostedLifecycleService, IDisposable
@@ -34,6 +34,7 @@ internal sealed class NodeDeparture(IServiceProvider provider, NodeStarter start
 
     public Task StartingAsync(CancellationToken cancellationToken)
     {
+        starter.IsHostStarting = true;
         if (provider.GetService<IHostApplicationLifetime>() is not { } lifetime)
             return Task.CompletedTask;
         _stoppingRegistration = lifetime.ApplicationStopping.Register(() =>
@@ -48,7 +49,11 @@ internal sealed class NodeDeparture(IServiceProvider provider, NodeStarter start
 
     public Task StartAsync(CancellationToken cancellationToken) => Task.CompletedTask;
 
-    public Task StartedAsync(CancellationToken cancellationToken) => Task.CompletedTask;
+    public Task StartedAsync(CancellationToken cancellationToken)
+    {
+        starter.IsHostStarting = false;
+        return Task.CompletedTask;
+    }
 
     public Task StoppingAsync(CancellationToken cancellationToken)
     {

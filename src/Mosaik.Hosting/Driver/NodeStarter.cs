@@ -43,6 +43,9 @@ internal sealed class NodeStarter(IServiceProvider provider, NodeRegistration re
     /// <summary>The Development defaults of <c>AddMosaikCluster</c>, or null if they do not apply.</summary>
     public DevelopmentNode? Development { get; private set; }
 
+    /// <summary>Whether the host has begun to start, and has not finished. It stays true if the start fails.</summary>
+    public bool IsHostStarting { get; set; }
+
     public Safety DefaultSafety => Network.Groups.DefaultSafety;
 
     public DatumFormat DefaultFormat => Network.Groups.Context.DefaultFormat;
@@ -89,9 +92,17 @@ internal sealed class NodeStarter(IServiceProvider provider, NodeRegistration re
         if (!startTask.IsCompletedSuccessfully)
             return;
         var network = await startTask.ConfigureAwait(false);
-        await using var abort = abortToken.Register(network.Abort).ConfigureAwait(false);
+        var (holdsQuorum, startedAt) = (Options?.QuorumHoldTime is not null, network.TimeProvider.GetTimestamp());
+        await using var abort = abortToken.Register(() =>
+        {
+            // The token also expires with the host's shutdown timeout, which must not end a hold. An earlier cancellation is the caller's.
+            if (!(holdsQuorum && network.TimeProvider.GetElapsedTime(startedAt) >= handoverTimeout))
+                network.Abort();
+        }).ConfigureAwait(false);
         var hasDefaultTimeout = Settings.ShutdownTimeout is null && Options?.ShutdownTimeout == new NetworkOptions().ShutdownTimeout;
-        if (handoverTimeout > TimeSpan.Zero && hasDefaultTimeout)
+        if (holdsQuorum)
+            await network.HoldQuorumAsync(hasDefaultTimeout ? handoverTimeout.GetValueOrDefault() : default, mayHold: !IsHostStarting).ConfigureAwait(false);
+        else if (handoverTimeout > TimeSpan.Zero && hasDefaultTimeout)
             await network.Groups.HandOverVotesAsync(handoverTimeout.Value).ConfigureAwait(false);
         await network.DisposeAsync().ConfigureAwait(false);
     }
@@ -207,6 +218,7 @@ internal sealed class NodeStarter(IServiceProvider provider, NodeRegistration re
             BackupInterval = settings.BackupInterval ?? options.BackupInterval,
             BackupRetention = settings.BackupRetention ?? options.BackupRetention,
             ShutdownTimeout = settings.ShutdownTimeout ?? options.ShutdownTimeout,
+            QuorumHoldTime = settings.QuorumHoldTime,
             CongestionControl = settings.CongestionControl ?? options.CongestionControl,
             MaxDatagramSize = settings.MaxDatagramSize ?? options.MaxDatagramSize,
         };

@@ -17,7 +17,7 @@ internal sealed class NodeSettings(SettingsSection section)
         "Relays", "RelayToken", "RelayOnly", "ClusterId", "MemoryQuota", "DiskQuota",
         "Backup", "RestoreFrom", "BackupRetention", "BackupInterval", "BackupKey", "PreviousBackupKey",
         "PortMapping", "PortGuessing", "Tags", "ShutdownTimeout", "ElectionTimeout", "MaxDatagramSize", "CongestionControl", "DataDirectory", "Name",
-        "Groups", "Collections", "Locks", "Networks", "Allow", "StrictnessLevel", "PrometheusEndpoint",
+        "Groups", "Collections", "Locks", "Networks", "Allow", "StrictnessLevel", "PrometheusEndpoint", "QuorumHoldTime",
     ];
 
     /// <summary>
@@ -151,6 +151,12 @@ internal sealed class NodeSettings(SettingsSection section)
     /// <c>500ms</c>, <c>00:00:05</c>, or a number of seconds. Default: 5 s.
     /// </summary>
     public TimeSpan? ShutdownTimeout { get; } = section.GetValue(nameof(ShutdownTimeout), static text => (TimeSpan?)DurationText.Parse(text), null);
+
+    /// <summary>
+    /// How long a stopping replica keeps voting while a group would lose its quorum without it, such as <c>10m</c>. The host's shutdown
+    /// timeout does not limit it, so the supervisor's grace period must cover both. Default: the replica does not wait.
+    /// </summary>
+    public TimeSpan? QuorumHoldTime { get; } = section.GetValue(nameof(QuorumHoldTime), static text => (TimeSpan?)DurationText.Parse(text), null);
 
     /// <summary>How long a leader may be silent before it is replaced: more than 500 ms, and at most 30 s. Default: 1 s.</summary>
     public TimeSpan? ElectionTimeout { get; } = section.GetValue(nameof(ElectionTimeout), static text => (TimeSpan?)DurationText.Parse(text), null);

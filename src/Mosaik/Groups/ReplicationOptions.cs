@@ -74,7 +74,8 @@ public record ReplicationOptions
 
     /// <summary>
     /// How long a voter delays its shutdown when no standby member can replace it and the remaining members would lose their quorum. The
-    /// delay is also limited by the node's shutdown timeout. If null (the default), the voter does not delay its shutdown for this reason.
+    /// delay is also limited by the node's shutdown timeout, unless <see cref="NetworkOptions.QuorumHoldTime"/> is set. If null (the default),
+    /// that setting of the node applies.
     /// </summary>
     public TimeSpan? QuorumHoldTime { get; init; }
 

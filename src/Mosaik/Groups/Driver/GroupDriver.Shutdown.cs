@@ -1,5 +1,7 @@
+using Microsoft.Extensions.Logging;
 using Mosaik.Groups.Driver.Reporting;
 using Mosaik.Groups.Protocol.Raft.Leaving;
+using Mosaik.Groups.Protocol.Raft.Voting;
 using Mosaik.Networking.Driver;
 using Mosaik.Primitives;
 using Mosaik.Waiting;
@@ -9,6 +11,7 @@ namespace Mosaik.Groups.Driver;
 // Leaves the group, or stops it after a failure. A graceful leave has four phases, each with a timeout:
 // 1. Drain: reject new calls, and let the calls in flight complete.
 // 2. Hand over the vote: wait until a standby (a member that could vote, but is not in the voter set) has replaced this voter.
+//    If the whole node stops and has a QuorumHoldTime, a voter that the quorum needs stays beyond this phase's timeout.
 // 3. Transfer leadership.
 // 4. Depart: notify the other members, and close the bonds (connections) to them.
 // The group's event loop then stops. Last, Terminate completes all remaining waits with an exception. Terminate also runs after a failure.
@@ -21,7 +24,10 @@ internal sealed partial class GroupDriver
     // During this final part of the vote handover's timeout, the leader shrinks the voter set if no standby is available.
     private static readonly TimeSpan UrgentHandoverPeriod = TimeSpan.FromSeconds(3);
 
-    private static readonly TimeSpan StepDownTimeout = TimeSpan.FromSeconds(1);
+    // A voter learns that the quorum needs it only when the bond to a crashed voter has timed out.
+    private static readonly TimeSpan MinTimeoutBeforeHold = TimeSpan.FromSeconds(20);
+
+    private static readonly TimeSpan StepDownTimeout = TimeSpan.FromSeconds(1), StepDownRetryDelay = TimeSpan.FromSeconds(5);
 
     /// <summary>
     /// Leaves the group. The group id must already have been removed from the local peer entry. Later calls wait for the same operation.
@@ -36,10 +42,11 @@ internal sealed partial class GroupDriver
 
     /// <summary>Drains the calls and hands over the vote (phases 1 and 2). Later calls wait for the same operation.</summary>
     /// <param name="timeout">The maximum time to wait for a standby voter.</param>
-    public Task HandOverVoteAsync(TimeSpan timeout)
+    /// <param name="holdTime">The maximum time to stay while the quorum needs this vote, or null for no longer than the timeout.</param>
+    public Task HandOverVoteAsync(TimeSpan timeout, TimeSpan? holdTime = null)
     {
         BackupPort?.IsStopping = true; // all replicas may be stopping, so the backup cannot be left to the next leader
-        return _shutdown.BeginVoteHandover(() => DrainAndHandOverVoteAsync(timeout));
+        return _shutdown.BeginVoteHandover(() => DrainAndHandOverVoteAsync(timeout, holdTime));
     }
 
     /// <summary>Transfers leadership and stays in the group. Returns whether this node is not the leader afterwards.</summary>
@@ -82,11 +89,17 @@ internal sealed partial class GroupDriver
         await _publisher.WhenStoppedAsync().ConfigureAwait(false);
     }
 
-    private async Task DrainAndHandOverVoteAsync(TimeSpan timeout)
+    private async Task DrainAndHandOverVoteAsync(TimeSpan timeout, TimeSpan? holdTime)
     {
+        if (holdTime is not null)
+            timeout = TimeMath.Max(timeout, MinTimeoutBeforeHold);
+
         // QuorumHoldTime limits how long a voter delays its shutdown so that the other members keep their quorum.
-        if (_context.Options.QuorumHoldTime is { } holdTime)
-            timeout = TimeMath.Min(holdTime, timeout);
+        if (_context.Options.QuorumHoldTime is { } groupHoldTime)
+            holdTime = holdTime is null ? null : groupHoldTime;
+        if ((_context.Options.QuorumHoldTime ?? holdTime) is { } maxTimeout)
+            timeout = TimeMath.Min(maxTimeout, timeout);
+        var startedAt = _context.Now;
         var nodeStopped = _context.NodeContext.Termination;
         var urgentPeriod = TimeMath.Min(timeout / 4, UrgentHandoverPeriod); // leaves most of a short timeout for finding a standby
         var standbyTimeout = timeout - urgentPeriod;
@@ -97,15 +110,59 @@ internal sealed partial class GroupDriver
             return;
         try
         {
-            await _loop.PostAsync(() => _core.BeginLeaving(_context.Now, _effects.Current)).ConfigureAwait(false);
-            await WaitForVoteHandoverAsync(standbyDeadline.Token, deadline.Token).ConfigureAwait(false);
+            await _loop.PostAsync(() => _core.BeginLeaving(_context.Now, _effects.Current, offersHold: holdTime is not null)).ConfigureAwait(false);
+
+            // The hold time includes the urgent period, which follows the hold.
+            var hasHeld = holdTime is { } limit && await TryHoldQuorumAsync(limit, startedAt - urgentPeriod, standbyDeadline.Token).ConfigureAwait(false);
+            timeout = hasHeld ? TimeMath.Max(timeout, _context.Now - startedAt + urgentPeriod) : timeout;
+            using var extendedDeadline = hasHeld
+                ? new Deadline(_context.TimeProvider, startedAt + timeout - _context.Now, "Replacing a voter", cancellationToken: nodeStopped)
+                : null;
+            await WaitForVoteHandoverAsync(standbyDeadline.Token, (extendedDeadline ?? deadline).Token).ConfigureAwait(false);
         }
         catch (Exception error) when (error is OperationCanceledException or MosaikException)
         {
             var hasTimedOut = error is OperationCanceledException && !nodeStopped.IsCancellationRequested;
-            if (hasTimedOut && _context.RequiresQuorum && Status.Current.IsVoter)
+            if (hasTimedOut && _context.RequiresQuorum && Status.Current is { IsVoter: true, Core.HoldsQuorum: false })
                 GroupsLog.VoteNotHandedOver(_context.Logger, GroupId, timeout);
             await _loop.PostAsync(() => _core.FinishLeaving(_context.Now, _effects.Current)).ConfigureAwait(false);
+        }
+
+        // Without the setting, this is also how a cluster stops whose replicas get their signals a moment apart.
+        var level = _context.NodeContext.QuorumHoldTime is null ? LogLevel.Information : LogLevel.Warning;
+        if (Status.Current.Core is { IsLastOfQuorum: true } status)
+            GroupsLog.LeavesWithoutQuorum(_context.Logger, level, GroupId, VoterRecord.DescribeMissing(status.VoterRecords));
+    }
+
+    /// <summary>Stays while the quorum needs this vote. Returns false if the release or the standby timeout comes before that need.</summary>
+    private async Task<bool> TryHoldQuorumAsync(TimeSpan holdTime, TimeSpan countedFrom, CancellationToken standbyTimeoutToken)
+    {
+        await TryWaitAsync(static s => s.Core.HoldsQuorum || s.Core.Departure == DeparturePhase.Final, standbyTimeoutToken).ConfigureAwait(false);
+        if (Status.Current.Core is not { HoldsQuorum: true } status)
+            return false;
+        GroupsLog.HoldsQuorum(_context.Logger, GroupId, holdTime, VoterRecord.DescribeMissing(status.VoterRecords));
+        var nodeStopped = _context.NodeContext.Termination;
+        while (Status.Current.Core.HoldsQuorum && _context.Now - countedFrom < holdTime && !nodeStopped.IsCancellationRequested)
+        {
+            using var round = new Deadline(
+                _context.TimeProvider, TimeMath.Min(holdTime - (_context.Now - countedFrom), StepDownRetryDelay), "Holding a quorum", cancellationToken: nodeStopped);
+            if (Status.Current.IsLeader) // this node rejects calls, so it cannot do a leader's work, such as expiring rows
+                await StepDownAsync().ConfigureAwait(false);
+            await TryWaitAsync(static s => !s.Core.HoldsQuorum, round.Token).ConfigureAwait(false);
+        }
+
+        return true;
+    }
+
+    private async Task TryWaitAsync(Func<GroupStatus, bool> condition, CancellationToken timeoutToken)
+    {
+        try
+        {
+            await Status.WaitAsync(condition, timeoutToken).ConfigureAwait(false);
+        }
+        catch (OperationCanceledException)
+        {
+            // The caller reads the status.
         }
     }
 

@@ -71,6 +71,9 @@ internal sealed class GroupsContext(NetworkDiscovery discovery, ILogger logger) 
     /// <summary>How long a leaving voter waits for a standby member to replace it.</summary>
     public TimeSpan VoteHandoverTimeout { get; init; }
 
+    /// <inheritdoc cref="NetworkOptions.QuorumHoldTime"/>
+    public TimeSpan? QuorumHoldTime { get; init; }
+
     /// <inheritdoc cref="NetworkOptions.Format"/>
     public DatumFormat DefaultFormat { get; init; } = DatumFormat.Postcard;
 

@@ -194,6 +194,17 @@ internal static partial class GroupsLog
         "Stop replicas only when their replacements are ready, or raise ShutdownTimeout.")]
     public static partial void VoteNotHandedOver(ILogger logger, GroupId group, TimeSpan time);
 
+    // Missing is empty or starts with "; missing: ".
+    [LoggerMessage(9495, LogLevel.Information,
+        "Group {Group:N}: this voter delays its shutdown for up to {Time} (QuorumHoldTime), because the other voters have no quorum without it. " +
+        "It leaves when another voter has returned or replaced it, or when all replicas stop{Missing}.")]
+    public static partial void HoldsQuorum(ILogger logger, GroupId group, TimeSpan time, string missing);
+
+    [LoggerMessage(EventId = 9496, Message =
+        "Group {Group:N}: this voter leaves, although the other voters have no quorum without it. Writes fail until a voter returns. " +
+        "With the node's QuorumHoldTime, a ready replica waits that long for a missing voter{Missing}.")]
+    public static partial void LeavesWithoutQuorum(ILogger logger, LogLevel level, GroupId group, string missing);
+
     [LoggerMessage(4044, LogLevel.Warning,
         "Group {Group:N}: Apply has been running for {Time} on a {Command} ({Count} commands in this batch), which "
         + "stalls the group on this node. Apply must not block on I/O. It must never wait for a call to its own "

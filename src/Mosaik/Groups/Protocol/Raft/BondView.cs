@@ -89,6 +89,9 @@ internal sealed class BondView(long number, GroupMember member, bool supportsExt
     /// <summary>Whether the leaving peer has reported that its shutdown timeout is about to expire.</summary>
     public bool IsDepartureUrgent { get; set; }
 
+    /// <summary>Whether the leaving peer has offered to stay for as long as the quorum needs its vote.</summary>
+    public bool RequestsHold { get; set; }
+
     /// <summary>Whether the peer has told this leaving node that it may stop. The peer does not repeat that if it is elected again.</summary>
     public bool HasSentRelease { get; set; }
 

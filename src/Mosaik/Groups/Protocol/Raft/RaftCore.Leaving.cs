@@ -49,11 +49,11 @@ internal sealed partial class RaftCore
     /// Announces that this node is leaving. The driver waits, for a limited time, until <see cref="Departure"/> is final, and then calls
     /// <see cref="FinishLeaving"/> and <see cref="TransferLeadership(TimeSpan, RaftEffects)"/>.
     /// </summary>
-    public void BeginLeaving(TimeSpan now, RaftEffects effects)
+    public void BeginLeaving(TimeSpan now, RaftEffects effects, bool offersHold = false)
     {
         BeginInput(now, effects);
         EndQuiescence();
-        _departure.Announce();
+        _departure.Announce(offersHold);
         _electionTimer.IsLeaving = true;
         EndInput();
     }

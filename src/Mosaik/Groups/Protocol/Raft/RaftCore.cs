@@ -170,6 +170,8 @@ internal sealed partial class RaftCore
         VoterRecords = VoterRecords,
         TargetVoterCount = _settings.GetTargetSize(_log.Configs.Committed),
         Departure = Departure,
+        HoldsQuorum = _departure.HoldsQuorum,
+        IsLastOfQuorum = _departure.IsLastOfQuorum,
         AreAllVotersDurable = AreAllVotersDurable,
         QuorumStatus = _quorum.QuorumStatus,
         HasPeerWithLog = _log.Last.Index.IsZero && _bonds.AnyHasLog,

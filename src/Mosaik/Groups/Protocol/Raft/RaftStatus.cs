@@ -67,6 +67,12 @@ internal readonly record struct RaftStatus
     /// <summary>How far this node has progressed in leaving the group gracefully.</summary>
     public DeparturePhase Departure { get; init; }
 
+    /// <inheritdoc cref="DepartureTracker.HoldsQuorum"/>
+    public bool HoldsQuorum { get; init; }
+
+    /// <inheritdoc cref="DepartureTracker.IsLastOfQuorum"/>
+    public bool IsLastOfQuorum { get; init; }
+
     /// <summary>Whether all voters are known to have a disk.</summary>
     public bool AreAllVotersDurable { get; init; }
 

@@ -55,7 +55,7 @@ internal sealed class VoteHandover(
             return false; // a standby may be among the members that this leader is still dialing
         if (HasStandby(voterSet) || departure.Selection.FindVoterToDrop(voterSet) is not null)
             return false;
-        if (voterSet.Members.Count(other => other != member && IsAvailableForQuorum(other)) >= configs.QuorumSize)
+        if (voterSet.Members.Count(other => other != member && IsAvailableForQuorum(other) && !IsCatchingUp(other)) >= configs.QuorumSize)
             return true;
 
         // Without this member, too few voters are known to be available. If this member has no disk, or the voters with disks are no quorum,
@@ -85,6 +85,10 @@ internal sealed class VoteHandover(
     // crashed voter can stay open for several seconds.
     private bool IsAvailableForQuorum(GroupMember member) => departure.GetPhase(member) is DeparturePhase.None or DeparturePhase.Announced
         && (member == settings.Member || progress.GetLastResponseTime(member) >= _leaveRequest?.At);
+
+    // A voter that has just returned responds long before it can acknowledge a write. Only a member that holds the quorum has time to wait.
+    private bool IsCatchingUp(GroupMember member) =>
+        departure.IsHoldRequested && member != settings.Member && !(progress.GetMatchIndex(member) >= _leaveRequest?.Committed);
 
     // An unresponsive standby is still worth waiting for: it may only be paused, and releasing a voter cannot be undone.
     private bool HasStandby(VoterSet voterSet)

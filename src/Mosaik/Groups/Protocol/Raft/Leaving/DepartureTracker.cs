@@ -20,6 +20,8 @@ internal sealed class DepartureTracker(RaftSettings settings, StepContext step, 
 {
     private TimeSpan? _graceDeadline;
     private bool _isUrgent;
+    private bool _requestsHold;
+    private bool _wasLastOfQuorum;
 
     /// <summary>The policy for choosing voters. It takes leaving members into account.</summary>
     public VoterSelection Selection => field ??= new VoterSelection(settings, bonds, configs, knownMembers, this);
@@ -52,11 +54,27 @@ internal sealed class DepartureTracker(RaftSettings settings, StepContext step, 
     }
 
     /// <summary>
-    /// Whether leaving voters should stay longer to preserve the quorum (<see cref="RaftSettings.PreservesQuorumOnShutdown"/>). This
-    /// applies only while the voter set can accept writes (not <c>IsBelowMajority</c>), and at least one voter or standby is not leaving.
+    /// Whether leaving voters should stay longer to preserve the quorum (<see cref="RaftSettings.PreservesQuorumOnShutdown"/> or
+    /// <see cref="IsHoldRequested"/>). This applies only while the voter set can accept writes (not <c>IsBelowMajority</c>), and at least
+    /// one voter or standby is not leaving.
     /// </summary>
-    public bool ShouldPreserveQuorum => settings.PreservesQuorumOnShutdown && !configs.IsBelowMajority
-        && (Phase == DeparturePhase.None || bonds.Any(static bond => bond.IsStayingVoterOrStandby));
+    public bool ShouldPreserveQuorum => (settings.PreservesQuorumOnShutdown || IsHoldRequested) && !configs.IsBelowMajority && IsAnyMemberStaying;
+
+    /// <summary>Whether this node or a waiting member has offered to stay for as long as the quorum needs its vote.</summary>
+    public bool IsHoldRequested => (_requestsHold && Phase == DeparturePhase.Announced)
+        || bonds.Any(static bond => bond is { Departure: DeparturePhase.Announced, RequestsHold: true });
+
+    /// <summary>Whether this node is leaving, and the members that stay have no quorum without its vote.</summary>
+    public bool IsLastOfQuorum => Phase != DeparturePhase.None && configs.Current is { } voterSet && voterSet.Contains(settings.Member)
+        && IsAnyMemberStaying && CountConnectedNonFinalVoters(voterSet) + (Phase == DeparturePhase.Final ? 1 : 0) == configs.QuorumSize;
+
+    /// <summary>
+    /// Whether this node stays for the quorum. The hold outlasts the return of a missing voter, because only the leader knows when that
+    /// voter has caught up.
+    /// </summary>
+    public bool HoldsQuorum => _requestsHold && _wasLastOfQuorum && Phase == DeparturePhase.Announced && ShouldPreserveQuorum;
+
+    private bool IsAnyMemberStaying => Phase == DeparturePhase.None || bonds.Any(static bond => bond.IsStayingVoterOrStandby);
 
     // Long enough for the leader to respond, and for announcements from members that are leaving at the same time to arrive.
     private TimeSpan GracePeriod => settings.HeartbeatInterval / 2;
@@ -72,7 +90,12 @@ internal sealed class DepartureTracker(RaftSettings settings, StepContext step, 
     /// <summary>Whether a member is in the current voter set or in the last committed one.</summary>
     public bool HasVote(GroupMember member) => configs.Current?.Contains(member) == true || configs.Committed?.Contains(member) == true;
 
-    public void Announce() => AdvanceTo(DeparturePhase.Announced);
+    public void Announce(bool offersHold)
+    {
+        // A set of one or two voters needs every vote, so no voter could return and end the hold.
+        _requestsHold = offersHold && configs.Current is { } voterSet && settings.GetTargetSize(voterSet) > 2;
+        AdvanceTo(DeparturePhase.Announced);
+    }
 
     /// <summary>
     /// Announces that this node's shutdown timeout is about to expire, so that the leader no longer postpones a reduction of the voter set.
@@ -106,16 +129,17 @@ internal sealed class DepartureTracker(RaftSettings settings, StepContext step, 
     public void SendPhase(BondView bond)
     {
         if (Phase != DeparturePhase.None && bond.AnnouncesDeparture) // false if the peer does not support Leaving messages
-            step.Send(bond, RaftFrames.EncodeLeaving(Phase == DeparturePhase.Final ? LeavingStep.Final : LeavingStep.Announced, _isUrgent));
+            step.Send(bond, RaftFrames.EncodeLeaving(Phase == DeparturePhase.Final ? LeavingStep.Final : LeavingStep.Announced, _isUrgent, _requestsHold));
     }
 
     /// <summary>Handles a Leaving message. Returns false if it is malformed.</summary>
     public bool TryReceive(BondView bond, ReadOnlySpan<byte> message)
     {
-        // The bytes are the message kind, a LeavingStep and an optional urgent flag.
+        // The bytes are the message kind, a LeavingStep and an optional byte: 1 for urgent, or 2 for a hold.
         if (!bond.AnnouncesDeparture || message.Length < 2 || message[1] > (byte)LeavingStep.Released)
             return false;
         bond.IsDepartureUrgent |= message.Length > 2 && message[2] == 1;
+        bond.RequestsHold |= message.Length > 2 && message[2] == 2;
         switch ((LeavingStep)message[1])
         {
             case LeavingStep.Announced when bond.Departure == DeparturePhase.None:
@@ -140,6 +164,7 @@ internal sealed class DepartureTracker(RaftSettings settings, StepContext step, 
     {
         if (Phase != DeparturePhase.Announced)
             return;
+        _wasLastOfQuorum |= IsLastOfQuorum;
         var voterSet = configs.Current;
         var leaderBond = leader is { } leaderMember ? bonds.Find(leaderMember) : null;
 

@@ -158,8 +158,8 @@ internal static class RaftFrames
     public static SharedFrame EncodeWake() => Encode(RaftMessageKind.Wake, []);
 
     // A step of a member's graceful shutdown. It is urgent if the member's shutdown timeout is about to expire.
-    public static SharedFrame EncodeLeaving(LeavingStep step, bool isUrgent = false) =>
-        Encode(RaftMessageKind.Leaving, isUrgent ? [(byte)step, 1] : [(byte)step]);
+    public static SharedFrame EncodeLeaving(LeavingStep step, bool isUrgent = false, bool requestsHold = false) =>
+        Encode(RaftMessageKind.Leaving, isUrgent ? [(byte)step, 1] : requestsHold ? [(byte)step, 2] : [(byte)step]);
 
     public static SharedFrame Encode(RaftMessageKind kind, ReadOnlySpan<byte> body)
     {
