@@ -12,7 +12,7 @@ internal sealed class BackupWorld : NodeWorld
 {
     public const string MainUrl = "s3://main", OtherUrl = "s3://other";
 
-    private const int Port = 7001, GroupFailedEvent = 4003;
+    private const int Port = 7001, GroupFailedEvent = 4003, RestoredEvent = 9202;
 
     private readonly Func<BackupWorld, Task> _script;
     private readonly List<BackupPod> _running = [];
@@ -52,6 +52,9 @@ internal sealed class BackupWorld : NodeWorld
 
     /// <summary>The ids of the events that any pod has logged.</summary>
     public HashSet<int> Events { get; } = [];
+
+    /// <summary>The nodes that have logged a completed download, once for each group.</summary>
+    public List<string> Restorers { get; } = [];
 
     public Task PassAsync(double seconds) => DelayAsync(TimeSpan.FromSeconds(seconds));
 
@@ -186,7 +189,12 @@ internal sealed class BackupWorld : NodeWorld
             Fail(invariant, $"{detail}. {Describe()}");
     }
 
-    public override void OnEvent(string node, int id) => Events.Add(_lastEvent = id);
+    public override void OnEvent(string node, int id)
+    {
+        Events.Add(_lastEvent = id);
+        if (id == RestoredEvent)
+            Restorers.Add(node);
+    }
 
     public override void OnError(string node, string message, Exception? exception)
     {

@@ -33,10 +33,10 @@ internal sealed class EpochWriter(GroupBackup group, BackupReader reader)
         var index = await reader.ReadIndexAsync(group.GroupDirectory, stopToken).ConfigureAwait(false);
         if (index.CanStartEpoch(history, group.IsStateless))
         {
-            var restoreDigest = group.NodeBackup.Settings.RestoreFrom?.Digest ?? UniqueId.Zero;
+            var restoreDigest = group.RestoreSource ?? UniqueId.Zero;
             var record = new EpochRecord(history, group.UnixTimeMs, group.Name, group.Context.Definition.Description, restoreDigest)
             {
-                AwaitsCommit = group.NodeBackup.Committer.Digest is not null && !group.IsStateless, // terms must never repeat
+                AwaitsCommit = group.CommitDigest is not null && !group.IsStateless, // terms must never repeat
             };
             if (record.AwaitsCommit) // an epoch that starts after the commit cannot belong to a lost attempt
                 record = record with { MustBeListed = await group.NodeBackup.Committer.ReadCommitAsync(reader, record, stopToken).ConfigureAwait(false) is null };
@@ -93,7 +93,7 @@ internal sealed class EpochWriter(GroupBackup group, BackupReader reader)
             throw new BackupException(BackupProblem.Unreachable, "this node does not know its cluster id yet");
         if (owner is null)
         {
-            var newOwner = new BackupOwner(UniqueId.Random(node.Random), network, group.UnixTimeMs, ids) { RestoreDigest = group.NodeBackup.Committer.Digest };
+            var newOwner = new BackupOwner(UniqueId.Random(node.Random), network, group.UnixTimeMs, ids) { RestoreDigest = group.CommitDigest };
             if (!await _metadataClient.SupportsConditionalWritesAsync(stopToken).ConfigureAwait(false))
             {
                 throw new BackupException(BackupProblem.Mismatch,

@@ -65,6 +65,13 @@ internal sealed class GroupBackup : IGroupBackup
 
     public bool IsStopping { get; set; }
 
+    public bool MayStartEmpty => Restore.MayStartEmpty;
+
+    public UniqueId? RestoreSource { get => NodeBackup.RestoreSource ?? field; set; }
+
+    /// <summary>The <see cref="RestoreSource"/>, or null if repeating that restore discards nothing. See <see cref="RestoreCommitter.Digest"/>.</summary>
+    public UniqueId? CommitDigest => RestoreSource == NodeBackup.Settings.Backup?.Digest ? null : RestoreSource;
+
     public bool IsLoading => Restore.IsLoading;
 
     public bool IsRollingBack => Rollback.IsActive;

@@ -51,6 +51,9 @@ internal sealed class GroupRestore(GroupBackup groupBackup, RestorePlanner plann
     /// <summary>Whether the group can be restored or may start empty.</summary>
     public bool HasPlan => _decision is not { ShouldRestore: false };
 
+    /// <inheritdoc cref="IGroupBackup.MayStartEmpty"/>
+    public bool MayStartEmpty => _decision is null;
+
     /// <summary>Describes what this member's restore is doing, or returns null if none is running. Thread-safe.</summary>
     public string? DescribeProgress(RaftStatus status, int peerCount)
     {

@@ -5,6 +5,7 @@ using Mosaik.Groups.Driver;
 using Mosaik.Groups.Driver.Ports;
 using Mosaik.Networking;
 using Mosaik.Networking.Driver;
+using Mosaik.Primitives;
 using Mosaik.Storage.Driver;
 using Mosaik.Waiting;
 
@@ -43,6 +44,8 @@ internal sealed class NodeBackup : INodeBackup
 
     /// <summary>The store that backups go to (the <c>Backup</c> setting), or null. Uploads use the reader's <c>Client</c>.</summary>
     public BackupReader? Destination { get; }
+
+    public UniqueId? RestoreSource => Settings.RestoreFrom?.Digest;
 
     /// <summary>The store to restore from (the <c>RestoreFrom</c> setting), or null. It is only read.</summary>
     public BackupReader? Source { get; }
@@ -128,7 +131,7 @@ internal sealed class NodeBackup : INodeBackup
             .Concat(BackupFindings.CreateForClosedGroups(_closedGroups?.MissingGroups ?? [], _closedGroups?.Error));
         return BackupFindings.Create(
             GetStatus(drivers).Groups,
-            blockedGroups: drivers.Select(static driver => (GetName(driver), FindBlockedReason(driver))),
+            blockedGroups: drivers.Select(driver => (GetName(driver), FindBlockedReason(driver))),
             deviatingGroups: drivers.Select(driver => (GetName(driver), FindDeviationReason(driver)))).Concat(nodeFindings).Concat(Restores.GetFindings());
     }
 
@@ -147,8 +150,13 @@ internal sealed class NodeBackup : INodeBackup
     }
 
     /// <summary>Returns why a group can neither be restored nor start empty, or null.</summary>
-    private static string? FindBlockedReason(GroupDriver driver) =>
-        driver.Status.Current.Core is { AwaitsBackup: true, Leader: null } ? driver.Backup?.Restore.BlockedReason : driver.Backup?.Restore.DownloadError;
+    private string? FindBlockedReason(GroupDriver driver)
+    {
+        if (driver.Status.Current.Core is not { AwaitsBackup: true, Leader: null } status)
+            return driver.Backup?.Restore.DownloadError;
+        var reason = driver.Backup?.Restore.BlockedReason;
+        return Source is null && reason != status.BootstrapBlocker ? null : reason; // another replica restores the group
+    }
 
     /// <summary>Returns why a group's state differs from the state that <c>RestoreFrom</c> requests, or null.</summary>
     private string? FindDeviationReason(GroupDriver driver)

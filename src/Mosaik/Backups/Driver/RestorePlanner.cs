@@ -33,10 +33,8 @@ internal sealed class RestorePlanner(GroupBackup groupBackup)
         {
             if (HasGroupData(index) || IsAnotherCluster(owner))
             {
-                var prefix = BackupNames.GetIndexPrefix(groupBackup.GroupDirectory);
-                var alternative = IsAnotherCluster(owner) ? "choose an empty destination" : $"delete the objects below {prefix}";
                 throw CreateMismatchException("Mosaik:Backup holds a backup that this cluster has not restored; "
-                    + $"if the cluster that wrote it is running, connect this node to it; otherwise set Mosaik:RestoreFrom to that URL, or {alternative} to start empty");
+                    + "if the cluster that wrote it is running, connect this node to it; otherwise set Mosaik:RestoreFrom to that URL, or choose an empty destination to start empty");
             }
 
             await _nameSearch.ThrowIfDefinitionChangedAsync(destination, stopToken).ConfigureAwait(false);

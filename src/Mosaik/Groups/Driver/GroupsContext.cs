@@ -71,6 +71,9 @@ internal sealed class GroupsContext(NetworkDiscovery discovery, ILogger logger) 
     /// <summary>How long a leaving voter waits for a standby member to replace it.</summary>
     public TimeSpan VoteHandoverTimeout { get; init; }
 
+    /// <summary>The digest of <c>RestoreFrom</c> that other members are told, or null.</summary>
+    public UniqueId? RestoreSource => Options.SharesRestoreSource ? BackupPort?.RestoreSource : null;
+
     /// <inheritdoc cref="NetworkOptions.QuorumHoldTime"/>
     public TimeSpan? QuorumHoldTime { get; init; }
 

@@ -148,7 +148,7 @@ internal sealed class LocalMemberManager(
     {
         // A restoring member stays listed as a voter, so that the other voters wait for it instead of starting a second restore.
         if (!MustRestart && !IsRestoring)
-            _definitions.Announce(core, isStored: Journal is not null);
+            _definitions.Announce(core, isStored: Journal is not null, mayRestore: context.NodeContext.RestoreSource is not null && backup is { MayStartEmpty: false });
         return _lifecycle.EndStep(core.Status with { History = Gate?.Claim.History, Conflict = Gate?.Conflict }, core.IsUnloaded, Bootstrap);
     }
 

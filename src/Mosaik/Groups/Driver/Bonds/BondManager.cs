@@ -325,6 +325,8 @@ internal sealed partial class BondManager
         capabilities |= BondExtension.AnswersLagProbes;
         if (_context.RequiresQuorum)
             capabilities |= BondExtension.SupportsBootstrapQuorum | BondExtension.ReportsLatency;
+        if (_context.RequiresQuorum && _context.NodeContext.Options.SharesRestoreSource)
+            capabilities |= BondExtension.NamesRestoreSource;
         if (_context.ClockSampler is not null)
             capabilities |= BondExtension.ReportsClock;
         return FilterExtension(new BondExtension(capabilities, _role, _context.Incarnation)
@@ -333,6 +335,7 @@ internal sealed partial class BondManager
             Profile = _observer.Profile, // the settings from which the leader chooses voters, such as the zone
             Layouts = CreateLocalLayoutClaim(), // the schemas of the group's serialized types
             History = _observer.History,
+            RestoreSource = _context.RequiresQuorum ? _context.NodeContext.RestoreSource : null,
         });
     }
 

@@ -2,6 +2,7 @@ using Mosaik.Discovery;
 using Mosaik.Discovery.Protocol.Readiness;
 using Mosaik.Groups.Driver.Bonds;
 using Mosaik.Groups.Driver.Ports;
+using Mosaik.Groups.Protocol.Bonds;
 using Mosaik.Groups.Protocol.Bootstrap;
 using Mosaik.Groups.Protocol.Definitions;
 using Mosaik.Groups.Protocol.Histories;
@@ -98,8 +99,16 @@ internal sealed class BootstrapDriver(GroupContext context, DefinitionDriver def
     {
         var members = bonds.All.ToArray();
         var voters = members.Where(bond => bond.Extension?.Role == GroupRole.Voter && context.Safety.AllowsVoter(bond.PeerId));
+        var extensions = voters.Where(_ => context.NodeContext.Options.SharesRestoreSource).ToDictionary(static bond => bond.PeerId, static bond => bond.Extension);
+        List<PeerId> votersWithSource = [.. extensions.Keys.Where(peer => extensions[peer]?.RestoreSource is not null).Order()];
+        if (votersWithSource is [var restorer, ..])
+            backup?.RestoreSource = extensions[restorer]?.RestoreSource;
         return new ClusterView
         {
+            HasRestoreSource = context.NodeContext.RestoreSource is not null,
+            VotersWithRestoreSource = votersWithSource,
+            VotersWithoutRestoreSource =
+                [.. extensions.Keys.Where(peer => (extensions[peer]?.Capabilities & BondExtension.NamesRestoreSource) > 0).Except(votersWithSource).Order()],
             LocalId = context.LocalId,
             Definition = context.Definition,
             Group = definitions.Resolution,

@@ -73,7 +73,7 @@ internal sealed class DefinitionDriver(GroupContext context, OpenGroupRegistrati
     /// <summary>
     /// Updates the local peer entry after a loop iteration, if the member's state has changed.
     /// </summary>
-    public void Announce(RaftCore core, bool isStored)
+    public void Announce(RaftCore core, bool isStored, bool mayRestore)
     {
         // Tell the node that it has found its cluster. Only a voter may do so: a non-voter may be reading another service's group, which
         // does not prove that this service still has its own data.
@@ -84,6 +84,7 @@ internal sealed class DefinitionDriver(GroupContext context, OpenGroupRegistrati
         var flags = FlagIf(isBootstrapped, GroupStateFlags.Bootstrapped)
             | FlagIf(isStored && hasEntries, GroupStateFlags.Stored)
             | FlagIf(context.Statistics.IsLagging, GroupStateFlags.Lagging)
+            | FlagIf(mayRestore && !isBootstrapped && core.CanVote, GroupStateFlags.AwaitsRestore)
             | FlagIf(!context.RequiresQuorum || core.CanVote, GroupStateFlags.Voter);
         if (!hasEntries && context.Options.Follower is not null)
             flags = GroupStateFlags.None; // the guess of a reader that started first must not suspend writers with other settings

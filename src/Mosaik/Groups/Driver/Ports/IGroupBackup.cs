@@ -13,6 +13,15 @@ internal interface IGroupBackup : IAsyncDisposable
     /// <summary>Whether a graceful stop has begun. All replicas may be stopping, so this node cannot leave its writes to the next leader.</summary>
     bool IsStopping { get; set; }
 
+    /// <summary>Whether the latest lookup has found that the group may start empty.</summary>
+    bool MayStartEmpty { get; }
+
+    /// <summary>
+    /// The digest of this node's <c>RestoreFrom</c>, or else that of another voter at the time when this member had no data. Any leader
+    /// must record it in the backup, or a second loss would repeat the restore.
+    /// </summary>
+    UniqueId? RestoreSource { get; set; }
+
     /// <summary>Whether the member loads a restore point. The member is disconnected meanwhile, so no leader can change its state.</summary>
     bool IsLoading { get; }
 

@@ -67,6 +67,9 @@ internal sealed record BondExtension(ulong Capabilities, GroupRole? Role, Incarn
     /// <summary>The sender answers the probes with which a follower measures its replication lag.</summary>
     public const ulong AnswersLagProbes = 2048;
 
+    /// <summary>The sender restores no backup unless it sends a <see cref="RestoreSource"/>.</summary>
+    public const ulong NamesRestoreSource = 4096;
+
     private const uint Version = 1;
     private const uint RoleTlv = 1;
     private const uint IncarnationTlv = 2;
@@ -79,6 +82,7 @@ internal sealed record BondExtension(ulong Capabilities, GroupRole? Role, Incarn
     private const uint NameTlv = 9;
     private const uint HostTlv = 10;
     private const uint ReleaseTlv = 11;
+    private const uint RestoreSourceTlv = 12;
     private const int MaxZoneBytes = 256;
     private const int InitialTlvBytes = (2 * (16 + Groups.Incarnation.Length)) + 16 + MaxZoneBytes; // two ids, a zone and some slack
 
@@ -98,6 +102,9 @@ internal sealed record BondExtension(ulong Capabilities, GroupRole? Role, Incarn
     /// Identifies the bootstrap, restore or recovery that started the sender's log. Null in a group without a quorum, and from earlier releases.
     /// </summary>
     public HistoryClaim? History { get; init; }
+
+    /// <summary>The digest of the sender's <c>RestoreFrom</c> setting, which never changes while its process runs; null if it was not sent.</summary>
+    public UniqueId? RestoreSource { get; init; }
 
     /// <summary>An id that changes whenever the sender restarts, with or without a data directory.</summary>
     public Incarnation? ProcessInstanceId => StartId ?? Incarnation;
@@ -132,6 +139,9 @@ internal sealed record BondExtension(ulong Capabilities, GroupRole? Role, Incarn
 
         if (History is not null)
             tlvs.WriteTlv(HistoryTlv, History.Encode());
+
+        if (RestoreSource is { } source)
+            tlvs.WriteTlv(RestoreSourceTlv, source.ToByteArray());
 
         writer.WriteBytes(tlvs.Written);
         tlvs.Dispose();
@@ -225,11 +235,12 @@ internal sealed record BondExtension(ulong Capabilities, GroupRole? Role, Incarn
             this with { Profile = Profile with { Zone = Encoding.UTF8.GetString(value) } },
         ReleaseTlv when value.Length == sizeof(ulong) =>
             this with { Profile = Profile with { Release = BinaryPrimitives.ReadUInt64LittleEndian(value) } },
+        RestoreSourceTlv when value.Length == UniqueId.Length => this with { RestoreSource = UniqueId.FromRaw(value) },
         LayoutsTlv => this with { Layouts = LayoutClaim.Decode(value) },
         HistoryTlv when HistoryClaim.Decode(value) is { } claim => this with { History = claim },
 
         // The value failed its check above. An invalid name, host, release hash or start id is only ignored.
-        RoleTlv or IncarnationTlv or DesiredVotersTlv or ZoneTlv or HistoryTlv or FeatureLevelsTlv => null,
+        RoleTlv or IncarnationTlv or DesiredVotersTlv or ZoneTlv or HistoryTlv or FeatureLevelsTlv or RestoreSourceTlv => null,
         _ => this,
     };
 

@@ -93,7 +93,7 @@ internal sealed class BootstrapCore
         var needsConversion = _view.Group.ConversionSource is not null || members.Exists(static s => s.ConversionSourceEnd is not null);
         if (needsConversion)
             return DecideConversion(members);
-        if (_view.Backup is { } backup)
+        if ((FindPendingRestore(members) ?? _view.Backup) is { } backup)
             return DecideRestore(backup, members);
         if (_facts.IsOutsideCluster)
             return OutsideCluster;
@@ -224,7 +224,20 @@ internal sealed class BootstrapCore
         return [.. awaitsFormerMembers ? voters.Union(_view.FormerMembers) : voters];
     }
 
-    // Returns null if this node should restore now. The voter with the smallest id restores.
+    // A node that has nothing to restore must neither start the group empty nor advise on the backup while another voter restores it.
+    // That voter has no bonds while it downloads, so its announcement counts for as long as it is renewed.
+    private BackupLookupResult? FindPendingRestore(List<DiscoveredGroup> members)
+    {
+        if (_view is { HasRestoreSource: true, Backup: not null })
+            return null;
+        var restorer = _view.Announcements
+            .Where(a => a.Group.HasFlags(GroupStateFlags.AwaitsRestore) && members.Contains(a.Group) && a.Silence < PeerEntryRenewalTimeout)
+            .Min(static a => a.Group.Peer);
+        return restorer is null ? null : new(ShouldRestore: false, $"{restorer:N} restores it, and reports any problem in its readiness check");
+    }
+
+    // Returns null if this node should restore now. The smallest id wins, but a voter with RestoreFrom precedes those that say they lack it.
+    // A setting is fixed for the life of a process, and thus of a bond, so two connected voters never both put themselves first.
     private string? DescribeRestoreObstacle(List<DiscoveredGroup> members, bool isMigration)
     {
         var (operation, work) = isMigration ? ("migration", "converting the state") : ("restore", "downloading the backup");
@@ -233,12 +246,14 @@ internal sealed class BootstrapCore
             return $"its {operation} waits for {FormatPeers(absentVoters)}, which is {work} or cannot be reached";
         if (_view.ConnectedVoters.Count + 1 < RequiredVoters)
             return $"its {operation} starts when {RequiredVoters} replicas are connected";
-        var restorer = _view.ConnectedVoters.Append(_view.LocalId).Min();
+        var restorer = _view.HasRestoreSource
+            ? _view.ConnectedVoters.Except(_view.VotersWithoutRestoreSource).Append(_view.LocalId).Min()
+            : (_view.VotersWithRestoreSource.Count > 0 ? _view.VotersWithRestoreSource : _view.ConnectedVoters.Append(_view.LocalId)).Min();
         if (restorer == _view.LocalId)
             return DescribeBusyPeer();
         return isMigration
             ? $"{restorer:N} runs its migration, and reports any problem in its readiness check"
-            : $"{restorer:N} restores it, and needs the same Mosaik:RestoreFrom as this node";
+            : $"{restorer:N} restores it with its own Mosaik:RestoreFrom; if that replica lacks the setting or has an outdated value, restart it with the right one";
     }
 
     private string? DescribeExistingGroup()

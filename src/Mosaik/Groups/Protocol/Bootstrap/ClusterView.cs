@@ -41,6 +41,15 @@ internal sealed record ClusterView
     /// <summary>Whether to wait for or restore a backup, or null if the group may start empty.</summary>
     public BackupLookupResult? Backup { get; init; }
 
+    /// <summary>Whether this node has the setting <c>RestoreFrom</c>.</summary>
+    public bool HasRestoreSource { get; init; }
+
+    /// <summary>The connected voters whose handshake says that they have <c>RestoreFrom</c>.</summary>
+    public IReadOnlyCollection<PeerId> VotersWithRestoreSource { get; init; } = [];
+
+    /// <summary>The connected voters whose handshake says that they lack <c>RestoreFrom</c>. An earlier release is in neither list.</summary>
+    public IReadOnlyCollection<PeerId> VotersWithoutRestoreSource { get; init; } = [];
+
     /// <summary>Another group that already runs on the same replicas, or null if the node knows none.</summary>
     public AnchorGroup? Anchor { get; init; }
 

@@ -30,7 +30,8 @@ internal static class DefinitionCodec
     private const int IdPrefixBytes = 4;
     private const int ClusterIdBytes = 16;
     private const byte ConfirmedClusterFamilyKey = 0, UnconfirmedClusterFamilyKey = 1;
-    private const int AnnouncedFlagsMask = 63 | (int)(GroupStateFlags.Closed | GroupStateFlags.Lagging); // 63 covers the flags from Bootstrapped to Suspended
+    private const int AnnouncedFlagsMask = 63 // the flags from Bootstrapped to Suspended
+        | (int)(GroupStateFlags.Closed | GroupStateFlags.Lagging | GroupStateFlags.AwaitsRestore);
     private const int HasConversionSourceFlag = 64;
     private const int IsStrictFlag = 128; // Safety.Strict: the configuration lists the voters by id
     private const uint MaxVoters = 1 << 20;

@@ -41,7 +41,7 @@ internal sealed record DiscoveredGroup(GroupId Id, Safety? Safety, GroupStateFla
     public bool HasFlags(GroupStateFlags flags) => (Flags & flags) == flags;
 }
 
-/// <summary>The state of a group on the node that holds it. The values up to <see cref="Closed"/>, and <see cref="Lagging"/>, are announced to peers.</summary>
+/// <summary>The state of a group on the node that holds it. The values up to <see cref="Closed"/>, and those from <see cref="Lagging"/>, are announced to peers.</summary>
 [Flags]
 internal enum GroupStateFlags
 {
@@ -85,4 +85,7 @@ internal enum GroupStateFlags
 
     /// <summary>The holder trails the leader by so much that its current reads may fail.</summary>
     Lagging = 2048,
+
+    /// <summary>The holder has <c>RestoreFrom</c> and no data, and has not found that the group may start empty.</summary>
+    AwaitsRestore = 4096,
 }
