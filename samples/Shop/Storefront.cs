@@ -1,3 +1,4 @@
+using Microsoft.AspNetCore.HttpOverrides;
 using Microsoft.AspNetCore.SignalR;
 using Microsoft.Extensions.Caching.Hybrid;
 using Mosaik;
@@ -35,6 +36,7 @@ internal static class Storefront
 
     public static void UseStorefront(this WebApplication app)
     {
+        app.UseTrustedProxies();
         app.UseRateLimiter();
         app.MapHub<ShopHub>("/hub");
         app.MapGet("/", () => Results.Stream(typeof(ShopHub).Assembly.GetManifestResourceStream("index.html")!, "text/html")); // embedded by the project file
@@ -59,6 +61,23 @@ internal static class Storefront
         app.MapGet("/prices/{item}", (string item, HybridCache cache, CancellationToken end) =>
             cache.GetOrCreateAsync($"price/{item}", _ => ValueTask.FromResult(Random.Shared.Next(1, 1_000_000) / 100m), cancellationToken: end));
         app.MapDelete("/prices/{item}", (string item, HybridCache cache, CancellationToken end) => cache.RemoveAsync($"price/{item}", end));
+    }
+
+    /// <summary>
+    /// Behind an ingress, all connections come from the proxy, which names the customer in X-Forwarded-For. Anyone can send that header, so it
+    /// is accepted only from the address ranges in the setting TrustedProxies, such as "10.244.0.0/16,fd00::/8".
+    /// </summary>
+    private static void UseTrustedProxies(this WebApplication app)
+    {
+        var ranges = app.Configuration["TrustedProxies"]?.Split(',', StringSplitOptions.TrimEntries | StringSplitOptions.RemoveEmptyEntries) ?? [];
+        if (ranges.Length == 0)
+            return; // with empty lists, the middleware would trust every sender
+        var options = new ForwardedHeadersOptions { ForwardedHeaders = ForwardedHeaders.XForwardedFor | ForwardedHeaders.XForwardedProto };
+        options.KnownProxies.Clear();
+        options.KnownIPNetworks.Clear();
+        foreach (var range in ranges)
+            options.KnownIPNetworks.Add(System.Net.IPNetwork.Parse(range));
+        app.UseForwardedHeaders(options);
     }
 }
 
