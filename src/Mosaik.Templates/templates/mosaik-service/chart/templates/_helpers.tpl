@@ -1,0 +1,28 @@
+{{/* The pod fields that the replicas and the CLI share. They meet the "restricted" Pod Security Standard. */}}
+{{- define "pod" -}}
+securityContext: { runAsNonRoot: true, runAsUser: 1654, fsGroup: 1654, fsGroupChangePolicy: OnRootMismatch, seccompProfile: { type: RuntimeDefault } }
+serviceAccountName: {{ .Values.serviceAccountName | default "default" | quote }}
+automountServiceAccountToken: false
+enableServiceLinks: false
+imagePullSecrets: {{ toJson .Values.imagePullSecrets }}
+volumes: [ { name: tmp, emptyDir: {} } ]
+{{- end }}
+
+{{/* The container fields that the replicas and the CLI share. They end with "env", so that the caller can append variables. */}}
+{{- define "container" -}}
+image: {{ quote .Values.image }}
+securityContext: { allowPrivilegeEscalation: false, readOnlyRootFilesystem: true, capabilities: { drop: [ ALL ] } }
+envFrom: [ { secretRef: { name: {{ quote .Release.Name }} } } ]
+env:
+  - { name: Mosaik__Network, value: {{ quote .Values.network }} }
+  - { name: Mosaik__Key, valueFrom: { secretKeyRef: { name: {{ quote .Release.Name }}, key: key } } }
+  - { name: Mosaik__PreviousKey, valueFrom: { secretKeyRef: { name: {{ quote .Release.Name }}, key: previousKey, optional: true } } }
+  - { name: Mosaik__Peers, value: "dns:{{ .Release.Name }}-nodes:7001" }
+  {{- range $name, $value := merge (dict "Mosaik__ClusterId" .Values.clusterId "Mosaik__Backup" .Values.backup) .Values.env }}
+  {{- /* toJson keeps a large number from becoming 1e+06. */}}
+  {{- $text := kindIs "string" $value | ternary $value (toJson $value) }}
+  {{- if not (has $text (list "" "null")) }}
+  - { name: {{ quote $name }}, value: {{ quote $text }} }
+  {{- end }}
+  {{- end }}
+{{- end }}

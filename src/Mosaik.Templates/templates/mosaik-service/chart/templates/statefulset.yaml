@@ -1,0 +1,69 @@
+{{- if and (gt (int .Values.replicas) 0) (lt (int .Values.replicas) (int .Values.voters)) }}
+{{- fail "replicas must be 0, or at least the number of voters" }}
+{{- end }}
+apiVersion: apps/v1
+kind: StatefulSet
+metadata: { name: {{ quote .Release.Name }} }
+spec:
+  serviceName: {{ .Release.Name }}-nodes
+  replicas: {{ int .Values.replicas }}
+  podManagementPolicy: Parallel # start all replicas at once, so that they can form a quorum
+  selector: { matchLabels: { app: {{ quote .Release.Name }} } }
+  template:
+    metadata:
+      labels: { app: {{ quote .Release.Name }} }
+      annotations: { prometheus.io/scrape: "true", prometheus.io/port: "9464" }
+    spec:
+      {{- include "pod" . | nindent 6 }}
+      terminationGracePeriodSeconds: {{ add .Values.quorumHoldSeconds 45 }} # also the preStop sleep, 30 s for the host, and a margin
+      topologySpreadConstraints:
+        - maxSkew: 1
+          topologyKey: kubernetes.io/hostname
+          whenUnsatisfiable: DoNotSchedule
+          nodeTaintsPolicy: Honor # ignore workers that cannot run the pod, such as the control plane
+          labelSelector: { matchLabels: { app: {{ quote .Release.Name }} } }
+        - maxSkew: 1
+          topologyKey: topology.kubernetes.io/zone
+          whenUnsatisfiable: ScheduleAnyway
+          labelSelector: { matchLabels: { app: {{ quote .Release.Name }} } }
+      containers:
+        - name: service
+          {{- include "container" . | nindent 10 }}
+            - { name: Mosaik__Listen, value: "0.0.0.0:7001" }
+            - { name: Mosaik__Replicas, value: "{{ int .Values.voters }}" }
+            - { name: Mosaik__DataDirectory, value: /data/mosaik }
+            - { name: Mosaik__QuorumHoldTime, value: "{{ int .Values.quorumHoldSeconds }}s" }
+            - { name: Mosaik__PrometheusEndpoint, value: "0.0.0.0:9464" }
+            - { name: Mosaik__Host, valueFrom: { fieldRef: { fieldPath: spec.nodeName } } }
+            - { name: Mosaik__Zone, valueFrom: { fieldRef: { fieldPath: "metadata.labels['topology.kubernetes.io/zone']" } } }
+            {{- with .Values.restoreFrom }}
+            - { name: Mosaik__RestoreFrom, value: {{ quote . }} }
+            {{- end }}
+            {{- with .Values.trustedProxies }}
+            - { name: TrustedProxies, value: {{ join "," . | quote }} }
+            {{- end }}
+          ports:
+            - { name: http, containerPort: 8080 }
+            - { name: metrics, containerPort: 9464 }
+            - { name: mosaik, containerPort: 7001, protocol: UDP }
+          resources: {{ toJson .Values.resources }}
+          volumeMounts: [ { name: data, mountPath: /data }, { name: tmp, mountPath: /tmp } ]
+          # Kubernetes sends SIGTERM while it is still removing the pod from the Service. The sleep keeps the server accepting requests until then.
+          lifecycle: { preStop: { sleep: { seconds: 5 } } }
+          # The web server opens its port only after all hosted services have started, which the liveness probe would not wait for.
+          startupProbe: { httpGet: { path: /live, port: http }, periodSeconds: 2, failureThreshold: 150 }
+          livenessProbe: { httpGet: { path: /live, port: http }, timeoutSeconds: 5, failureThreshold: 6 }
+          readinessProbe: { httpGet: { path: /ready, port: http }, timeoutSeconds: 2, periodSeconds: 2, failureThreshold: 10 }
+  volumeClaimTemplates:
+    - metadata: { name: data }
+      spec:
+        accessModes: [ ReadWriteOncePod ]
+        resources: { requests: { storage: {{ quote .Values.storage.size }} } }
+        {{- with .Values.storage.className }}
+        storageClassName: {{ quote . }}
+        {{- end }}
+---
+apiVersion: policy/v1
+kind: PodDisruptionBudget
+metadata: { name: {{ quote .Release.Name }} }
+spec: { maxUnavailable: 1, selector: { matchLabels: { app: {{ quote .Release.Name }} } } }
