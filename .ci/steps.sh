@@ -61,6 +61,7 @@ long_step dashboard          mixed       code    clone,release            eng/sc
 long_step blazor             mixed       code    clone,release            eng/scenarios/blazor
 long_step hosts              mixed       code    clone,release            eng/scenarios/multiple-hosts
 long_step containers         mixed       tree    clone,release            eng/scenarios/containers
+long_step kubernetes         mixed       tree    clone,tools,release      kubernetes
 long_step windows            mixed       tree    clone,release            eng/platforms/windows
 long_step runtime-tests      mixed       tree    clone,checked-build,release  'env -C "$checked" eng/platforms/dotnet-versions'
 long_step arm64              mixed       code    clone,release            eng/platforms/arm64
@@ -162,6 +163,14 @@ slowest=('*.WebServiceTests.*' '*.StockServiceTests.Replicas_are_replaced_*' '*.
 slow_tests() {
     eng/lib/isolate-network env -C "$checked" dotnet test --test-modules 'artifacts/bin/*.Tests/checked/*.Tests.dll' \
         --filter-trait Category=Slow "$1" "${slowest[@]}" --ignore-exit-code 8
+}
+
+# Only this step needs the control plane, so the usual run does not install it.
+kubernetes() {
+    provide bubblewrap apt_install -o DPkg::Lock::Timeout=600 bubblewrap procps || return
+    provide Kubernetes once kubernetes micromamba create -y -q -p "$tools/kubernetes" -c conda-forge \
+        etcd kubernetes-server=1.34 kubernetes-client=1.34 kubernetes-helm=4 docker-compose || return
+    PATH=$tools/kubernetes/bin:$PATH MOSAIK_FEED=$PWD/artifacts/feed eng/scenarios/kubernetes
 }
 
 # The cases of unit tests that need minutes: a week of backups, and a member that joins a million entries.

@@ -1,0 +1,234 @@
+"""operations.py [OPERATION]...: installs the template's chart, and operates it under checked writes. See eng/scenarios/kubernetes.
+
+Most of an operation's time is spent waiting, so two teams work at once, each in its own namespace. Named operations run in one namespace.
+"""
+import json, os, re, subprocess, sys, time, traceback
+import kube
+from kube import GATEWAY, HANG_SECONDS, WORK, request, until
+from team import Team, create_bucket, require, start_store
+
+OUTSIDER = "10.77.255.1"  # a client that does not come through the ingress
+HOST_SHUTDOWN_SECONDS = 30
+results = []
+
+
+def install(team):
+    """The manual's three commands give a monitored cluster with a backup. The third command prints the cluster id."""
+    team.create_namespace()
+    team.deploy()
+    team.settle()
+    team.start_writing()
+    team.cluster_id = read_cluster_id(team)
+    rules = team.get("prometheusrule/shop")["spec"]["groups"][0]["rules"]
+    with open("docs/alerts.yaml") as alerts:
+        text = alerts.read()
+    require([(rule["alert"], rule["annotations"]["summary"]) for rule in rules] == re.findall(r"(?s)alert: (\w+).*?summary: ([^\n]+)", text), "the alerts differ")
+    monitor = team.get("podmonitor/shop")["spec"]
+    scraped = team.pods(*monitor["selector"]["matchLabels"].items())
+    require(len(scraped) == 3, "the PodMonitor does not select the replicas")
+    for pod in scraped:
+        port = next(p["containerPort"] for p in pod.container["ports"] if p["name"] == monitor["podMetricsEndpoints"][0]["port"])
+        require(until(lambda: "mosaik_health_level" in request(pod.address, "/metrics", port=port)[1]), f"{pod.name} serves no metrics")
+
+
+def read_cluster_id(team):
+    """Runs "mosaik status" in a pod until the cluster is healthy."""
+    outputs = []
+    def is_healthy():
+        outputs.append(team.pod(0).exec(["mosaik", "status"]))
+        require(outputs[-1][0] != 2, outputs[-1][1])
+        return outputs[-1][0] == 0
+    require(until(is_healthy), outputs[-1][1])
+    return re.search(r"\(Mosaik:ClusterId\) is (\S+)", outputs[-1][1])[1]
+
+
+def is_limited(team, customers, source):
+    """Returns whether orders that name these customers exceed the limit of five per minute."""
+    statuses = [request(team.pod(0).address, "/orders/none", "POST", headers={"X-Forwarded-For": f"192.0.2.{n}"}, source=source)[0] for n in customers]
+    require(set(statuses) <= {409, 429}, f"the orders were answered with {statuses}")
+    return 429 in statuses
+
+
+def upgrade(team):
+    """Helm returns when all pods are updated. The new values trust an ingress, which no other client can impersonate."""
+    require(is_limited(team, range(1, 21), GATEWAY), "X-Forwarded-For avoids the rate limit without a trusted proxy")
+    team.deploy(image="shop:2", clusterId=team.cluster_id, trustedProxies=[f"{GATEWAY}/32"])
+    require(team.images() == ["shop:2"] * 3, f"Helm returned with the images {team.images()}")
+    team.settle()
+    require(not is_limited(team, range(21, 41), GATEWAY), "the customers of the ingress share a rate limit")
+    require(is_limited(team, [41] * 20, GATEWAY), "a customer of the ingress has no rate limit")
+    require(is_limited(team, range(42, 62), OUTSIDER), "X-Forwarded-For from an untrusted client avoids the rate limit")
+
+
+def upgrade_while_down(team):
+    """Kubernetes stops pod 2 although pod 0 is down. Pod 2 keeps voting, for longer than a host usually takes to stop, until pod 0 is back."""
+    worker, needed = team.pod(0).node, team.pod(2)
+    team.drain(worker)  # the pod stays Pending, because its volume is in that worker's zone
+    require(until(lambda: team.get("pdb/shop")["status"]["disruptionsAllowed"] == 0), "the disruption budget allows a second drain")
+    team.deploy("", image="shop:3")
+    require(until(lambda: "[9495]" in needed.log.read_text() or needed.gone), "pod 2 did not log why it stays")
+    end = time.monotonic() + HOST_SHUTDOWN_SECONDS
+    while time.monotonic() < end and not needed.gone:
+        team.await_writes()
+    require(not needed.gone, "pod 2 has left, although the quorum needed it")
+    team.run(f"kubectl uncordon {worker}")
+    team.settle()
+
+
+def crashing_release(team):
+    """A release that crashes fails the upgrade, stops at its first pod, and is rolled back."""
+    good = team.values["image"]
+    team.deploy("--wait --timeout 15s", succeeds=False, image="shop:crashes")
+    require(until(lambda: (pod := team.pod(2)) and pod.restarts > 0), "the release did not crash")
+    require(team.images() == [good, good, "shop:crashes"], f"the rollout continued: {team.images()}")
+    team.run(f"helm rollback shop --wait --timeout {HANG_SECONDS}s")
+    team.values["image"] = good
+    team.settle()
+
+
+def cli(team):
+    """The dashboard answers on the pod's loopback address, where port-forward connects. The separate pod reads the database and the backup."""
+    pod = team.pod(0)
+    dashboard = subprocess.Popen(pod.sandbox(["mosaik", "ui", "--port", "8081"]), stdin=subprocess.DEVNULL, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
+    require(until(lambda: "shop-2" in pod.exec(["curl", "-s", "http://localhost:8081/state.json"])[1]), "the dashboard does not show the replicas")
+    os.kill(int(subprocess.getoutput(f"ps -o pid= --ppid {dashboard.pid}")), 9)
+    team.run("kubectl create job shop-cli --from=cronjob/shop-cli")
+    team.run(f"kubectl wait job/shop-cli --for=jsonpath={{.status.ready}}=1 --timeout {HANG_SECONDS}s")
+    separate, key = team.pods(("job-name", "shop-cli"))[0], list(team.acknowledged)[0]
+    for command, expected in (["table", "dump", "main/stock"], key), (["backup", "list", team.values["backup"]], "main"):
+        code, text = separate.exec(["mosaik", *command])
+        require(code == 0 and expected in text, f"mosaik {command} exited with {code}: {text[-1000:]}")
+    team.run("kubectl delete job shop-cli")
+
+
+def drains(team):
+    for worker in [pod.node for pod in team.pods()]:
+        team.drain(worker)
+        team.await_writes()
+        team.run(f"kubectl uncordon {worker}")
+        team.settle()
+
+
+def scaling(team):
+    for replicas in 6, 3:
+        team.deploy(replicas=replicas)
+        team.settle()
+        team.await_writes()
+
+
+def dead_worker(team):
+    """Writes continue without the worker. Its pod moves to a new worker when the operator declares the old one out of service."""
+    dead = team.pod(0)
+    kube.power_off(dead.node)
+    team.await_writes()
+    require(until(lambda: all(address != dead.address for address, _ in kube.endpoints(team.name, "shop"))), "the dead pod stays in the Service")
+    team.add_worker("new", dead.node[-1])
+    team.run(f"kubectl taint node {dead.node} node.kubernetes.io/out-of-service=nodeshutdown:NoExecute")
+    team.settle()
+
+
+def key_rotation(team):
+    old, team.key = team.key, os.urandom(32).hex()
+    for change in {"stringData": {"key": team.key, "previousKey": old}}, {"data": {"previousKey": None}}:
+        team.run(f"kubectl patch secret shop -p '{json.dumps(change)}'")
+        team.run("kubectl rollout restart statefulset/shop")
+        team.run(f"kubectl rollout status statefulset/shop --timeout {HANG_SECONDS}s")
+        team.settle()
+    code, text = team.pod(0).exec(["env", f"Mosaik__Key={old}", "mosaik", "status", "--wait", "5s"])
+    require(code != 0 and "key" in text, f"the old key still works: {text}")
+
+
+def stop_all(team, stop):
+    """Checks that no pod waits for a quorum that is stopping too."""
+    pods = team.pods()
+    stop()
+    require(until(lambda: not team.pods()), "the pods did not stop")
+    seconds = [round(pod.stop_seconds) for pod in pods]
+    require(max(seconds) < 120, f"the pods took {seconds} s to stop")  # the hold would last 600 s
+
+
+def scaling_to_zero(team):
+    stop_all(team, lambda: team.deploy("", replicas=0))
+    team.deploy(replicas=3)
+    team.settle()
+
+
+def delete_namespace(team):
+    stop_all(team, lambda: team.run(f"kubectl delete namespace {team.name} --wait=false"))
+    def is_gone():  # without a change, the namespace controller would look again only after half of the pods' grace period
+        time.sleep(1)
+        return not kube.api("PATCH", f"/api/v1/namespaces/{team.name}", {"metadata": {"annotations": {"checked": kube.now()}}})
+    require(until(is_gone), "the namespace was not deleted")
+    team.create_namespace()
+
+
+def restore_by_install(team):
+    delete_namespace(team)
+    team.deploy(restoreFrom=team.values["backup"])
+    team.settle()
+    require(read_cluster_id(team) == team.cluster_id, "the cluster id has changed")
+
+
+def restore_by_upgrade(team):
+    """The empty cluster asks for RestoreFrom, which a rolling update gives to only one pod at first."""
+    delete_namespace(team)
+    team.deploy("", clusterId=team.cluster_id)
+    require(until(lambda: ["RestoreFrom" in request(pod.address, "/ready")[1] for pod in team.pods()] == [True] * 3), "the pods do not ask for RestoreFrom")
+    team.deploy(restoreFrom=team.values["backup"])
+    team.settle()
+
+
+UNPLANNED = dead_worker, scaling_to_zero, restore_by_install, restore_by_upgrade  # these interrupt the service, so writes may fail
+PLANS = {
+    "releases": [upgrade, upgrade_while_down, crashing_release, cli, scaling_to_zero, restore_by_install],
+    "workers": [drains, scaling, dead_worker, key_rotation, restore_by_upgrade],
+}
+
+
+def work(name, plan):
+    team = Team(name)
+    for operation in install, *plan:
+        began = time.monotonic()
+        try:
+            if operation != install:
+                team.start_writing()
+            operation(team)
+            text = team.check_writes(may_fail=operation in UNPLANNED)
+        except Exception:
+            team.is_writing = False
+            print(f"FAIL  {name}: {operation.__name__}, so the later operations did not run\n{traceback.format_exc()}{team.describe()}", flush=True)
+            return
+        results.append(operation)
+        print(f"ok    {name}: {operation.__name__} in {time.monotonic() - began:.0f} s; {text}", flush=True)
+
+
+def define_resource(kind):
+    """Stands in for a definition of the Prometheus Operator."""
+    group, plural = "monitoring.coreos.com", f"{kind.lower()}s"
+    version = dict(name="v1", served=True, storage=True, schema={"openAPIV3Schema": {"type": "object", "x-kubernetes-preserve-unknown-fields": True}})
+    kube.api("POST", "/apis/apiextensions.k8s.io/v1/customresourcedefinitions", {
+        "metadata": {"name": f"{plural}.{group}"}, "spec": dict(group=group, scope="Namespaced", names=dict(kind=kind, plural=plural), versions=[version])})
+    require(until(lambda: kube.api("GET", f"/apis/{group}/v1/{plural}")), f"{kind} was not defined")
+
+
+def main():
+    image = json.loads((WORK / "image/image.json").read_text())
+    image["variables"] |= dict(
+        Mosaik__Allow="TemporaryDirectory", AWS_EC2_METADATA_DISABLED="true", DOTNET_SYSTEM_GLOBALIZATION_INVARIANT="true",
+        Logging__Console__FormatterName="simple", Logging__Console__FormatterOptions__SingleLine="true", Logging__Console__FormatterOptions__TimestampFormat="HH:mm:ss.f ",
+        DOTNET_gcServer=0, DOTNET_TieredPGO=0, DOTNET_TC_CallCountThreshold="FFFF", DOTNET_ThreadPool_UnfairSemaphoreSpinLimit=0)  # many pods share few cores
+    kube.images |= {f"shop:{tag}": image for tag in "123"} | {"shop:crashes": image | {"command": ["false"]}}
+    kube.create_network()
+    kube.sh(f"ip address add {OUTSIDER}/16 dev lan")
+    start_store()
+    kube.start()
+    for kind in "PodMonitor", "PrometheusRule":
+        define_resource(kind)
+    create_bucket()
+    plans = {"chosen": [globals()[name] for name in sys.argv[1:]]} if sys.argv[1:] else PLANS
+    for thread in [kube.spawn(work, name, plan) for name, plan in plans.items()]:
+        thread.join()
+    os._exit(len(results) != sum(1 + len(plan) for plan in plans.values()))
+
+
+main()
