@@ -11,9 +11,11 @@ namespace Mosaik.Architecture.Tests;
 public sealed partial class SnippetTests
 {
     [Fact]
-    public async Task The_readme_program_runs_without_settings_and_under_the_Kubernetes_recipe()
+    public async Task The_readme_program_runs_without_settings_and_with_those_of_the_template()
     {
-        var recipe = (await File.ReadAllTextAsync(Repository.PathOf("docs", "operations", "containers.md"))).Split("## Kubernetes")[1].Split("```")[1];
+        var template = Repository.PathOf("src", "Mosaik.Templates", "templates", "mosaik-service");
+        var compose = await File.ReadAllTextAsync(Path.Combine(template, "compose.yaml"));
+        var chart = await File.ReadAllTextAsync(Path.Combine(template, "chart", "templates", "statefulset.yaml"));
         using var program = new ReadmeProgram();
         Assert.True(CreateCompilation([Snippets(Repository.PathOf("README.md")).Last().Code]).Emit(ReadmeProgram.Assembly).Success);
 
@@ -25,19 +27,19 @@ public sealed partial class SnippetTests
         int[] ports = [FindFreePort(), FindFreePort(), FindFreePort()];
         var pods = await Task.WhenAll(ports.Select(port =>
         {
-            var variables = RecipeVariable().Matches(recipe).ToDictionary(static match => match.Groups["name"].Value, match => match.Groups["value"].Value switch
+            var variables = RecipeVariable().Matches(compose).ToDictionary(static match => match.Groups["name"].Value, match => match.Groups["value"].Value switch
             {
-                "" => "a key that only tests have",
+                ['$', ..] => "a key that only tests have",
                 "0.0.0.0:7001" => $"127.0.0.1:{port}",
-                "dns:shop-nodes:7001" => string.Join(',', ports.Select(static peer => $"dns:127.0.0.1:{peer}")),
+                "dns:nodes:7001" => string.Join(',', ports.Select(static peer => $"dns:127.0.0.1:{peer}")),
                 ['/', ..] path => $"{port}{path}",
                 var value => value,
             });
             variables["Mosaik__Allow"] = "TemporaryDirectory"; // the test itself may run in a container
             return program.StartAsync(variables);
         }));
-        Assert.Equal(3, RecipeProbe().Count(recipe));
-        foreach (var probe in pods.SelectMany(pod => RecipeProbe().Matches(recipe).Select(match => pod + match.Groups["path"].Value)))
+        Assert.Equal(3, RecipeProbe().Count(chart));
+        foreach (var probe in pods.SelectMany(pod => RecipeProbe().Matches(chart).Select(match => pod + match.Groups["path"].Value)))
             await program.WaitForAsync(probe, "Healthy");
         await program.RestockAsync(pods[0], pods[2]);
 
@@ -52,7 +54,7 @@ public sealed partial class SnippetTests
         return Assert.IsType<IPEndPoint>(socket.Client.LocalEndPoint).Port;
     }
 
-    [GeneratedRegex("""name: (?<name>Mosaik__\w+), (value: "?(?<value>[^\s"]+)|valueFrom)""")]
+    [GeneratedRegex("""(?<name>Mosaik__\w+): "?(?<value>[^\s"]+)""")]
     private static partial Regex RecipeVariable();
 
     [GeneratedRegex(@"httpGet: \{ path: (?<path>/\w+)")]

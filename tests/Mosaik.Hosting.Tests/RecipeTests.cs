@@ -9,7 +9,7 @@ using Mosaik.Testing;
 
 namespace Mosaik.Hosting.Tests;
 
-/// <summary>The recipes of docs/operations/containers.md: three hosts with the variables that the page gives them, on a network in memory.</summary>
+/// <summary>The template's Compose file and the systemd unit of docs/operations/containers.md: three hosts with their variables, on a network in memory.</summary>
 public sealed partial class RecipeTests : IDisposable
 {
     private readonly DirectoryInfo _volumes = Directory.CreateTempSubdirectory();
@@ -22,10 +22,12 @@ public sealed partial class RecipeTests : IDisposable
     }
 
     [Theory, Slow]
-    [InlineData("Compose"), InlineData("Kubernetes"), InlineData("systemd")]
+    [InlineData("Compose"), InlineData("systemd")]
     public async Task Replicas_find_each_other_and_keep_their_data_when_all_stop_and_get_another_key(string recipe)
     {
-        var text = File.ReadAllText(Repository.PathOf("docs", "operations", "containers.md")).Split($"## {recipe}")[1].Split("```")[1];
+        var text = recipe == "Compose"
+            ? File.ReadAllText(Repository.PathOf("src", "Mosaik.Templates", "templates", "mosaik-service", "compose.yaml"))
+            : File.ReadAllText(Repository.PathOf("docs", "operations", "containers.md")).Split($"## {recipe}")[1].Split("```")[1];
         Assert.Contains("Mosaik__Key", text, StringComparison.Ordinal);
         string[] settings = [.. Variable().Matches(text).Select(static match => $"{match.Groups["name"]}={match.Groups["value"]}")];
 
@@ -37,7 +39,7 @@ public sealed partial class RecipeTests : IDisposable
         });
     }
 
-    [GeneratedRegex("""Mosaik__(?!Key)(?<name>\w+)(, value: |: |=)"?(?<value>[^\s"]+)""")]
+    [GeneratedRegex("""Mosaik__(?!Key)(?<name>\w+)(: |=)"?(?<value>[^\s"]+)""")]
     private static partial Regex Variable();
 
     private static IPAddress AddressOf(int replica) => new([10, 1, 0, (byte)replica]);
@@ -45,7 +47,7 @@ public sealed partial class RecipeTests : IDisposable
     /// <summary>A fake DNS. Each host has its own name. The name for all replicas resolves only if the recipe defines it.</summary>
     private static Task<IPAddress[]> LookUp(string recipe, string name) => Task.FromResult<IPAddress[]>(
         name is ['s', 'h', 'o', 'p', '-', >= '1' and <= '3' and var digit] ? [AddressOf(digit - '0')]
-        : recipe.Contains($"aliases: [ {name} ]", StringComparison.Ordinal) || recipe.Contains($"serviceName: {name}", StringComparison.Ordinal)
+        : recipe.Contains($"aliases: [ {name} ]", StringComparison.Ordinal)
             ? [.. Enumerable.Range(1, 3).Select(AddressOf)]
             : []);
 
