@@ -22,7 +22,7 @@ public sealed partial class DatabaseSchema
         ArgumentOutOfRangeException.ThrowIfGreaterThan(start, MaxSequenceStart);
 
         // The format is part of the table's id, so it must not follow the database's options. Postcard needs no JSON metadata under Native AOT.
-        _sequenceCounters ??= AddTable<string, long>("$sequences", new TableOptions { Format = DatumFormat.Postcard, AllowEmptyStart = true });
+        _sequenceCounters ??= AddTable<string, long>(TableSequence.CounterTableName, new TableOptions { Format = DatumFormat.Postcard, AllowEmptyStart = true });
         return new TableSequence(_sequenceCounters, view, start);
     }
 }

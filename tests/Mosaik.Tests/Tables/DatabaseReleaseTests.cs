@@ -86,7 +86,7 @@ public sealed class DatabaseReleaseTests : IDisposable
         Assert.Equal((stored.Source, progress.Digest), (written.Source, MigrationRecord.Parse(written.Progress).Digest));
 
         Assert.Null(SchemaReconciler.FindConflict(Assert.IsType<CatalogTable>(state.Catalog.FindTable(tables[0].Id)), tables[0]));
-        var counter = state.GetTree(tables[0].Id)[1];
+        var counter = state.GetTree(tables[0].Id)[2]; // after the counter and the watermark of the table a
         Assert.Equal(("620000", "02016202D804"), (Convert.ToHexString(counter.KeyBytes), Convert.ToHexString(counter.Bytes)));
         Assert.Equal(301, await shop.TransactAsync(t => t.Next(shop.Ids)));
     });

@@ -33,6 +33,7 @@ internal sealed partial class TableWriter(TableDriver driver, CollectionInstance
     private static readonly Proposal NoOp = new([], []);
 
     private readonly WriteOrder _order = new();
+    private volatile SequenceCounter[] _sequences = []; // at most one for each table
     private CommandNumber _commandNumber;
     private int _batchProposalCount;
     private Term _sentInTerm;
@@ -75,6 +76,8 @@ internal sealed partial class TableWriter(TableDriver driver, CollectionInstance
     {
         var hasRevisions = Array.Exists(proposal.Conditions, static condition => condition.Revision > 0);
         var proposals = chain?.CreateProposals() ?? [proposal];
+        if (CreateSequenceMarks(proposal) is [_, ..] marks) // a chain can commit in part, so its marks do not depend on its last link
+            proposals = [.. proposals, new(chain is null ? [WireKey.PredecessorApplied] : [], marks)];
         if (proposal.Marker != TurnMarker.None)
             proposals = [.. proposals, RetryTally.Encode(proposal.Marker)];
         var call = new PendingCall(proposal, chain, proposals, Context.Scheduler, cancellationToken, hasRevisions ? historyDiscarded : default)
@@ -92,6 +95,13 @@ internal sealed partial class TableWriter(TableDriver driver, CollectionInstance
         }
 
         return call.Outcome.WaitAsync(cancellationToken);
+    }
+
+    /// <summary>Makes this node's writes mark the keys that a sequence must not issue.</summary>
+    public void AddSequence(SequenceCounter sequence)
+    {
+        lock (SyncRoot)
+            _sequences = [.. _sequences.Where(other => other.TableId != sequence.TableId), sequence];
     }
 
     /// <summary>Activates a feature level before the first command that needs the level. Fails as a write would.</summary>
@@ -197,6 +207,18 @@ internal sealed partial class TableWriter(TableDriver driver, CollectionInstance
         }
 
         return lane;
+    }
+
+    private RowWrite[] CreateSequenceMarks(Proposal proposal)
+    {
+        RowWrite[] marks = [];
+        foreach (var sequence in _sequences)
+        {
+            if (sequence.CreateMark(DatabaseState.From(instance.PublishedState), proposal) is [_, ..] mark)
+                marks = [.. marks, .. mark];
+        }
+
+        return marks;
     }
 
     /// <summary>Returns whether the call is the first of its lane.</summary>

@@ -43,6 +43,9 @@ internal sealed partial class TransactionAttempt
         }
     }
 
+    /// <summary>Makes the commit require that a range of a table is unchanged.</summary>
+    public void ReadUnchanged(ulong table, byte[] from, byte[] to) => AddCondition(CreateRangeCondition(table, from, to, state.Revision));
+
     /// <summary>Opens a whole table or index, of which the function usually reads a narrower range. An index has no encoder.</summary>
     public RangeRead OpenAll(ulong id, TableKeyEncoder? encoder = null) => OpenRange(id, AllKeys, encoder, isWhole: true);
 

@@ -19,6 +19,10 @@ internal sealed class RawDatabase(DatabaseSchema schema, NetworkCollections coll
             view.Gate.Close(OfflineReason.MigrationPending, "a migration has not finished filling it", failsFast: true);
         else
             view.Gate.Open();
+
+        // The catalog does not say which tables have a sequence, and a needless mark is harmless.
+        if (typeof(TKey) == typeof(long) && ReadState().Catalog.FindTable(TableSequence.CounterTableName) is not null)
+            _ = new TableSequence(Schema.CreateUndeclaredTable<string, long>(TableSequence.CounterTableName), view, start: 1);
         return Schema.CreateTable<TKey, TValue>(view);
     }
 
