@@ -34,6 +34,8 @@ public class TableIndex<TIndexKey, TKey, TValue>
 
     private protected Database Database => _schema.Database;
 
+    private protected QueryWarnings Warnings => _warnings;
+
     /// <summary>Returns all rows of this node's replica in index order. The call copies nothing.</summary>
     /// <returns>The snapshot.</returns>
     public IndexSnapshot<TIndexKey, TKey, TValue> Snapshot() => Database.Snapshot().Of(this);

@@ -1,5 +1,6 @@
 using Mosaik.Groups;
 using Mosaik.Tables.Protocol;
+using Mosaik.Tables.Protocol.Databases;
 
 namespace Mosaik.Collections;
 
@@ -13,9 +14,13 @@ namespace Mosaik.Collections;
 public sealed class UniqueIndex<TIndexKey, TKey, TValue> : TableIndex<TIndexKey, TKey, TValue>
     where TKey : notnull
 {
+    private int _localMembers, _unspecifiedMembers; // a bit for each member in which this node has written that kind of time
+
     internal UniqueIndex(DatabaseSchema schema, Table<TKey, TValue> table, IndexBinding binding)
         : base(schema, table, binding)
     {
+        if (Array.Exists(binding.Members, static member => member.ComparesWallClock))
+            binding.OnWriting = CheckTimes;
     }
 
     /// <summary>Finds the row with an index key in this node's replica, which may be stale.</summary>
@@ -57,4 +62,24 @@ public sealed class UniqueIndex<TIndexKey, TKey, TValue> : TableIndex<TIndexKey,
     /// <summary>Returns null if a member is null. Such a key must not find an arbitrary row, such as any user who has no reset token.</summary>
     internal byte[]? EncodeUniqueKey(TIndexKey key) =>
         Binding.EncodeKey(key, Definition.Members.Length, isBound: false, out var hasNull) is var encodedKey && !hasNull ? encodedKey : null;
+
+    // The replica lacks the rows of running transactions, so the kinds that this node has written count too. A race only delays the warning.
+    private void CheckTimes(RowWrite write)
+    {
+        if (Binding.ReadValues(IndexEntry.Create(Definition, TransactionAttempt.CreateWrittenRow(write.SortKey, write.Content))) is not { } values)
+            return;
+        for (var i = 0; i < values.Length; i++)
+        {
+            var kind = IndexTypes.GetKind(values[i].Value);
+            _localMembers |= kind == DateTimeKind.Local ? 1 << i : 0;
+            _unspecifiedMembers |= kind == DateTimeKind.Unspecified ? 1 << i : 0;
+        }
+
+        var hasWallClockTime = Array.Exists(values, static value => IndexTypes.GetKind(value.Value) is DateTimeKind.Local or DateTimeKind.Unspecified);
+        if ((_localMembers & _unspecifiedMembers) != 0 || (hasWallClockTime
+            && DatabaseState.From(Table.View.Instance.PublishedState).FindIndex(Id) is { } index && LocalTimeCheck.Run(Binding, index.Entries, values, to: null).IsMixed))
+        {
+            Warnings.OnMixedUniqueTimes(Definition.Name);
+        }
+    }
 }

@@ -190,6 +190,26 @@ public sealed class IndexAgreementTests : IDisposable
             Assert.Equal(Enumerable.Range(25, 24), strict.Index.Range(day, day.AddDays(1)).Select(static row => row.Key));
     });
 
+    [Theory]
+    [InlineData(DateTimeKind.Local, DateTimeKind.Unspecified, true), InlineData(DateTimeKind.Unspecified, DateTimeKind.Local, true)]
+    [InlineData(DateTimeKind.Local, DateTimeKind.Local, false), InlineData(DateTimeKind.Unspecified, DateTimeKind.Unspecified, false)]
+    [InlineData(DateTimeKind.Utc, DateTimeKind.Unspecified, false)]
+    public void A_unique_index_reports_equal_times_of_two_kinds_and_refuses_neither(DateTimeKind first, DateTimeKind second, bool warns) => _world.Run(async () =>
+    {
+        SetZone("America/New_York");
+        var (noon, expected) = (new DateTime(2030, 1, 2, 12, 0, 0, first), warns && IndexTypes.HasLocalOffset ? 1 : 0);
+        var other = DateTime.SpecifyKind(expected == 1 ? noon : noon.AddHours(1), second);
+        var node = await StartAsync(3);
+        var calendar = node.Database("calendar", static schema => new Calendar(schema));
+        await calendar.Rows.TransactAsync(t => Array.ForEach([noon, other], time => t.Set((int)time.Kind + (10 * time.Hour), new(time))));
+        Assert.Equal(expected, CountEvents(MayDisagree));
+
+        await calendar.Rows.ClearAsync();
+        await calendar.Rows.SetAsync(1, new(noon));
+        await node.Database("calendar", static schema => new Calendar(schema)).Rows.SetAsync(2, new(other)); // a handle that has written nothing
+        Assert.Equal((2, 2 * expected), (calendar.Rows.Count, CountEvents(MayDisagree)));
+    });
+
     [Fact]
     public void A_local_time_in_a_key_is_reported() => _world.Run(async () =>
     {
@@ -236,6 +256,14 @@ public sealed class IndexAgreementTests : IDisposable
     }
 
     private sealed record Row<T>(T Member, int Rank = 0);
+
+    private sealed class Calendar : Database
+    {
+        public Calendar(DatabaseSchema schema)
+            : base(schema) => schema.UniqueIndex(Rows = schema.Table<int, Row<DateTime>>("rows"), row => row.Member);
+
+        public Table<int, Row<DateTime>> Rows { get; }
+    }
 
     private sealed class Indexed<T> : Database
     {

@@ -275,9 +275,58 @@ public sealed class TransactionRuleTests : IDisposable
         Assert.Equal("1=100 2=100", bank.Balances);
     });
 
+    [Theory]
+    [InlineData("none", 0), InlineData("saved", 0), InlineData("unsaved", 1), InlineData("unsaved list", 1), InlineData("after Set", 1)]
+    public void A_change_behind_a_varying_property_warns_at_every_level(string change, int warnings) => _world.Run(async () =>
+    {
+        var bank = await Bank.OpenAsync(_world, TransactionApi.Database, strictnessLevel: 3);
+        var node = await _world.StartAsync("tickets", new NetworkOptions { Replicas = 1, LoggerFactory = bank.Logs, StrictnessLevel = 3 });
+        var desk = node.Collections.Database("main", static schema => new Desk(schema));
+        await desk.Tickets.SetAsync(1, new());
+        for (var i = 0; i < 20; i++)
+        {
+            await desk.TransactAsync(t =>
+            {
+                var ticket = t.GetRequired(desk.Tickets, 1);
+                if (change == "after Set")
+                    t.Set(desk.Tickets, 1, ticket);
+                if (change == "unsaved list")
+                    ticket.Notes.Add("urgent");
+                else if (change != "none")
+                    ticket.Priority++;
+                if (change == "saved")
+                    t.Set(desk.Tickets, 1, ticket);
+            });
+        }
+
+        Assert.Equal(warnings, bank.Warnings.Count());
+        Assert.All(bank.Warnings, static warning => Assert.EndsWith("prevents an exact check.", warning, StringComparison.Ordinal));
+    });
+
     private static async Task FailsAsync(Bank bank, string text, Action<Bank.Operations> function)
     {
         Assert.Contains(text, (await Assert.ThrowsAsync<InvalidOperationException>(() => bank.RunAsync(function))).Message, StringComparison.Ordinal);
         Assert.Equal("1=100 2=100", bank.Balances);
+    }
+
+    // Each serialization advances the clock, so a fine and a coarse reading both change without a modification.
+    private sealed class Ticket
+    {
+        private static long Clock;
+
+        public long Opened { get; set; }
+
+        public long Age => Interlocked.Increment(ref Clock) - Opened;
+
+        public long AgeInDays => (Volatile.Read(ref Clock) - Opened) / 11;
+
+        public int Priority { get; set; }
+
+        public List<string> Notes { get; set; } = [];
+    }
+
+    private sealed class Desk(DatabaseSchema schema) : Database(schema)
+    {
+        public Table<int, Ticket> Tickets { get; } = schema.Table<int, Ticket>("tickets");
     }
 }

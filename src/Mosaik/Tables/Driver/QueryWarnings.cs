@@ -22,6 +22,9 @@ internal sealed class QueryWarnings(GroupsContext context, StoreId store)
 
     public void OnLocalTime(string place) => Report(ref _hasWarnedOfTime, place, DescribeLocalTime);
 
+    // No level refuses this write, because a released level cannot gain a check.
+    public void OnMixedUniqueTimes(string index) => Warn(ref _hasWarnedOfTime, $"the unique index {index} admits two times that are equal in C#: it", DescribeLocalTime);
+
     public void OnWrongOrder(string index) => Report(ref _hasWarnedOfOrder, index, DescribeOrder);
 
     // No level refuses this query, because a correct program can ask for "ann", who has no rows, while "anna" has some.
@@ -37,6 +40,11 @@ internal sealed class QueryWarnings(GroupsContext context, StoreId store)
     {
         if (context.Policy.StrictnessLevel >= RefusingLevel)
             throw Refuse(describe(subject));
+        Warn(ref hasWarned, subject, describe);
+    }
+
+    private void Warn(ref bool hasWarned, string subject, Func<string, string> describe)
+    {
         if (hasWarned)
             return;
         hasWarned = true;

@@ -20,8 +20,7 @@ internal static partial class TablesLog
         + "Read fewer rows with Take, remove ranges with RemoveRange or RemoveStartingWith, or use several transactions.")]
     public static partial void TransactionNearLimit(ILogger logger, StoreId store, long amount, int limit, string unit);
 
-    [LoggerMessage(5830, LogLevel.Warning, "Table '{Store:N}': the function of a transaction {Problem}. Its result may be wrong. {Fix} "
-        + "With StrictnessLevel 2, such a transaction fails.")]
+    [LoggerMessage(5830, LogLevel.Warning, "Table '{Store:N}': the function of a transaction {Problem}. Its result may be wrong. {Fix}")]
     public static partial void SuspectedMistake(ILogger logger, StoreId store, string problem, string fix);
 
     [LoggerMessage(5603, LogLevel.Error, "Database '{Store:N}': this node is not ready, because {Reason}.")]

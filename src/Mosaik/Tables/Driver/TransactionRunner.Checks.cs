@@ -23,7 +23,7 @@ internal sealed partial class TransactionRunner
             return (attempt, ExceptionDispatchInfo.Capture(error));
         }
 
-        if (RefusesSuspicions && attempt.Suspicions is [var first, ..])
+        if (RefusesSuspicions && attempt.Suspicions?.Find(static mistake => mistake.IsRefusable) is { } first)
             return (attempt, ExceptionDispatchInfo.Capture(first.ToException()));
         attempt.Suspicions?.ForEach(driver.WarnOfMistake);
         return (attempt, null);

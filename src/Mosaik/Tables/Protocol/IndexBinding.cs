@@ -24,6 +24,9 @@ internal abstract class IndexBinding(ulong tableId, bool isUnique, IndexMemberBi
     /// <summary>Checks the queries, or is null if all members compare exactly like their index keys.</summary>
     public IndexAgreement? Agreement { get; private set; }
 
+    /// <summary>Receives each row that this node is about to write, or is null.</summary>
+    public Action<RowWrite>? OnWriting { get; set; }
+
     /// <summary>Whether all members are verbatim (<see cref="VerbatimMembers"/>), so that an explicit key always equals the deserialized members.</summary>
     public abstract bool IsVerbatim { get; }
 

@@ -90,7 +90,10 @@ internal sealed class RowCodec<TKey, TValue>(StoreId store, ValueCodec<TValue> v
         ValidateKeySize(keyBytes.Length);
         if (valueBytes.Length > TableLimits.MaxValueBytes) // the preserved fields have enlarged it
             throw CreateValueSizeException(valueBytes.Length);
-        return new RowWrite(WriteKind.Set, sortKey, TableItem.EncodeContent(keyBytes, valueBytes), lifetime.Kind, lifetime.Milliseconds);
+        var write = new RowWrite(WriteKind.Set, sortKey, TableItem.EncodeContent(keyBytes, valueBytes), lifetime.Kind, lifetime.Milliseconds);
+        foreach (var index in Indexes)
+            index.OnWriting?.Invoke(write);
+        return write;
     }
 
     /// <summary>Encodes a write without a value: a removal, or a touch, which changes only the row's time to live.</summary>

@@ -12,12 +12,18 @@ internal sealed record TransactionMistake(MistakeKind Kind, StoreId Store)
 {
     public const int StrictnessLevel = 2;
 
+    /// <summary>Whether <see cref="StrictnessLevel"/> refuses the mistake. A released level cannot gain a check.</summary>
+    public bool IsRefusable => Kind != MistakeKind.LikelyUnsavedChange;
+
     /// <summary>What the function did, as the predicate of a sentence, and what it should do instead.</summary>
     public (string Problem, string Fix) Describe() => Kind switch
     {
         MistakeKind.UnsavedChange => (
             $"modified a value of the table {Store:N}, but did not write its row",
             "Call t.Set to save the change. To discard a change, modify a copy, or throw an exception."),
+        MistakeKind.LikelyUnsavedChange => (
+            $"seems to have modified a value of the table {Store:N} without saving the change",
+            "Call t.Set after the last change. Mark computed properties with [JsonIgnore], because one that varies prevents an exact check."),
         MistakeKind.ChangeAfterSet => (
             $"modified a value of the table {Store:N} after t.Set had serialized it",
             "Call t.Set after the last change. To discard a change, modify a copy."),
@@ -55,6 +61,7 @@ internal sealed record TransactionMistake(MistakeKind Kind, StoreId Store)
 internal enum MistakeKind
 {
     UnsavedChange,
+    LikelyUnsavedChange,
     ChangeAfterSet,
     DiscardedCopy,
     LostUpdate,

@@ -1,4 +1,5 @@
 using System.Runtime.CompilerServices;
+using System.Text.Json;
 using Mosaik.Codecs.Protocol;
 using Mosaik.Primitives;
 
@@ -9,11 +10,19 @@ internal abstract class ValueInspector
 {
     public abstract StoreId Store { get; }
 
-    /// <summary>Whether an object differs from the bytes that it was decoded from, or was encoded to.</summary>
-    public abstract bool IsModified(object value, ReadOnlySpan<byte> stored);
+    /// <summary>Returns whether an object differs from the bytes that it was decoded from, or was encoded to.</summary>
+    public abstract Modification Compare(object value, ReadOnlySpan<byte> stored);
 
     /// <inheritdoc cref="ValueCodec{T}.IsEquivalent(ReadOnlySpan{byte}, ReadOnlySpan{byte})"/>
     public abstract bool IsEquivalent(ReadOnlySpan<byte> stored, ReadOnlySpan<byte> encoded);
+}
+
+/// <summary>Whether a function has modified an object.</summary>
+internal enum Modification
+{
+    None,
+    Likely, // some members vary by themselves, and another member differs
+    Certain,
 }
 
 /// <inheritdoc/>
@@ -24,13 +33,13 @@ internal sealed class ValueInspector<TValue>(ValueCodec<TValue> codec) : ValueIn
 
     public override StoreId Store => codec.Store;
 
-    public override bool IsModified(object value, ReadOnlySpan<byte> stored)
+    public override Modification Compare(object value, ReadOnlySpan<byte> stored)
     {
         byte[]? current;
         try
         {
             if (stored.SequenceEqual(codec.Capture((TValue)value)))
-                return false;
+                return Modification.None;
             current = codec.Encode((TValue)value);
         }
         catch (Exception error) when (error is not OutOfMemoryException)
@@ -38,13 +47,44 @@ internal sealed class ValueInspector<TValue>(ValueCodec<TValue> codec) : ValueIn
             current = null; // the value counts as modified, unless a fresh copy cannot be encoded either
         }
 
-        // Another release may have stored other members, so a fresh copy is the reference. Two fresh copies differ if a member depends on the
-        // clock or is random, and nothing can be concluded then.
-        return !stored.SequenceEqual(current) && Reencode(stored) is { } original
-            && !original.AsSpan().SequenceEqual(current) && original.AsSpan().SequenceEqual(Reencode(stored));
+        // Another release may have stored other members, so a fresh copy is the reference.
+        if (stored.SequenceEqual(current) || Reencode(stored) is not { } original || original.AsSpan().SequenceEqual(current))
+            return Modification.None;
+        var second = Reencode(stored);
+        if (original.AsSpan().SequenceEqual(second))
+            return Modification.Certain;
+
+        // Two fresh copies differ if a member depends on the clock or is random. A coarse clock may have ticked since the value was encoded, so
+        // the value is encoded again between two copies.
+        return current is not null && DiffersInStableMember(original, current, second) && DiffersInStableMember(original, codec.Encode((TValue)value), Reencode(stored))
+            ? Modification.Likely
+            : Modification.None;
     }
 
     public override bool IsEquivalent(ReadOnlySpan<byte> stored, ReadOnlySpan<byte> encoded) => codec.IsEquivalent(stored, encoded);
+
+    // Compares JSON token by token, and skips the values in which the two copies disagree. Other formats store no computed members.
+    private static bool DiffersInStableMember(ReadOnlySpan<byte> firstCopy, ReadOnlySpan<byte> value, ReadOnlySpan<byte> secondCopy)
+    {
+        if (firstCopy is not [(byte)'{' or (byte)'[', ..])
+            return false;
+        Utf8JsonReader first = new(firstCopy), actual = new(value), second = new(secondCopy);
+        try
+        {
+            while (first.Read() && actual.Read() && second.Read() && first.TokenType == second.TokenType)
+            {
+                var isEqual = first.TokenType == actual.TokenType && first.ValueSpan.SequenceEqual(actual.ValueSpan);
+                if (!isEqual && first.ValueSpan.SequenceEqual(second.ValueSpan))
+                    return true;
+            }
+
+            return false;
+        }
+        catch (JsonException)
+        {
+            return false; // the bytes are not JSON
+        }
+    }
 
     // Returns null for a row that this release can read, but could not write. Reading such a row must not fail a transaction.
     private byte[]? Reencode(ReadOnlySpan<byte> stored)
