@@ -53,7 +53,7 @@ internal sealed partial class EvictionBroadcaster : IAsyncDisposable
         _gapDetected = new Signal();
         _shardDelay = new Signal(timeProvider: provider.Clock); // never set, so it serves only as a timer
         var node = provider.RequireNode(nameof(MosaikCachingExtensions.AddMosaikOutputCache));
-        _broadcast = node.Streams.Broadcast<string>(broadcastName, new BroadcastOptions { Format = DatumFormat.Postcard });
+        _broadcast = node.Streams.Broadcast<string>(broadcastName, new BroadcastOptions { Format = DatumFormat.Postcard, AllowsStaleReads = true });
         _loops = Task.WhenAll(TaskScheduler.Default.StartApplicationCode(ListenAsync), TaskScheduler.Default.StartApplicationCode(EvictShardsAsync));
     }
 

@@ -48,7 +48,7 @@ internal sealed partial class Backplane : IAsyncDisposable
         Requests = new RemoteRequests((ulong)TimeProvider.System.GetUtcNow().UtcTicks);
         _broadcast = network.Streams.Broadcast<HubDatum>(
             $"signalr/1/{options.Prefix}{hub}",
-            new BroadcastOptions { AffectsReadiness = options.AffectsReadiness, Format = DatumFormat.Postcard, HasTopics = true });
+            new BroadcastOptions { AffectsReadiness = options.AffectsReadiness, Format = DatumFormat.Postcard, HasTopics = true, AllowsStaleReads = true });
         Clients = new HubClients(_broadcast);
         _metrics = new SignalRMetrics(network.Groups.Context.Meter, network.NetworkId, SettingText.Visible(options.Prefix + hub));
         _receiveLoop = TaskScheduler.Default.StartApplicationCode(ReceiveAsync);

@@ -46,11 +46,14 @@ public sealed partial class NetworkCollections
     /// Restarts a scope, and never throws. An implicit scope ends with the async method that began it, so this method also awaits the
     /// collections that the node reads outside any scope.
     /// </summary>
-    internal Task RestartAsync(ReadScope scope, CancellationToken cancellationToken)
+    internal Task RestartAsync(ReadScope scope, CancellationToken cancellationToken) =>
+        AddUnscopedWaitsAsync(scope.RestartAsync(cancellationToken), scope, scope.IsImplicit, cancellationToken);
+
+    /// <summary>Extends the restart of a scope to the reads that the scope cannot make wait.</summary>
+    internal Task AddUnscopedWaitsAsync(Task restart, ReadScope scope, bool mayReadUnscoped, CancellationToken cancellationToken)
     {
-        var restart = scope.RestartAsync(cancellationToken);
         var cannotBlock = _context.Scheduler != TaskScheduler.Default; // a simulation runs the node on the reader's thread
-        if (!scope.IsImplicit && !cannotBlock)
+        if (!mayReadUnscoped && !cannotBlock)
             return restart;
         var barriers = Services.GetInstances<CollectionInstance>().Select(static instance => instance.ReadBarrier);
         var wait = scope.WaitAsync([.. barriers.Where(barrier => cannotBlock || barrier.RestartUnscopedReads())], cancellationToken);

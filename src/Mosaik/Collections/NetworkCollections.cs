@@ -49,6 +49,7 @@ public sealed partial class NetworkCollections
         (Services, _streams, _context, _logger) = (services, streams, services.Groups.Context, logger);
         DecodedCache = new DecodedValueCache(_context.Memory.HeapLimit / HeapToDecodedCacheRatio);
         _nameResolver = new WireNameResolver(logger);
+        streams.MessageScopes = _context.Policy.UsesReadYourWrites ? new MessageReadScopes(this) : null;
     }
 
     internal GroupsContext Context => _context;

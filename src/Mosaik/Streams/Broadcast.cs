@@ -27,6 +27,7 @@ public sealed partial class Broadcast<T> : IAsyncEnumerable<BroadcastMessage<T>>
     private readonly NetworkStreams _streams;
     private readonly BroadcastRouter _router;
     private readonly StreamParticipants _participants;
+    private readonly IMessageScopes? _scopes;
     private volatile bool _isDisposed;
 
     internal Broadcast(
@@ -36,6 +37,7 @@ public sealed partial class Broadcast<T> : IAsyncEnumerable<BroadcastMessage<T>>
         Name = name;
         _context = context;
         _streams = streams;
+        _scopes = options.AllowsStaleReads ? null : streams.MessageScopes;
         streams.CloseDisposedBroadcast(stream); // an earlier broadcast with this name may still be waiting in DisposeAsync
         _router = new BroadcastRouter(context, options.HasTopics);
         _participants = new StreamParticipants(
@@ -75,6 +77,8 @@ public sealed partial class Broadcast<T> : IAsyncEnumerable<BroadcastMessage<T>>
     /// <summary>The stream id that participating nodes list in their peer entries.</summary>
     internal StreamId StreamId => _sender.Producer.StreamId;
 
+    internal int UnreadCount => _receiver.UnreadCount;
+
     /// <summary>Whether some peer that advertises the broadcast is not yet connected in both directions.</summary>
     internal bool IsJoining => _context.Discovery.Catalog.PeersOf(StreamId).Select(static peer => peer.Id)
         .Except(Listeners.Intersect(_receiver.Senders)).Any(peer => peer != _context.LocalId);
@@ -104,17 +108,11 @@ public sealed partial class Broadcast<T> : IAsyncEnumerable<BroadcastMessage<T>>
     /// Yields the messages that other nodes have sent since this node joined the broadcast, until the broadcast or the
     /// network is closed. A later enumeration resumes where the previous one stopped.
     /// </summary>
+    /// <remarks>With read-your-writes, the reads that follow a message see the writes that preceded it. Without a quorum, they return local data.</remarks>
     /// <param name="cancellationToken">A token that cancels the enumeration.</param>
     /// <exception cref="ChannelClosedException">The node has failed, and no messages remain.</exception>
-    public async IAsyncEnumerator<BroadcastMessage<T>> GetAsyncEnumerator(CancellationToken cancellationToken = default)
-    {
-        do
-        {
-            while (!cancellationToken.IsCancellationRequested && _receiver.TryRead(out var message))
-                yield return message;
-        }
-        while (await _receiver.WaitToReadAsync(cancellationToken).ConfigureAwait(false));
-    }
+    public IAsyncEnumerator<BroadcastMessage<T>> GetAsyncEnumerator(CancellationToken cancellationToken = default) =>
+        _scopes?.Wrap(EnumerateAsync(cancellationToken), _receiver.StartsBatch, cancellationToken) ?? EnumerateAsync(cancellationToken);
 
     /// <summary>
     /// Leaves the broadcast and discards unread messages. If this node has sent messages while other nodes are still
@@ -130,5 +128,15 @@ public sealed partial class Broadcast<T> : IAsyncEnumerable<BroadcastMessage<T>>
         _streams.RemoveBroadcast(StreamId, this);
         await _receiver.DisposeAsync().ConfigureAwait(false);
         await _sender.Producer.DisposeAsync().ConfigureAwait(false);
+    }
+
+    private async IAsyncEnumerator<BroadcastMessage<T>> EnumerateAsync(CancellationToken cancellationToken)
+    {
+        do
+        {
+            while (!cancellationToken.IsCancellationRequested && _receiver.TryRead(out var message))
+                yield return message;
+        }
+        while (await _receiver.WaitToReadAsync(cancellationToken).ConfigureAwait(false));
     }
 }

@@ -55,6 +55,9 @@ public sealed record BroadcastOptions
     /// </summary>
     internal bool HasTopics { get; init; }
 
+    /// <summary>Whether the listener is exempt from read-your-writes, because it belongs to Mosaik and reads no collection.</summary>
+    internal bool AllowsStaleReads { get; init; }
+
     /// <summary>
     /// Validates the options. Throws a <see cref="MosaikConfigurationException"/> that names the option if a value is
     /// invalid.

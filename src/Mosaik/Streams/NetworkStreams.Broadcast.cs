@@ -12,6 +12,9 @@ public sealed partial class NetworkStreams
 
     internal StreamsOptions Options => _context.Options;
 
+    /// <summary>Wraps the enumerators of the application's broadcasts, or is null on a node without read-your-writes.</summary>
+    internal IMessageScopes? MessageScopes { get; set; }
+
     /// <inheritdoc cref="StreamContext.BroadcastPeers"/>
     internal BroadcastPeers BroadcastPeers => _context.BroadcastPeers;
 
@@ -68,7 +71,7 @@ public sealed partial class NetworkStreams
     internal Broadcast<T> JoinCacheBroadcast<T>(string name, IDatumCodec<T> codec, BroadcastOptions options, FormatMismatch? mismatch)
     {
         options.Validate();
-        return new Broadcast<T>(this, _context, name, GetBroadcastId(name), codec, options, mismatch);
+        return new Broadcast<T>(this, _context, name, GetBroadcastId(name), codec, options with { AllowsStaleReads = true }, mismatch);
     }
 
     internal void AddBroadcast(StreamId stream, ILingeringBroadcast broadcast)

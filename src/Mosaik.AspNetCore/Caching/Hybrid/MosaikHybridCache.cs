@@ -91,7 +91,7 @@ internal sealed partial class MosaikHybridCache : HybridCache, IAsyncDisposable,
             : node.Local.AuthenticatedTransport is KeyedTransport;
         var valueOptions = new CacheOptions { Format = DatumFormat.Postcard, MaxBytes = SharedValues.MaxBytes, AffectsReadiness = false };
         _sharedValues = new SharedValues(isPrivate ? node.Collections.Cache<ulong, byte[]>($"hybrid-cache-values/{name}", valueOptions) : null);
-        var legacyChannel = node.Streams.Broadcast<string>($"hybrid-cache/1/{name}", new BroadcastOptions { Format = DatumFormat.Postcard });
+        var legacyChannel = node.Streams.Broadcast<string>($"hybrid-cache/1/{name}", new BroadcastOptions { Format = DatumFormat.Postcard, AllowsStaleReads = true });
         _legacyPeers = new LegacyPeers(legacyChannel, _generations, OnLegacyInvalidation, OnLegacyGap);
     }
 

@@ -3,7 +3,7 @@ namespace Mosaik.Collections.Driver;
 /// <summary>
 /// Makes the synchronous reads of one unit of work, such as a web request, see every write that was acknowledged before the scope began.
 /// Whatever tells the application about another process's work either begins a scope (a request, job or call) or restarts the current scope
-/// (a lock or reply). The scope flows with the execution context. A data type calls <see cref="Enforce"/> before each application read.
+/// (a lock, reply or message). The scope flows with the execution context. A data type calls <see cref="Enforce"/> before each application read.
 /// </summary>
 /// <remarks>
 /// <see cref="Enforce"/> alone guarantees the result, by blocking. <see cref="PrepareAsync"/> makes blocking rare: it awaits the barriers
@@ -18,6 +18,7 @@ internal sealed class ReadScope : IDisposable
 
     private volatile ReadProfile? _profile; // null while stale reads are allowed
     private long _startRound;
+    private long _messageRound = -1; // like _startRound, but a failed wait for it never fails a read
     private int _userCount = 1;
     private volatile bool _toleratesOutages;
 
@@ -34,7 +35,9 @@ internal sealed class ReadScope : IDisposable
     /// </summary>
     public bool ToleratesOutages { get => _toleratesOutages; set => _toleratesOutages = value; }
 
-    private bool HasEnded => Volatile.Read(ref _userCount) == 0;
+    public bool HasEnded => Volatile.Read(ref _userCount) == 0;
+
+    private long DueRound => Math.Max(StartRound, Volatile.Read(ref _messageRound));
 
     /// <summary>Starts a scope for the rest of the calling async method. The scope takes effect with <see cref="PrepareAsync"/>.</summary>
     /// <param name="startRound">An earlier value of <see cref="ReadBarrier.LastStartedRound"/> to which the scope is backdated, or null.</param>
@@ -66,10 +69,19 @@ internal sealed class ReadScope : IDisposable
             return;
         }
 
-        var mustWait = barrier.MustWait(scope.StartRound);
+        var mustWait = barrier.MustWait(scope.DueRound);
         profile.RecordRead(barrier, mustWait); // before blocking, so that the next request already waits without a thread
-        if (mustWait)
-            barrier.Wait(throwsOnFailure: !scope.ToleratesOutages || Volatile.Read(ref scope._userCount) > 1);
+        if (!mustWait)
+            return;
+        var isOnlyForMessage = !barrier.MustWait(scope.StartRound);
+        try
+        {
+            barrier.Wait(throwsOnFailure: !isOnlyForMessage && (!scope.ToleratesOutages || Volatile.Read(ref scope._userCount) > 1));
+        }
+        catch (CollectionClosedException) when (isOnlyForMessage)
+        {
+            // The node is stopping, and the listener may still read the last state.
+        }
     }
 
     /// <summary>Attributes the following reads to a profile, and waits for the reads that it predicts. Null allows stale reads.</summary>
@@ -83,23 +95,15 @@ internal sealed class ReadScope : IDisposable
     }
 
     /// <summary>Makes the following reads see every write that was acknowledged before this call. The method is thread-safe and never throws.</summary>
-    public Task RestartAsync(CancellationToken cancellationToken)
-    {
-        long previous;
-        do
-            previous = StartRound;
-        while (Interlocked.CompareExchange(ref _startRound, ReadBarrier.LastStartedRound, previous) != previous);
-        if (_profile is not { } profile)
-            return Task.CompletedTask;
-        if (Interlocked.CompareExchange(ref _profile, profile.AfterRestart, profile) == profile) // a scope that has just ended must stay ended
-            profile.RecordRun();
-        return profile.AfterRestart.Predict() is [_, ..] barriers ? WaitAsync(barriers, cancellationToken) : Task.CompletedTask;
-    }
+    public Task RestartAsync(CancellationToken cancellationToken) => RestartAsync(ref _startRound, ReadBarrier.LastStartedRound, cancellationToken);
+
+    /// <summary>Like a restart, but for the writes that preceded a round, and without making any read fail in an outage.</summary>
+    public Task RestartForMessageAsync(long round, CancellationToken cancellationToken) => RestartAsync(ref _messageRound, round, cancellationToken);
 
     /// <summary>Never throws, because a failed wait must not fail work that turns out to read nothing. A read detects the failure itself.</summary>
     public async Task WaitAsync(ReadBarrier[] barriers, CancellationToken cancellationToken)
     {
-        Task waits = Task.WhenAll(barriers.Where(barrier => barrier.MustWait(StartRound)).Select(barrier => barrier.TryWaitAsync(cancellationToken).AsTask()));
+        Task waits = Task.WhenAll(barriers.Where(barrier => barrier.MustWait(DueRound)).Select(barrier => barrier.TryWaitAsync(cancellationToken).AsTask()));
         await waits.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
     }
 
@@ -118,6 +122,19 @@ internal sealed class ReadScope : IDisposable
     {
         IsInUse = true;
         return Ambient.Value = scope;
+    }
+
+    private Task RestartAsync(ref long start, long round, CancellationToken cancellationToken)
+    {
+        long previous;
+        do
+            previous = Volatile.Read(ref start);
+        while (Interlocked.CompareExchange(ref start, Math.Max(previous, round), previous) != previous);
+        if (_profile is not { } profile)
+            return Task.CompletedTask;
+        if (Interlocked.CompareExchange(ref _profile, profile.AfterRestart, profile) == profile) // a scope that has just ended must stay ended
+            profile.RecordRun();
+        return profile.AfterRestart.Predict() is [_, ..] barriers ? WaitAsync(barriers, cancellationToken) : Task.CompletedTask;
     }
 
     private bool TryAddUser()

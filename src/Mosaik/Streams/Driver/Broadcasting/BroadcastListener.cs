@@ -27,6 +27,7 @@ internal sealed class BroadcastListener<T> : IReceiveHooks<BroadcastEnvelope<T>>
     private readonly BroadcastRouter _router;
     private readonly StreamParticipants _participants;
     private volatile bool _isDisposed;
+    private long _batchEnd; // the number of envelopes that had arrived when the last batch started
 
     public BroadcastListener(
         NetworkStreams streams, StreamContext context, StreamId stream, IDatumCodec<T> codec, BroadcastOptions options, FormatMismatch? mismatch,
@@ -55,6 +56,8 @@ internal sealed class BroadcastListener<T> : IReceiveHooks<BroadcastEnvelope<T>>
 
     public Type MessageType => typeof(T);
 
+    public int UnreadCount => _consumer.Count;
+
     public bool TryRead(out BroadcastMessage<T> message)
     {
         while (_consumer.TryRead(out var envelope))
@@ -75,6 +78,15 @@ internal sealed class BroadcastListener<T> : IReceiveHooks<BroadcastEnvelope<T>>
 
         message = default;
         return false;
+    }
+
+    /// <summary>Returns whether the message that was just read has arrived after the previous call that returned true.</summary>
+    public bool StartsBatch()
+    {
+        if (_consumer.Datums <= _batchEnd)
+            return false;
+        _batchEnd = _consumer.Datums + UnreadCount;
+        return true;
     }
 
     /// <summary>Waits for input after <see cref="TryRead"/> returned false. Returns false once the broadcast is closed.</summary>
