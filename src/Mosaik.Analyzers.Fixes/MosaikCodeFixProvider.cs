@@ -14,7 +14,7 @@ namespace Mosaik.Analyzers.Fixes;
 public sealed class MosaikCodeFixProvider : CodeFixProvider
 {
     /// <inheritdoc/>
-    public override ImmutableArray<string> FixableDiagnosticIds { get; } = [Rules.UnawaitedWrite.Id, Rules.DroppedLock.Id, Rules.UnsafeRetry.Id];
+    public override ImmutableArray<string> FixableDiagnosticIds { get; } = [Rules.UnawaitedWrite.Id, Rules.DroppedLock.Id, Rules.UnsafeRetry.Id, Rules.RetriedInsert.Id];
 
     /// <inheritdoc/>
     public override FixAllProvider GetFixAllProvider() => WellKnownFixAllProviders.BatchFixer;

@@ -12,6 +12,7 @@ internal sealed class MosaikAnalyzer : DiagnosticAnalyzer
     [
         Rules.NondeterministicApply, Rules.EffectInApply, Rules.LeakedState, Rules.RepeatedEffect, Rules.BypassedTransaction, Rules.DeferredWork,
         Rules.UnawaitedWrite, Rules.IgnoredComparison, Rules.DroppedLock, Rules.UnsafeRetry, Rules.UnpreservedType, Rules.DateTimeKey,
+        Rules.LostUpdate, Rules.UnsavedChange, Rules.RetriedInsert,
     ];
 
     public override void Initialize(AnalysisContext context)
@@ -26,6 +27,8 @@ internal sealed class MosaikAnalyzer : DiagnosticAnalyzer
             start.RegisterOperationAction(handler => RetryCheck.Run(handler, source), OperationKind.CatchClause);
             start.RegisterOperationAction(call => RetryCheck.RunOnPolicy(call, source), OperationKind.Invocation);
             start.RegisterOperationAction(call => StoredTypeCheck.Run(call, source), OperationKind.Invocation);
+            start.RegisterOperationAction(call => LostUpdateCheck.Run(call, source), OperationKind.Invocation);
+            start.RegisterOperationAction(read => UnsavedChangeCheck.Run(read, source), OperationKind.Invocation, OperationKind.Conversion);
             start.RegisterOperationAction(ResultCheck.Run, OperationKind.Invocation);
         });
     }

@@ -12,6 +12,9 @@ internal static class MosaikApi
     public static bool IsTransactionCall(IOperation? operation, string name) =>
         operation is IInvocationOperation { TargetMethod: var method } && method.Name == name && IsTransaction(method.ContainingType);
 
+    /// <summary>Returns whether a method acquires a distributed lock or semaphore.</summary>
+    public static bool AcquiresLock(IMethodSymbol method) => method.ReturnType.GetAwaitedType() is { Name: "IDistributedSynchronizationHandle" } && method.IsUnder("Medallion");
+
     public static bool IsSqlTransaction(IMethodSymbol method) => method is { Name: "TransactAsync", ContainingType.Name: "MosaikOutboxExtensions" };
 
     /// <summary>Returns whether a member belongs to the library or its host integration.</summary>

@@ -64,6 +64,17 @@ internal static class Operations
         _ => null,
     };
 
+    /// <summary>Returns the local that a pattern declares.</summary>
+    public static ILocalSymbol? GetDeclaredLocal(this IOperation pattern) =>
+        ((pattern as IDeclarationPatternOperation)?.DeclaredSymbol ?? (pattern as IRecursivePatternOperation)?.DeclaredSymbol) as ILocalSymbol;
+
+    /// <summary>Returns the operations that contain this one, from the innermost.</summary>
+    public static IEnumerable<IOperation> GetAncestors(this IOperation operation)
+    {
+        for (var parent = operation.Parent; parent is not null; parent = parent.Parent)
+            yield return parent;
+    }
+
     /// <summary>Returns the reads of a local anywhere in the member that contains <paramref name="operation"/>.</summary>
     public static List<IOperation> FindReads(this IOperation operation, ILocalSymbol local)
     {

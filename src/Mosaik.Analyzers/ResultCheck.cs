@@ -11,7 +11,7 @@ internal static class ResultCheck
     {
         var call = (IInvocationOperation)context.Operation;
         var method = call.TargetMethod;
-        if (method.ReturnType.GetAwaitedType() is { Name: "IDistributedSynchronizationHandle" } && method.IsUnder("Medallion"))
+        if (MosaikApi.AcquiresLock(method))
         {
             CheckLock(context, call);
         }
@@ -93,8 +93,7 @@ internal static class ResultCheck
     private static bool CanDispose(IOperation handle) => handle.GetConsumer() switch
     {
         IExpressionStatementOperation or IBinaryOperation or IPropertyReferenceOperation or ISimpleAssignmentOperation { Target: IDiscardOperation } => false,
-        IIsPatternOperation test => test.Pattern.DescendantsAndSelf().Any(each =>
-            ((each as IDeclarationPatternOperation)?.DeclaredSymbol ?? (each as IRecursivePatternOperation)?.DeclaredSymbol) is ILocalSymbol alias && handle.FindReads(alias).Exists(CanDispose)),
+        IIsPatternOperation test => test.Pattern.DescendantsAndSelf().Any(each => each.GetDeclaredLocal() is { } alias && handle.FindReads(alias).Exists(CanDispose)),
         _ => true,
     };
 }

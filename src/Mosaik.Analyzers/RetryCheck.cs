@@ -4,22 +4,27 @@ using Microsoft.CodeAnalysis.Operations;
 
 namespace Mosaik.Analyzers;
 
-/// <summary>Finds retries of a write that may already have taken effect: the rule MOSAIK010.</summary>
-internal sealed class RetryCheck(OperationAnalysisContext context, SourceIndex source)
+/// <summary>Finds retries of a write that may already have taken effect: the rules MOSAIK010 and MOSAIK015.</summary>
+internal sealed class RetryCheck(OperationAnalysisContext context, SourceIndex source, DiagnosticDescriptor rule)
 {
+    private static readonly DiagnosticDescriptor[] RulesByPrecedence = [Rules.UnsafeRetry, Rules.RetriedInsert];
+
     public static void Run(OperationAnalysisContext context, SourceIndex source)
     {
         var handler = (ICatchClauseOperation)context.Operation;
         if (handler.Parent is not ITryOperation attempt || !CatchesUnknownOutcome(handler))
             return;
-        var check = new RetryCheck(context, source);
-        var repeated = IsRetryLoop(attempt, handler) ? attempt.Body : check.FindRepetition(attempt, handler);
-        if (repeated is not null && check.FindCumulativeWrite(repeated) is { } write
-            && !attempt.Catches.Any(each => check.Find(each, ReadsOutcome) is not null) && !check.ReadsBeforeRetry(attempt, write))
+        foreach (var rule in RulesByPrecedence)
         {
+            var check = new RetryCheck(context, source, rule);
+            var repeated = IsRetryLoop(attempt, handler) ? attempt.Body : check.FindRepetition(attempt, handler);
+            if (repeated is null || check.FindCumulativeWrite(repeated) is not { } write
+                || attempt.Catches.Any(each => check.Find(each, ReadsOutcome) is not null) || check.ReadsBeforeRetry(attempt, write))
+                continue;
             var test = handler.Filter?.DescendantsAndSelf().FirstOrDefault(IsTransientTest) ?? handler.Handler.Descendants().FirstOrDefault(IsTransientTest);
             var location = test?.Syntax.GetLocation() ?? handler.Syntax.GetFirstToken().GetLocation();
-            context.ReportDiagnostic(Diagnostic.Create(Rules.UnsafeRetry, location, write.GetMember()?.Quote()));
+            context.ReportDiagnostic(Diagnostic.Create(rule, location, write.GetMember()?.Quote()));
+            return;
         }
     }
 
@@ -29,11 +34,16 @@ internal sealed class RetryCheck(OperationAnalysisContext context, SourceIndex s
         var call = (IInvocationOperation)context.Operation;
         if (call.TargetMethod.Name is not ("ExecuteAsync" or "ExecuteAndCaptureAsync") || !call.TargetMethod.IsUnder("Polly") || call.GetReceiver() is not { } receiver)
             return;
-        var check = new RetryCheck(context, source);
         var policy = (receiver.GetVariable() is { } variable ? source.GetInitializer(variable) : null) ?? receiver;
-        if (check.Find(policy, check.RetriesIfTransient) is not null && check.Find(policy, ReadsOutcome) is null
-            && check.FindCumulativeWrite(call) is { } write && !check.ReadsFirst(call, write))
-            context.Report(Rules.UnsafeRetry, call, write.GetMember()?.Quote() ?? "a write");
+        foreach (var rule in RulesByPrecedence)
+        {
+            var check = new RetryCheck(context, source, rule);
+            if (check.Find(policy, check.RetriesIfTransient) is null || check.Find(policy, ReadsOutcome) is not null
+                || check.FindCumulativeWrite(call) is not { } write || check.ReadsFirst(call, write))
+                continue;
+            context.Report(rule, call, write.GetMember()?.Quote() ?? "a write");
+            return;
+        }
     }
 
     // Polly 8 takes the condition in the argument of AddRetry, and Polly 7 before a method such as WaitAndRetryAsync.
@@ -108,6 +118,7 @@ internal sealed class RetryCheck(OperationAnalysisContext context, SourceIndex s
 
     private bool IsCumulativeWrite(IOperation operation) => operation is IInvocationOperation { TargetMethod: var method } call && MosaikApi.IsWrite(method) && method.ContainingType.Name switch
     {
+        _ when rule == Rules.RetriedInsert => method.Name is "TransactAsync" && call.GetArgument("transaction") is { } function && InsertsWithNewId(call, function),
         "MapExtensions" => method.Name is "AddAsync",
         "Map" => call.GetArgument("update") is { } update && Find(update, IsArithmetic) is not null,
         "Table" or "Database" => method.Name is "TransactAsync" && call.GetArgument("transaction") is { } transaction
@@ -118,6 +129,17 @@ internal sealed class RetryCheck(OperationAnalysisContext context, SourceIndex s
         "Caller" => !MayBeIdempotent(),
         _ => false,
     };
+
+    // A unique index of the table may refuse the second row, and so may an Add of a key that the caller has chosen.
+    private bool InsertsWithNewId(IInvocationOperation call, IOperation transaction) =>
+        Find(transaction, each => (MosaikApi.IsTransactionCall(each, "Add") || MosaikApi.IsTransactionCall(each, "Set")) && HasNewId(each)) is IInvocationOperation insert
+        && Find(transaction, each => CanSkipWrites(each) && !HasNewId(each)) is null
+        && call.GetReceiver()?.Type?.GetMembers().OfType<IPropertySymbol>().Any(each =>
+            each.Type is INamedTypeSymbol { Name: "UniqueIndex", Arity: 3 } index && index.TypeArguments[2].IsSameAs(insert.TargetMethod.TypeArguments.LastOrDefault())) is not true;
+
+    private static bool HasNewId(IOperation write) => write is IInvocationOperation call && call.GetArgument("key") is { } key && call.GetRoot().Descendants().Any(next =>
+        MosaikApi.IsTransactionCall(next, "Next") && next.GetConsumer() is not (ICoalesceOperation or IConditionalOperation or ISwitchExpressionArmOperation)
+        && (key.Syntax.Contains(next.Syntax) || key.Mentions(next.GetReceivingLocal() ?? (next.GetConsumer() as ISimpleAssignmentOperation)?.Target.GetVariable())));
 
     // Options and function definitions are usually declared elsewhere, so any use of RetryPolicy.Idempotent or FunctionDefinition.Idempotent counts.
     private bool MayBeIdempotent() => source.FindNames("Idempotent").Any();

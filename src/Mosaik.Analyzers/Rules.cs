@@ -44,6 +44,15 @@ internal static class Rules
     public static DiagnosticDescriptor DateTimeKey { get; } = Create(
         "MOSAIK012", "A key must not contain a DateTime", "{0} is not a reliable key, because keys are compared by their bytes, and equal DateTime values of different kinds have different bytes. Use DateOnly or DateTimeOffset.");
 
+    public static DiagnosticDescriptor LostUpdate { get; } = Create(
+        "MOSAIK013", "A value must be read and written back in one transaction", "{0} writes back a value that was read outside a transaction or lock, so it overwrites any concurrent change (a lost update). {1}.");
+
+    public static DiagnosticDescriptor UnsavedChange { get; } = Create(
+        "MOSAIK014", "A modified row must be saved", "This code modifies a copy of a row and never saves it, because Mosaik does not track changes. Modify the row with t.Update in TransactAsync, or pass the value to t.Set.");
+
+    public static DiagnosticDescriptor RetriedInsert { get; } = Create(
+        "MOSAIK015", "A retry of an insert with a new id must check IsSafeToRepeat", "This retry of {0} can insert its row twice, because a failed call may have taken effect, and each call gets a new id. Retry only if IsTransient and IsSafeToRepeat are true.");
+
     private static DiagnosticDescriptor Create(string id, string title, string message) => new(
         id, title, message, "Mosaik", DiagnosticSeverity.Info, isEnabledByDefault: true, helpLinkUri: $"{Page}#{id.ToLowerInvariant()}");
 

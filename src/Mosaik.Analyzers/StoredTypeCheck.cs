@@ -77,7 +77,7 @@ internal sealed class StoredTypeCheck(OperationAnalysisContext context, SourceIn
         foreach (var member in GetStoredMembers(type))
         {
             if (checksDefaults && HasVaryingDefault(member))
-                Report(member, "has a varying default, so a stored value that lacks this member gets another value on each read. Make the member required, or use a constant default.");
+                Report(member, "has a varying default, so a stored value that lacks this member gets another value on each read. Remove the initializer, and assign the member where the value is created.");
             CheckValue(GetMemberType(member), member);
         }
         foreach (var field in type.GetMembers().OfType<IFieldSymbol>().Where(IsHiddenState))

@@ -54,7 +54,8 @@ public sealed partial class RuleTests
     public void Each_rule_belongs_to_one_level_and_released_levels_never_change()
     {
         Assert.Equal(Ids[..11], GetRules(level: 1));
-        Assert.Equal(Ids[11..], GetRules(level: 2));
+        Assert.Equal(Ids[11..12], GetRules(level: 2));
+        Assert.Equal(Ids[12..], GetRules(level: 3));
 
         static string[] GetRules(int level) => FindIds(File.ReadAllText(Repository.PathOf("src", "Mosaik.Analyzers", "buildTransitive", $"level-{level}.globalconfig")));
     }

@@ -35,6 +35,12 @@ public sealed partial class SnippetTests
         }
     }
 
+    public static TheoryData<string> Projects =>
+    [
+        .. Directory.GetDirectories(Repository.PathOf("samples")).Concat(Directory.GetDirectories(Repository.PathOf("src", "Mosaik.Templates", "templates")))
+            .Select(static folder => Path.GetRelativePath(Repository.Root, folder)).Order(StringComparer.Ordinal),
+    ];
+
     [Fact]
     public void The_readme_has_snippets() =>
         Assert.NotEmpty(Snippets(Path.Combine(Repository.Root, "README.md")));
@@ -91,13 +97,28 @@ public sealed partial class SnippetTests
     public async Task The_analyzer_checks_snippets() => Assert.Contains("MOSAIK007", Assert.Single(await CompileAndAnalyzeAsync(
         """(await Mosaik.Network.StartAsync("shop")).Collections.Map<int, int>("stock").SetAsync(1, 2);""")), StringComparison.Ordinal);
 
-    /// <summary>The service template consists of the files of the Shop sample, which the build analyzes with the other samples.</summary>
-    [Fact]
-    public async Task The_analyzer_reports_nothing_in_the_node_template()
+    /// <summary>The service template consists of the files of the Shop sample, and of its own tests.</summary>
+    [Theory, MemberData(nameof(Projects))]
+    public async Task The_analyzer_reports_nothing_in_the_samples_and_templates(string project)
     {
-        // The template needs the JSON source generator, so eng/scenarios/install-packages checks that it compiles.
-        var code = await File.ReadAllTextAsync(Repository.PathOf("src", "Mosaik.Templates", "templates", "mosaik-node", "Program.cs"));
-        SourceText.AssertNone(Describe(await CreateCompilation([code]).WithAnalyzers([new MosaikAnalyzer()]).GetAnalyzerDiagnosticsAsync()));
+        const string webUsings = """
+            global using System.Net.Http.Json;
+            global using Microsoft.AspNetCore.Builder;
+            global using Microsoft.AspNetCore.Hosting;
+            global using Microsoft.AspNetCore.Http;
+            global using Microsoft.AspNetCore.Routing;
+            global using Microsoft.Extensions.Configuration;
+            global using Microsoft.Extensions.DependencyInjection;
+            global using Microsoft.Extensions.Hosting;
+            global using Microsoft.Extensions.Logging;
+            global using Xunit;
+            """;
+        string[] folders = project.EndsWith("mosaik-service", StringComparison.Ordinal) ? [project, Path.Combine("samples", "Shop")] : [project];
+        var files = folders.SelectMany(static folder => Directory.GetFiles(Repository.PathOf(folder), "*.cs", SearchOption.AllDirectories));
+        var found = await CreateCompilation([webUsings, .. files.Select(File.ReadAllText)]).WithAnalyzers([new MosaikAnalyzer()]).GetAllDiagnosticsAsync();
+
+        // Other errors are due to missing source generators and packages, but an unknown type (CS0246) would hide code from the analyzer.
+        SourceText.AssertNone(Describe(found.Where(static each => each.Id == "CS0246" || !each.Id.StartsWith("CS", StringComparison.Ordinal))));
     }
 
     private static string[] Compile(params string[] code) => Describe(Generate(code, out var problems).GetDiagnostics().Concat(problems));
