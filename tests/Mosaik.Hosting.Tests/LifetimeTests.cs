@@ -102,6 +102,46 @@ public sealed class LifetimeTests
         await stopped;
     }
 
+    [Fact, Slow]
+    public async Task A_quorum_hold_outlasts_the_shutdown_timeout_of_the_host()
+    {
+        var (lines, timedOut) = (new CapturedLog(), new TaskCompletionSource());
+        using var first = Build();
+        await first.StartAsync();
+        using IHost second = Build("Peers=" + Hosts.AddressOf(first)), third = Build("Peers=" + Hosts.AddressOf(first));
+        await Task.WhenAll(second.StartAsync(), third.StartAsync());
+        foreach (var host in (IHost[])[first, second, third])
+        {
+            await GroupOf(host).When.RosterComplete();
+            await GroupOf(host).ExecuteAsync(1);
+        }
+
+        await third.StopAsync();
+        timedOut = new();
+        var stopped = second.StopAsync();
+        await lines.UntilAsync("this voter delays its shutdown");
+        await timedOut.Task.WaitAsync(BusyMachine.Timeout);
+        Assert.Equal(4, (await GroupOf(first).ExecuteAsync(1)).Reply);
+        Assert.False(stopped.IsCompleted);
+        await Task.WhenAll(first.StopAsync(), stopped).WaitAsync(BusyMachine.Timeout);
+
+        static Group<int, Unit, int, int> GroupOf(IHost host) => host.Services.GetRequiredService<Group<int, Unit, int, int>>();
+
+        IHost Build(params string[] settings) => Hosts.Build(
+            s =>
+            {
+                s.AddSingleton<ILoggerProvider>(lines).Configure<HostOptions>(static o => o.ShutdownTimeout = TimeSpan.FromSeconds(2));
+                s.AddMosaik("shop", Hosts.FastShutdown).AddGroup("counter", static _ => new Counter(), static o => o with { RepeatableCalls = true });
+                s.AddHostedService(_ => new Scripted((step, token) =>
+                {
+                    if (step == "stop")
+                        token.Register(() => timedOut.TrySetResult()); // only a host that is still stopping times out
+                    return Task.CompletedTask;
+                }));
+            },
+            [.. settings, Key, "Replicas=3", "QuorumHoldTime=10m", "ElectionTimeout=5s"]);
+    }
+
     [Fact]
     public async Task Leadership_moves_to_another_node_while_slow_services_are_still_stopping()
     {
