@@ -30,4 +30,7 @@ internal abstract class FileOperations
     public abstract SafeFileHandle? TryLock(string path);
 
     public abstract bool IsDiskFullError(IOException error);
+
+    /// <summary>Says which user this process runs as and, if the system tells, who owns an existing path.</summary>
+    public virtual string DescribeAccess(string path) => $"The process runs as the user '{Environment.UserName}'";
 }

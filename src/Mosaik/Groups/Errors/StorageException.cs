@@ -8,8 +8,8 @@ namespace Mosaik.Groups;
 /// </summary>
 public sealed class StorageException : MosaikException
 {
-    internal StorageException(string path, StorageProblem problem, Exception cause)
-        : base(FormatMessage(path, problem, cause.Message.TrimEnd('.')), cause) => (Path, Problem) = (path, problem);
+    internal StorageException(string path, StorageProblem problem, Exception cause, string? fix = null)
+        : base(FormatMessage(path, problem, cause.Message.TrimEnd('.'), fix), cause) => (Path, Problem) = (path, problem);
 
     /// <summary>Gets the path of the affected directory.</summary>
     public string Path { get; }
@@ -17,7 +17,7 @@ public sealed class StorageException : MosaikException
     /// <summary>Gets the kind of problem.</summary>
     public StorageProblem Problem { get; }
 
-    private static string FormatMessage(string path, StorageProblem problem, string detail) => problem switch
+    private static string FormatMessage(string path, StorageProblem problem, string detail, string? fix) => problem switch
     {
         StorageProblem.Full => $"The disk of '{path}' is full ({detail}). No acknowledged write is lost. Free up space "
             + "and restart.",
@@ -28,6 +28,6 @@ public sealed class StorageException : MosaikException
             + "other members.",
         StorageProblem.NewerFormat => $"'{path}' cannot be opened and was left unchanged. {detail}. Run the "
             + "newer version.",
-        _ => $"'{path}' cannot be used: {detail}. Check the disk and restart.",
+        _ => $"'{path}' cannot be used: {detail}. {fix ?? "Check the disk and restart."}",
     };
 }

@@ -89,7 +89,7 @@ internal sealed class NodeDataDirectory(
             var problem = error is JournalDamagedException ? StorageProblem.Damaged : StorageProblem.Failed;
             if (error is IOException io && disk is not null && disk.IsDiskFullError(io))
                 problem = StorageProblem.Full;
-            throw new StorageException(disk?.Path ?? path!, problem, error); // disk or path is set
+            throw new StorageException(disk?.Path ?? path!, problem, error, SuggestFix(disk?.Path ?? path!, error)); // disk or path is set
         }
         finally
         {
@@ -119,7 +119,7 @@ internal sealed class NodeDataDirectory(
         StaleCopyException => StorageProblem.OldCopy,
         IOException io when GroupsDirectory.IsDiskFullError(io) => StorageProblem.Full,
         _ => StorageProblem.Failed,
-    }, error);
+    }, error, SuggestFix(path, error));
 
     /// <summary>Releases the directory's lock as soon as no group has a reservation.</summary>
     public void Dispose()
@@ -129,6 +129,18 @@ internal sealed class NodeDataDirectory(
             _isDisposed = true;
             CloseIfUnused();
         }
+    }
+
+    // A directory that could not be created is explained by its nearest existing ancestor.
+    private static string? SuggestFix(string path, Exception error)
+    {
+        if (error is not UnauthorizedAccessException)
+            return null;
+        var directory = new DirectoryInfo(path);
+        while (directory is { Exists: false, Parent: { } parent })
+            directory = parent;
+        return $"{SystemFiles.Operations.DescribeAccess(directory.FullName)}. "
+            + "Make the directory and its files writable for that user (chown, or fsGroup in Kubernetes), and restart.";
     }
 
     private static SecretKey LoadOrCreateIdentity(IDisk disk, NetworkId network, SecretKey? configuredKey, RandomSource random)
