@@ -10,13 +10,16 @@ public sealed partial class Network
 {
     private string? _addressFile;
 
+    /// <summary>The value of <c>--network</c>: the name if it is known and needs no quoting, or else the id.</summary>
+    private string NetworkArgument =>
+        NetworkId.Name is { } name && CommandAdvice.IsPlain(name) && NetworkId.From(name) == NetworkId ? name : $"{NetworkId}";
+
     /// <summary>Returns null until the node has an address.</summary>
     private CommandAdvice? CreateCommandAdvice()
     {
         if (Local is null) // the transport logs while the constructor runs
             return null;
-        var network = NetworkId.Name is { } name && CommandAdvice.IsPlain(name) && NetworkId.From(name) == NetworkId ? name : $"{NetworkId}";
-        var networkOption = CommandAdvice.FormatOption("--network", network);
+        var networkOption = CommandAdvice.FormatOption("--network", NetworkArgument);
 
         // The CLI reads the address and the generated key of a single node from its address file.
         if (_options.Policy.IsSoleNode)
@@ -45,11 +48,10 @@ public sealed partial class Network
     {
         if (_options.AddressDirectory is not { } directory || Local.Address.EndPoints.FirstOrDefault() is not { } address)
             return;
-        var network = NetworkId.Name is { } name && NetworkId.From(name) == NetworkId ? name : $"{NetworkId}";
         var key = _options is { IsKeyGenerated: true, Key: { } generatedKey } ? generatedKey : "";
         try
         {
-            _addressFile = new NodeAddressFile(Environment.ProcessId, network, $"{Local.Id}@{address}", key).Write(directory);
+            _addressFile = new NodeAddressFile(Environment.ProcessId, NetworkArgument, $"{Local.Id}@{address}", key).Write(directory);
         }
         catch (Exception error) when (error is IOException or UnauthorizedAccessException)
         {

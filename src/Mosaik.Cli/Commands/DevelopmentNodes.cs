@@ -15,7 +15,7 @@ internal static class DevelopmentNodes
     private const int MaxDepth = 3, MaxDataDepth = 7, MaxDirectories = 2000; // src/App/bin/Debug/net10.0/data/single has seven levels
 
     /// <summary>Returns the arguments that select the development node, or no arguments if the command does not need or find a node.</summary>
-    /// <exception cref="UsageException">Nodes of several networks are running, and the command does not name a network.</exception>
+    /// <exception cref="UsageException">Several unrelated nodes are running, and the command does not select one.</exception>
     public static string[] GetArguments(ParseResult parseResult, string directory)
     {
         if (!parseResult.CommandResult.Command.Options.Contains(NodeOptions.Peers) || !Directory.Exists(directory))
@@ -32,8 +32,10 @@ internal static class DevelopmentNodes
             .DistinctBy(static node => (node.Network, node.Key)).ToList();
         if (nodes.Count > 1)
         {
-            throw new UsageException($"several development nodes are running ({string.Join(", ", nodes.Select(static node => node.Network))}); "
-                + "select one with --network, or run the command in its project's directory or data directory");
+            var networks = nodes.ConvertAll(static node => node.Network);
+            var hasDistinctNames = networks.Distinct(StringComparer.Ordinal).Count() == networks.Count;
+            throw new UsageException($"several development nodes are running ({string.Join(", ", networks)}); "
+                + $"{(hasDistinctNames ? "select one with --network, or " : "to select one, ")}run the command in its project's directory or data directory");
         }
 
         if (nodes is not [var selectedNode])
