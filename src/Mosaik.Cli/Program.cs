@@ -43,6 +43,9 @@ internal static class Program
             ProcessTerminationTimeout = null,
             Output = output,
             Error = stderr,
+            MemoryLimit = new ServiceSettings(environmentVariables).IsReplica
+                ? new(IsStrict: parseResult.CommandResult.Command.Options.Contains(NodeOptions.Network) && parseResult.GetResult(NodeOptions.Network) is not { Implicit: false })
+                : null,
         };
         try
         {

@@ -13,7 +13,7 @@ internal static class StartupEnvironment
 
     public static Dictionary<string, string> GetMosaikVariables() => Environment.GetEnvironmentVariables().Cast<DictionaryEntry>()
         .Select(static v => (Name: (string)v.Key, Value: v.Value as string ?? ""))
-        .Where(static v => v.Name.StartsWith("MOSAIK_", StringComparison.Ordinal))
+        .Where(static v => v.Name.StartsWith("MOSAIK_", StringComparison.OrdinalIgnoreCase))
         .ToDictionary(StringComparer.Ordinal);
 
     /// <summary>

@@ -14,6 +14,9 @@ internal sealed class ToolConfiguration(ParseResult typedArguments) : Invocation
 {
     public CommandAdvice Advice => field ??= CreateAdvice(typedArguments);
 
+    /// <summary>The memory limit that the command shares with a replica, or null outside a replica's environment.</summary>
+    public SharedMemoryLimit? MemoryLimit { get; init; }
+
     /// <summary>Completes the commands in the fixes. JSON output keeps the bare commands, because scripts may compare them.</summary>
     public static NetworkOverview AddAdvice(ParseResult parseResult, NetworkOverview overview)
     {

@@ -51,6 +51,7 @@ internal static class BackupExportCommand
             throw new ToolException($"'{name}' cannot be exported: {decision.Reason}");
         if (point?.Snapshot is not var (snapshot, manifest))
             throw new ToolException($"the backup has no write to '{name}' until that time; choose a time that 'mosaik backup list' shows");
+        await SharedMemoryLimit.CheckAsync(parseResult, manifest.TotalBytes);
         var stderr = parseResult.InvocationConfiguration.Error;
         await stderr.WriteLineAsync($"reading the state of {BackupLocation.FormatTime(point.Time)}{(decision.Reason is { } warning ? $"; warning: {warning}" : "")}");
         try

@@ -39,6 +39,7 @@ internal static class StaleExport
         if (nodeName is null && membersWithData.Exists(member => member.HistoryId != source.HistoryId || member.ConflictingHistoryId is not null))
             throw new ToolException($"'{name}' has conflicting histories; list them with 'mosaik cluster resolve', and choose a node with --from");
 
+        await SharedMemoryLimit.CheckAsync(context, source.Group, cancellation);
         var (content, items, rejectionReason) = await session.Client.ExportAsync(source, cancellation, path?.Table ?? "");
         if (content is null)
             throw new ToolException($"{session.GetNodeName(source.Node)} has refused the export: {rejectionReason}");

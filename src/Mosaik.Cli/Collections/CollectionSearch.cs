@@ -1,6 +1,7 @@
 using Mosaik.Collections.Protocol;
 using Mosaik.Discovery;
 using Mosaik.Groups;
+using Mosaik.Groups.Protocol;
 using Mosaik.Groups.Protocol.Definitions;
 using Mosaik.Primitives;
 
@@ -39,13 +40,18 @@ internal sealed class CollectionSearch(CommandContext commandContext, string nam
 
     private GroupKey Key => GroupKey.FromName(StoreId.From(name), Secret);
 
-    /// <summary>Waits until a member of the collection is known.</summary>
+    /// <summary>Waits until a member of the collection is known, and checks that the collection fits into memory.</summary>
     public async Task<(CollectionShape Shape, Safety Safety)> FindAsync(CancellationToken cancellation)
     {
         await foreach (var update in commandContext.Network.Discovery.WatchCatalogAsync(cancellation).ConfigureAwait(false))
         {
-            if ((Find(update.Catalog) ?? Fallback?.Find(update.Catalog)) is { } found)
-                return found;
+            foreach (var search in (CollectionSearch?[])[this, Fallback])
+            {
+                if (search?.Find(update.Catalog) is not var (shape, safety))
+                    continue;
+                await SharedMemoryLimit.CheckAsync(commandContext, GroupIdentity.WithSafety(search.ComputeBaseId(shape), safety), cancellation).ConfigureAwait(false);
+                return (shape, safety);
+            }
         }
 
         throw new ToolException("the node has stopped");

@@ -12,7 +12,7 @@ namespace Mosaik.Cli.Commands;
 /// <summary>
 /// Reads options from environment variables. Every command accepts its secrets this way, and <c>mosaik bootstrap</c> accepts all of its
 /// options, for use in containers and services. Each variable is converted to command-line arguments unless the option is already present,
-/// so both sources get the same validation.
+/// so both sources get the same validation. A command without <c>--network</c> also takes the connection settings of a surrounding service.
 /// </summary>
 internal static partial class EnvironmentOptions
 {
@@ -53,6 +53,29 @@ internal static partial class EnvironmentOptions
 
     private static readonly Variable[] CommonVariables = [.. CommonSecrets.SelectMany(static secret => BindSecret(secret.VariableName, secret))];
 
+    // The service's identity, ports and data directory belong to the replica, so they are never read.
+    private static readonly Variable[] ServiceNetworkVariables =
+        [BindOption(ServiceSettings.Prefix + "Network", NodeOptions.Network), BindServiceSecret("Key", NodeOptions.NetworkKeyOption)];
+
+    private static readonly Variable[] ServiceDiscoveryVariables =
+    [
+        BindOption(ServiceSettings.Prefix + "Peers", NodeOptions.Peers),
+        BindOption(ServiceSettings.Prefix + "DhtNodes", NodeOptions.Dht),
+        BindOption(ServiceSettings.Prefix + "Relays", NodeOptions.Relays),
+        BindServiceSecret("RelayToken", NodeOptions.RelayToken),
+        new(ServiceSettings.Prefix + "Mdns", NodeOptions.Mdns, static text => SwitchText.Parse(text) ? [NodeOptions.Mdns.Name] : []),
+        new(ServiceSettings.Prefix + "Reach", NodeOptions.ReachOption, static text => SettingText.Trim(text).ToLowerInvariant() switch
+        {
+            "configured" => [],
+            "thismachine" => ["--reach=this-machine"],
+            "localnetwork" => ["--reach=local-network"],
+            var other => [$"--reach={other}"],
+        }),
+    ];
+
+    private static readonly Variable[] ServiceBackupVariables =
+        [BindServiceSecret("BackupKey", BackupCommands.Key), BindServiceSecret("PreviousBackupKey", BackupCommands.PreviousKey)];
+
     /// <summary>Adds the options from the environment to <paramref name="args"/>, and parses the extended command line.</summary>
     /// <exception cref="UsageException">A variable is unknown or invalid.</exception>
     public static ParseResult Apply(
@@ -73,13 +96,15 @@ internal static partial class EnvironmentOptions
             RejectUnknown(variables);
         var additions = new List<(Variable Variable, string[] Arguments)>();
         // Parse again after each list, so that MOSAIK_BOOTSTRAP_ variables take precedence over the common variables.
-        Variable[][] variableLists = isBootstrap ? [BootstrapVariables, CommonVariables] : [CommonVariables];
+        var service = new ServiceSettings(variables);
+        var serviceVariables = SelectServiceVariables(parseResult, service);
+        Variable[][] variableLists = isBootstrap ? [BootstrapVariables, CommonVariables] : [CommonVariables, serviceVariables];
         foreach (var list in variableLists)
         {
             var previousCount = additions.Count;
             foreach (var variable in list.Where(v => parseResult.CommandResult.Command.Options.Contains(v.Option)))
             {
-                if (variables.GetValueOrDefault(variable.Name) is not { Length: > 0 } text)
+                if ((list == serviceVariables ? service.Find(variable.Name) : variables.GetValueOrDefault(variable.Name)) is not { Length: > 0 } text)
                     continue;
                 if (!IsSpecified(parseResult, variable.Option) && !IsSpecified(parseResult, variable.OverriddenBy))
                     additions.Add((variable, ConvertToArguments(variable, text)));
@@ -95,6 +120,17 @@ internal static partial class EnvironmentOptions
         if (additions.Find(addition => addition.Variable.Option == option).Variable is { } source)
             throw new UsageException($"{source.Name} is invalid: {UsageException.FormatFirstError(parseResult)}");
         return parseResult;
+    }
+
+    // Only a command that would fail without the settings reads them, so that no working command changes its meaning.
+    private static Variable[] SelectServiceVariables(ParseResult parseResult, ServiceSettings service)
+    {
+        if (parseResult.GetResult(BackupCommands.Url)?.Tokens is [var url])
+            return url.Value.TrimEnd('/') == service.Find(ServiceSettings.Prefix + "Backup")?.TrimEnd('/') ? ServiceBackupVariables : [];
+        if (IsSpecified(parseResult, NodeOptions.Network))
+            return [];
+        var hasChosenPeers = ServiceDiscoveryVariables.Any(variable => IsSpecified(parseResult, variable.Option));
+        return hasChosenPeers ? ServiceNetworkVariables : [.. ServiceNetworkVariables, .. ServiceDiscoveryVariables];
     }
 
     private static string[] ConvertToArguments(Variable variable, string text)
@@ -148,6 +184,8 @@ internal static partial class EnvironmentOptions
         BindOption(name, secret.ValueOption) with { OverriddenBy = secret.FileOption },
         BindOption(name + "_FILE", secret.FileOption) with { OverriddenBy = secret.ValueOption },
     ];
+
+    private static Variable BindServiceSecret(string name, SecretOption secret) => BindSecret(ServiceSettings.Prefix + name, secret)[0];
 
     private static Variable BindBootstrapSwitch(string name, Option option) =>
         new(BootstrapPrefix + name, option, text => SwitchText.Parse(text) ? [option.Name] : []);

@@ -1,0 +1,81 @@
+using System.Net;
+using Mosaik.Collections;
+
+namespace Mosaik.EndToEnd.Tests;
+
+/// <summary>The CLI runs with the environment variables of a replica, as after <c>kubectl exec</c>.</summary>
+[Slow]
+public sealed class ServiceSettingsTests : IAsyncLifetime
+{
+    private const string Key = "a key that only the replicas of this test have";
+
+    private readonly DirectoryInfo _root = Directory.CreateTempSubdirectory("mosaik-settings-");
+    private readonly Dictionary<string, string> _variables = [];
+    private Network _node = null!; // set by InitializeAsync
+
+    public async ValueTask InitializeAsync()
+    {
+        var options = new NetworkOptions { Key = Key, Replicas = 1, DataDirectory = _root.FullName, BindAddresses = [new IPEndPoint(IPAddress.Loopback, 0)] };
+        _node = await Network.StartAsync("e2e-settings", options);
+        var address = _node.Local.Address.EndPoints.First();
+        (_variables["Mosaik__Network"], _variables["MOSAIK__KEY"], _variables["Mosaik__Peers__0"]) = ("e2e-settings", Key, $"dns:{address}");
+        (_variables["Mosaik__Listen"], _variables["Mosaik__DataDirectory"], _variables["Mosaik__Secret"]) = ($"{address}", _root.FullName, "the replica's identity");
+    }
+
+    public async ValueTask DisposeAsync()
+    {
+        await _node.DisposeAsync();
+        _root.Delete(recursive: true);
+    }
+
+    [Fact]
+    public async Task A_command_without_options_reaches_the_service()
+    {
+        var table = _node.Collections.Table<string, int>("stock");
+        await table.When.Online();
+        var call = await ToolCall.RunAsync(_variables, ["table", "set", "stock", "tea", "7", "--wait", "300s"]);
+        Assert.Equal((0, ""), (call.ExitCode, call.Errors));
+        Assert.Equal(7, (await table.GetAsync("tea"))?.Value);
+    }
+
+    [Fact]
+    public async Task A_command_with_a_network_ignores_the_settings()
+    {
+        _variables["MOSAIK__KEY"] = "short";
+        Assert.Contains("Mosaik__Key is invalid", (await ToolCall.RunAsync(_variables, ["status"])).Errors, StringComparison.Ordinal);
+        var call = await ToolCall.RunAsync(_variables, ["sub", "--stream", "prices", "--network", "other", "--listen", "127.0.0.1:0"], isInterrupted: true);
+        Assert.Equal(0, call.ExitCode);
+    }
+
+    [Fact]
+    public async Task The_dashboard_answers_through_a_forwarded_port()
+    {
+        await using var tool = ToolProcess.Mosaik(_variables, "ui");
+        await tool.LinesAsync(1);
+        using var client = new HttpClient { Timeout = BusyMachine.Timeout, DefaultRequestHeaders = { Host = "localhost:9999" } };
+        using var response = await client.GetAsync(new Uri(tool.Output.Trim() + "state.json"));
+        Assert.Equal(HttpStatusCode.OK, response.StatusCode);
+    }
+
+    [Fact]
+    public async Task A_download_that_may_not_fit_beside_the_replica_is_refused()
+    {
+        var database = _node.Collections.Database("main", static schema => new Files(schema), new CollectionOptions { WriteTimeout = BusyMachine.Timeout });
+        await database.When.Online();
+        for (var i = 0; i < 100; i++)
+            await database.Contents.SetAsync(i, new string('x', 500_000));
+        _variables["DOTNET_GCHeapHardLimit"] = "0x8000000"; // 128 MiB
+        foreach (var command in (string[][])[["database", "show", "main"], ["table", "get", "main/contents", "1"]])
+        {
+            await using var tool = ToolProcess.Mosaik(_variables, [.. command, "--wait", "300s"]);
+            Assert.Equal(1, await tool.ExitAsync());
+            Assert.Contains("shares its memory limit with a replica", tool.Errors, StringComparison.Ordinal);
+            Assert.Contains("kubectl create job", tool.Errors, StringComparison.Ordinal);
+        }
+    }
+
+    private sealed class Files(DatabaseSchema schema) : Database(schema)
+    {
+        public Table<int, string> Contents { get; } = schema.Table<int, string>("contents");
+    }
+}
