@@ -61,7 +61,7 @@ internal sealed class LostUpdateCheck(OperationAnalysisContext context, SourceIn
     {
         if (value.Unwrap() is not { } operation || _sources.Count == MaxSources || !_sources.Add(operation))
             return;
-        IEnumerable<IOperation?> parts = operation switch
+        var parts = operation switch
         {
             ILocalReferenceOperation local => FindDefinitions(local),
             IPropertyReferenceOperation { Property: { ContainingType.Name: "TableRow", Name: not "Value" } } => [],

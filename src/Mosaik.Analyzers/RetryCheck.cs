@@ -118,7 +118,7 @@ internal sealed class RetryCheck(OperationAnalysisContext context, SourceIndex s
 
     private bool IsCumulativeWrite(IOperation operation) => operation is IInvocationOperation { TargetMethod: var method } call && MosaikApi.IsWrite(method) && method.ContainingType.Name switch
     {
-        _ when rule == Rules.RetriedInsert => method.Name is "TransactAsync" && call.GetArgument("transaction") is { } function && InsertsWithNewId(call, function),
+        _ when rule.Equals(Rules.RetriedInsert) => method.Name is "TransactAsync" && call.GetArgument("transaction") is { } function && InsertsWithNewId(call, function),
         "MapExtensions" => method.Name is "AddAsync",
         "Map" => call.GetArgument("update") is { } update && Find(update, IsArithmetic) is not null,
         "Table" or "Database" => method.Name is "TransactAsync" && call.GetArgument("transaction") is { } transaction
