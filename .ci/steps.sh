@@ -57,6 +57,7 @@ long_step lose-volumes       clusters    code    clone,release            'eng/s
 long_step fill-memory        clusters    code    clone,release            eng/scenarios/fill-memory
 long_step drill              clusters    code    clone,release            eng/scenarios/drill
 long_step kill-forwarders    mixed       code    clone,release            eng/scenarios/kill-forwarders
+long_step csv                mixed       code    clone,tools,release      'provide LibreOffice apt_install libreoffice-calc-nogui && eng/scenarios/csv'
 long_step dashboard          mixed       code    clone,release            eng/scenarios/dashboard-application
 long_step blazor             mixed       code    clone,release            eng/scenarios/blazor
 long_step hosts              mixed       code    clone,release            eng/scenarios/multiple-hosts

@@ -39,7 +39,7 @@ public sealed class CsvTests
     [InlineData(Header + "1,a,1,5,2030-01-31,x", "6 cells", "quote each cell")]
     [InlineData(Header + "1,a,1", "3 cells", "header")]
     [InlineData(Header + "1,a,1,2030-01-31,\"x\n2,b,1,2030-01-31,", "line 2", "not closed")]
-    [InlineData(Header + "1,,1,2030-01-31,", "requires Name", "--null")]
+    [InlineData(Header + "1,a,1,31/01/2030,\n2,a,1,01/02/2030,\n3,a,1,01/31/2030,", "line 3", "--date-order")]
     [InlineData(Header + "1,a,,2030-01-31,", "requires Credit", "empty cell")]
     [InlineData(Header + "1,a,1,2030-01-31,\n01,b,1,2030-01-31,", "line 3", "same key as line 2")]
     [InlineData("key,Name,Note\n1,a,", "lacks a column for Credit, Joined", "nothing was imported")]
@@ -71,6 +71,61 @@ public sealed class CsvTests
         Import<long, Order>(
             "id,text,is_paid,placed_at,tier,photo,tags,weight\n7,'90s,t,2030-01-31 12:00:00.5+00,gold,\\xff00,\"[\"\"a\"\"]\",1e-07\n", new() { Mappings = [("id", "key")] }));
 
+    [Fact]
+    public void Ordinary_spellings_are_read()
+    {
+        AssertReads<TimeSpan>(("36:00:00", "\"1.12:00:00\""), ("1 day -02:00:00", "\"22:00:00\""), ("-3 days", "\"-3.00:00:00\""), ("1.02:00:00", "\"1.02:00:00\""), ("1 mon", null));
+        AssertReads<TimeOnly>(("05:06:07,123", "\"05:06:07.1230000\""), ("1:05 PM", "\"13:05:00\""), ("25:00", null));
+        AssertReads<DateTime>(("2030-01-31T05:06:07,123", "\"2030-01-31T05:06:07.123\""));
+        AssertReads<bool>(("WAHR", "true"), ("Faux", "false"), ("maybe", null));
+        AssertReads<TaskStatus>(("ran_to_completion", "5"), ("5", "5"));
+        AssertReads<string[]>(("{}", "[]"), ("""{a b,NULL,"NULL","x\"\\"}""", """["a b",null,"NULL","x\"\\"]"""), ("{a", null), ("{a,}", null), ("{a}b", null), ("{{a}}", null));
+        AssertReads<decimal[][]>(("{{1.234},{}}", "[[1.234],[]]"));
+
+        // A null result stands for a refusal.
+        static void AssertReads<T>(params (string Cell, string? Json)[] cases) => Assert.All(cases, static pair =>
+        {
+            var file = $"key;value\n1;\"{pair.Cell.Replace("\"", "\"\"", StringComparison.Ordinal)}\"";
+            if (pair.Json is null)
+                Assert.Throws<ToolException>(() => Import<int, T>(file));
+            else
+                Assert.Equal([$$"""{"key":1,"value":{{pair.Json}}}"""], Import<int, T>(file));
+        });
+    }
+
+    [Fact]
+    public void A_later_date_proves_the_order_of_its_column() =>
+        Assert.Equal("""{"key":1,"value":"2024-02-01"}""", Import<int, DateOnly>("key;value\n1;01.02.2024\n2;31.01.2024")[0]);
+
+    [Fact]
+    public void A_link_table_needs_only_its_key()
+    {
+        string[] row = ["""{"key":{"Item1":1,"Item2":7},"value":{}}"""];
+        CsvOptions options = new() { IsVerbatim = true, Mappings = [("list", "key.Item1"), ("track", "key.Item2")] };
+        Assert.Equal(row, Import<(int, int), Link>("list,track\n1,7", options));
+        Assert.Equal(row, Import<(int, int), Link>("key.Item1,key.Item2,value\n1,7,\"{}\""));
+        Assert.Equal("list,track\n1,7", Export<(int, int), Link>(row, options with { Mappings = [.. options.Mappings, ("value", "")] }).File);
+        Assert.Equal(["""{"key":"","value":{}}"""], Import<string, Link>("key\n\"\"\n"));
+    }
+
+    [Fact]
+    public void An_export_merges_the_key_with_an_equal_id_and_warns_about_what_PostgreSQL_changes()
+    {
+        CsvOptions options = new() { IsVerbatim = true, Mappings = [("id", "key")] };
+        var (file, warnings) = Export<long, Order>(["""{"key":7,"value":{"Id":7,"PlacedAt":"2030-01-31T12:00:00.1234567Z"}}"""], options);
+        Assert.StartsWith("id,Text,IsPaid,PlacedAt,Tier,Photo,Tags,Weight\n7,\\D,", file, StringComparison.Ordinal);
+        Assert.Contains("PlacedAt has fractions of a microsecond", warnings, StringComparison.Ordinal);
+        Assert.Contains("Text has \\D", warnings, StringComparison.Ordinal);
+        Assert.Contains("different values", Assert.Throws<ToolException>(() => Export<long, Order>(["""{"key":7,"value":{"Id":8}}"""], options)).Message, StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public void Text_that_resembles_a_header_or_a_blank_row_is_imported_from_its_export()
+    {
+        string[] rows = ["""{"key":"","value":" "}""", """{"key":"key","value":"value"}"""];
+        Assert.Equal(rows, Import<string, string>(Export<string, string>(rows, new() { IsVerbatim = true }).File));
+    }
+
     [Theory, InlineData(false), InlineData(true)]
     public void An_export_round_trips_and_keeps_text_as_text(bool isVerbatim)
     {
@@ -81,11 +136,11 @@ public sealed class CsvTests
                 new Order(long.MaxValue - i, text, true, DateTime.UnixEpoch.AddTicks(i), Tier.Gold, i == 0 ? [] : null, ["=x"], i / 7.0))}}}"""),
             """{"key":{"Item1":"old","Item2":0},"value":{"Id":1,"IsPaid":false},"expiresAt":"2099-01-31T12:00:00Z"}""",
         ];
-        var rows = lines.Select(static line => new TextRow([.. JsonElement.Parse(line).EnumerateObject().Select(static field => new TextField(field.Name, "", field.Value.GetRawText()))]));
+        var rows = lines.Select(ToRow);
         var (shape, layout) = Describe<(string, int), Order>();
         var records = new CsvExport(new(shape, layout), new() { IsVerbatim = isVerbatim }).Format(rows, CancellationToken.None).ToArray();
         var mark = isVerbatim ? "" : "'";
-        Assert.Equal($"{(isVerbatim ? "" : "\ufeff")}{mark}key.Item1,key.Item2,{mark}Id,{mark}Text,IsPaid,PlacedAt,Tier,{mark}Photo,Tags,Weight,row.expiresAt", records[0]);
+        Assert.Equal($"{(isVerbatim ? "" : "\ufeff")}{mark}key.Item1,key.Item2,{mark}Id,{mark}Text,IsPaid,PlacedAt,Tier,{mark}Photo,Tags,{mark}Weight,row.expiresAt", records[0]);
         Assert.Equal($"\"{mark}000\",0,{mark}9223372036854775807,\"{mark}=1+1\",true,\"1970-01-01T00:00:00Z\",1,\"{mark}\",\"[\"\"=x\"\"]\",0,", records[1]);
         Assert.All(texts[..12].Index(), text => Assert.Contains($",\"{mark}{text.Item}\",true", records[text.Index + 1], StringComparison.Ordinal));
 
@@ -121,6 +176,15 @@ public sealed class CsvTests
         return (shape, layout);
     }
 
+    private static TextRow ToRow(string line) => new([.. JsonElement.Parse(line).EnumerateObject().Select(static field => new TextField(field.Name, "", field.Value.GetRawText()))]);
+
+    private static (string File, string Warnings) Export<TKey, TValue>(string[] lines, CsvOptions options)
+    {
+        var (shape, layout) = Describe<TKey, TValue>();
+        var export = new CsvExport(new(shape, layout), options);
+        return (string.Join('\n', export.Format(lines.Select(ToRow), CancellationToken.None)), string.Join('\n', export.Warnings));
+    }
+
     /// <summary>Returns the lines that an export of the imported rows would have.</summary>
     private static string[] Import<TKey, TValue>(string text, CsvOptions? options = null)
     {
@@ -135,6 +199,8 @@ public sealed class CsvTests
                 .Select(static field => new TextField(field.Name, "", field.Value.GetRawText())),
         ]));
     }
+
+    private sealed record Link;
 
     private sealed record Customer(string Name, decimal Credit, DateOnly Joined, string? Note, Customer[]? Friends = null);
 

@@ -43,8 +43,8 @@ public sealed class DatabaseCommandTests : IAsyncDisposable
 
         string[] emails = ["bob", "eve", "kim", "ann", "zoe"];
         await File.WriteAllLinesAsync(PathOf("rows"), emails.Select(static (email, i) => $$$"""{"key":{"Item1":"us","Item2":{{{i}}}},"value":{"Email":"{{{email}}}"}}"""));
-        await RunAsync(1, """stopped at the key {"Item1":"us","Item2":3}""", "table", "import", "main/customers", PathOf("rows"));
-        Assert.Equal(4, (await shop.Customers.GetSnapshotAsync()).Count);
+        await RunAsync(1, """{"Item1":"us","Item2":3} has the same Email "ann" as the stored row""", "table", "import", "main/customers", PathOf("rows"));
+        Assert.Single(await shop.Customers.GetSnapshotAsync());
 
         await RunAsync(0, "", "table", "set", "main/stock", "tea", "1");
         var standalone = node.Collections.Table<string, int>("main/stock", Patient with { AllowEmptyStart = true });

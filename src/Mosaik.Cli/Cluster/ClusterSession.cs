@@ -57,7 +57,7 @@ internal sealed class ClusterSession(CommandContext context, TimeSpan defaultTim
         {
             throw new ToolException(
                 $"'{path.Database}' is a database, and this command applies to all of its tables together; pass '{path.Database}', or restore the rows of one table "
-                + $"with 'mosaik backup export URL {group} FILE --to TIME' and 'mosaik table import {group} FILE'");
+                + $"with 'mosaik backup export URL {group} FILE --to TIME' and 'mosaik table import {group} FILE --only-missing'");
         }
 
         if (groups.Count == 0 && group is not null)

@@ -157,7 +157,9 @@ internal static class CollectionCommands
         foreach (var option in kind == "table" && (verb == Dump || verb == Export) ? (Option[])[IndexOption, MatchOption] : [])
             command.Options.Add(option);
         if (kind == "table" && (verb == Export || verb == Import))
-            CsvOptions.AddTo(command, verb == Export ? CsvOptions.ExportOptions : CsvOptions.ImportOptions);
+            CsvOptions.AddTo(command, verb == Export ? CsvOptions.TableExportOptions : CsvOptions.ImportOptions);
+        foreach (var option in verb == Import ? ItemImport.GetOptions(isTable: kind == "table") : [])
+            command.Options.Add(option);
         if (verb == Dump)
             command.Options.Add(SearchOption);
         if (verb == Export)
@@ -211,7 +213,7 @@ internal static class CollectionCommands
         using var file = verb == Import
             ? await ImportFile.OpenAsync(parseResult.GetRequiredValue(verb.FileArgument!), cancellation).ConfigureAwait(false)
             : null;
-        var import = file is null ? null : new ItemImport(file, stderr);
+        var import = file is null ? null : new ItemImport(file, parseResult);
         var name = parseResult.GetRequiredValue(Name);
         var title = $"{kind} '{name}'";
         var maxWait = parseResult.GetValue(WaitOption) ?? DefaultWait;
@@ -263,13 +265,7 @@ internal static class CollectionCommands
         var printer = new CollectionPrinter(context, title, collection);
         var values = Array.ConvertAll(arguments, a => parseResult.GetRequiredValue(a));
         if (import is not null)
-        {
-            import.Csv = CsvOptions.Read(parseResult) is { } csv ? new CsvImport(file!, new(shape, layout), csv, stderr) : null; // an import has a file
-            await collection.ImportAsync(import, cancellation).ConfigureAwait(false);
-            var skippedText = import.ExpiredCount == 0 ? "" : $", and skipped {import.ExpiredCount} that had expired";
-            var noun = import.ImportedCount == 1 ? "item" : "items";
-            await stderr.WriteLineAsync($"imported {import.ImportedCount} {noun}{skippedText}").ConfigureAwait(false);
-        }
+            await import.RunAsync(collection, shape, layout, cancellation).ConfigureAwait(false);
         else if (verb.IsWrite)
             await collection.WriteAsync(verb.Name, values, cancellation).ConfigureAwait(false);
         else if (verb == Watch)

@@ -73,7 +73,12 @@ internal sealed class ImportFile(Stream content, string displayName) : IDisposab
     }
 
     /// <summary>Reads the file from its start as text. The reader throws <see cref="DecoderFallbackException"/> for invalid bytes.</summary>
-    public TextReader OpenText() => new StreamReader(content, SkipByteOrderMark(), detectEncodingFromByteOrderMarks: false, BlockBytes, leaveOpen: true);
+    /// <param name="encoding">The encoding of a file without a byte order mark, or null for UTF-8.</param>
+    public TextReader OpenText(Encoding? encoding)
+    {
+        var detected = SkipByteOrderMark();
+        return new StreamReader(content, content.Position == 0 ? encoding ?? detected : detected, detectEncodingFromByteOrderMarks: false, BlockBytes, leaveOpen: true);
+    }
 
     public void Dispose() => content.Dispose();
 

@@ -45,13 +45,11 @@ internal static class ItemExport
             return printsToTerminal && csv is not null ? UntrustedText.Sanitize(line.TrimStart('\ufeff')) : line; // CSV cannot escape what a terminal would obey
         });
         if (path != "-")
-        {
             WriteFile(path, lines);
-            return count;
-        }
-
-        foreach (var line in lines)
+        foreach (var line in path == "-" ? lines : [])
             output.WriteLine(line);
+        foreach (var warning in csv?.Warnings ?? [])
+            stderr.WriteLine(UntrustedText.SanitizeLine($"warning: {warning}"));
         return count;
     }
 

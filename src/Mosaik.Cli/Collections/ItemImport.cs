@@ -1,31 +1,75 @@
+using System.CommandLine;
 using System.Text;
 using System.Text.Json;
 using Mosaik.Cli.Csv;
 using Mosaik.Codecs.Json;
 using Mosaik.Collections;
+using Mosaik.Postcard.Layouts;
 using Mosaik.Primitives;
 
 namespace Mosaik.Cli.Collections;
 
 /// <summary>Imports a JSON Lines or CSV file into a collection. All lines are validated before any item is written.</summary>
-internal sealed class ItemImport(ImportFile file, TextWriter stderr)
+internal sealed class ItemImport(ImportFile file, ParseResult parseResult)
 {
-    private const int BatchBytes = 1024 * 1024;
+    private const int BatchBytes = 1024 * 1024, ProgressItems = 100_000, MaxProblemLength = 1000;
 
-    /// <summary>Converts the file to JSON, or is null if the file has JSON Lines.</summary>
-    public CsvImport? Csv { get; set; }
+    private static readonly Option<bool> DryRunOption = new("--dry-run")
+    {
+        Description = "Checks the file and prints how many rows the import would add and change, without writing.",
+    };
 
-    public int ImportedCount { get; private set; }
+    private static readonly Option<bool> OnlyMissingOption = new("--only-missing")
+    {
+        Description = "Adds only the rows whose keys do not exist. Default: the import also replaces existing rows.",
+    };
 
-    /// <summary>The number of items that were skipped because they had expired. The callback that writes the batches updates it.</summary>
-    public int ExpiredCount { get; set; }
+    private static readonly Option<bool> UncheckedOption = new("--unchecked")
+    {
+        Description = "Also stores JSON values that do not fit the members' type, such as exported values of another release. The application may be unable to read them.",
+    };
 
-    /// <summary>
-    /// Checks all lines, and writes their items in order. <paramref name="readItem"/> throws <see cref="FormatException"/> for an invalid
-    /// item. <paramref name="writeBatch"/> must remove the items that it skips from the list, so that they are not counted.
-    /// </summary>
+    private readonly TextWriter _stderr = parseResult.InvocationConfiguration.Error;
+    private CsvImport? _csv;
+    private int _processedCount;
+
+    public bool IsDryRun { get; } = parseResult.GetValue(DryRunOption);
+
+    public bool AddsOnlyMissing { get; } = parseResult.GetValue(OnlyMissingOption);
+
+    /// <summary>The number of rows with each <see cref="RowEffect"/>, or null unless the collection is a table.</summary>
+    public int[]? Effects { get; set; }
+
+    public static Option[] GetOptions(bool isTable) => isTable ? [DryRunOption, OnlyMissingOption, UncheckedOption] : [UncheckedOption];
+
+    /// <summary>Imports the file, and prints the result.</summary>
+    public async Task RunAsync(TextCollection collection, CollectionShape shape, Layout? layout, CancellationToken cancellation)
+    {
+        _csv = CsvOptions.Read(parseResult) is { } options ? new CsvImport(file, new(shape, layout), options, _stderr) : null;
+        (shape.Types[^1] as RawType)?.KeepsUnfitJson = parseResult.GetValue(UncheckedOption);
+        await collection.ImportAsync(this, cancellation).ConfigureAwait(false);
+        if (Effects is not null)
+        {
+            await _stderr.WriteLineAsync(
+                $"{Count(RowEffect.Added)} added, {Count(RowEffect.Changed)} changed, {Count(RowEffect.Unchanged)} unchanged"
+                + (AddsOnlyMissing ? $", {Count(RowEffect.Kept)} kept although the file differs" : "")).ConfigureAwait(false);
+        }
+
+        // Scripts parse the last line.
+        var (count, expired) = (_processedCount - Count(RowEffect.Kept) - Count(RowEffect.Expired), Count(RowEffect.Expired));
+        var (items, skipped) = ($"{count} {(count == 1 ? "item" : "items")}", expired == 0 ? "" : $", and {(IsDryRun ? "skip" : "skipped")} {expired} that had expired");
+        await _stderr.WriteLineAsync(IsDryRun ? $"would import {items}{skipped}; nothing was written" : $"imported {items}{skipped}").ConfigureAwait(false);
+
+        int Count(RowEffect effect) => Effects?[(int)effect] ?? 0;
+    }
+
+    /// <summary>Checks all lines, and writes their items in order. <paramref name="readItem"/> throws <see cref="FormatException"/> for an invalid item.</summary>
+    public Task RunAsync<TItem>(string[] fields, Func<JsonElement, TItem> readItem, Func<List<TItem>, ValueTask<Revision>> writeBatch, CancellationToken cancellation) =>
+        RunAsync(fields, (json, _) => readItem(json), checkBatch: null, writeBatch, cancellation);
+
+    /// <summary>Also passes the line to <paramref name="readItem"/>, and each batch to <paramref name="checkBatch"/> before the first write.</summary>
     public async Task RunAsync<TItem>(
-        string[] fields, Func<JsonElement, TItem> readItem, Func<List<TItem>, ValueTask<Revision>> writeBatch, CancellationToken cancellation)
+        string[] fields, Func<JsonElement, int, TItem> readItem, Action<List<TItem>>? checkBatch, Func<List<TItem>, ValueTask<Revision>> writeBatch, CancellationToken cancellation)
     {
         // The validation pass retains only the last batch. If the input has several batches, it is parsed a second time for writing.
         (int Line, List<TItem> Items)[] lastBatch = []; // empty, or one batch
@@ -34,38 +78,59 @@ internal sealed class ItemImport(ImportFile file, TextWriter stderr)
         {
             foreach (var batch in ReadBatches(fields, readItem, cancellation))
             {
+                checkBatch?.Invoke(batch.Items);
                 lastBatch = [batch];
                 totalCount += batch.Items.Count;
+                if (PassesMilestone(totalCount, batch.Items.Count))
+                    await _stderr.WriteLineAsync($"checked {totalCount} items").ConfigureAwait(false);
             }
         }
         catch (DecoderFallbackException)
         {
             throw new ToolException($"{file.DisplayName} starts with a UTF-16 byte order mark, but is not valid UTF-16; nothing was imported");
         }
+        catch (DuplicateRowException error)
+        {
+            throw new ToolException($"line {error.Line} of {file.DisplayName}: {Shorten(error.Message)}; nothing was imported");
+        }
+
+        if (IsDryRun)
+        {
+            _processedCount = totalCount;
+            return;
+        }
 
         var fitsInOneBatch = lastBatch.Sum(static batch => batch.Items.Count) == totalCount;
         var batches = fitsInOneBatch ? lastBatch : ReadBatches(fields, readItem, cancellation);
-        using var progress = new ProgressBar(stderr, totalCount);
+        using var progress = new ProgressBar(_stderr, totalCount);
         foreach (var (line, items) in batches)
         {
             try
             {
                 await writeBatch(items).ConfigureAwait(false);
             }
-            catch (MosaikException error)
+            catch (Exception error) when (error is MosaikException or DuplicateRowException)
             {
-                throw new ToolException($"the import stopped at line {line} of {file.DisplayName}, and all earlier lines were imported: {error.Message}");
+                var cause = error is DuplicateRowException duplicate ? $"in line {duplicate.Line}, {Shorten(error.Message)}, and repeat the import" : error.Message;
+                throw new ToolException($"the import stopped at line {line} of {file.DisplayName}, and all earlier lines were imported: {cause}");
             }
 
-            ImportedCount += items.Count;
-            progress.Report(ImportedCount + ExpiredCount);
+            _processedCount += items.Count;
+            progress.Report(_processedCount);
+            if (!progress.IsVisible && PassesMilestone(_processedCount, items.Count))
+                await _stderr.WriteLineAsync($"processed {_processedCount} of {totalCount} items").ConfigureAwait(false);
         }
 
-        if (ImportedCount + ExpiredCount != totalCount)
-            throw new ToolException($"{file.DisplayName} has changed during the import: it had {totalCount} items, and {ImportedCount} were imported");
+        if (_processedCount != totalCount)
+            throw new ToolException($"{file.DisplayName} has changed during the import: it had {totalCount} items, and {_processedCount} were imported");
     }
 
-    private static TItem ParseItem<TItem>(ReadOnlyMemory<byte> line, string[] fields, Func<JsonElement, TItem> readItem)
+    private static bool PassesMilestone(int count, int step) => count % ProgressItems < step;
+
+    // A message may quote a value of many megabytes.
+    private static string Shorten(string problem) => problem.Length <= MaxProblemLength ? problem : $"{problem[..(MaxProblemLength / 2)]}…{problem[^(MaxProblemLength / 2)..]}";
+
+    private static TItem ParseItem<TItem>(ReadOnlyMemory<byte> line, int lineNumber, string[] fields, Func<JsonElement, int, TItem> readItem)
     {
         if (line.Length > ImportFile.MaxLineBytes)
             throw new FormatException("the line is longer than 32 MiB");
@@ -80,14 +145,14 @@ internal sealed class ItemImport(ImportFile file, TextWriter stderr)
                 throw new FormatException($"the field '{property.Name}' is unknown; expected {string.Join(", ", fields)}");
         }
 
-        return readItem(json.RootElement);
+        return readItem(json.RootElement, lineNumber);
     }
 
-    private IEnumerable<(int Line, List<TItem> Items)> ReadBatches<TItem>(string[] fields, Func<JsonElement, TItem> readItem, CancellationToken cancellation)
+    private IEnumerable<(int Line, List<TItem> Items)> ReadBatches<TItem>(string[] fields, Func<JsonElement, int, TItem> readItem, CancellationToken cancellation)
     {
         int batchStartLine = 0, bytesLeft = 0;
         var items = new List<TItem>();
-        foreach (var (lineNumber, line) in Csv?.ReadItems() ?? file.ReadLines().Select(static (line, i) => (i + 1, line)))
+        foreach (var (lineNumber, line) in _csv?.ReadItems() ?? file.ReadLines().Select(static (line, i) => (i + 1, line)))
         {
             cancellation.ThrowIfCancellationRequested();
             if (line.Length <= ImportFile.MaxLineBytes && !line.Span.ContainsAnyExcept(" \t\r"u8))
@@ -104,17 +169,23 @@ internal sealed class ItemImport(ImportFile file, TextWriter stderr)
 
             try
             {
-                items.Add(ParseItem(line, fields, readItem));
+                items.Add(ParseItem(line, lineNumber, fields, readItem));
             }
             catch (FormatException error)
             {
-                var outcome = ImportedCount == 0 ? "nothing was imported" : $"the file has changed, and the lines before line {batchStartLine} were imported";
+                var outcome = _processedCount == 0 ? "nothing was imported" : $"the file has changed, and the lines before line {batchStartLine} were imported";
                 var hint = lineNumber == 1 && line.Span.TrimStart(" \t"u8) is not [(byte)'{' or (byte)'[', ..] ? "; to import CSV into a table, pass --csv" : "";
-                throw new ToolException($"line {lineNumber} of {file.DisplayName}: {error.Message}{hint}; {outcome}");
+                throw new ToolException($"line {lineNumber} of {file.DisplayName}: {Shorten(error.Message)}{hint}; {outcome}");
             }
         }
 
         if (items.Count > 0)
             yield return (batchStartLine, items);
     }
+}
+
+/// <summary>Thrown when the row in a line of an imported file violates a unique index.</summary>
+internal sealed class DuplicateRowException(int line, string message) : Exception(message)
+{
+    public int Line => line;
 }

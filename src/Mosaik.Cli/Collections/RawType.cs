@@ -1,3 +1,4 @@
+using System.Text;
 using System.Text.Json;
 using Mosaik.Cli.Values;
 using Mosaik.Codecs.Json;
@@ -17,6 +18,9 @@ internal sealed class RawType(string wireName) : TextType<RawBytes>(wireName, wi
     /// Converts between serialized bytes and JSON. Set after the collection is opened, because the type's schema is not known earlier.
     /// </summary>
     public JsonTranscoder Transcoder { get; set; } = JsonTranscoder.Opaque;
+
+    /// <summary>Whether an import stores a JSON value that the schema rejects.</summary>
+    public bool KeepsUnfitJson { get; set; }
 
     public static bool IsBase64(string text) => text.StartsWith(Base64Prefix, StringComparison.Ordinal);
 
@@ -58,7 +62,19 @@ internal sealed class RawType(string wireName) : TextType<RawBytes>(wireName, wi
         return FromBase64(JsonText.GetString(bytes));
     }
 
-    protected override RawBytes FromJson(JsonElement json) => new(Transcoder.FromJson(json));
+    protected override RawBytes FromJson(JsonElement json)
+    {
+        try
+        {
+            return new(Transcoder.FromJson(json));
+        }
+        catch (FormatException error) when (Transcoder.Root is not null && JsonTranscoder.IsFormatName(Name) && json.ValueKind != JsonValueKind.Null)
+        {
+            return KeepsUnfitJson
+                ? new(Encoding.UTF8.GetBytes(json.GetRawText()))
+                : throw new FormatException($"{error.Message}; if an export wrote this value, pass --unchecked to store it as it is", error);
+        }
+    }
 
     private static RawBytes FromBase64(string text) =>
         System.Buffers.Text.Base64.IsValid(text) ? new(Convert.FromBase64String(text)) : throw new FormatException("the bytes are not valid Base64");

@@ -82,19 +82,31 @@ internal sealed class TextTableAdapter<TKey, TValue>(Table<TKey, TValue> table, 
         return table.Revision;
     }
 
-    public override Task ImportAsync(ItemImport import, CancellationToken cancellation) => import.RunAsync(
-        ["key", "value", TextField.ExpiryFieldName],
-        ReadRowWrite,
-        async writes =>
+    public override async Task ImportAsync(ItemImport import, CancellationToken cancellation)
+    {
+        await table.CatchUpAsync(cancellation).ConfigureAwait(false);
+        var effects = import.Effects = new int[Enum.GetValues<RowEffect>().Length];
+        var plan = CreatePlan(import);
+        await import.RunAsync(["key", "value", TextField.ExpiryFieldName], ReadRow, Check, WriteAsync, cancellation).ConfigureAwait(false);
+
+        void Check(List<ImportedRow> batch)
         {
-            // Skip expired rows, because writing an expired row would delete an existing row with the same key.
-            var now = DateTimeOffset.UtcNow.ToUnixTimeMilliseconds();
-            import.ExpiredCount += writes.RemoveAll(row => row.Write.Lifetime == LifetimeKind.Until && row.Write.Milliseconds <= now);
-            foreach (var chunk in writes.Chunk(TableLimits.MaxTransactionRows))
-                await ImportRowsAsync(chunk, cancellation).ConfigureAwait(false);
+            foreach (var effect in batch.Chunk(TableLimits.MaxTransactionRows).SelectMany(rows => AddToPlan(plan, rows)))
+                effects[(int)effect] += import.IsDryRun ? 1 : 0;
+        }
+
+        async ValueTask<Revision> WriteAsync(List<ImportedRow> batch)
+        {
+            plan = CreatePlan(import); // releases the memory of the check
+            foreach (var rows in batch.Chunk(TableLimits.MaxTransactionRows))
+            {
+                foreach (var effect in await ImportRowsAsync(import, rows, cancellation).ConfigureAwait(false))
+                    effects[(int)effect]++;
+            }
+
             return table.Revision;
-        },
-        cancellation);
+        }
+    }
 
     public override IAsyncEnumerable<TextChange> WatchAsync(CancellationToken cancellation) =>
         table.WatchAsync(after: default, cancellation).Select(change => change switch
@@ -164,28 +176,53 @@ internal sealed class TextTableAdapter<TKey, TValue>(Table<TKey, TValue> table, 
         }
     }
 
-    // A refusal names only the index, so bisect the transaction to find the row.
-    private async Task ImportRowsAsync((TKey Key, RowWrite Write)[] rows, CancellationToken cancellation)
+    private TableImportPlan CreatePlan(ItemImport import) => new(import.AddsOnlyMissing, HaveEqualValues, item => keyType.ToField("key", ToRow(item).Key).Json);
+
+    private TableRow<TKey, TValue> ToRow(TableItem item) => new(item, table.Codec.ValueCodec, bypassesDecodeCache: true);
+
+    // The application may have written other escapes, or the members in another order.
+    private bool HaveEqualValues(TableItem stored, TableItem row)
     {
-        try
+        if (stored.GetPart(1).SequenceEqual(row.GetPart(1)))
+            return true;
+        var options = new JsonDocumentOptions { MaxDepth = JsonText.MaxDepth };
+        return valueType is RawType { Transcoder: var transcoder } && transcoder.ToJson(stored.GetPart(1).ToArray()) is { } left
+            && transcoder.ToJson(row.GetPart(1).ToArray()) is { } right && JsonElement.DeepEquals(JsonElement.Parse(left, options), JsonElement.Parse(right, options));
+    }
+
+    private RowEffect[] AddToPlan(TableImportPlan plan, ImportedRow[] rows, bool isRetry = false)
+    {
+        // After a refusal, every stored row counts, because the leader's clock may be behind this one.
+        var (view, now) = (table.DatabaseView, DateTimeOffset.UtcNow.ToUnixTimeMilliseconds());
+        var storedTime = isRetry ? 0 : now;
+        if (view?.ReadDatabase() is not { } database)
+            return plan.Add(rows, TableState.FromPublishedState(table.State), indexes: [], now, storedTime);
+        return plan.Add(rows, view.GetState(database), [.. database.Indexes.Where(index => index.IsEnforced && index.Definition.TableId == view.TableId)], now, storedTime);
+    }
+
+    /// <summary>Writes one transaction. Its plan is repeated if another writer has added one of its missing rows, or has taken one of its unique keys.</summary>
+    private async Task<RowEffect[]> ImportRowsAsync(ItemImport import, ImportedRow[] rows, CancellationToken cancellation)
+    {
+        for (var isRetry = false; ; isRetry = true)
         {
-            var transaction = new Proposal(Conditions: [], Writes: Array.ConvertAll(rows, static row => row.Write));
-            await table.CommitAsync(transaction, opener.Options.WriteTimeout, cancellation).ConfigureAwait(false);
-        }
-        catch (DuplicateKeyException error) when (rows is [var (key, _)])
-        {
-            throw new ToolException(
-                $"the import stopped at the key {keyType.ToField("key", key).Json}, and all earlier lines were imported: another row has the same "
-                + $"{error.IndexName}, which a unique index forbids; change or remove one of the two rows, and repeat the import");
-        }
-        catch (DuplicateKeyException)
-        {
-            await ImportRowsAsync(rows[..(rows.Length / 2)], cancellation).ConfigureAwait(false);
-            await ImportRowsAsync(rows[(rows.Length / 2)..], cancellation).ConfigureAwait(false);
+            var effects = AddToPlan(CreatePlan(import), rows, isRetry);
+            RowWrite[] writes = [.. rows.Where((_, i) => effects[i] is RowEffect.Added or RowEffect.Changed).Select(static row => row.Write)];
+            var conditions = import.AddsOnlyMissing ? Array.ConvertAll(writes, static write => ReadCondition.FromKey(write.SortKey, revision: 0)) : [];
+            try
+            {
+                if (writes is [] || await table.CommitAsync(new(conditions, writes), opener.Options.WriteTimeout, cancellation).ConfigureAwait(false) is not null)
+                    return effects;
+            }
+            catch (DuplicateKeyException) when (!isRetry)
+            {
+                // The refusal names only the index, and the next plan names both rows.
+            }
+
+            await table.CatchUpAsync(cancellation).ConfigureAwait(false);
         }
     }
 
-    private (TKey Key, RowWrite Write) ReadRowWrite(JsonElement item)
+    private ImportedRow ReadRow(JsonElement item, int line)
     {
         var key = keyType.Read(item, "key");
         try
@@ -193,7 +230,7 @@ internal sealed class TextTableAdapter<TKey, TValue>(Table<TKey, TValue> table, 
             var value = valueType.Read(item, "value");
             if (value is RawBytes json && item.TryGetProperty("value", out _))
                 _requiredMembers?.Check(json.Bytes);
-            return (key, table.Codec.EncodeSet(table.Codec.EncodeSortKey(key), key, value, ReadLifetime(item)));
+            return new(line, table.Codec.EncodeSet(table.Codec.EncodeSortKey(key), key, value, ReadLifetime(item)));
         }
         catch (Exception error) when (error is TableLimitException or ArgumentException or CollectionEncodingException)
         {

@@ -1,6 +1,5 @@
 using System.Globalization;
 using System.Text.Json;
-using System.Text.RegularExpressions;
 using CsvHelper;
 using Mosaik.Cli.Collections;
 using Mosaik.Codecs.Json;
@@ -8,36 +7,30 @@ using Mosaik.Codecs.Json;
 namespace Mosaik.Cli.Csv;
 
 /// <summary>Formats the rows of a table as CSV records (docs/operations/cli.md#csv).</summary>
-internal sealed partial class CsvExport(CsvTable table, CsvOptions options)
+internal sealed class CsvExport(CsvTable table, CsvOptions options)
 {
-    private const int TimeoutMs = 10_000, SpreadsheetDigits = 15;
+    /// <summary>The values that the file's reader may change.</summary>
+    public List<string> Warnings { get; } = [];
 
-    [GeneratedRegex(@"^-?[0-9]+(\.[0-9]+)?([eE][+-]?[0-9]+)?\z", RegexOptions.ExplicitCapture, TimeoutMs)]
-    private static partial Regex NumberPattern { get; }
-
-    // A spreadsheet evaluates or converts text that starts with anything but a letter, and also Booleans and dates such as MARCH1.
-    [GeneratedRegex(
-        @"^(\P{L}|\z|(true|false)\s*\z|(jan|feb|mar|apr|may|jun|jul|aug|sep|oct|nov|dec)[a-z]{0,6}[ ./-]*[0-9][0-9 ,.:/-]*\z)",
-        RegexOptions.ExplicitCapture | RegexOptions.IgnoreCase | RegexOptions.CultureInvariant, TimeoutMs)]
-    private static partial Regex ConvertedTextPattern { get; }
+    private CsvCells Cells => field ??= new(options, options.Delimiter ?? ',', Warnings.Add);
 
     /// <summary>Enumerates the header and the records, without their line ends. The rows are read twice, and must not change.</summary>
     public IEnumerable<string> Format(IEnumerable<TextRow> rows, CancellationToken cancellation)
     {
         var (columns, escaped) = FindColumns(rows, cancellation);
+        var groups = MapColumns(columns);
         using var buffer = new StringWriter(CultureInfo.InvariantCulture);
         using var writer = CsvWriter.Create(buffer, CsvWriterOptions.Default with { Separator = options.Delimiter ?? ',', NewLine = "\n" }, leaveOpen: true);
-        var header = FormatRecord(columns.Select(column =>
-            (column.Name, !column.Name.All(static c => char.IsLetterOrDigit(c) || c is '.' or '_'), escaped.Contains(column) || ConvertedTextPattern.IsMatch(column.Name))));
+        var header = FormatRecord(groups.Select(group => CsvCells.WriteHeader(group.Key, group.Any(escaped.Contains))));
         yield return options.IsVerbatim ? header : "\ufeff" + header; // without the byte order mark, Excel assumes a legacy encoding
         foreach (var item in rows.Select(Parse))
-            yield return FormatRecord(columns.Select(column => FormatCell(item, column)));
+            yield return FormatRecord(groups.Select(group => FormatSharedCell(item, group)));
 
-        string FormatRecord(IEnumerable<(string Text, bool IsText, bool NeedsMarker)> cells)
+        string FormatRecord(IEnumerable<WrittenCell> cells)
         {
             buffer.GetStringBuilder().Clear();
-            foreach (var (text, isText, needsMarker) in cells)
-                writer.WriteField(needsMarker && !options.IsVerbatim ? CsvTable.TextMarker + text : text, isText ? CsvQuoting.Always : CsvQuoting.WhenNeeded);
+            foreach (var cell in cells)
+                writer.WriteField(cell is { NeedsMarker: true, HasMarker: false } && !options.IsVerbatim ? CsvTable.TextMarker + cell.Text : cell.Text, cell.IsText ? CsvQuoting.Always : CsvQuoting.WhenNeeded);
             writer.EndRecord();
             writer.Flush();
             return buffer.ToString()[..^1];
@@ -56,9 +49,13 @@ internal sealed partial class CsvExport(CsvTable table, CsvOptions options)
             cancellation.ThrowIfCancellationRequested();
             var item = Parse(row);
 
-            // Another release may have stored further members.
+            // Another release may have stored further members. Their qualified names tell the import that they are not misspelled.
             if (table.HasValueMembers)
-                columns.AddRange(item.GetProperty(CsvTable.ValueField).EnumerateObject().Select(static member => member.Name).Where(members.Add).Select(CsvTable.CreateMemberColumn));
+            {
+                columns.AddRange(item.GetProperty(CsvTable.ValueField).EnumerateObject().Select(static member => member.Name).Where(members.Add)
+                    .Select(name => CsvTable.CreateMemberColumn(name, isQualified: !table.KeepsUnknownMembers)));
+            }
+
             escaped.UnionWith(columns.Where(column => FormatCell(item, column).NeedsMarker));
             hasExpiry |= item.TryGetProperty(TextField.ExpiryFieldName, out _);
         }
@@ -77,27 +74,43 @@ internal sealed partial class CsvExport(CsvTable table, CsvOptions options)
             : throw new ToolException($"the row with the key {row.Fields[0].Json} cannot be divided into columns; omit --csv to export the table as JSON Lines");
     }
 
-    private (string Text, bool IsText, bool NeedsMarker) FormatCell(JsonElement json, CsvColumn column)
+    /// <summary>Applies --column, and groups the columns by their headers. As in an import, id=key makes one column of the key and the member Id.</summary>
+    private List<IGrouping<string, CsvColumn>> MapColumns(List<CsvColumn> columns)
+    {
+        if (options.Mappings.Select(static mapping => mapping.Member is "" ? mapping.Name : mapping.Member)
+            .FirstOrDefault(name => !columns.Append(CsvTable.Expiry).Any(column => CsvCells.AreSimilar(column.Name, name))) is { } unknown)
+            throw new ToolException($"--column names '{unknown}', but the table's columns are {string.Join(", ", columns.Select(static column => column.Name))}");
+        return [.. columns.GroupBy(GetHeader, StringComparer.Ordinal).Where(static group => group.Key is not "")];
+
+        string GetHeader(CsvColumn column) =>
+            Array.Find(options.Mappings, mapping => CsvCells.AreSimilar(mapping.Member is "" ? mapping.Name : mapping.Member, column.Name)) switch
+            {
+                (null, _) => Array.Find(options.Mappings, mapping => CsvCells.AreSimilar(mapping.Name, column.Name)).Name ?? column.Name,
+                (_, "") => "",
+                var (name, _) => name,
+            };
+    }
+
+    private WrittenCell FormatSharedCell(JsonElement item, IGrouping<string, CsvColumn> columns)
+    {
+        var cell = FormatCell(item, columns.First());
+        return columns.Skip(1).FirstOrDefault(column => FormatCell(item, column).Text != cell.Text) is { } other
+            ? throw new ToolException(
+                $"the row with the key {item.GetProperty(CsvTable.KeyField)} has different values in {columns.First().Name} and {other.Name}, so they cannot share the column {columns.Key}")
+            : cell;
+    }
+
+    private WrittenCell FormatCell(JsonElement json, CsvColumn column)
     {
         foreach (var name in column.Path)
         {
-            if (json.ValueKind != JsonValueKind.Object || !json.TryGetProperty(name, out json))
-                return (column == CsvTable.Expiry ? "" : CsvTable.DefaultMarker, false, false);
+            if (json.ValueKind == JsonValueKind.Object && json.TryGetProperty(name, out json))
+                continue;
+            if (options.IsVerbatim && column != CsvTable.Expiry)
+                Cells.Warn(column, @"has \D for rows that do not store the member; PostgreSQL needs the option DEFAULT '\D' of version 16 for such cells");
+            return new(column == CsvTable.Expiry ? "" : CsvTable.DefaultMarker, IsText: false, NeedsMarker: false);
         }
 
-        if (json.ValueKind is JsonValueKind.Null or JsonValueKind.True or JsonValueKind.False)
-            return (json.ValueKind == JsonValueKind.Null ? "" : json.GetRawText(), false, false);
-        var text = JsonText.Unquote(json);
-        var isNumeric = column.Kind is CellKind.Integer or CellKind.Decimal or CellKind.Float;
-        if (json.ValueKind == JsonValueKind.Number || (isNumeric && NumberPattern.IsMatch(text)))
-        {
-            var losesDigits = column.Kind != CellKind.Float && text.TrimStart('-', '0', '.').Count(char.IsAsciiDigit) > SpreadsheetDigits;
-            return (isNumeric ? text.Replace('.', options.DecimalSeparator ?? '.') : text, false, losesDigits);
-        }
-
-        if (column.Kind == CellKind.Json || (column.Kind == CellKind.Any && CsvCellReader.IsJson(text)))
-            text = json.GetRawText();
-        var isSafe = text is ['{' or '[', ..] || Guid.TryParseExact(text, "D", out _) || (column.Kind is CellKind.Date or CellKind.Time or CellKind.Instant && text is [>= '0' and <= '9', ..]);
-        return (text, true, !isSafe && ConvertedTextPattern.IsMatch(text));
+        return Cells.Write(column, json);
     }
 }

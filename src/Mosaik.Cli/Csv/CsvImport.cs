@@ -4,18 +4,22 @@ using CsvHelper;
 using Mosaik.Cli.Collections;
 using Mosaik.Codecs.Json;
 using Mosaik.Quic;
+using Mosaik.Tables.Protocol;
+using static Mosaik.Cli.Csv.CsvCells;
 
 namespace Mosaik.Cli.Csv;
 
 /// <summary>Reads a CSV file as the lines of a JSON Lines import (docs/operations/cli.md#csv).</summary>
 internal sealed class CsvImport
 {
-    private const int MaxTitleRows = 20, MaxQuotedLength = 60;
+    private const int MaxTitleRows = 20, MaxQuotedLength = 60, MaxCells = 16_384;
+    private const int MaxCellLength = 4 * TableLimits.MaxValueBytes; // hexadecimal bytes and indented JSON are longer than their values
 
     private readonly ImportFile _file;
     private readonly CsvTable _table;
     private readonly CsvOptions _options;
     private readonly char _delimiter;
+    private readonly CsvCells _cells;
     private readonly CsvRecord _header;
     private readonly CsvColumn[][] _targets; // for each cell of the header; an id can fill both the key and a member of the value
 
@@ -31,21 +35,25 @@ internal sealed class CsvImport
             stderr.WriteLine($"the header is in line {_header.Line}, so the earlier lines are skipped");
         if (ListMissing(static column => !column.IsIgnored) is [_, ..] missing)
             stderr.WriteLine(UntrustedText.SanitizeLine($"warning: the file has no column for {missing}, so each imported row has the default there, even if it replaces a row"));
+        _cells = new(options, _delimiter, warning => stderr.WriteLine(UntrustedText.SanitizeLine($"warning: {warning}")));
+        var dates = _targets.SelectMany(static (columns, i) => columns.Select(column => (i, column)))
+            .Where(static target => target.column.Kind is CellKind.Date or CellKind.Time or CellKind.Instant).ToList();
+        foreach (var record in dates is [] || options.IsDayFirst is not null ? [] : ReadRows())
+            dates.ForEach(target => _cells.LearnDateOrder(target.column, record.Cells.ElementAtOrDefault(target.i).Text ?? ""));
     }
 
     /// <summary>Enumerates the rows as JSON objects.</summary>
     /// <exception cref="ToolException">A row is invalid.</exception>
     public IEnumerable<(int Line, ReadOnlyMemory<byte> Json)> ReadItems()
     {
-        var cells = new CsvCellReader(_options, _delimiter);
-        var keyLines = new Dictionary<string, int>(StringComparer.Ordinal);
-        foreach (var record in ReadRecords(_delimiter).Where(record => record.Line > _header.Line))
+        Dictionary<(ulong, ulong), int> keyLines = [];
+        foreach (var record in ReadRows())
         {
             string json;
             try
             {
-                var item = ReadItem(record, cells);
-                var key = item[CsvTable.KeyField]?.ToJsonString() ?? "";
+                var item = ReadItem(record);
+                var key = TableImportPlan.Hash(Encoding.UTF8.GetBytes(item[CsvTable.KeyField]?.ToJsonString() ?? ""));
                 if (!keyLines.TryAdd(key, record.Line))
                     throw new FormatException($"the row has the same key as line {keyLines[key]}");
                 json = JsonText.Write(writer => item.WriteTo(writer));
@@ -61,12 +69,6 @@ internal sealed class CsvImport
 
     private static string GetName(Cell header) => header.Text is [CsvTable.TextMarker, .. var name] ? name : header.Text.Trim();
 
-    // PostgreSQL writes placed_at, and a person writes "Placed at", for the member PlacedAt.
-    private static bool AreSimilar(string left, string right) =>
-        left.Where(IsSignificant).Select(char.ToUpperInvariant).SequenceEqual(right.Where(IsSignificant).Select(char.ToUpperInvariant));
-
-    private static bool IsSignificant(char character) => character is not ('_' or '-' or ' ');
-
     private static string Quote(string text) => $"'{(text.Length <= MaxQuotedLength ? text : text[..MaxQuotedLength] + "…")}'";
 
     private static string FormatNames(IEnumerable<CsvColumn> columns) => string.Join(", ", columns.Select(static column => column.Name));
@@ -75,16 +77,21 @@ internal sealed class CsvImport
     {
         var keys = _table.Columns.FindAll(static column => column.IsKey);
         char[] delimiters = _options.Delimiter is { } given ? [given] : [',', ';', '\t', '|'];
-        var headers =
-            from delimiter in delimiters
-            from record in ReadRecords(delimiter).Take(MaxTitleRows)
-            where !record.IsMalformed && record.Cells.Count(static cell => cell.Text is not "") > 1
-                && !keys.Except(record.Cells.SelectMany(cell => FindTargets(GetName(cell)))).Any()
-            orderby record.Line
-            select (delimiter, record);
-        if (headers.ToList() is [var header, ..])
-            return header;
-        var first = ReadRecords(delimiters[0]).FirstOrDefault() is { } start ? $"starts with {Quote(string.Join(delimiters[0], start.Cells.Select(static cell => cell.Text)))}" : "is empty";
+        var minCells = _table.HasEmptyValue ? 1 : 2;
+        (char Delimiter, CsvRecord Record)? header = null;
+        foreach (var delimiter in delimiters)
+        {
+            var match = ReadRecords(delimiter).Where(static record => !record.IsBlank).Take(MaxTitleRows)
+                .FirstOrDefault(record => record.Line >= header?.Record.Line || (!record.IsMalformed && record.Cells.Count(static cell => cell.Text is not "") >= minCells
+                    && !keys.Except(record.Cells.Where(static cell => cell.Text.Length <= MaxCells).SelectMany(cell => FindTargets(GetName(cell)))).Any()));
+            header = match is null || match.Line >= header?.Record.Line ? header : (delimiter, match);
+        }
+
+        if (header is { } found)
+            return found;
+        var first = ReadRecords(delimiters[0]).FirstOrDefault(static record => !record.IsBlank) is { } start
+            ? $"starts with {Quote(string.Join(delimiters[0], start.Cells.Select(static cell => cell.Text)))}"
+            : "is empty";
         throw new ToolException(
             $"{_file.DisplayName} has no header row that names {FormatNames(keys)}; it {first}. The table's columns are {FormatNames(_table.Columns)}. "
             + $"Add the header, or map its names, as in --column id={keys[0].Name}; nothing was imported");
@@ -102,7 +109,9 @@ internal sealed class CsvImport
         var mapped = members.Select(FindColumn).OfType<CsvColumn>().ToList();
         if (name is "" || members.Contains("", StringComparer.Ordinal) || mapped.Exists(static column => !column.IsKey))
             return [.. mapped];
-        var own = FindColumn(name) ?? (members is [] && _table.KeepsUnknownMembers ? CsvTable.CreateMemberColumn(name) : null);
+        var member = _table.HasValueMembers && name.StartsWith(CsvTable.ValueField + '.', StringComparison.Ordinal) ? name[(CsvTable.ValueField.Length + 1)..] : null;
+        var own = FindColumn(name) ?? _table.Columns.Find(column => !column.IsKey && column.Path[^1] == member)
+            ?? (members is [] && (member is not null || _table.KeepsUnknownMembers) ? CsvTable.CreateMemberColumn(member ?? name) : null);
         return own is null || (own.IsKey && mapped is not []) ? [.. mapped] : [.. mapped, own];
     }
 
@@ -126,18 +135,20 @@ internal sealed class CsvImport
 
     private string ListMissing(Func<CsvColumn, bool> filter) => FormatNames(_table.Columns.Except(_targets.SelectMany(static columns => columns)).Where(filter));
 
-    private JsonObject ReadItem(CsvRecord record, CsvCellReader reader)
+    private JsonObject ReadItem(CsvRecord record)
     {
+        if (record.Cells.Length > MaxCells)
+            throw new FormatException($"the row has more than {MaxCells} cells");
         if (record.IsMalformed)
             throw new FormatException("a quotation mark is misplaced or not closed; enclose the whole cell in quotation marks, and double those inside it");
-        if (record.Cells.Select(static cell => cell.Text).SequenceEqual(_header.Cells.Select(static cell => cell.Text), StringComparer.Ordinal))
+        if (record.Cells.SequenceEqual(_header.Cells))
             throw new FormatException("the row repeats the header");
         var hasUnnamedCell = record.Cells.Where((cell, i) => cell.Text is not "" && (i >= _targets.Length || GetName(_header.Cells[i]) is "")).Any();
         if (hasUnnamedCell || record.Cells.Length <= Array.FindLastIndex(_header.Cells, static cell => GetName(cell) is not ""))
             throw new FormatException($"the row has {record.Cells.Length} cells, which do not match the header's named columns; quote each cell that contains the separator");
 
         var item = new JsonObject();
-        if (_table.HasValueMembers)
+        if (_table.HasValueMembers || _table.HasEmptyValue)
             item[CsvTable.ValueField] = new JsonObject();
         foreach (var (header, cell, columns) in _header.Cells.Zip(record.Cells, _targets))
         {
@@ -146,7 +157,7 @@ internal sealed class CsvImport
                 try
                 {
                     var parent = column.Path[..^1].Aggregate((JsonNode)item, static (owner, name) => owner[name] ??= new JsonObject());
-                    parent[column.Path[^1]] = ReadCell(header, cell, column, reader);
+                    parent[column.Path[^1]] = ReadCell(header, cell, column);
                 }
                 catch (FormatException error)
                 {
@@ -158,32 +169,36 @@ internal sealed class CsvImport
         return item;
     }
 
-    private JsonNode? ReadCell(Cell header, Cell cell, CsvColumn column, CsvCellReader reader)
+    private JsonNode? ReadCell(Cell header, Cell cell, CsvColumn column)
     {
+        if (cell.Text.Length > MaxCellLength)
+            throw new FormatException($"has {cell.Text.Length} characters, but the value of a row can have at most 2 MiB");
+
         // A file that pads its header after or before the separators pads its cells too.
         var isPadded = !cell.IsQuoted && !header.IsQuoted && header.Text.AsSpan().Trim().Length < header.Text.Length;
         var text = isPadded ? cell.Text.Trim() : cell.Text;
         var isText = column.Kind is CellKind.Text or CellKind.Any or CellKind.Bytes;
-        if (_options.Null is null && text is "" && cell.IsQuoted && isText && column.IsNullable && Array.TrueForAll(_header.Cells, static name => name.IsQuoted))
+        if (_options.Null is null && text is "" && cell.IsQuoted && isText && column is { IsNullable: true, IsAnnotatedNotNull: false } && Array.TrueForAll(_header.Cells, static name => name.IsQuoted))
             throw new FormatException("is ambiguous, because the file quotes every cell; pass --null \"\" to read it as null, or --null NULL to read it as empty text");
         var isNull = (_options.Null is { } marker ? text == marker : text is "" && !cell.IsQuoted) || (!isText && string.IsNullOrWhiteSpace(text));
         if (isNull && !column.IsNullable)
             throw new FormatException($"stands for null, but a row requires {column.Name}{(isText ? "; pass --null NULL to read empty cells as empty text" : "")}");
-        var isEscaped = header.Text.StartsWith(CsvTable.TextMarker) && text.StartsWith(CsvTable.TextMarker);
-        return isNull ? null : reader.Read(column.Kind, isEscaped ? text[1..] : text);
+        if (isNull && column.IsAnnotatedNotNull)
+            _cells.Warn(column, $"has cells that are read as null, although its member is not nullable{(isText ? "; pass --null NULL to read empty cells as empty text" : "")}");
+        return isNull ? null : _cells.Read(column, text, hasMarkers: header.Text.StartsWith(CsvTable.TextMarker));
     }
 
-    /// <summary>Enumerates the records that have any text.</summary>
+    // An export quotes a key of empty text, so its row is not blank.
+    private IEnumerable<CsvRecord> ReadRows() => ReadRecords(_delimiter).Where(record => record.Line > _header.Line && (!record.IsBlank
+        || record.Cells.Zip(_header.Cells, _targets).Any(static cell => cell is ({ IsQuoted: true }, { IsQuoted: false }, [{ IsKey: true, Kind: CellKind.Text }, ..]))));
+
     private IEnumerable<CsvRecord> ReadRecords(char delimiter)
     {
         var dialect = CsvReaderOptions.Default with { Separator = delimiter, HasHeader = false, TrackLineNumbers = true, MaxRecordSize = ImportFile.MaxLineBytes };
-        using var text = _file.OpenText();
+        using var text = _file.OpenText(_options.Encoding);
         using var parser = CsvReader.Create(text, dialect, leaveOpen: true);
         while (ReadRecord(parser) is { } record)
-        {
-            if (!Array.TrueForAll(record.Cells, static cell => string.IsNullOrWhiteSpace(cell.Text)))
-                yield return record;
-        }
+            yield return record;
     }
 
     private CsvRecord? ReadRecord(CsvReader parser)
@@ -195,13 +210,14 @@ internal sealed class CsvImport
         }
         catch (Exception error) when (error is DecoderFallbackException or CsvFormatException)
         {
-            throw new ToolException(error is CsvFormatException
-                ? $"{_file.DisplayName} has a row of more than 32 MiB, or a quotation mark that is not closed; nothing was imported"
-                : $"{_file.DisplayName} is not text in the encoding UTF-8 or UTF-16; save it as \"CSV UTF-8\"; nothing was imported");
+            throw new ToolException(error is CsvFormatException format
+                ? $"line {format.LineNumber} of {_file.DisplayName} starts a row of more than 32 MiB, or a quotation mark that is not closed; nothing was imported"
+                : $"{_file.DisplayName} is not text in the encoding {_options.Encoding?.WebName ?? "UTF-8 or UTF-16"}; save it as \"CSV UTF-8\", "
+                    + "or pass its encoding, such as --encoding windows-1252 for Excel in Western Europe and America; nothing was imported");
         }
 
         // The parser recovers from wrong quoting, which a title may have, but a row must not.
-        var (cells, isMalformed) = (new Cell[parser.FieldCount], false);
+        var (cells, isMalformed) = (new Cell[Math.Min(parser.FieldCount, MaxCells + 1)], false);
         for (var i = 0; i < cells.Length; i++)
         {
             var (text, raw) = (parser.GetString(i), Encoding.UTF8.GetString(parser.GetRawSpan(i)));
@@ -212,7 +228,10 @@ internal sealed class CsvImport
         return new((int)parser.LineNumber, cells, isMalformed);
     }
 
-    private sealed record CsvRecord(int Line, Cell[] Cells, bool IsMalformed);
+    private sealed record CsvRecord(int Line, Cell[] Cells, bool IsMalformed)
+    {
+        public bool IsBlank => Cells.Length <= MaxCells && Array.TrueForAll(Cells, static cell => string.IsNullOrWhiteSpace(cell.Text));
+    }
 
     private readonly record struct Cell(string Text, bool IsQuoted);
 }

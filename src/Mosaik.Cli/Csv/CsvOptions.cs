@@ -1,5 +1,6 @@
 using System.CommandLine;
 using System.CommandLine.Parsing;
+using System.Text;
 
 namespace Mosaik.Cli.Csv;
 
@@ -16,11 +17,19 @@ internal sealed record CsvOptions
 
     private static readonly Option<bool> VerbatimOption = new("--verbatim")
     {
-        Description = "Writes CSV for a program such as PostgreSQL: without a byte order mark, and without the apostrophes that keep text as text in a spreadsheet.",
+        Description = "Writes CSV for a program such as PostgreSQL: with its spelling of bytes and durations, and without the marks that protect cells in a spreadsheet.",
+    };
+
+    private static readonly Option<bool> ArraysOption = new("--arrays") { Description = "Writes lists in CSV as PostgreSQL arrays, such as {1,2}. Default: lists are JSON." };
+
+    private static readonly Option<string> EncodingOption = new("--encoding")
+    {
+        HelpName = "NAME",
+        Description = "The character encoding of a CSV file without a byte order mark, such as windows-1252. Default: UTF-8.",
     };
 
     private static readonly Option<string> DateOrderOption = CreateChoice(
-        "--date-order", "The order of day and month in CSV dates such as 01/02/2030. Default: an ambiguous date is refused.", "dmy", "mdy");
+        "--date-order", "The order of day and month in CSV dates such as 01/02/2030. Default: the order that the column's other dates prove.", "dmy", "mdy");
 
     private static readonly Option<string> TimeZoneOption = new("--time-zone")
     {
@@ -37,18 +46,24 @@ internal sealed record CsvOptions
     private static readonly Option<string[]> ColumnOption = new("--column")
     {
         HelpName = "NAME=MEMBER",
-        Description = "Reads a CSV column into a member of another name, such as id=key, or skips the column if MEMBER is empty. Can be repeated.",
+        Description = "Maps a CSV column to a member of another name, such as id=key, or skips the column if MEMBER is empty. Can be repeated.",
     };
 
-    public static Option[] ExportOptions => [CsvOption, DelimiterOption, DecimalOption, VerbatimOption];
+    public static Option[] ExportOptions => [CsvOption, DelimiterOption, DecimalOption, VerbatimOption, ArraysOption];
 
-    public static Option[] ImportOptions => [CsvOption, DelimiterOption, DecimalOption, DateOrderOption, TimeZoneOption, NullOption, ColumnOption];
+    public static Option[] TableExportOptions => [.. ExportOptions, ColumnOption];
+
+    public static Option[] ImportOptions => [CsvOption, DelimiterOption, DecimalOption, DateOrderOption, TimeZoneOption, NullOption, ColumnOption, EncodingOption];
 
     public char? Delimiter { get; init; }
 
     public char? DecimalSeparator { get; init; }
 
     public bool IsVerbatim { get; init; }
+
+    public bool WritesArrays { get; init; }
+
+    public Encoding? Encoding { get; init; }
 
     public bool? IsDayFirst { get; init; }
 
@@ -70,6 +85,8 @@ internal sealed record CsvOptions
                 result.AddError($"--column must have the form NAME=MEMBER, or NAME= to skip a column, but is '{mapping.Value}'");
             if (result.GetResult(TimeZoneOption)?.Tokens is [var zone] && !TimeZoneInfo.TryFindSystemTimeZoneById(zone.Value, out _))
                 result.AddError($"--time-zone must name a time zone such as UTC or Europe/Berlin, but is '{zone.Value}'");
+            if (result.GetResult(EncodingOption)?.Tokens is [var encoding] && FindEncoding(encoding.Value) is null)
+                result.AddError($"--encoding must name an encoding such as windows-1252 or utf-8, but is '{encoding.Value}'");
         });
     }
 
@@ -79,11 +96,26 @@ internal sealed record CsvOptions
         Delimiter = parseResult.GetValue(DelimiterOption) switch { null => null, "tab" => '\t', var text => text[0] },
         DecimalSeparator = parseResult.GetValue(DecimalOption) switch { null => null, "comma" => ',', _ => '.' },
         IsVerbatim = parseResult.GetValue(VerbatimOption),
+        WritesArrays = parseResult.GetValue(ArraysOption),
+        Encoding = parseResult.GetValue(EncodingOption) is { } encoding ? FindEncoding(encoding) : null,
         IsDayFirst = parseResult.GetValue(DateOrderOption) is { } order ? order == "dmy" : null,
         TimeZone = parseResult.GetValue(TimeZoneOption) is { } zone ? TimeZoneInfo.FindSystemTimeZoneById(zone) : null,
         Null = parseResult.GetValue(NullOption),
         Mappings = Array.ConvertAll(parseResult.GetValue(ColumnOption) ?? [], static text => (text[..text.LastIndexOf('=')], text[(text.LastIndexOf('=') + 1)..])),
     };
+
+    private static Encoding? FindEncoding(string name)
+    {
+        try
+        {
+            return CodePagesEncodingProvider.Instance.GetEncoding(name, EncoderFallback.ExceptionFallback, DecoderFallback.ExceptionFallback)
+                ?? Encoding.GetEncoding(name, EncoderFallback.ExceptionFallback, DecoderFallback.ExceptionFallback);
+        }
+        catch (Exception error) when (error is ArgumentException or NotSupportedException)
+        {
+            return null; // the validator reports the name
+        }
+    }
 
     private static bool IsGiven(CommandResult result, Option option) => result.GetResult(option) is { Implicit: false };
 

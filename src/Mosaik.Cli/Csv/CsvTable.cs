@@ -16,7 +16,7 @@ internal sealed class CsvTable
 
     public const string KeyField = "key", ValueField = "value";
 
-    private const int MaxKeyColumns = 256, MaxKeyDepth = 16;
+    private const int MaxKeyColumns = 256, MaxKeyDepth = 16, MaxArrayDepth = 6;
 
     public CsvTable(CollectionShape shape, Layout? layout)
     {
@@ -40,7 +40,8 @@ internal sealed class CsvTable
         }
         else
         {
-            Columns.Add(CreateColumn(schema, type, CreateUntyped(ValueField)));
+            HasEmptyValue = schema.Nodes[type].Kind == NodeKind.Record;
+            Columns.Add(CreateColumn(schema, type, CreateUntyped(ValueField)) with { IsRequired = !HasEmptyValue, IsIgnored = HasEmptyValue });
         }
     }
 
@@ -52,12 +53,15 @@ internal sealed class CsvTable
     /// <summary>Whether the value is spread over columns, instead of being one cell.</summary>
     public bool HasValueMembers { get; }
 
+    /// <summary>Whether the value is a record without members, as in a link table, so that a file needs no column for it.</summary>
+    public bool HasEmptyValue { get; }
+
     public bool KeepsUnknownMembers { get; }
 
-    /// <summary>Returns a column for a member of the value whose type is unknown.</summary>
-    public static CsvColumn CreateMemberColumn(string name)
+    /// <summary>Returns a column for a member of the value whose type is unknown. <paramref name="isQualified"/> always names it value.NAME.</summary>
+    public static CsvColumn CreateMemberColumn(string name, bool isQualified = false)
     {
-        var isReserved = name is "" || name.Contains('.', StringComparison.Ordinal) || name.Equals(KeyField, StringComparison.OrdinalIgnoreCase);
+        var isReserved = isQualified || name is "" || name.Contains('.', StringComparison.Ordinal) || name.Equals(KeyField, StringComparison.OrdinalIgnoreCase);
         return new(isReserved ? $"{ValueField}.{name}" : name, [ValueField, name], CellKind.Any) { IsNullable = true };
     }
 
@@ -69,14 +73,14 @@ internal sealed class CsvTable
             : [CreateColumn(layout, type, CreateUntyped(path))];
 
     // The scalars of JSON schemas have the names of .NET types, and those of postcard layouts have C# keywords.
-    private static CsvColumn CreateColumn(Layout layout, int type, CsvColumn column)
+    private static CsvColumn CreateColumn(Layout layout, int type, CsvColumn column, int depth = 0)
     {
         var outer = layout.Nodes[type];
         var node = outer.Kind == NodeKind.Option ? layout.Nodes[outer.Members[0].Type] : outer;
         var kind = (node.Kind, node.Name.ToUpperInvariant()) switch
         {
             (NodeKind.Signed or NodeKind.Unsigned, _) => CellKind.Integer,
-            (NodeKind.Enum or NodeKind.Flags, _) => CellKind.Token,
+            (NodeKind.Enum or NodeKind.Flags, _) => CellKind.Enum,
             (NodeKind.Sequence or NodeKind.Array, _) when LayoutDecoder.IsScalar(layout.Nodes[node.Members[0].Type], "byte") => CellKind.Bytes,
             (NodeKind.Opaque, _) => CellKind.Any,
             (not NodeKind.Scalar, _) => CellKind.Json,
@@ -89,11 +93,21 @@ internal sealed class CsvTable
             (_, "DATETIME") => CellKind.Time,
             (_, "DATETIMEOFFSET" or "TIMESTAMP") => CellKind.Instant,
             (_, "BYTE[]" or "MEMORY" or "READONLYMEMORY") => CellKind.Bytes,
-            (_, "GUID" or "TIMESPAN" or "TIMEONLY" or "VERSION" or "IPADDRESS" or "IPENDPOINT") => CellKind.Token,
+            (_, "TIMEONLY") => CellKind.TimeOfDay,
+            (_, "TIMESPAN") => CellKind.Duration,
+            (_, "GUID" or "VERSION" or "IPADDRESS" or "IPENDPOINT") => CellKind.Token,
             _ => CellKind.Any,
         };
-        var isNullable = outer.Kind == NodeKind.Option ? outer.Size != JsonLayout.AnnotatedNotNull : kind == CellKind.Any;
-        return column with { Kind = kind, IsNullable = isNullable };
+        var isNullable = outer.Kind == NodeKind.Option || kind == CellKind.Any;
+        var isList = kind == CellKind.Json && node.Kind is NodeKind.Sequence or NodeKind.Set or NodeKind.Array && depth < MaxArrayDepth;
+        return column with
+        {
+            Kind = kind,
+            Type = node,
+            Element = isList ? CreateColumn(layout, node.Members[0].Type, column, depth + 1) : null,
+            IsNullable = isNullable,
+            IsAnnotatedNotNull = outer is { Kind: NodeKind.Option, Size: JsonLayout.AnnotatedNotNull },
+        };
     }
 }
 
@@ -103,7 +117,17 @@ internal sealed class CsvTable
 /// <param name="Kind">How the cells are spelled.</param>
 internal sealed record CsvColumn(string Name, string[] Path, CellKind Kind)
 {
+    public LayoutNode? Type { get; init; }
+
+    /// <summary>Describes the elements of a list, or is null for any other type.</summary>
+    public CsvColumn? Element { get; init; }
+
+    public bool HasScalarElements => Element is { Kind: not (CellKind.Json or CellKind.Any) } or { HasScalarElements: true };
+
     public bool IsNullable { get; init; }
+
+    /// <summary>Whether C# declares the member as not nullable, although a row can store null in it.</summary>
+    public bool IsAnnotatedNotNull { get; init; }
 
     /// <summary>Whether a file must have the column.</summary>
     public bool IsRequired { get; init; }
@@ -121,13 +145,16 @@ internal enum CellKind
     Json,
     Text,
 
-    /// <summary>A string in which spaces at the ends have no meaning, such as a GUID or an enum's name.</summary>
+    /// <summary>A string in which spaces at the ends have no meaning, such as a GUID.</summary>
     Token,
+    Enum,
     Integer,
     Decimal,
     Float,
     Boolean,
     Bytes,
+    Duration,
+    TimeOfDay,
     Date,
 
     /// <summary>A date and time whose offset is optional.</summary>
