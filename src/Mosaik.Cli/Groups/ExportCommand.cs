@@ -13,6 +13,7 @@ using Mosaik.Groups.Protocol.Definitions;
 using Mosaik.Groups.Protocol.Layouts;
 using Mosaik.Groups.Protocol.Raft;
 using Mosaik.Services.Protocol;
+using Mosaik.Tables.Driver;
 using Mosaik.Tables.Protocol;
 using Mosaik.Tables.Protocol.Databases;
 
@@ -86,7 +87,8 @@ internal static class ExportCommand
     private static OfflineReplica CreateDatabaseReplica(string table)
     {
         var core = new TableCore(TableLimits.Default, isDatabase: true);
-        return new(core.Load, (command, time) => core.Apply(command, term: 0, time), () =>
+        var pipeline = LoadThreads.CreatePipeline(TaskScheduler.Default, GC.GetGCMemoryInfo().TotalAvailableMemoryBytes);
+        return new(chunks => core.Load(chunks, pipeline), (command, time) => core.Apply(command, term: 0, time), () =>
         {
             var (state, refusal) = TableExport.Create(DatabaseState.From(core.Freeze()), table);
             return state ?? throw new ToolException(refusal);

@@ -60,6 +60,8 @@ internal sealed class OfflineWarnings : IDisposable
         var group = _instance.Group;
         if (group.HasBeenOnline || !group.When.Authorized().IsMet || group.When.Status.Current.Suspension is not null)
             return false; // the group came online, has stopped, or logs its own warning
+        if (group.Readiness.IsAwaitingLoad)
+            return false; // the group's own report names the load
         var (level, describe) = (_context.WaitingLogLevel, group.When.Status.Describe);
         if (_context.Definitions.Count is > DefinitionRegistry.MaxUnbatchedGroups and var groupCount
             && _openedAt + WaitLog.Delay + (groupCount * DelayPerGroup) - _context.Now is { Ticks: > 0 } remainingDelay)

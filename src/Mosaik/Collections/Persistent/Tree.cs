@@ -42,7 +42,7 @@ internal readonly struct Tree<T>(TreeNode root)
     }
 
     /// <summary>Returns the index of the matching item, or the index at which it would be inserted.</summary>
-    [SkipLocalsInit]
+    [SkipLocalsInit, MethodImpl(MethodImplOptions.AggressiveOptimization)]
     public int FindPosition<TProbe>(scoped in TProbe probe, out bool isFound)
         where TProbe : struct, ITreeProbe<T>, allows ref struct
     {

@@ -10,13 +10,19 @@ namespace Mosaik.Collections.Persistent;
 internal sealed class TreeBuilder<T>
     where T : class
 {
-    private readonly object _owner = new(); // copy-on-write token: only the owner of a node may modify it in place
+    private readonly object _owner; // copy-on-write token: only the owner of a node may modify it in place
+    private readonly int _nodeLength;
 
     // The rightmost node of every level above the leaves, lowest level first.
     private readonly List<InnerNode> _rightEdge = [];
     private TreeNode _leaf;
 
-    public TreeBuilder() => _leaf = new TreeNode(_owner);
+    public TreeBuilder()
+        : this(owner: new(), TreeNode.Capacity)
+    {
+    }
+
+    public TreeBuilder(object owner, int nodeLength) => (_owner, _nodeLength, _leaf) = (owner, nodeLength, new TreeNode(owner));
 
     public int Count { get; private set; }
 
@@ -24,7 +30,7 @@ internal sealed class TreeBuilder<T>
     [MethodImpl(MethodImplOptions.AggressiveOptimization)]
     public void Add(ulong rank, T? item)
     {
-        if (_leaf.Length == TreeNode.Capacity)
+        if (_leaf.Length == _nodeLength)
         {
             AddToParent(_leaf, 0);
             _leaf = new TreeNode(_owner);
@@ -60,7 +66,7 @@ internal sealed class TreeBuilder<T>
         {
             _rightEdge.Add(new InnerNode(_owner));
         }
-        else if (_rightEdge[level].Length == TreeNode.Capacity)
+        else if (_rightEdge[level].Length == _nodeLength)
         {
             AddToParent(_rightEdge[level], level + 1);
             _rightEdge[level] = new InnerNode(_owner);

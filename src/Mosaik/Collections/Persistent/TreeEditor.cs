@@ -58,6 +58,12 @@ internal sealed partial class TreeEditor<T>(Func<T, int>? getWeight = null)
         _weight = null;
     }
 
+    /// <summary>
+    /// Returns a builder of a tree for <see cref="Reset"/>, which this editor can modify in place. Its nodes are three quarters full, as after
+    /// random inserts, because the first inserts would split every full node on their path.
+    /// </summary>
+    public TreeBuilder<T> CreateBuilder() => new(_owner, TreeNode.Capacity * 3 / 4);
+
     public void Clear() => Reset(default);
 
     /// <summary>Finds a search key in a sorted tree. The path leads to the item or its insertion point, and is valid until the next change.</summary>

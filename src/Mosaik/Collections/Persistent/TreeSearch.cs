@@ -28,6 +28,7 @@ internal static class TreeSearch<T>
     }
 
     /// <summary>Returns the first slot whose first item is not less than the search key.</summary>
+    [MethodImpl(MethodImplOptions.AggressiveOptimization)]
     private static int FindLowerBound<TProbe>(TreeNode node, scoped in TProbe probe, out bool isFound)
         where TProbe : struct, ITreeProbe<T>, allows ref struct
     {

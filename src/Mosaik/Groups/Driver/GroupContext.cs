@@ -109,6 +109,8 @@ internal sealed partial class GroupContext(GroupsContext node, GroupKey key, Gro
 
     public ApplyWatchdog ApplyWatchdog { get; } = new(node.TimeProvider, node.Logger, definition.Id);
 
+    public LoadProgress Loading => field ?? LazyInitializer.EnsureInitialized(ref field, () => new(this));
+
     /// <summary>Whether the state machine's latest attempt to save a snapshot has failed.</summary>
     public bool HasFailedSnapshot { get => Volatile.Read(ref field); set => Volatile.Write(ref field, value); }
 

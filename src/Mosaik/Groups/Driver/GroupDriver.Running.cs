@@ -62,6 +62,7 @@ internal sealed partial class GroupDriver
             do
             {
                 await _localMember.CloseAsync(cause: null).ConfigureAwait(false); // the previous member, if there is one
+                _context.Loading.OnOpening();
                 var (settings, openedJournal) = await _localMember.StartAsync(_components).ConfigureAwait(false);
                 StartMember(settings, openedJournal);
                 await RunStepsAsync().ConfigureAwait(false);
@@ -81,6 +82,7 @@ internal sealed partial class GroupDriver
             GroupsLog.GroupFailed(_context.Logger, error, GroupId);
         }
 
+        _context.Loading.End(isComplete: false);
         _retainedLogBudget.Release();
         Terminate(cause);
         await _localMember.CloseAsync(cause).ConfigureAwait(false);
@@ -126,11 +128,11 @@ internal sealed partial class GroupDriver
             _calls.Attach(_core, _effects.Current);
             BackupPort?.Attach(_core);
             _retainedLogBudget.Enforce(_core);
-            openedJournal?.RestoreStateMachine(_components.Sync?.SnapshotStore);
             if (openedJournal is null)
                 _core.Start(_context.Now, _effects.Current);
             else
-                _core.Start(openedJournal.HardState, openedJournal.Log, openedJournal.VoterSet, _context.Now, _effects.Current);
+                StartFromDisk(openedJournal);
+            _context.Loading.End(isComplete: openedJournal is { IsNew: false });
 
             // Each bootstrap or restore starts an independent Raft log, called a history. Raft must not mix histories, so the gate hides
             // members with another history from the core.
@@ -153,6 +155,15 @@ internal sealed partial class GroupDriver
             // machine's snapshot parser rather than from the disk.
             throw journal.ToStorageException(error);
         }
+    }
+
+    private void StartFromDisk(IOpenedJournal journal)
+    {
+        _context.Loading.OnOpened(journal.BytesToLoad);
+        _components.Machine.BuiltIn?.SetReplaying(isReplaying: true);
+        journal.RestoreStateMachine(_components.Sync?.SnapshotStore, _context.Loading.OnChunkRead);
+        _core.Start(journal.HardState, journal.Log, journal.VoterSet, _context.Now, _effects.Current);
+        _components.Machine.BuiltIn?.SetReplaying(isReplaying: false);
     }
 
     /// <summary>

@@ -210,6 +210,7 @@ internal sealed partial class GroupDriver : IBondObserver
         else
             ProcessInputs();
         _lagMonitor.Advance(_core, _bonds, _effects.Current, IsWaitingForDisk);
+        _context.Loading.FollowTransfer((long)(_core.CatchUp?.SnapshotBytes ?? 0), _core.IsOnline);
 
         // 2. Let the core append and replicate the new commands as one batch.
         var previousLastIndex = _core.LogPosition.Index;

@@ -1,3 +1,4 @@
+using Mosaik.Groups.Protocol.Sync;
 using Mosaik.Primitives;
 
 namespace Mosaik.Groups.Driver;
@@ -8,7 +9,7 @@ namespace Mosaik.Groups.Driver;
 /// <param name="save">Creates the first chunk.</param>
 /// <param name="load">Restores the library's state from the first chunk.</param>
 internal sealed class PrefixedSnapshot(ISnapshotable machine, string description, Func<ReadOnlyMemory<byte>> save, Action<ReadOnlySpan<byte>> load)
-    : ISnapshotable
+    : ISnapshotable, IIncrementalLoader
 {
     public IEnumerable<ReadOnlyMemory<byte>> Save() => machine.Save().Prepend(save());
 
@@ -17,9 +18,30 @@ internal sealed class PrefixedSnapshot(ISnapshotable machine, string description
     /// <summary>Like <see cref="Load"/>, but dequeues each chunk so that its memory can be freed early.</summary>
     public void Consume(Queue<ReadOnlyMemory<byte>> pieces)
     {
-        if (pieces.Count == 0)
-            throw new MosaikDecodeException($"the snapshot lacks {description}", 0);
-        load(pieces.Dequeue().Span);
+        LoadPrefix(pieces.TryDequeue(out var prefix) ? prefix : default(ReadOnlyMemory<byte>?));
         machine.Consume(pieces);
     }
+
+    /// <summary>Starts a load of a state machine that is an <see cref="IIncrementalLoader"/>.</summary>
+    public SnapshotLoad BeginLoad()
+    {
+        var (inner, prefix) = (((IIncrementalLoader)machine).BeginLoad(), default(ReadOnlyMemory<byte>?));
+        return new(Add, Complete);
+
+        void Add(ReadOnlyMemory<byte> chunk)
+        {
+            if (prefix is null)
+                prefix = chunk;
+            else
+                inner.Add(chunk);
+        }
+
+        void Complete()
+        {
+            LoadPrefix(prefix);
+            inner.Complete();
+        }
+    }
+
+    private void LoadPrefix(ReadOnlyMemory<byte>? prefix) => load((prefix ?? throw new MosaikDecodeException($"the snapshot lacks {description}", 0)).Span);
 }

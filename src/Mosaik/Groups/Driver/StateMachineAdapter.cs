@@ -9,6 +9,7 @@ using Mosaik.Groups.Driver.Traces;
 using Mosaik.Groups.Protocol;
 using Mosaik.Groups.Protocol.Raft;
 using Mosaik.Groups.Protocol.Raft.Verifying;
+using Mosaik.Groups.Protocol.Sync;
 using Mosaik.Networking;
 using Mosaik.Postcard;
 using Mosaik.Primitives;
@@ -101,7 +102,8 @@ internal class StateMachineAdapter<TCommand, TQuery, TResult> : IRaftMachine
                 _usage.HasState = true;
                 return WithGroupState(_applicationSnapshots ?? (ISnapshotable)Machine);
             },
-            context);
+            context)
+        { LoadsIncrementally = Machine is IIncrementalLoader };
     }
 
     /// <summary>Wraps a state machine so that its snapshots start with the replicated clock and the deduplication ids.</summary>
@@ -200,6 +202,7 @@ internal class StateMachineAdapter<TCommand, TQuery, TResult> : IRaftMachine
         OnBatchApplied(commands.Length, firstIndex, context.AwaitedRange);
         Array.Clear(_decodedCommands, 0, commands.Length);
         _applicationSnapshots?.OnApplied(commands);
+        _context?.Loading.OnApplied(commands);
     }
 
     private void ParseAndApplyRuns(ReadOnlySpan<ReadOnlyMemory<byte>> commands, ulong firstIndex, in RaftApplyContext context)

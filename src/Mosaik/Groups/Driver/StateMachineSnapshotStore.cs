@@ -5,6 +5,11 @@ namespace Mosaik.Groups.Driver;
 /// <summary>Saves and loads snapshots of a state machine. An exception while saving is reported, and fails only that snapshot.</summary>
 internal sealed class StateMachineSnapshotStore(Func<ISnapshotable> machine, GroupContext context) : IStateStore
 {
+    /// <summary>Whether the state machine is an <see cref="IIncrementalLoader"/>.</summary>
+    public bool LoadsIncrementally { get; init; }
+
+    public SnapshotLoad? BeginLoad() => LoadsIncrementally ? ((IIncrementalLoader)machine()).BeginLoad() : null;
+
     public ISnapshotReader Save() => new SnapshotReader(machine(), context);
 
     public void Load(IReadOnlyList<ReadOnlyMemory<byte>> chunks) => machine().Load(chunks);

@@ -60,6 +60,12 @@ internal interface IBuiltInMachine
     /// </summary>
     IEnumerable<int> HashState(XxHash3 hash) => StateHasher.Append(hash, ((ISnapshotable)this).Save());
 
+    /// <summary>Announces the start and the end of a member's start from its disk. No caller needs the states in between.</summary>
+    void SetReplaying(bool isReplaying)
+    {
+        // Only a data type for which publishing a state is expensive must react.
+    }
+
     /// <summary>Announces that the next snapshot repairs the state, and can therefore change data without changing its revision.</summary>
     void OnRepairStarting()
     {

@@ -34,6 +34,8 @@ internal sealed class StatusSource(
     NetworkDiscovery discovery, NetworkStreams streams, NetworkGroups groups, NetworkJobs jobs, PeerNameCache peerNames, int seedCount,
     Func<FunctionsSnapshot> readFunctions)
 {
+    private const int MaxLoadFindings = 8; // hundreds of groups may wait for one disk, and must not displace other findings
+
     private static readonly string Version =
         ShortenCommit(typeof(StatusSource).Assembly.GetCustomAttribute<AssemblyInformationalVersionAttribute>()?.InformationalVersion ?? "");
 
@@ -117,6 +119,7 @@ internal sealed class StatusSource(
         .. FindFullHeap(),
         .. readFunctions().Callers.Select(FunctionHealth.Diagnose).OfType<Finding>(),
         .. FindQueueProblems(hungJobThreshold),
+        .. groups.Drivers.OrderBy(static group => group.GroupId).Select(static group => group.Context.Loading.Diagnose()).OfType<Finding>().Take(MaxLoadFindings),
     ];
 
     /// <summary>Returns the node-level configuration. The per-group configuration is not included.</summary>

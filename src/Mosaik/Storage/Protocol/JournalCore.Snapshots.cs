@@ -1,6 +1,7 @@
 using System.Runtime.ExceptionServices;
 using Mosaik.Groups;
 using Mosaik.Groups.Protocol.Raft.Durability;
+using Mosaik.Groups.Protocol.Sync;
 
 namespace Mosaik.Storage.Protocol;
 
@@ -10,6 +11,7 @@ namespace Mosaik.Storage.Protocol;
 //
 // Most snapshots are optional, and only compact the log. A snapshot is required after another member's snapshot has replaced the log in
 // memory: the unwritten changes (_pendingLog) then no longer continue the log on disk, and must wait until the snapshot is saved.
+// To shorten that wait, step 1 can start while the other member's snapshot is still arriving.
 //
 // _snapshotStore is null if the state machine does not support snapshots.
 internal sealed partial class JournalCore
@@ -18,6 +20,7 @@ internal sealed partial class JournalCore
     // state machine has diverged from the log, or the group has stopped.
     private SnapshotPoint _appliedPosition;
     private SnapshotSaver? _snapshotSaver;
+    private IncomingSnapshot? _incomingSnapshot;
     private LogCursor _lastSnapshotCursor;
     private (LogCursor At, int Checkpoints) _requestedCompaction; // where RequestCompaction was last called, and the checkpoints left
     private TimeSpan _snapshotRetryAt;
@@ -78,6 +81,24 @@ internal sealed partial class JournalCore
     // A snapshot in progress does not count, because it may contain data that has changed since.
     private void RequestCheckpoints() => _requestedCompaction = (_appliedPosition.Cursor, IsSavingSnapshot ? 3 : 2);
 
+    private void UpdateSnapshotSaver(WriteRequest request)
+    {
+        _incomingSnapshot = request.Incoming;
+        if (_snapshotSaver is not { Incoming: { Point.Cursor: var cursor } incoming } saver)
+        {
+            _snapshotSaver?.Add(request);
+        }
+        else if (request.ReplacesLog && incoming is { IsLoaded: true, IsAbandoned: false } && _log.Available.Start == cursor.Index)
+        {
+            saver.Incoming = null;
+            FillSuffix(saver.Suffix, saver.Point);
+        }
+        else if (request.ReplacesLog || incoming.IsAbandoned || incoming != request.Incoming)
+        {
+            saver.Abandon(); // the transfer has failed, or the log does not continue from this snapshot
+        }
+    }
+
     private void PlanSnapshot(TimeSpan now)
     {
         // Finish a failed or canceled attempt once its temporary file has been deleted.
@@ -99,6 +120,8 @@ internal sealed partial class JournalCore
         var isBusy = IsSavingSnapshot || _isWriting || _isDeleting;
         if (!isBusy && IsSnapshotDue(now))
             _snapshotSaver = BeginSnapshot();
+        else if (!isBusy && !_pendingLog.DependsOnUnsavedSnapshot && _incomingSnapshot is { } incoming && incoming.BacklogBytes > _limits.MinIncomingBytes)
+            _snapshotSaver = new SnapshotSaver(incoming.Point, incoming, CreateSuffix());
         if (_isClosing && !_pendingLog.DependsOnUnsavedSnapshot)
             _snapshotSaver?.Abandon();
         if (_snapshotSaver?.TakeNextJob() is { } job)
@@ -116,12 +139,21 @@ internal sealed partial class JournalCore
         return _requestedCompaction.Checkpoints > 0 || (_usage.LogBytes >= CompactionThreshold && _appliedPosition.Cursor != _lastSnapshotCursor);
     }
 
+    // Only Majority mode writes synchronously. In that mode, each entry also starts with a tag that gives its kind.
+    private JournalBatch CreateSuffix() => new() { HasEntryKinds = _isSynchronous };
+
     private SnapshotSaver BeginSnapshot()
     {
-        var cursor = _appliedPosition.Cursor;
+        var suffix = CreateSuffix();
+        FillSuffix(suffix, _appliedPosition);
+        return _snapshotStore is null // if the state machine has no snapshots, the log entries themselves are saved as the snapshot
+            ? new SnapshotSaver(_appliedPosition with { Configuration = null }, new EntrySnapshot(_log, _appliedPosition.Cursor.Index), suffix)
+            : new SnapshotSaver(_appliedPosition, _snapshotStore.Save(), suffix);
+    }
 
-        // Only Majority mode writes synchronously. In that mode, each entry also starts with a tag that gives its kind.
-        var suffix = new JournalBatch { HasEntryKinds = _isSynchronous };
+    private void FillSuffix(JournalBatch suffix, SnapshotPoint point)
+    {
+        var cursor = point.Cursor;
 
         // The log was replaced, so record a full truncation. Otherwise replay could combine the older snapshot with the new log if the old
         // log happens to contain an entry with this index and term.
@@ -130,11 +162,8 @@ internal sealed partial class JournalCore
         suffix.StartAfterSnapshot(cursor);
 
         // Record the active state machine version (feature level), which is 1 until a configuration entry raises it.
-        suffix.AddFeatureLevelMarker(_appliedPosition.Configuration?.Entry.Level ?? 1);
+        suffix.AddFeatureLevelMarker(point.Configuration?.Entry.Level ?? 1);
         suffix.Append(_log, after: cursor.Index, _log.Last.Index);
-        return _snapshotStore is null // if the state machine has no snapshots, the log entries themselves are saved as the snapshot
-            ? new SnapshotSaver(_appliedPosition with { Configuration = null }, new EntrySnapshot(_log, cursor.Index), suffix)
-            : new SnapshotSaver(_appliedPosition, _snapshotStore.Save(), suffix);
     }
 
     private JournalJob.Checkpoint CreateCheckpointJob(SnapshotSaver saver)

@@ -130,7 +130,7 @@ internal sealed partial class JournalCore
         }
 
         _pendingLog.Add(request);
-        _snapshotSaver?.Add(request);
+        UpdateSnapshotSaver(request);
         _latestHardState = request.HardState;
         _appliedPosition = request.AppliedPosition;
         for (var i = 0; i < request.Entries.Count; i++)

@@ -8,6 +8,9 @@ internal sealed record JournalLimits
     /// <summary>The minimum log growth that triggers a snapshot. The log must also have grown by the size of the last snapshot.</summary>
     public long SnapshotAfterBytes { get; init; } = 16 << 20;
 
+    /// <summary>The size above which a peer's snapshot is saved during its transfer.</summary>
+    public long MinIncomingBytes => SnapshotAfterBytes / 16;
+
     /// <summary>The maximum size of unwritten entries, in bytes. Above it, the group stops accepting input.</summary>
     public long MaxBacklogBytes { get; init; } = 32 << 20;
 

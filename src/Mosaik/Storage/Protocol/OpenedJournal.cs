@@ -22,13 +22,21 @@ internal sealed record OpenedJournal(JournalFiles Files, ILogStore Log, Restored
 
     public bool IsNew { get; init; }
 
-    public void RestoreStateMachine(ISnapshotStore? snapshotStore)
+    public long BytesToLoad => Restored.EntryBytes + (Restored.Snapshot is { Header.ContainsLogEntries: false } snapshot ? snapshot.TotalBytes : 0);
+
+    public void RestoreStateMachine(ISnapshotStore? snapshotStore, Action<int>? onChunkRead = null)
     {
         if (Restored.Snapshot is not { Header.ContainsLogEntries: false } snapshot)
             return;
         if (snapshotStore is null)
             throw new InvalidDataException(
                 "The directory contains a snapshot, but this state machine cannot load snapshots.");
-        snapshotStore.Restore(snapshot.StateMachineChunks, snapshot.Header.Cursor);
+        snapshotStore.Restore(snapshot.StateMachineChunks.Select(Report), snapshot.Header.Cursor);
+
+        ReadOnlyMemory<byte> Report(ReadOnlyMemory<byte> chunk)
+        {
+            onChunkRead?.Invoke(chunk.Length);
+            return chunk;
+        }
     }
 }

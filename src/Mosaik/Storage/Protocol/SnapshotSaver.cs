@@ -1,4 +1,5 @@
 using System.Buffers;
+using System.Runtime.InteropServices;
 using Mosaik.Groups.Protocol.Raft.Durability;
 using Mosaik.Groups.Protocol.Sync;
 
@@ -12,6 +13,7 @@ namespace Mosaik.Storage.Protocol;
 internal sealed class SnapshotSaver(SnapshotPoint point, ISnapshotReader reader, JournalBatch suffix)
 {
     private const int BytesPerJob = 1 << 20;
+    private const int IncomingBytesPerJob = 8 << 20; // received chunks are in memory already, and cost the event loop no time
     private const int MaxChunksPerJob = 1024;
 
     private readonly Stack<byte[]> _rentedBuffers = new();
@@ -24,6 +26,9 @@ internal sealed class SnapshotSaver(SnapshotPoint point, ISnapshotReader reader,
 
     /// <summary>The first batch of the segment that will follow the snapshot.</summary>
     public JournalBatch Suffix => suffix;
+
+    /// <summary>The peer's snapshot that is being saved, until it has replaced the log or is abandoned. The suffix is empty meanwhile.</summary>
+    public IncomingSnapshot? Incoming { get; set; } = reader as IncomingSnapshot;
 
     /// <summary>The error that caused the snapshot to be abandoned, if any.</summary>
     public Exception? Error { get; private set; }
@@ -50,7 +55,7 @@ internal sealed class SnapshotSaver(SnapshotPoint point, ISnapshotReader reader,
     /// <summary>Stops saving. The next job deletes the file.</summary>
     public void Abandon()
     {
-        _isAbandoned = true;
+        (_isAbandoned, Incoming) = (true, null);
         suffix.Clear();
         DisposeReader();
     }
@@ -58,7 +63,7 @@ internal sealed class SnapshotSaver(SnapshotPoint point, ISnapshotReader reader,
     /// <summary>Returns the next job, or null if a job is still running or no work remains.</summary>
     public JournalJob? TakeNextJob()
     {
-        if (_isJobRunning || IsComplete || IsAbandonedAndDeleted)
+        if (_isJobRunning || IsComplete || IsAbandonedAndDeleted || Incoming is { IsWaiting: true })
             return null;
         _lastJob = _isAbandoned ? null : CreateWriteJob();
         _lastJob ??= new JournalJob.Discard(); // the snapshot was abandoned, either earlier or by a failure in CreateWriteJob
@@ -80,14 +85,16 @@ internal sealed class SnapshotSaver(SnapshotPoint point, ISnapshotReader reader,
     {
         // The file's first chunk is the Raft configuration entry, if the group has one.
         List<ArraySegment<byte>> chunks = _lastJob is null && point.Configuration is { } voterSet ? [voterSet.Entry.Encode().ToArray()] : [];
-        var bytes = 0;
-        while (_reader is not null && bytes < BytesPerJob && chunks.Count < MaxChunksPerJob)
+        var (bytes, maxBytes) = (0, _reader is IncomingSnapshot ? IncomingBytesPerJob : BytesPerJob);
+        while (_reader is not null && Incoming is not { IsWaiting: true } && bytes < maxBytes && chunks.Count < MaxChunksPerJob)
         {
             var result = _reader.ReadNext(out var chunk);
             if (result == SnapshotReadResult.Failed)
                 Fail(new InvalidOperationException("The state machine failed to save a snapshot."));
             else if (result == SnapshotReadResult.End)
                 DisposeReader();
+            else if (_reader is IncomingSnapshot && MemoryMarshal.TryGetArray(chunk, out var received))
+                chunks.Add(received);
             else
                 chunks.Add(Copy(chunk.Span)); // the state machine may reuse the memory for the next chunk
             bytes += chunk.Length;

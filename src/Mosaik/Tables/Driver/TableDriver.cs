@@ -8,6 +8,7 @@ using Mosaik.Diagnostics;
 using Mosaik.Groups;
 using Mosaik.Groups.Driver;
 using Mosaik.Groups.Protocol.Histories;
+using Mosaik.Groups.Protocol.Sync;
 using Mosaik.Primitives;
 using Mosaik.Services.Driver;
 using Mosaik.Tables.Driver.Databases;
@@ -46,6 +47,7 @@ internal sealed class TableDriver
     private ImmutableHashSet<TransactionMistake> _reportedMistakes = []; // at most one entry for each kind and table
     private TimeSpan _nextLimitWarningAt;
     private bool _wasSuspended;
+    private bool _isReplaying;
     private volatile bool _isSweeping;
 
     public TableDriver(CollectionInstance instance, ServiceRegistry services, ILogger logger)
@@ -158,7 +160,7 @@ internal sealed class TableDriver
             }
 
             _expiration.Ttls.Prune(_core);
-            state = _core.Revision != previousRevision ? _core.Freeze() : null;
+            state = _core.Revision != previousRevision && !_isReplaying ? _core.Freeze() : null;
             rowCount = _core.Count;
             if (state is not null && !IsDatabase)
                 _instance.View.Publish(state);
@@ -181,26 +183,32 @@ internal sealed class TableDriver
     /// <summary>The number of repairs that have started on this node. Used only on the group's event loop.</summary>
     public int RepairCount { get; set; }
 
-    /// <summary>Replaces the replica with a snapshot, or with an empty table if the snapshot is null. Runs on the group's event loop.</summary>
-    public void ReplaceState(Queue<ReadOnlyMemory<byte>>? snapshot)
+    /// <summary>Starts to load a snapshot into a new core, which replaces the replica at the end. Runs on the group's event loop.</summary>
+    public SnapshotLoad BeginLoad()
     {
         var core = CreateCore();
-        if (snapshot is not null)
-            core.Load(snapshot);
-        core.RepairCount = RepairCount;
-        if (Schemas is null)
-            _instance.View.Publish(core.Freeze());
-        else
-            Schemas.Publish(core.Freeze(), core.Count, isReplacement: true);
-        lock (_lock)
-        {
-            _core = core;
-            _expiration.Ttls = new TtlTracker();
-        }
+        var load = core.BeginLoad(LoadThreads.CreatePipeline(_context.Scheduler, _context.Memory.HeapLimit));
+        return load with { Complete = load.Complete + (() => ReplaceCore(core)) + Writer.Wake };
+    }
 
-        if (snapshot is null)
-            Interlocked.Exchange(ref _historyDiscarded, new()).Cancel();
+    /// <summary>Replaces the replica with an empty table. Runs on the group's event loop.</summary>
+    public void Reset()
+    {
+        ReplaceCore(CreateCore());
+        Interlocked.Exchange(ref _historyDiscarded, new()).Cancel();
         Writer.Wake();
+    }
+
+    /// <summary>
+    /// While an empty replica starts from its disk, it publishes only its final state. Each publication would make the next command copy every
+    /// tree node that it changes. Runs on the group's event loop.
+    /// </summary>
+    public void SetReplaying(bool isReplaying)
+    {
+        var isEmpty = ReadLocked(static core => core.Revision == 0);
+        if (_isReplaying && !isEmpty)
+            PublishReplacement(_core);
+        _isReplaying = isReplaying && isEmpty;
     }
 
     /// <summary>Advances the revision after a restore from backup, so that revisions issued after the backup are not reused.</summary>
@@ -209,7 +217,8 @@ internal sealed class TableDriver
         lock (_lock)
         {
             _core.SkipNumbers(skip);
-            _instance.View.Publish(_core.Freeze(), _core.Count);
+            if (!_isReplaying)
+                _instance.View.Publish(_core.Freeze(), _core.Count);
         }
     }
 
@@ -318,6 +327,27 @@ internal sealed class TableDriver
             return;
         var (problem, fix) = mistake.Describe();
         TablesLog.SuspectedMistake(_logger, _instance.StoreId, problem, mistake.IsRefusable ? $"{fix} With StrictnessLevel 2, such a transaction fails." : fix);
+    }
+
+    private void ReplaceCore(TableCore core)
+    {
+        core.RepairCount = RepairCount;
+        if (!_isReplaying)
+            PublishReplacement(core);
+        lock (_lock)
+        {
+            _core = core;
+            _expiration.Ttls = new TtlTracker();
+        }
+    }
+
+    private void PublishReplacement(TableCore core)
+    {
+        var (state, rowCount) = ReadLocked(_ => (core.Freeze(), core.Count));
+        if (Schemas is null)
+            _instance.View.Publish(state);
+        else
+            Schemas.Publish(state, rowCount, isReplacement: true);
     }
 
     private MosaikException CreateException(Refusal refusal)

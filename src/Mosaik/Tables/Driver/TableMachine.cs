@@ -3,6 +3,7 @@ using Mosaik.Groups;
 using Mosaik.Groups.Driver.Definitions;
 using Mosaik.Groups.Protocol;
 using Mosaik.Groups.Protocol.Histories;
+using Mosaik.Groups.Protocol.Sync;
 using Mosaik.Primitives;
 using Mosaik.Tables.Protocol;
 using Mosaik.Tables.Protocol.Databases;
@@ -16,7 +17,7 @@ namespace Mosaik.Tables.Driver;
 /// </summary>
 [WireName("mosaik::collections::Table")]
 internal sealed class TableMachine(UniqueId signature, TableDriver driver)
-    : ICustomStateMachine, ISnapshotable, IResettable, IFeatureLevels<byte[]>, IDataOwner
+    : ICustomStateMachine, ISnapshotable, IIncrementalLoader, IResettable, IFeatureLevels<byte[]>, IDataOwner
 {
     public UniqueId Signature => signature; // a fingerprint of the table's definition
 
@@ -118,7 +119,11 @@ internal sealed class TableMachine(UniqueId signature, TableDriver driver)
 
     public void Load(IReadOnlyList<ReadOnlyMemory<byte>> pieces) => Consume(new(pieces));
 
-    public void Consume(Queue<ReadOnlyMemory<byte>> pieces) => driver.ReplaceState(pieces); // like Load, but frees each piece once read
+    public void Consume(Queue<ReadOnlyMemory<byte>> pieces) => BeginLoad().Consume(pieces); // like Load, but frees each piece once read
 
-    public void Reset() => driver.ReplaceState(snapshot: null);
+    public SnapshotLoad BeginLoad() => driver.BeginLoad();
+
+    public void SetReplaying(bool isReplaying) => driver.SetReplaying(isReplaying);
+
+    public void Reset() => driver.Reset();
 }

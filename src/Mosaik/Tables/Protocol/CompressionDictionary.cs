@@ -1,3 +1,4 @@
+using System.Runtime.CompilerServices;
 using Mosaik.Collections.Protocol;
 
 namespace Mosaik.Tables.Protocol;
@@ -28,15 +29,21 @@ internal sealed class CompressionDictionary
     /// <param name="json">Any bytes.</param>
     /// <param name="target">At least as many bytes.</param>
     /// <param name="maxCodes">The size up to which the dictionary may grow.</param>
+    [MethodImpl(MethodImplOptions.AggressiveOptimization)]
     public int? Compress(ReadOnlySpan<byte> json, Span<byte> target, int maxCodes)
     {
         if (json is not [(byte)'{' or (byte)'[', ..] || json.ContainsAnyInRange((byte)0, Escape))
             return null;
-        var (length, isString) = (0, false);
+        var (length, isString, likelyCode) = (0, false, 0);
         while (!json.IsEmpty)
         {
             (var start, var end, isString) = FindScalar(json, position: isString ? 1 : 0); // skips the closing quote of the previous scalar
-            if (FindOrAddCode(json[..start], maxCodes) is not { } code)
+
+            // Most rows repeat the separators in the order in which they were added.
+            var isLikely = likelyCode < _separators.Length && json[..start].SequenceEqual(_separators[likelyCode]);
+            var found = isLikely ? likelyCode : FindOrAddCode(json[..start], maxCodes);
+            likelyCode = (found + 1) ?? likelyCode;
+            if (found is not { } code)
             {
                 start = 0;
             }
@@ -59,6 +66,7 @@ internal sealed class CompressionDictionary
     }
 
     /// <summary>Restores the input of <see cref="Compress"/>, for which <paramref name="target"/> must have room.</summary>
+    [MethodImpl(MethodImplOptions.AggressiveOptimization)]
     public void Decompress(ReadOnlySpan<byte> compressed, Span<byte> target)
     {
         var separators = _separators;
@@ -76,6 +84,7 @@ internal sealed class CompressionDictionary
     }
 
     /// <summary>Returns the next scalar without its quotes, or an empty range at the end. The end of the range is never 0.</summary>
+    [MethodImpl(MethodImplOptions.AggressiveOptimization)]
     private static (int Start, int End, bool IsString) FindScalar(ReadOnlySpan<byte> json, int position)
     {
         while (position < json.Length)
@@ -99,6 +108,7 @@ internal sealed class CompressionDictionary
         return (json.Length, json.Length, false);
     }
 
+    [MethodImpl(MethodImplOptions.AggressiveInlining)]
     private static int FindClosingQuote(ReadOnlySpan<byte> json, int position)
     {
         while (position < json.Length && json[position..].IndexOfAny((byte)'"', (byte)'\\') is >= 0 and var offset)

@@ -146,6 +146,14 @@ internal readonly ref struct EncodedWrite
         Content = write.Content;
     }
 
+    /// <summary>Creates the write that would store a row of a snapshot.</summary>
+    public EncodedWrite(ReadOnlySpan<byte> sortKey, ReadOnlySpan<byte> content, long expiresAt)
+    {
+        (Kind, Lifetime, LifetimeMilliseconds) = (WriteKind.Set, LifetimeKind.Until, expiresAt);
+        SortKey = sortKey;
+        Content = content;
+    }
+
     public WriteKind Kind { get; }
 
     /// <summary>The row's key in an order-preserving encoding.</summary>

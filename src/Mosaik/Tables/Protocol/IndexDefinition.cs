@@ -1,4 +1,5 @@
 using System.Buffers.Binary;
+using System.Runtime.CompilerServices;
 using Mosaik.Postcard;
 using Mosaik.Primitives;
 
@@ -73,9 +74,17 @@ internal sealed class IndexDefinition
     /// <summary>Appends the index key. The key is <i>explicit</i> if it is valid, and assumes neither a default nor a time zone.</summary>
     public IndexKeyKind WriteKey(scoped ReadOnlySpan<byte> sortKey, scoped ReadOnlySpan<byte> json, ref PostcardWriter writer, out bool isExplicit)
     {
-        isExplicit = true;
         Span<JsonLocation> locations = stackalloc JsonLocation[MaxMembers];
         JsonPathScanner.Locate(json, Members, locations);
+        return WriteKey(sortKey, json, locations, ref writer, out isExplicit);
+    }
+
+    /// <summary>Appends the index key of a row whose members have been located.</summary>
+    [MethodImpl(MethodImplOptions.AggressiveOptimization)]
+    public IndexKeyKind WriteKey(
+        scoped ReadOnlySpan<byte> sortKey, scoped ReadOnlySpan<byte> json, scoped ReadOnlySpan<JsonLocation> locations, ref PostcardWriter writer, out bool isExplicit)
+    {
+        isExplicit = true;
         var kind = IndexKeyKind.Value;
         for (var i = 0; i < Members.Length; i++)
         {

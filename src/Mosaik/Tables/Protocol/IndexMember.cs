@@ -1,6 +1,7 @@
 using System.Buffers;
 using System.Buffers.Text;
 using System.Globalization;
+using System.Runtime.CompilerServices;
 using System.Text;
 using System.Text.Json;
 using System.Text.Unicode;
@@ -86,6 +87,7 @@ internal sealed record IndexMember(IndexType Type, params IndexStep[] Path)
     }
 
     /// <summary>Appends the key of the member's JSON value.</summary>
+    [MethodImpl(MethodImplOptions.AggressiveOptimization)]
     public IndexKeyKind WriteKey(scoped ReadOnlySpan<byte> json, ref PostcardWriter writer)
     {
         var isValid = json is [(byte)'"', .. var text, (byte)'"']
@@ -111,6 +113,7 @@ internal sealed record IndexMember(IndexType Type, params IndexStep[] Path)
     }
 
     // The JSON reader assumes the local time zone for a time without an offset, so such a time first gets the offset Z.
+    [MethodImpl(MethodImplOptions.AggressiveOptimization)]
     private static bool TryParseTimestamp(ReadOnlySpan<byte> text, out DateTimeOffset time)
     {
         const int DateLength = 10, MaxLength = 48;

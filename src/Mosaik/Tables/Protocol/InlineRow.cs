@@ -34,6 +34,7 @@ internal abstract class InlineRow(ulong revision, CompressionDictionary? diction
     protected abstract Span<byte> Data { get; }
 
     /// <summary>Returns null if the row is too large.</summary>
+    [MethodImpl(MethodImplOptions.AggressiveOptimization)]
     public static TableItem? TryCreate(ReadOnlySpan<byte> sortKey, ReadOnlySpan<byte> content, CompressionDictionary? dictionary, ulong revision)
     {
         InlineRow? row = ((HeaderBytes + sortKey.Length + content.Length + sizeof(ulong) - 1) / sizeof(ulong)) switch

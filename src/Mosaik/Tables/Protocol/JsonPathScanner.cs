@@ -1,5 +1,6 @@
 using System.Buffers;
 using System.Buffers.Text;
+using System.Runtime.CompilerServices;
 using System.Runtime.InteropServices;
 using System.Text;
 
@@ -12,16 +13,21 @@ namespace Mosaik.Tables.Protocol;
 [StructLayout(LayoutKind.Auto)]
 internal ref struct JsonPathScanner(ReadOnlySpan<byte> json, IndexMember[] members, Span<JsonLocation> locations)
 {
+    public const int MaxMembers = 30; // each has a bit in a mask
+
     private static readonly SearchValues<byte> Structure = SearchValues.Create("\"{}[]/"u8);
 
     private readonly ReadOnlySpan<byte> _json = json;
     private readonly Span<JsonLocation> _locations = locations;
     private int _position;
 
-    public static void Locate(ReadOnlySpan<byte> json, IndexMember[] members, Span<JsonLocation> locations)
+    /// <summary>Returns false, and empty locations, if the JSON is malformed.</summary>
+    public static bool Locate(ReadOnlySpan<byte> json, IndexMember[] members, Span<JsonLocation> locations)
     {
-        if (!new JsonPathScanner(json, members, locations).TryReadValue((1 << members.Length) - 1, depth: 0))
+        var isWellFormed = new JsonPathScanner(json, members, locations).TryReadValue((1 << members.Length) - 1, depth: 0);
+        if (!isWellFormed)
             locations.Clear();
+        return isWellFormed;
     }
 
     public static byte ToLower(byte value) => value is >= (byte)'A' and <= (byte)'Z' ? (byte)(value | 0x20) : value;
@@ -70,6 +76,7 @@ internal ref struct JsonPathScanner(ReadOnlySpan<byte> json, IndexMember[] membe
     }
 
     // Bit i of the mask is set if the path of member i leads through this value. If a property is repeated, its last value applies.
+    [MethodImpl(MethodImplOptions.AggressiveOptimization)]
     private bool TryReadValue(int mask, int depth)
     {
         var isObject = Peek() == '{';
@@ -92,6 +99,7 @@ internal ref struct JsonPathScanner(ReadOnlySpan<byte> json, IndexMember[] membe
         return !isObject || TryReadProperties(nestedMask, depth);
     }
 
+    [MethodImpl(MethodImplOptions.AggressiveOptimization)]
     private bool TryReadProperties(int mask, int depth)
     {
         _position++;
@@ -113,6 +121,7 @@ internal ref struct JsonPathScanner(ReadOnlySpan<byte> json, IndexMember[] membe
         return TryConsume('}');
     }
 
+    [MethodImpl(MethodImplOptions.AggressiveOptimization)]
     private readonly int Match(scoped ReadOnlySpan<byte> name, int mask, int depth)
     {
         var matches = 0;
@@ -126,6 +135,7 @@ internal ref struct JsonPathScanner(ReadOnlySpan<byte> json, IndexMember[] membe
         return matches;
     }
 
+    [MethodImpl(MethodImplOptions.AggressiveOptimization)]
     private bool TrySkipValue()
     {
         var first = Peek();
@@ -156,6 +166,7 @@ internal ref struct JsonPathScanner(ReadOnlySpan<byte> json, IndexMember[] membe
         return false;
     }
 
+    [MethodImpl(MethodImplOptions.AggressiveOptimization)]
     private bool TrySkipString(out bool hasEscapes)
     {
         hasEscapes = false;
@@ -180,6 +191,7 @@ internal ref struct JsonPathScanner(ReadOnlySpan<byte> json, IndexMember[] membe
     }
 
     /// <summary>Skips whitespace, and returns the next byte, or 0 at the end.</summary>
+    [MethodImpl(MethodImplOptions.AggressiveInlining)]
     private char Peek()
     {
         for (; _position < _json.Length; _position++)

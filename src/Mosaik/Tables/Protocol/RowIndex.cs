@@ -1,4 +1,5 @@
 using System.Buffers.Binary;
+using System.Runtime.CompilerServices;
 using System.Runtime.InteropServices;
 using Mosaik.Collections.Persistent;
 using Mosaik.Collections.Protocol;
@@ -26,6 +27,16 @@ internal sealed class RowIndex(Func<TableItem, ulong?> getRank, Func<StoredItem,
     {
         var position = Tree.FindPosition(new RowProbe(rank, sortKey: []));
         return position < Count && getRank(this[position]) == rank ? this[position] : null;
+    }
+
+    public ulong? GetRank(TableItem row) => getRank(row);
+
+    /// <summary>Fills the empty index with the rows of a snapshot.</summary>
+    public void Load(SortedRuns runs)
+    {
+        var builder = Tree.CreateBuilder();
+        runs.Merge(builder.Add);
+        Tree.Reset(builder.Build());
     }
 
     /// <summary>Adds a row, and returns the row that it replaces.</summary>
@@ -89,6 +100,7 @@ internal readonly ref struct RowProbe(ulong rank, ReadOnlySpan<byte> sortKey) : 
         return new RowProbe(rank, sortKey);
     }
 
+    [MethodImpl(MethodImplOptions.AggressiveInlining)]
     public int CompareTo(StoredItem item) => _sortKey.SequenceCompareTo(item.KeyBytes);
 }
 

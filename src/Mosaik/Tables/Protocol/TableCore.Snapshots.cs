@@ -1,7 +1,9 @@
 using System.Runtime.CompilerServices;
-using Mosaik.Collections;
 using Mosaik.Collections.Persistent;
 using Mosaik.Collections.Protocol;
+using Mosaik.Groups;
+using Mosaik.Groups.Protocol.Calls;
+using Mosaik.Groups.Protocol.Sync;
 using Mosaik.Postcard;
 using Mosaik.Tables.Protocol.Databases;
 using PolyType;
@@ -30,38 +32,40 @@ internal sealed partial class TableCore
             .Concat(isDatabase ? SaveTables() : SaveRows(Rows));
     }
 
+    /// <inheritdoc cref="Load(Queue{ReadOnlyMemory{byte}}, LoadPipeline)"/>
+    public void Load(Queue<ReadOnlyMemory<byte>> chunks) => Load(chunks, new LoadPipeline());
+
     /// <summary>
     /// Loads a snapshot into this instance, which must be new. Chunks are dequeued as they are read, so that their memory can be freed.
     /// </summary>
     /// <exception cref="InvalidDataException">The snapshot is malformed.</exception>
-    public void Load(Queue<ReadOnlyMemory<byte>> chunks)
+    public void Load(Queue<ReadOnlyMemory<byte>> chunks, LoadPipeline pipeline) => BeginLoad(pipeline).Consume(chunks);
+
+    /// <summary>Starts to load a snapshot into this instance, which must be new, and which must be discarded unless the load completes.</summary>
+    public SnapshotLoad BeginLoad(LoadPipeline pipeline)
     {
-        try
-        {
-            for (var sessionChunkCount = LoadSessions(chunks); sessionChunkCount > 0; sessionChunkCount--)
-                chunks.Dequeue();
-            var header = DecodeNext<SavedTable>(chunks);
-            Revision = header.Revision;
-            Time = header.Time;
-            _epochs = [.. header.Epochs];
+        var input = new StrongBox<ReadOnlyMemory<byte>?>();
+        var steps = ReadSnapshot(input, pipeline).GetEnumerator();
+        return new(Add: chunk => Advance(chunk), Complete: () => Advance(chunk: null));
 
-            while (chunks.TryPeek(out var nextChunk) && nextChunk.Span is [TableOutbox.ChunkMarker, ..])
-                Outbox.Load(chunks.Dequeue().Span);
-            if (isDatabase)
-                LoadTables(chunks);
-            else
-                LoadRows(Rows, header.Horizon, header.Items, chunks);
-            foreach (var (owner, renewal) in header.Leases)
-                _leases[owner] = renewal;
-            Require(_epochs.Length > 0 && chunks.Count == 0 && header.Items == Tables.Sum(CountItems));
-
-            // Every session with a lease must own a row.
-            Require(_leases.Keys.All(OwnsRows));
-        }
-        catch (PostcardDecodeException error)
+        void Advance(ReadOnlyMemory<byte>? chunk)
         {
-            throw new InvalidDataException($"The snapshot of the table is malformed: {error.Message}", error);
+            try
+            {
+                input.Value = chunk;
+                steps.MoveNext();
+            }
+            catch (PostcardDecodeException error)
+            {
+                throw new InvalidDataException($"The snapshot of the table is malformed: {error.Message}", error);
+            }
         }
+    }
+
+    public static void Require(bool isValid)
+    {
+        if (!isValid)
+            throw new InvalidDataException("The snapshot of the table is incomplete, or has an invalid row.");
     }
 
     /// <summary>
@@ -77,10 +81,10 @@ internal sealed partial class TableCore
 
     private static long CountItems(TableRows table) => table.Count + table.TombstoneCount;
 
-    private static T DecodeNext<T>(Queue<ReadOnlyMemory<byte>> chunks)
+    private static T Decode<T>(ReadOnlyMemory<byte>? chunk)
     {
-        Require(chunks.Count > 0);
-        return PostcardSerializer.Default.Decode<T>(chunks.Dequeue().Span, PostcardForm.Canonical);
+        Require(chunk is not null);
+        return PostcardSerializer.Default.Decode<T>(chunk.GetValueOrDefault().Span, PostcardForm.Canonical);
     }
 
     private static IEnumerable<ReadOnlyMemory<byte>> SaveRows(TableRows table) => EncodeChunks(table.Freeze()).Concat(EncodeChunks(table.FreezeTombstones()));
@@ -96,11 +100,67 @@ internal sealed partial class TableCore
             .Concat(Array.ConvertAll(Tables, SaveRows).SelectMany(static chunks => chunks));
     }
 
-    private void LoadTables(Queue<ReadOnlyMemory<byte>> chunks)
+    // A coroutine: each yield waits for the next chunk in the input, which is null at the end of the snapshot.
+    private IEnumerable<Unit> ReadSnapshot(StrongBox<ReadOnlyMemory<byte>?> input, LoadPipeline pipeline)
     {
-        var header = DecodeNext<SavedCatalog>(chunks);
-        Require(header is { Marker: SavedCatalog.ChunkMarker, TableCount: <= Catalog.MaxTables } && header.Version <= Revision);
-        var definitions = Enumerable.Range(0, (int)header.TableCount).Select(_ => DecodeNext<SavedDefinition>(chunks)).ToArray();
+        while (!Sessions.LoadChunk(input.Value ?? throw SessionTable.CreateTruncationError()))
+            yield return default;
+        yield return default;
+        var header = Decode<SavedTable>(input.Value);
+        (Revision, Time, _epochs) = (header.Revision, header.Time, [.. header.Epochs]);
+        yield return default;
+        while (input.Value is { Span: [TableOutbox.ChunkMarker, ..] } outboxChunk)
+        {
+            Outbox.Load(outboxChunk.Span);
+            yield return default;
+        }
+
+        (ulong Horizon, uint Items)[] contents = [(header.Horizon, header.Items)];
+        if (isDatabase)
+        {
+            var catalog = Decode<SavedCatalog>(input.Value);
+            Require(catalog is { Marker: SavedCatalog.ChunkMarker, TableCount: <= Catalog.MaxTables } && catalog.Version <= Revision);
+            yield return default;
+            var definitions = new SavedDefinition[catalog.TableCount];
+            for (var i = 0; i < definitions.Length; i++)
+            {
+                definitions[i] = Decode<SavedDefinition>(input.Value);
+                yield return default;
+            }
+
+            LoadCatalog(catalog, definitions);
+            contents = Array.ConvertAll(definitions, static definition => (definition.Horizon, definition.Items));
+        }
+
+        List<TableLoader> loaders = [];
+        foreach (var (table, (horizon, itemCount)) in Tables.Zip(contents))
+        {
+            table.Horizon = horizon;
+            loaders.Add(new(table, Revision, pipeline));
+            while (loaders[^1].ItemCount < itemCount && input.Value is { } chunk)
+            {
+                loaders[^1].Add(chunk);
+                yield return default;
+            }
+
+            loaders[^1].StartBatch();
+        }
+
+        pipeline.Drain(); // first, because a malformed chunk explains a wrong number of chunks
+        Require(input.Value is null && loaders.Zip(contents).All(static pair => pair.First.ItemCount >= pair.Second.Items));
+        loaders.ForEach(static loader => loader.StartIndexes());
+        pipeline.Drain();
+        loaders.ForEach(static loader => loader.Complete());
+        foreach (var (owner, renewal) in header.Leases)
+            _leases[owner] = renewal;
+        Require(_epochs.Length > 0 && header.Items == Tables.Sum(CountItems));
+
+        // Every session with a lease must own a row.
+        Require(_leases.Keys.All(OwnsRows));
+    }
+
+    private void LoadCatalog(SavedCatalog header, SavedDefinition[] definitions)
+    {
         var tables = Array.ConvertAll(definitions, static definition => definition.Table);
         var indexes = definitions.SelectMany(static definition => definition.Indexes, static (_, index) => index.Definition);
         var catalog = Catalog.Apply(new TableCommand.Declare(ExpectedVersion: 0, tables, [.. indexes], Drops: []), header.Version);
@@ -114,35 +174,8 @@ internal sealed partial class TableCore
             {
                 Require(saved.Definition.AsSpan().SequenceEqual(index.Definition.Encoded));
                 (index.Cursor, index.IsEnforced) = (saved.Cursor, saved.IsEnforced);
-                table.OnChanged?.Invoke();
-            }
-
-            LoadRows(table, definition.Horizon, definition.Items, chunks); // also creates the index entries
-        }
-    }
-
-    private void LoadRows(TableRows table, ulong horizon, uint itemCount, Queue<ReadOnlyMemory<byte>> chunks)
-    {
-        table.Horizon = horizon;
-        while (CountItems(table) < itemCount)
-        {
-            foreach (var row in DecodeNext<SavedRows>(chunks).Rows)
-            {
-                Require(row.Kind != TableChangeKind.Reset && row.Revision > 0 && row.Revision <= Revision);
-                Require(new RowWrite(WriteKind.Set, row.SortKey, row.Content, LifetimeKind.Until, row.ExpiresAt).IsValid()); // a write's limits apply
-                Store(table, TableItem.Create(row, table));
             }
         }
-    }
-
-    // Not inlined, because the temporary list would otherwise stay in the caller's stack frame and keep all chunks alive.
-    [MethodImpl(MethodImplOptions.NoInlining)]
-    private int LoadSessions(Queue<ReadOnlyMemory<byte>> chunks) => Sessions.Load([.. chunks]);
-
-    private static void Require(bool isValid)
-    {
-        if (!isValid)
-            throw new InvalidDataException("The snapshot of the table is incomplete, or has an invalid row.");
     }
 
     // Writes the format of SavedRows directly. A SavedRow would copy each row once more, and the garbage would delay writes.

@@ -40,12 +40,31 @@ internal abstract class TableItem(ulong revision) : StoredItem, IByteSource
     /// <summary>The content, in which the value may be compressed. The value's prefix is always its uncompressed length.</summary>
     protected abstract ReadOnlySpan<byte> StoredContent { get; }
 
-    /// <param name="row">The fields.</param>
-    /// <param name="table">The table that will store the row, or null for a temporary row, which is not worth compressing.</param>
-    public static TableItem Create(SavedRow row, TableRows? table = null) => Create(row.SortKey, row.Content, row.Revision, (row.ExpiresAt, row.Owner, row.Kind), table);
+    public static TableItem Create(SavedRow row) =>
+        Create(row.SortKey, row.Content, row.Revision, (row.ExpiresAt, row.Owner, row.Kind), dictionary: null, maxCodes: 0);
 
-    public static TableItem Create(EncodedWrite write, ulong revision, long expiresAt, ulong owner, TableRows? table = null) =>
-        Create(write.SortKey, write.Content, revision, (expiresAt, owner, TableChangeKind.Set), table);
+    /// <summary>Creates the row of a write. The table is null for a temporary row, which is not worth compressing.</summary>
+    public static TableItem Create(EncodedWrite write, ulong revision, long expiresAt, ulong owner, TableRows? table = null) => Create(
+        write.SortKey, write.Content, revision, (expiresAt, owner, TableChangeKind.Set), table is { MaxCodes: > 0 } ? table.Dictionary : null, table?.MaxCodes ?? 0);
+
+    /// <summary>Creates a row, which is compressed if that saves memory. The dictionary may grow to <paramref name="maxCodes"/> for it.</summary>
+    [SkipLocalsInit, MethodImpl(MethodImplOptions.AggressiveOptimization)]
+    public static TableItem Create(
+        ReadOnlySpan<byte> sortKey, ReadOnlySpan<byte> content, ulong revision, (long, ulong, TableChangeKind) metadata, CompressionDictionary? dictionary, int maxCodes)
+    {
+        if (dictionary is not null && content.Length <= SharedValue.BufferBytes)
+        {
+            Span<byte> stored = stackalloc byte[content.Length];
+            var (start, end) = LocateValue(content);
+            if (dictionary.Compress(content[start..], stored[start..], maxCodes) is { } length && start + length + MinSavedBytes <= end)
+            {
+                content[..start].CopyTo(stored);
+                return CreateFromStored(sortKey, stored[..(start + length)], dictionary, revision, metadata);
+            }
+        }
+
+        return CreateFromStored(sortKey, content, dictionary: null, revision, metadata);
+    }
 
     public static byte[] EncodeContent(ReadOnlySpan<byte> key, ReadOnlySpan<byte> value)
     {
@@ -56,6 +75,7 @@ internal abstract class TableItem(ulong revision) : StoredItem, IByteSource
     }
 
     /// <summary>Returns the content. A compressed row writes it to the buffer, or to a new array if the buffer is too small.</summary>
+    [MethodImpl(MethodImplOptions.AggressiveOptimization)]
     public ReadOnlySpan<byte> GetBytes(Span<byte> buffer)
     {
         var stored = StoredContent;
@@ -80,24 +100,6 @@ internal abstract class TableItem(ulong revision) : StoredItem, IByteSource
 
     public TableItem ToTombstone(TableChangeKind kind, ulong revision) =>
         CreateFromStored(KeyBytes, EncodeContent(key: GetPart(0), value: []), dictionary: null, revision, (0, 0, kind));
-
-    [SkipLocalsInit]
-    private static TableItem Create(
-        ReadOnlySpan<byte> sortKey, ReadOnlySpan<byte> content, ulong revision, (long, ulong, TableChangeKind) metadata, TableRows? table)
-    {
-        if (table is { MaxCodes: > 0 } && content.Length <= SharedValue.BufferBytes)
-        {
-            Span<byte> stored = stackalloc byte[content.Length];
-            var (start, end) = LocateValue(content);
-            if (table.Dictionary.Compress(content[start..], stored[start..], table.MaxCodes) is { } length && start + length + MinSavedBytes <= end)
-            {
-                content[..start].CopyTo(stored);
-                return CreateFromStored(sortKey, stored[..(start + length)], table.Dictionary, revision, metadata);
-            }
-        }
-
-        return CreateFromStored(sortKey, content, dictionary: null, revision, metadata);
-    }
 
     private static TableItem CreateFromStored(
         ReadOnlySpan<byte> sortKey, ReadOnlySpan<byte> content, CompressionDictionary? dictionary, ulong revision, (long, ulong, TableChangeKind) metadata) =>

@@ -1,4 +1,5 @@
 using System.Buffers.Binary;
+using System.Runtime.CompilerServices;
 using Mosaik.Codecs.Protocol;
 using Mosaik.Postcard;
 using Mosaik.Postcard.Layouts;
@@ -144,6 +145,7 @@ internal sealed class TableKeyEncoder
     /// Writes one byte with the sign and length, and then only the significant bytes. Small numbers stay short, so more fields fit into the
     /// first eight bytes of the sort key, which the index compares first.
     /// </summary>
+    [MethodImpl(MethodImplOptions.AggressiveOptimization)]
     public static bool WriteNumber(ref PostcardWriter writer, UInt128 bits, bool isNegative)
     {
         var length = 16 - ((int)UInt128.LeadingZeroCount(isNegative ? ~bits : bits) / 8);

@@ -15,10 +15,9 @@ internal sealed partial class TableRows(TableLimits limits)
     // Measured sizes in bytes. They are upper bounds, because small rows need fewer objects, and JSON is compressed. The quota must not count on
     // that: a snapshot, and a member that runs an earlier version, need the full size.
     public const int RowOverhead = 104; // a row's objects, plus its share of the tree nodes
+    public const int RowsPerCode = 8; // a small table does not save enough to pay for a large dictionary
     private const int IndexOverhead = 54; // an entry in a secondary index
     private const int LookupOverhead = 96; // an entry in a dictionary
-
-    private const int RowsPerCode = 8; // a small table does not save enough to pay for a large dictionary
 
     private readonly RowIndex _rows = RowIndex.CreateKeyIndex();
     // Each lambda returns the rank by which the index orders a row, or null to omit the row.
@@ -42,6 +41,9 @@ internal sealed partial class TableRows(TableLimits limits)
     public TableActivity Activity { get; } = new();
 
     public SecondaryIndex[] Indexes { get; set; } = [];
+
+    /// <summary>The indexes of the rows by expiration time and by owner.</summary>
+    public RowIndex[] RankedIndexes => [_byExpiry, _byOwner];
 
     /// <summary>The state that a database last published for this table. Every change resets it to null.</summary>
     public TableState? FrozenState { get; set; }
@@ -135,6 +137,14 @@ internal sealed partial class TableRows(TableLimits limits)
         _detachedRanges.Clear();
         _tombstoneBytes = _detachedCount = 0;
         OnChanged?.Invoke();
+    }
+
+    /// <summary>Adds a row after all other rows, without indexing it. The <see cref="TableLoader"/> then fills the indexes.</summary>
+    public void Append(TableItem row)
+    {
+        LastWriteRevision = Math.Max(LastWriteRevision, row.Owner == 0 ? row.Revision : 0);
+        MaxRowRevision = Math.Max(MaxRowRevision, row.Revision);
+        _rows.Tree.Add(RowProbe.FromSortKey(row.KeyBytes).Rank, row);
     }
 
     /// <summary>Replaces the row or the tombstone of a key in all indexes. Returns the previous row, if the key had one.</summary>

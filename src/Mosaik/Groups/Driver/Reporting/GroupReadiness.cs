@@ -45,6 +45,9 @@ internal sealed class GroupReadiness(GroupsContext context, GroupInstance group)
     public bool IsAwaitingReplicas => group.Driver.Status.Current is { OnlineTransitionCount: 0, Core.QuorumStatus.QuorumSize: > 0 }
         && CheckReadiness(context.Discovery.Driver.Readiness.GetContext()).State == ComponentState.AwaitingReplicas;
 
+    /// <summary>Whether this member is loading its data, or a peer has yet to load the data on its disk.</summary>
+    public bool IsAwaitingLoad => group.Driver.Context.Loading.Description is not null || FindLoadingPeers(FindAnnouncements()).Count > 0;
+
     /// <summary>The migration that must complete before the group's collection is online, if there is one.</summary>
     public IReadinessComponent? Migration { get; set; }
 
@@ -65,7 +68,7 @@ internal sealed class GroupReadiness(GroupsContext context, GroupInstance group)
             sentences.Add($"Not all of its voters are present{VoterRecord.DescribeMissing(status.Core.VoterRecords)}.");
         var memberCount = group.Driver.Bonds.Count;
         sentences.Add(memberCount == 0 ? "No other member is connected." : $"Connected members besides this node: {memberCount}.");
-        if (memberCount == 0 || status.Leader is null)
+        if ((memberCount == 0 || status.Leader is null) && group.Driver.Context.Loading.Description is null)
             sentences.AddRange(discovery.GetLikelyCauses());
         return WaitReasons.Join(sentences);
     }
@@ -87,6 +90,8 @@ internal sealed class GroupReadiness(GroupsContext context, GroupInstance group)
                 TimeWithoutLeader = now - (_leaderlessSince ?? now),
             };
             var result = ReadinessRule.Evaluate(inputs, readinessContext);
+            if (result.State > ComponentState.AwaitingReplicas && inputs.Status.Suspension is null && group.Driver.Context.Loading.Description is { } progress)
+                result = result with { Reason = $"is loading its data: {progress}" };
             _wasReady |= result.State == ComponentState.Ready;
             _previousResult = result;
             _bootstrappingSince = result.State == ComponentState.Bootstrapping ? _bootstrappingSince ?? now : null;
@@ -102,6 +107,9 @@ internal sealed class GroupReadiness(GroupsContext context, GroupInstance group)
                 : SealedResult;
         }
     }
+
+    private static List<PeerId> FindLoadingPeers(List<DiscoveredGroup> announcements) =>
+        [.. announcements.Where(static s => s.HasFlags(GroupStateFlags.Opening)).Select(static s => s.Peer).OfType<PeerId>()];
 
     private static string DescribeAbandonedData(GroupId storedGroup) =>
         $"has started empty, although the data directory has the group {storedGroup:S} with the same key or name, which nothing has opened. "
@@ -133,6 +141,9 @@ internal sealed class GroupReadiness(GroupsContext context, GroupInstance group)
         return (replicas.Count, replicas.Count(peers.IsLagging));
     }
 
+    private List<DiscoveredGroup> FindAnnouncements() =>
+        context.Definitions.PeerDefinitionCache.Find(group.Driver.Context.Definition, includeInferred: false).FindAll(s => s.Id == group.Id);
+
     private GroupReadinessInputs CollectInputs()
     {
         var driver = group.Driver;
@@ -142,9 +153,9 @@ internal sealed class GroupReadiness(GroupsContext context, GroupInstance group)
 
         // While the group is offline, the peers' gossiped announcements show whether the group already exists on another node.
         // Entries that are only inferred from a peer's list of group ids are excluded.
-        var announcements = status.IsOnline
-            ? []
-            : context.Definitions.PeerDefinitionCache.Find(driver.Context.Definition, includeInferred: false).FindAll(s => s.Id == group.Id);
+        var announcements = status.IsOnline ? [] : FindAnnouncements();
+        var loadingVoters = FindLoadingPeers(announcements).FindAll(absentVoters.Contains);
+        var loadingText = string.Concat(loadingVoters.Select(static voter => $"; {voter:N} is loading its data"));
         var existsNowhere = status.Core is { LastLogEntry.Index.IsZero: true, HasPeerWithLog: false }
             && !announcements.Exists(static s => s.HasFlags(GroupStateFlags.Bootstrapped | GroupStateFlags.Voter));
         var lag = driver.Statistics.LastingLag;
@@ -157,11 +168,11 @@ internal sealed class GroupReadiness(GroupsContext context, GroupInstance group)
             IsNew = existsNowhere && group.Options.AllowBootstrap && context.Cluster.AllowsBootstrap(requiresQuorum: true),
             HasSettled = status.HasSettled,
             Failure = driver.Statistics.Failure,
-            MissingVotersDescription = UnavailabilityText.Describe(status.Core),
+            MissingVotersDescription = UnavailabilityText.Describe(status.Core) is { } description ? description + loadingText : null,
             HasUnreachedMembers = catalog.PeersOf(group.Id).Any(peer => IsAbsent(peer.Id)),
             AreAllVotersAccountedFor = absentVoters.TrueForAll(context.Discovery.Driver.Node.Events.HasLeft),
             IsClosedOnPeer = announcements.Exists(static s => s.HasFlags(GroupStateFlags.Closed)),
-            AbsentVotersAreRunning = absentVoters.Count > 0 && absentVoters.TrueForAll(voter => catalog.GetSigned(voter) is not null),
+            AbsentVotersAreRunning = absentVoters.Count > 0 && loadingVoters.Count == 0 && absentVoters.TrueForAll(voter => catalog.GetSigned(voter) is not null),
         };
 
         bool IsAbsent(PeerId peer) => peer != context.LocalId && !driver.Bonds.HasMember(peer);

@@ -80,16 +80,24 @@ internal sealed class SessionTable(int capacity = 4096)
         _sessions.Clear();
         for (var i = 0; i < chunks.Count; i++)
         {
-            var saved = PostcardSerializer.Default.Decode<SavedSessions>(chunks[i].Span, PostcardForm.Canonical);
-            _position = saved.Position;
-            _lastEvictedPosition = saved.Evicted;
-            foreach (var entry in saved.Entries)
-                _sessions[entry.Session] = entry;
-            if (saved.IsLast)
+            if (LoadChunk(chunks[i]))
                 return i + 1;
         }
 
-        throw new InvalidDataException("The snapshot ends within its table of client sessions.");
+        throw CreateTruncationError();
+    }
+
+    public static InvalidDataException CreateTruncationError() => new("The snapshot ends within its table of client sessions.");
+
+    /// <summary>Adds the sessions in the next chunk of a snapshot, and returns whether that was the table's last chunk.</summary>
+    public bool LoadChunk(ReadOnlyMemory<byte> chunk)
+    {
+        var saved = PostcardSerializer.Default.Decode<SavedSessions>(chunk.Span, PostcardForm.Canonical);
+        _position = saved.Position;
+        _lastEvictedPosition = saved.Evicted;
+        foreach (var entry in saved.Entries)
+            _sessions[entry.Session] = entry;
+        return saved.IsLast;
     }
 }
 

@@ -132,6 +132,7 @@ internal sealed partial class RaftCore
 
         // Tells the storage whether it may take a snapshot now, and at which position.
         var snapshotPoint = new SnapshotPoint(Committed, CommittedConfigEntry, IsConsistent: State == RaftState.Running, IsUnloaded);
+        writes.Incoming = CatchUp?.Incoming;
         _step.Effects.Write = writes.Issue(state, _log.Last.Index, snapshotPoint);
     }
 

@@ -31,6 +31,9 @@ internal abstract class CatchUp
     /// <summary>The number of snapshot bytes received so far, or null if the group does not use snapshots.</summary>
     public ulong? SnapshotBytes { get; protected set; }
 
+    /// <summary>The snapshot that is being received, if the journal may save its chunks as they are.</summary>
+    public IncomingSnapshot? Incoming { get; protected set; }
+
     public CatchUpBuffer MessageBuffer { get; }
 
     protected ICatchUpHost Host { get; }

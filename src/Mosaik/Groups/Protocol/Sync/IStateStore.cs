@@ -9,7 +9,21 @@ internal interface IStateStore : ISnapshotStore
     /// <summary>Works like <see cref="Load"/>, but an implementation can dequeue the chunks to free their memory while it loads them.</summary>
     void Consume(Queue<ReadOnlyMemory<byte>> chunks) => Load([.. chunks]);
 
-    void ISnapshotStore.Restore(IEnumerable<ReadOnlyMemory<byte>> chunks, LogCursor cursor) => Consume(new(chunks));
+    /// <summary>Starts to load a snapshot chunk by chunk. Returns null if the state machine needs all chunks at once.</summary>
+    SnapshotLoad? BeginLoad() => null;
+
+    void ISnapshotStore.Restore(IEnumerable<ReadOnlyMemory<byte>> chunks, LogCursor cursor)
+    {
+        if (BeginLoad() is not { } load)
+        {
+            Consume(new(chunks));
+            return;
+        }
+
+        foreach (var chunk in chunks)
+            load.Add(chunk);
+        load.Complete();
+    }
 }
 
 /// <summary>Reads a snapshot in chunks, for another member or for the journal.</summary>

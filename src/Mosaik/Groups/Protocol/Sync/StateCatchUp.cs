@@ -13,8 +13,8 @@ namespace Mosaik.Groups.Protocol.Sync;
 /// new and the log is large.</item>
 /// <item>Request a snapshot, preferably from a near follower. That member (the <i>source</i>) responds with an <c>Offer</c>, which names
 /// the snapshot's last entry. Ask whether the leader's log contains that entry.</item>
-/// <item>Receive the snapshot in chunks, and load it. For an <see cref="IFetchingStore"/>, the chunks only describe the snapshot, and the
-/// state machine downloads the data itself (a <i>custom fetch</i>).</item>
+/// <item>Receive the snapshot in chunks, and load it, during the transfer if the state machine can. For an <see cref="IFetchingStore"/>, the
+/// chunks only describe the snapshot, and the state machine downloads the data itself (a <i>custom fetch</i>).</item>
 /// <item>Fetch the remaining entries from the leader. Keep matching local entries, which may already count toward a quorum.</item>
 /// <item>Append the leader's messages that were buffered in the meantime.</item>
 /// </list>
@@ -48,6 +48,7 @@ internal sealed class StateCatchUp : CatchUp
     private PeerId _source;
     private StateMessage.Offer? _offer;
     private IStateFetch? _customFetch;
+    private SnapshotLoad? _load; // null if the chunks are collected until the last one has arrived
     private bool _hasInvalidEntry;
 
     // If the logs have diverged, the leader sends an extra response before its "no" in step 1. That response has IsSame set, and its cursor
@@ -156,6 +157,7 @@ internal sealed class StateCatchUp : CatchUp
     private void StartComparison()
     {
         _chunks.Clear();
+        (_load, Incoming) = (null, null);
         SendRequest(Phase.Comparing, Leader.Peer, new StateMessage.CompareRequest(Host.Committed, Host.LineageToSend));
     }
 
@@ -186,6 +188,9 @@ internal sealed class StateCatchUp : CatchUp
             _chunksInFlight = 0;
             _largestChunkBytes = 0;
             SnapshotBytes = 0;
+            _load = _store.BeginLoad();
+            if (_load is not null && Host.Settings.IsDurable)
+                Incoming = new(new(_offer.Cursor, _offer.Configuration, IsConsistent: true), Host.Settings.Heap.MaxBufferBytes);
             RequestChunks();
         }
     }
@@ -222,6 +227,12 @@ internal sealed class StateCatchUp : CatchUp
             _chunksInFlight--;
             _largestChunkBytes = Math.Max(_largestChunkBytes, chunk.Bytes.Length);
             RequestChunks();
+            while (_load is not null && _chunks.Chunks.TryDequeue(out var wholeChunk))
+            {
+                _load.Add(wholeChunk);
+                Incoming?.Add(wholeChunk);
+            }
+
             return;
         }
 
@@ -252,7 +263,12 @@ internal sealed class StateCatchUp : CatchUp
     private void LoadSnapshot(Queue<ReadOnlyMemory<byte>> chunks)
     {
         var offer = _offer!; // _offer is set in this phase
-        _store.Consume(chunks); // replaces the state machine's state
+        if (_load is null)
+            _store.Consume(chunks); // replaces the state machine's state
+        else
+            _load.Complete();
+        Incoming?.IsLoaded = true;
+        (_load, Incoming) = (null, null);
         _chunks.Clear();
 
         // Find where the local log diverges from the snapshot, so that lost entries can be reported. A term history lists the last index

@@ -9,12 +9,39 @@ namespace Mosaik.Monitoring.Protocol.Analysis;
 // later, so that it can omit the symptoms of an outage that is already listed.
 internal sealed partial class HealthAnalyzer
 {
+    private const string LoadingCode = "loading";
+
     /// <summary>Whether a finding is a symptom that any outage of its group also produces.</summary>
     private static bool IsSymptom(Finding finding) => finding.Code is "commit-stalled" or "jobs-stalled" or "jobs-hung";
 
     private static bool IsRootCause(Finding finding) => finding.Code == "partition" || (finding.Level == FindingLevel.Unhealthy && !IsSymptom(finding));
 
-    private void AddRemainingFindings() => AddFindings(finding => !IsRootCause(finding) && !IsSymptomOfListedOutage(finding));
+    private void AddRemainingFindings() => AddFindings(finding => !IsRootCause(finding) && !IsSymptomOfListedOutage(finding) && finding.Code != LoadingCode);
+
+    /// <summary>Reports the members that are loading their data once, instead of as missing voters, a missing leader or a stuck member.</summary>
+    private void FindLoadingMembers()
+    {
+        var nodes = _overview.Nodes.Where(node => HasFinding(node.Id, LoadingCode)).ToList();
+        var findings = nodes.SelectMany(static node => node.Findings).Where(static finding => finding.Code == LoadingCode).ToList();
+        if (findings is not [var first, ..])
+            return;
+
+        // The loads do not explain a group that lacks further voters.
+        var loads = findings.ToLookup(static finding => finding.Group);
+        var groups = UnexplainedGroups.Where(group => loads.Contains(group.Id) && CountMissingVoters(group) <= loads[group.Id].Count()).ToList();
+        var unavailableGroups = groups.FindAll(static group => group.Leader is null);
+        var nodeIds = nodes.ConvertAll(static node => node.Id);
+        _problems.Add(new Problem(
+            unavailableGroups.Count > 0 ? Level.Unhealthy : Level.Degraded,
+            $"{FormatNames(nodeIds)} {Phrases.Pluralize(nodes.Count, "is loading its", "are loading their")} data.",
+            string.Join(' ', findings.Take(3).Select(static finding => finding.Cause)),
+            Phrases.JoinSentences(
+                first.Impact,
+                FormatGroupSentence(unavailableGroups, "accepts no writes until a quorum has loaded it.", "accept no writes until a quorum has loaded them."),
+                DescribeQuorumRisk(groups.FindAll(IsDegraded))),
+            first.Fix)
+        { Nodes = nodeIds, Subjects = [.. ToSubjects(unavailableGroups, Level.Unhealthy), .. ToSubjects(groups.Except(unavailableGroups), Level.Degraded)] });
+    }
 
     // A problem's subjects are the Raft groups and streams that it affects, each with a severity.
     private bool IsSymptomOfListedOutage(Finding finding) =>

@@ -43,6 +43,7 @@ internal sealed partial class HealthAnalyzer(NetworkOverview overview)
             analyzer.RunRule("group-suspended", analyzer.FindRejoiningGroups);
             analyzer.RunRule("group-failed", analyzer.FindFailedGroups);
             analyzer.RunRule("node-down", analyzer.FindUnresponsiveNodes);
+            analyzer.RunRule(LoadingCode, analyzer.FindLoadingMembers);
             analyzer.RunRule("replicas-mismatch", analyzer.FindVoterCountMismatches);
             analyzer.RunRule("voters-missing", analyzer.FindMissingVoters);
             analyzer.AddFindings(IsRootCause);

@@ -40,8 +40,18 @@ internal abstract class IndexEntry(TableItem row) : StoredItem
     [SkipLocalsInit]
     public static IndexEntry Create(IndexDefinition definition, TableItem row)
     {
+        var json = row.GetPart(1, stackalloc byte[BufferBytes]);
+        Span<JsonLocation> locations = stackalloc JsonLocation[IndexDefinition.MaxMembers];
+        JsonPathScanner.Locate(json, definition.Members, locations);
+        return Create(definition, row, json, locations);
+    }
+
+    /// <summary>Creates the entry of a row in whose value the index's members have been located.</summary>
+    [SkipLocalsInit, MethodImpl(MethodImplOptions.AggressiveOptimization)]
+    public static IndexEntry Create(IndexDefinition definition, TableItem row, ReadOnlySpan<byte> json, ReadOnlySpan<JsonLocation> locations)
+    {
         var writer = new PostcardWriter(stackalloc byte[128]);
-        var kind = definition.WriteKey(row.KeyBytes, row.GetPart(1, stackalloc byte[BufferBytes]), ref writer);
+        var kind = definition.WriteKey(row.KeyBytes, json, locations, ref writer, out _);
         var key = writer.Written;
         var length = HeaderBytes + key.Length + row.KeyBytes.Length;
         IndexEntry entry = length switch

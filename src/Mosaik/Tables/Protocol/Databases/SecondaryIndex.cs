@@ -46,10 +46,26 @@ internal sealed class SecondaryIndex(IndexDefinition definition, TableRows table
     /// <summary>Returns the first row that has an index key, or null.</summary>
     public TableItem? FindHolder(ReadOnlySpan<byte> key) => FindEntry(_entries.FindPosition(RowProbe.FromSortKey(key)), key)?.Row;
 
+    /// <summary>Whether the build has reached a row.</summary>
+    public bool Covers(TableItem row) => !(Cursor is not null && row.KeyBytes.SequenceCompareTo(Cursor) >= 0);
+
+    /// <summary>Fills the empty index with the entries of a snapshot's rows.</summary>
+    public void Load(SortedRuns runs)
+    {
+        var builder = _entries.CreateBuilder();
+        IndexEntry? previous = null;
+        runs.Merge((rank, item) =>
+        {
+            builder.Add(rank, item);
+            CountAppended((IndexEntry)item, ref previous);
+        });
+        _entries.Reset(builder.Build());
+    }
+
     /// <summary>Follows the change of a row. Null means that the row does not exist.</summary>
     public void Update(TableItem? oldRow, TableItem? newRow)
     {
-        if ((oldRow ?? newRow) is not { } row || (Cursor is not null && row.KeyBytes.SequenceCompareTo(Cursor) >= 0))
+        if ((oldRow ?? newRow) is not { } row || !Covers(row))
             return;
         _frozen = null;
         var hasSameKey = newRow is not null && !Add(newRow);
@@ -107,8 +123,7 @@ internal sealed class SecondaryIndex(IndexDefinition definition, TableRows table
                 if (rowKey.SequenceCompareTo(first) >= 0 && rowKey.SequenceCompareTo(last) <= 0)
                     continue;
                 _entries.Add(RowProbe.FromSortKey(entry.KeyBytes).Rank, entry);
-                Count(entry, 1, isDuplicate: MayCollide(entry) && previous is not null && previous.IndexKey.SequenceEqual(entry.IndexKey));
-                previous = entry;
+                CountAppended(entry, ref previous);
             }
         }
     }
@@ -143,6 +158,12 @@ internal sealed class SecondaryIndex(IndexDefinition definition, TableRows table
         _entryBytes += sign * entry.HeapBytes;
         _invalidCount += entry.KeyKind == IndexKeyKind.Invalid ? sign : 0;
         _duplicateCount += isDuplicate ? sign : 0;
+    }
+
+    private void CountAppended(IndexEntry entry, ref IndexEntry? previous)
+    {
+        Count(entry, 1, isDuplicate: MayCollide(entry) && previous is not null && previous.IndexKey.SequenceEqual(entry.IndexKey));
+        previous = entry;
     }
 
     private bool MayCollide(IndexEntry entry) => AwaitsEnforcement && entry.KeyKind == IndexKeyKind.Value;

@@ -23,6 +23,9 @@ internal interface IOpenedJournal
     /// <summary>Whether this journal replaces a corrupted or discarded one, in which case this member must not bootstrap the group.</summary>
     bool IsReplacement { get; }
 
+    /// <summary>The size of the state machine's snapshot and of the entries in <see cref="Log"/>.</summary>
+    long BytesToLoad { get; }
+
     /// <summary>Restores the state machine from the snapshot, if any. A snapshot that holds log entries is already part of <see cref="Log"/>.</summary>
-    void RestoreStateMachine(ISnapshotStore? snapshotStore);
+    void RestoreStateMachine(ISnapshotStore? snapshotStore, Action<int>? onChunkRead = null);
 }

@@ -1,3 +1,5 @@
+using Mosaik.Groups.Protocol.Sync;
+
 namespace Mosaik.Groups.Protocol.Raft.Durability;
 
 /// <summary>
@@ -34,6 +36,9 @@ internal sealed class WriteRequest
 
     /// <summary>The position that a snapshot of the state machine would have if it were taken now.</summary>
     public SnapshotPoint AppliedPosition { get; private set; }
+
+    /// <summary>The snapshot that this member is receiving, or null. The storage may start to save it.</summary>
+    public IncomingSnapshot? Incoming { get; set; }
 
     public void Append(LogEntry entry)
     {
