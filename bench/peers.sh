@@ -3,6 +3,7 @@
 #   bench/peers.sh fetch             downloads and unpacks them (apt-get download, dpkg -x; no root needed)
 #   bench/peers.sh start [nats|redis|etcd]…   fetches what is missing and starts; no name = all
 #   bench/peers.sh status
+#   bench/peers.sh postgres sql TEXT|stop|erase|kill|resume   for P6: stops one standby, also erases it, kills all servers, or starts them again
 #   bench/peers.sh stop [nats|redis|etcd]…    ends what was started here, by process id
 # etcd is a cluster of three: etcd1, etcd2 and etcd3 name one member. A member that was killed starts again with its data.
 # etcd-disk is another one, etcd4 to etcd6, with its data on the disk of MOSAIK_BENCH_DISK (/var/tmp); it is started only by its name.
@@ -65,14 +66,33 @@ run_postgres() (
     cd "$postgres_data" && "$@"
 ) >>"$dir/postgres.log" 2>&1
 
+# Starts a server unless it runs, and copies the primary if the server has no data. The data of P4 outgrows the default buffers of 128 MB.
+resume_postgres() {
+    local options="-k '$postgres_data' -h 127.0.0.1 -p 740$1 -c shared_buffers=1GB -c wal_keep_size=2GB"
+    [ ! -f "$postgres_data/$1/postmaster.pid" ] || return 0
+    [ "$1" != 1 ] || options+=" -c synchronous_standby_names='ANY 1 (*)'"
+    [ -d "$postgres_data/$1" ] || run_postgres pg_basebackup -D "$1" -h 127.0.0.1 -p 7401 -U postgres -R -c fast || return 1
+    run_postgres pg_ctl start -t 600 -D "$1" -o "$options" || return 1
+    [ "$1" != 1 ] || head -n 1 "$postgres_data/1/postmaster.pid" >"$dir/postgres.pid"
+}
+
 start_postgres() {
-    local options="-k '$postgres_data' -h 127.0.0.1 -c shared_buffers=1GB" i # the data of P4 outgrows the default of 128 MB
     mkdir -p "$dir" && mkdir "$postgres_data" && run_postgres initdb -D 1 --no-sync --auth trust --username postgres || return 1
-    run_postgres pg_ctl start -D 1 -o "$options -p 7401 -c synchronous_standby_names='ANY 1 (*)'" || return 1
-    head -n 1 "$postgres_data/1/postmaster.pid" >"$dir/postgres.pid"
-    for i in 2 3; do
-        run_postgres pg_basebackup -D $i -h 127.0.0.1 -p 7401 -U postgres -R -c fast && run_postgres pg_ctl start -D $i -o "$options -p 740$i" || return 1
-    done
+    resume_postgres 1 && resume_postgres 2 && resume_postgres 3
+}
+
+control_postgres() {
+    local i jobs=()
+    case $1 in
+        sql) run_postgres psql -h 127.0.0.1 -p 7401 -U postgres -c "$2" ;;
+        stop) run_postgres pg_ctl stop -t 600 -D 3 ;;
+        erase) run_postgres pg_ctl stop -D 3 -m immediate && rm -rf "$postgres_data/3" ;;
+        kill) for i in 3 2 1; do run_postgres pg_ctl stop -D $i -m immediate; done ;;
+        resume)
+            for i in 1 2 3; do resume_postgres $i & jobs+=($!); done
+            for i in "${jobs[@]}"; do wait "$i"; done ;;
+        *) return 64 ;;
+    esac
 }
 
 stop_postgres() {
@@ -123,6 +143,7 @@ status() { if is_running "$1"; then say "$1 runs ($(cat "$dir/$1.pid"))"; else s
 
 command=${1:-}
 shift || true
+[ "$command" != postgres ] || { control_postgres "$@"; exit; }
 [ $# -gt 0 ] || set -- nats redis etcd
 names=()
 for peer in "$@"; do
@@ -137,5 +158,5 @@ done
 set -- "${names[@]}"
 case $command in
     fetch | start | stop | status) for peer in "$@"; do "$command" "$peer" || true; done ;;
-    *) sed -n '2,11p' "$0"; exit 64 ;;
+    *) sed -n '2,12p' "$0"; exit 64 ;;
 esac

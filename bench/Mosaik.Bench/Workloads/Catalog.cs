@@ -8,6 +8,7 @@ using Mosaik.Bench.Workloads.Disks;
 using Mosaik.Bench.Workloads.Groups;
 using Mosaik.Bench.Workloads.Jobs;
 using Mosaik.Bench.Workloads.Micro;
+using Mosaik.Bench.Workloads.Restarts;
 using Mosaik.Bench.Workloads.Streams;
 using Mosaik.Bench.Workloads.Tables;
 using Mosaik.Bench.Workloads.Tpcc;
@@ -28,6 +29,7 @@ internal static class Catalog
         X1(), Q1(), Q2(), .. ColdStartWorkloads.All, .. StreamWorkloads.All, .. GroupWorkloads.All, .. CollectionWorkloads.All,
         .. DiskWorkloads.All, .. TableWorkloads.All, .. WebWorkloads.All,
         .. JobWorkloads.All, ApplicationWorkload.Create(), .. RealWorldWorkloads.Create(), TpccWorkload.Create(), TpccWorkload.CreateWithFourWarehouses(),
+        RestartWorkload.Create(),
     ];
 
     private static Workload X1() => new(
@@ -90,6 +92,7 @@ internal static class Catalog
     {
         QueueMember.Role => new QueueMember(),
         "mosaik-replica" => new DatabaseReplica(),
+        OrdersReplica.Role => new OrdersReplica(),
         "mosaik-tpcc" => new CompanyReplica(),
         "quic-sink" => new QuicSink(),
         "quic-source" => new QuicSource(),

@@ -8,13 +8,16 @@ namespace Mosaik.Bench.Workloads;
 internal static class NodeOptions
 {
     /// <summary>Returns the options of one of several nodes. With a data directory, every node is a voting replica.</summary>
-    public static NetworkOptions Create(NodeStart start, DiskFolder? folder) => new()
+    public static NetworkOptions Create(NodeStart start, DiskFolder? folder) => CreateWithDirectory(start, folder?.Path);
+
+    /// <inheritdoc cref="Create"/>
+    public static NetworkOptions CreateWithDirectory(NodeStart start, string? directory) => new()
     {
         SecretKey = KeyOf(start.Address),
         BindAddresses = [IPEndPoint.Parse(start.Address)],
         Peers = [.. start.Key.Split(' ').Select(static address => $"{KeyOf(address).PeerId}@{address}")],
-        DataDirectory = folder?.Path,
-        Replicas = folder is null ? null : start.Key.Split(' ').Length,
+        DataDirectory = directory,
+        Replicas = directory is null ? null : start.Key.Split(' ').Length,
     };
 
     private static SecretKey KeyOf(string address) => SecretKey.FromText($"bench {address}");
