@@ -39,6 +39,15 @@ internal sealed partial class TutorialRunner : IAsyncDisposable
                     while (++i < end)
                         seen += await DoAsync(SwapLeader(caption), FillPlaceholders(SwapLeader(lines[i]))) ? 1 : 0;
                 }
+                else if (lines[i] == "```sh")
+                {
+                    // These commands need a cluster. They are the README's, whose chart eng/scenarios/kubernetes installs.
+                    Assert.Contains(string.Join('\n', lines[first..end]), await File.ReadAllTextAsync(Repository.PathOf("README.md")), StringComparison.Ordinal);
+                }
+                else if (caption.Split('`') is ["The template's ", var created, ":"])
+                {
+                    Assert.Equal(lines[first..end], await File.ReadAllLinesAsync(Repository.PathOf(created)));
+                }
                 else if (lines[i] != "```mermaid")
                 {
                     Save(caption, lines[first..end], isDiff: lines[i] == "```diff");

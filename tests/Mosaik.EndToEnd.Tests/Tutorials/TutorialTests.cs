@@ -1,3 +1,4 @@
+using System.Net;
 using System.Text.RegularExpressions;
 
 namespace Mosaik.EndToEnd.Tests.Tutorials;
@@ -10,9 +11,15 @@ public sealed class TutorialTests
 {
     private const string Project = "../house";
 
+    private static readonly Lazy<Task> Templates = new(InstallTemplatesAsync);
+
+    private static string[] ServiceCommands =>
+        File.ReadAllText(Repository.PathOf("README.md")).Split("## A web service")[1].Split("```sh\n")[1].Split("\n```")[0].Split('\n');
+
     [Theory(Explicit = true), InlineData("shop.md"), InlineData("order-book.md"), InlineData("bootstrap-node.md"), InlineData("group-chat.md")]
     public async Task Every_step_shows_what_the_page_says(string page)
     {
+        await Templates.Value;
         await using var reader = new TutorialRunner();
         Assert.NotEqual(0, await reader.FollowAsync(Repository.PathOf("docs", "start", page)));
     }
@@ -48,6 +55,58 @@ public sealed class TutorialTests
             await terminal.TypeAsync("");
             await terminal.ExpectAsync(new($"^{expected}$", RegexOptions.None, BusyMachine.Timeout));
         }
+    }
+
+    [Fact(Explicit = true)]
+    public async Task The_service_of_the_readme_takes_five_commands_and_refuses_a_renamed_property()
+    {
+        Assert.Equal(5, ServiceCommands.Length);
+        await Templates.Value;
+        await using var reader = new TutorialRunner();
+        using var http = new HttpClient { Timeout = BusyMachine.Timeout };
+        await reader.RunToEndAsync(ServiceCommands[3]);
+        await RunAsync("Healthy", async url =>
+        {
+            Assert.Equal(HttpStatusCode.NoContent, (await SendAsync(HttpMethod.Put, $"{url}/stock/apple?count=3")).Status);
+            Assert.Equal((HttpStatusCode.OK, "2"), await SendAsync(HttpMethod.Post, $"{url}/orders/apple"));
+        });
+
+        var database = Repository.PathOf("../shop/ShopDatabase.cs");
+        await File.WriteAllTextAsync(database, (await File.ReadAllTextAsync(database)).Replace("string Item", "string Product", StringComparison.Ordinal));
+        await RunAsync("Product", async url =>
+        {
+            Assert.Equal(HttpStatusCode.ServiceUnavailable, (await SendAsync(HttpMethod.Get, $"{url}/stock/apple")).Status);
+            Assert.Equal(HttpStatusCode.ServiceUnavailable, (await SendAsync(HttpMethod.Post, $"{url}/orders/apple")).Status);
+        });
+
+        var program = (await File.ReadAllTextAsync(Repository.PathOf("README.md"))).Split("## A web service")[1].Split("```csharp")[1].Split("```")[0];
+        await File.WriteAllTextAsync(Repository.PathOf("../shop/Program.cs"), program);
+        await reader.RunToEndAsync("dotnet build ../shop -warnaserror");
+
+        async Task RunAsync(string readiness, Func<string, Task> use)
+        {
+            await using var service = new Terminal(ServiceCommands[4]);
+            var url = (await service.ExpectAsync(new("Now listening on: (?<url>.+)", RegexOptions.None, BusyMachine.Timeout))).Groups["url"].Value;
+            await BusyMachine.UntilAsync(async () => (await SendAsync(HttpMethod.Get, $"{url}/ready")).Text.Contains(readiness, StringComparison.Ordinal), readiness);
+            await use(url);
+            await service.InterruptAsync();
+        }
+
+        async Task<(HttpStatusCode Status, string Text)> SendAsync(HttpMethod method, string url)
+        {
+            using var request = new HttpRequestMessage(method, url);
+            using var response = await http.SendAsync(request);
+            return (response.StatusCode, await response.Content.ReadAsStringAsync());
+        }
+    }
+
+    /// <summary>Runs the README's first three commands. The gate has already packed this commit into the same directory.</summary>
+    private static async Task InstallTemplatesAsync()
+    {
+        await using var reader = new TutorialRunner();
+        var isPacked = Directory.Exists(Path.Combine(Environment.GetFolderPath(Environment.SpecialFolder.UserProfile), "feed"));
+        foreach (var command in ServiceCommands[(isPacked ? 1 : 0)..3])
+            await reader.RunToEndAsync(command);
     }
 
     /// <returns>The command that runs the README's first program after the heading.</returns>
