@@ -9,7 +9,7 @@ namespace Mosaik.EndToEnd.Tests.Tutorials;
 /// </summary>
 public sealed class TutorialTests
 {
-    private const string Project = "../house";
+    private const string Project = "../house", Service = "../shop";
 
     private static readonly Lazy<Task> Templates = new(InstallTemplatesAsync);
 
@@ -71,7 +71,7 @@ public sealed class TutorialTests
             Assert.Equal((HttpStatusCode.OK, "2"), await SendAsync(HttpMethod.Post, $"{url}/orders/apple"));
         });
 
-        var database = Repository.PathOf("../shop/ShopDatabase.cs");
+        var database = Repository.PathOf(Service, "ShopDatabase.cs");
         await File.WriteAllTextAsync(database, (await File.ReadAllTextAsync(database)).Replace("string Item", "string Product", StringComparison.Ordinal));
         await RunAsync("Product", async url =>
         {
@@ -80,8 +80,8 @@ public sealed class TutorialTests
         });
 
         var program = (await File.ReadAllTextAsync(Repository.PathOf("README.md"))).Split("## A web service")[1].Split("```csharp")[1].Split("```")[0];
-        await File.WriteAllTextAsync(Repository.PathOf("../shop/Program.cs"), program);
-        await reader.RunToEndAsync("dotnet build ../shop -warnaserror");
+        await File.WriteAllTextAsync(Repository.PathOf(Service, "Program.cs"), program);
+        await reader.RunToEndAsync($"dotnet build {Service} -warnaserror");
 
         async Task RunAsync(string readiness, Func<string, Task> use)
         {

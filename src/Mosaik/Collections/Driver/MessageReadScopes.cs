@@ -1,4 +1,4 @@
-using Mosaik.Streams.Driver.Broadcasting;
+using Mosaik.Primitives;
 
 namespace Mosaik.Collections.Driver;
 

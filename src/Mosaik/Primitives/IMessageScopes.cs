@@ -1,4 +1,4 @@
-namespace Mosaik.Streams.Driver.Broadcasting;
+namespace Mosaik.Primitives;
 
 /// <summary>Lets the collections make the reads that follow a message current, on a node with read-your-writes.</summary>
 internal interface IMessageScopes
