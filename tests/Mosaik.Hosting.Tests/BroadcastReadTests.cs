@@ -24,7 +24,7 @@ public sealed class BroadcastReadTests : ClusterHosts, IAsyncDisposable
     }
 
     [Theory, Slow]
-    [InlineData("loop"), InlineData("operator"), InlineData("request"), InlineData("ended request")]
+    [InlineData("loop"), InlineData("operator"), InlineData("request"), InlineData("ended request"), InlineData("helper")]
     public async Task A_read_after_a_message_is_current_and_survives_an_outage(string kind)
     {
         await StartAsync();
@@ -54,7 +54,7 @@ public sealed class BroadcastReadTests : ClusterHosts, IAsyncDisposable
         {
             var request = kind.EndsWith("request", StringComparison.Ordinal) ? ReadScope.Begin() : null;
             await (request?.PrepareAsync(new ReadProfile(), CancellationToken.None) ?? Task.CompletedTask);
-            var loop = ReadAllAsync(kind == "operator" ? _buses[2].Where(static message => !message.IsGap) : _buses[2]);
+            var loop = ReadAllAsync(kind == "operator" ? _buses[2].Where(static message => !message.IsGap) : _buses[2], callsHelper: kind == "helper");
             if (kind == "ended request")
                 request?.Dispose();
             listening.SetResult();
@@ -91,10 +91,17 @@ public sealed class BroadcastReadTests : ClusterHosts, IAsyncDisposable
         Assert.Equal(rounds + 1, RoundCount);
     }
 
-    private async Task ReadAllAsync(IAsyncEnumerable<BroadcastMessage<int>> messages)
+    private async Task ReadAllAsync(IAsyncEnumerable<BroadcastMessage<int>> messages, bool callsHelper)
     {
         await foreach (var _ in messages)
+        {
+            if (callsHelper)
+                await RestartInHelperAsync();
             await _reads.Writer.WriteAsync(_tables[2].Find(0)?.Value ?? 0);
+        }
+
+        // Only the helper's own reads may throw in an outage.
+        async Task RestartInHelperAsync() => await Get<Network>(_hosts[2]).Collections.RestartReadScopeAsync();
     }
 
     private async Task StartAsync()

@@ -21,7 +21,7 @@ internal sealed class MessageReadScopes(NetworkCollections collections) : IMessa
         public T Current => messages.Current;
 
         // This method is not async, so that a new scope reaches the application.
-        public ValueTask<bool> MoveNextAsync() => MoveNextAsync(ReadScope.GetOrBegin(_profile, toleratesOutages: true));
+        public ValueTask<bool> MoveNextAsync() => MoveNextAsync(ReadScope.GetOrBeginForListener(_profile));
 
         public ValueTask DisposeAsync() => messages.DisposeAsync();
 

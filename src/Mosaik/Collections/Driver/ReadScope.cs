@@ -21,6 +21,8 @@ internal sealed class ReadScope : IDisposable
     private long _messageRound = -1; // like _startRound, but a failed wait for it never fails a read
     private int _userCount = 1;
     private volatile bool _toleratesOutages;
+    private bool _isListener; // a broadcast began this scope, so a helper must not make its reads throw
+    private ReadScope? _listener; // the listener's scope that this scope hides
 
     public static ReadScope? Current => IsInUse ? Ambient.Value : null;
 
@@ -50,12 +52,22 @@ internal sealed class ReadScope : IDisposable
     /// <param name="profile">The profile of a new scope.</param>
     /// <param name="toleratesOutages">The <see cref="ToleratesOutages"/> of a new scope.</param>
     public static ReadScope GetOrBegin(ReadProfile profile, bool toleratesOutages = false) =>
-        Current is { HasEnded: false } scope ? scope : BeginInactive(profile, toleratesOutages);
+        Current is { HasEnded: false } scope && (toleratesOutages || !scope._isListener) ? scope : BeginInactive(profile, toleratesOutages);
+
+    /// <summary>Like <see cref="GetOrBegin"/>, but locks and explicit restarts do not share a new scope.</summary>
+    public static ReadScope GetOrBeginForListener(ReadProfile profile)
+    {
+        if (Current is { HasEnded: false } current)
+            return current;
+        var scope = BeginInactive(profile, toleratesOutages: true);
+        (scope._isListener, scope._listener) = (true, null);
+        return scope;
+    }
 
     /// <summary>Like <see cref="GetOrBegin"/>, but the scope lasts at least until the result is disposed, even if its request ends earlier.</summary>
     /// <param name="profile">The profile of a new scope, or null to return null instead of a new scope.</param>
     public static ReadScope? Retain(ReadProfile? profile) =>
-        Current is { } scope && scope.TryAddUser() ? scope : profile is null ? null : BeginInactive(profile, toleratesOutages: false);
+        Current is { _isListener: false } scope && scope.TryAddUser() ? scope : profile is null ? null : BeginInactive(profile, toleratesOutages: false);
 
     /// <summary>Returns when the barrier's replica is current enough for the caller's scope, if there is a scope.</summary>
     /// <exception cref="CollectionOfflineException">No leader confirmed the state in time.</exception>
@@ -95,7 +107,12 @@ internal sealed class ReadScope : IDisposable
     }
 
     /// <summary>Makes the following reads see every write that was acknowledged before this call. The method is thread-safe and never throws.</summary>
-    public Task RestartAsync(CancellationToken cancellationToken) => RestartAsync(ref _startRound, ReadBarrier.LastStartedRound, cancellationToken);
+    public Task RestartAsync(CancellationToken cancellationToken)
+    {
+        var round = ReadBarrier.LastStartedRound;
+        var restart = RestartAsync(ref _startRound, round, cancellationToken);
+        return _listener is null ? restart : Task.WhenAll(restart, _listener.RestartForMessageAsync(round, cancellationToken));
+    }
 
     /// <summary>Like a restart, but for the writes that preceded a round, and without making any read fail in an outage.</summary>
     public Task RestartForMessageAsync(long round, CancellationToken cancellationToken) => RestartAsync(ref _messageRound, round, cancellationToken);
@@ -116,7 +133,14 @@ internal sealed class ReadScope : IDisposable
 
     // Every replica is current enough for round -1.
     private static ReadScope BeginInactive(ReadProfile profile, bool toleratesOutages) =>
-        Enter(new() { _startRound = -1, _profile = profile.AfterRestart, IsImplicit = true, ToleratesOutages = toleratesOutages });
+        Enter(new()
+        {
+            _startRound = -1,
+            _profile = profile.AfterRestart,
+            IsImplicit = true,
+            ToleratesOutages = toleratesOutages,
+            _listener = Current is { _isListener: true } listener ? listener : null,
+        });
 
     private static ReadScope Enter(ReadScope scope)
     {
