@@ -60,6 +60,25 @@ public sealed class SequenceTests : IDisposable
         Assert.Equal(302, await shop.PlaceAsync("next"));
     });
 
+    [Theory, InlineData(0), InlineData(1), InlineData(2)]
+    public void A_writer_of_ever_higher_keys_does_not_starve_the_sequence(int writer) => _cluster.Nodes.World.Run(async () =>
+    {
+        await (await _cluster.InstallAsync(3, "orders")).PlaceAsync("first");
+        var (key, isPlacing) = (0L, true);
+        var load = Task.WhenAll(WriteAsync(), WriteAsync());
+        for (var i = 0; i < 10; i++)
+            await _cluster.Shops[(writer + 1) % 3].PlaceAsync($"own {i}");
+        Assert.False(load.IsCompleted);
+        isPlacing = false;
+        await load;
+
+        async Task WriteAsync()
+        {
+            for (var i = 0; i < 2000 && isPlacing; i++)
+                await _cluster.Shops[writer].Orders.SetAsync(key += 1_000_000, new($"c{key}"));
+        }
+    });
+
     [Fact]
     public void Only_a_committed_key_beyond_the_counter_leaves_a_mark() => _cluster.Nodes.World.Run(async () =>
     {

@@ -38,9 +38,12 @@ internal sealed partial class TableWriter
         var proposal = call.CombinedProposal;
         if (proposal.Conflicts > 0 || call.Chain is not null || IsClosed)
             return false;
+
+        // A sequence mark touches the counter, so it can starve the transactions that take an id.
+        var sent = call.ProposalsToSend is [_, { Writes: [_, ..] marks }, ..] ? proposal with { Writes = [.. proposal.Writes, .. marks] } : proposal;
         Pause? cause;
         using (driver.Scheduler.Enter(out var core))
-            cause = core.OnWrite(TableState.FromPublishedState(instance.PublishedState), proposal, Context.Now);
+            cause = core.OnWrite(TableState.FromPublishedState(instance.PublishedState), sent, Context.Now);
         if (cause is null && !FollowsPausedCall(proposal))
             return false;
         _pausedCalls.Enqueue((_lastPausedCall = call, cause));
