@@ -130,8 +130,10 @@ internal sealed partial class GroupDriver
 
         // Without the setting, this is also how a cluster stops whose replicas get their signals a moment apart.
         var level = _context.NodeContext.QuorumHoldTime is null ? LogLevel.Information : LogLevel.Warning;
-        if (Status.Current.Core is { IsLastOfQuorum: true } status)
-            GroupsLog.LeavesWithoutQuorum(_context.Logger, level, GroupId, VoterRecord.DescribeMissing(status.VoterRecords));
+        if (Status.Current.Core is not { IsLastOfQuorum: true } status)
+            return;
+        var missingVoters = VoterRecord.DescribeMissing(status.VoterRecords);
+        GroupsLog.LeavesWithoutQuorum(_context.Logger, level, GroupId, missingVoters);
     }
 
     /// <summary>Stays while the quorum needs this vote. Returns false if the release or the standby timeout comes before that need.</summary>

@@ -17,8 +17,12 @@ internal sealed class LoadPipeline(int maxPendingJobs = 1, Action<Action>? offer
     {
         if (_pending.Count >= maxPendingJobs)
             _pending.Dequeue()();
-        var result = new Lazy<T>(job); // runs the job once, and keeps its exception
-        _pending.Enqueue(() => accept(result.Value));
+        var result = new Lazy<Action>(() => // runs the job once, and keeps its exception
+        {
+            var value = job();
+            return () => accept(value);
+        });
+        _pending.Enqueue(() => result.Value());
         if (isWorthHelper)
             offerToHelper?.Invoke(() => _ = result.Value);
     }

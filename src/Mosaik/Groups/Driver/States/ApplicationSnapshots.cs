@@ -1,6 +1,5 @@
 using Mosaik.Groups.Driver.Layouts;
 using Mosaik.Groups.Protocol.Layouts;
-using Mosaik.Primitives;
 
 namespace Mosaik.Groups.Driver.States;
 
