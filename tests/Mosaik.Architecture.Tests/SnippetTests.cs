@@ -72,7 +72,7 @@ public sealed partial class SnippetTests
             select $"{document}:{snippet.Line}");
         SourceText.AssertNone(
             from file in SourceText.Files
-            where file.Split('/') is ["samples", _, _, ..] && Path.GetExtension(file) is ".cs" or ".json"
+            where file.Split('/') is ["samples", _, _, ..] && Path.GetExtension(file) is ".cs"
             group file by file.Split('/')[1] into sample
             where !sample.Any(file => SetsLevel(File.ReadAllText(Repository.PathOf(file))))
             select sample.Key);
@@ -194,7 +194,7 @@ public sealed partial class SnippetTests
         }
     }
 
-    [GeneratedRegex(@"StrictnessLevel("":| =) (?<level>\d+)", RegexOptions.ExplicitCapture)]
+    [GeneratedRegex(@"StrictnessLevel( = |""\] \?\?= "")(?<level>\d+)", RegexOptions.ExplicitCapture)]
     private static partial Regex StrictnessSetting();
 
     [GeneratedRegex("^\\s*```(csharp|cs)\\s*$")]
