@@ -185,8 +185,7 @@ large_cases() {
 pack_and_precompile() {
     local library programs=$PWD/artifacts/programs libraries=$MOSAIK_PRECOMPILED rid
     rid=$(dotnet --info | awk '$1 == "RID:" { print $2 }')
-    rm -rf "$home/tool" "$home/feed" "$programs" "$libraries" && eng/scenarios/release "$home/tool" && mkdir "$programs" "$libraries" || return
-    cp -r artifacts/feed "$home/feed" || return # the tutorials install the templates from there
+    rm -rf "$home/tool" "$programs" "$libraries" && eng/scenarios/release "$home/tool" && mkdir "$programs" "$libraries" || return
     (cd artifacts/bin && cp -r --parents {Mosaik.EndToEnd.{Tests,Service},Mosaik.Web.Replica,Recipes,Shop,StockService}/release "$programs") \
         && cp artifacts/obj/*/release/ReadyToRun/"$rid"/*.dll "$libraries" && cp "$home"/tool/*.dll "$libraries" || return
     for library in "$programs"/*/release/*.dll artifacts/bin/Mosaik.{EndToEnd.{Member,Outbox,Tests},Quic.Peer,Ui.Shop}/release/*.dll; do

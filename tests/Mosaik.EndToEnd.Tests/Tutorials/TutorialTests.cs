@@ -75,8 +75,8 @@ public sealed class TutorialTests
         await File.WriteAllTextAsync(database, (await File.ReadAllTextAsync(database)).Replace("string Item", "string Product", StringComparison.Ordinal));
         await RunAsync("Product", async url =>
         {
-            Assert.Equal(HttpStatusCode.ServiceUnavailable, (await SendAsync(HttpMethod.Get, $"{url}/stock/apple")).Status);
             Assert.Equal(HttpStatusCode.ServiceUnavailable, (await SendAsync(HttpMethod.Post, $"{url}/orders/apple")).Status);
+            Assert.Equal((HttpStatusCode.OK, "2"), await SendAsync(HttpMethod.Get, $"{url}/stock/apple")); // the other table has not changed
         });
 
         var program = (await File.ReadAllTextAsync(Repository.PathOf("README.md"))).Split("## A web service")[1].Split("```csharp")[1].Split("```")[0];
