@@ -36,7 +36,7 @@ def read_cluster_id(team):
     outputs = []
     def is_healthy():
         outputs.append(team.pod(0).exec(["mosaik", "status"]))
-        require(outputs[-1][0] != 2, outputs[-1][1])
+        require(outputs[-1][0] in (0, 1, 3, 4), outputs[-1][1])
         return outputs[-1][0] == 0
     require(until(is_healthy), outputs[-1][1])
     return re.search(r"\(Mosaik:ClusterId\) is (\S+)", outputs[-1][1])[1]

@@ -8,10 +8,10 @@ RUN apt-get update && apt-get install -y --no-install-recommends ca-certificates
 WORKDIR /src
 COPY . .
 RUN --mount=from=feed,target=/feed dotnet publish "PROJECT_NAME.csproj" -o /app -p:RestoreAdditionalProjectSources=/feed
-# The CLI gets the same version as the service's packages.
+# The CLI gets the same version as the service's packages. The SDK may make it executable only for root.
 RUN --mount=from=feed,target=/feed dotnet tool install MosaikNet.Cli --tool-path /tools --add-source /feed \
     --version "$(sed -n 's|.*"MosaikNet/\([^"]*\)".*|\1|p' "/app/PROJECT_NAME.deps.json" | head -n 1)" \
-    && find /tools -name '*.nupkg' -delete
+    && find /tools -name '*.nupkg' -delete && chmod -R a+rX /tools
 
 FROM ubuntu:24.04
 RUN apt-get update && apt-get install -y --no-install-recommends ca-certificates aspnetcore-runtime-10.0 && rm -rf /var/lib/apt/lists/*
