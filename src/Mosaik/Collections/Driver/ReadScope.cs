@@ -55,14 +55,8 @@ internal sealed class ReadScope : IDisposable
         Current is { HasEnded: false } scope && (toleratesOutages || !scope._isListener) ? scope : BeginInactive(profile, toleratesOutages);
 
     /// <summary>Like <see cref="GetOrBegin"/>, but locks and explicit restarts do not share a new scope.</summary>
-    public static ReadScope GetOrBeginForListener(ReadProfile profile)
-    {
-        if (Current is { HasEnded: false } current)
-            return current;
-        var scope = BeginInactive(profile, toleratesOutages: true);
-        (scope._isListener, scope._listener) = (true, null);
-        return scope;
-    }
+    public static ReadScope GetOrBeginForListener(ReadProfile profile) =>
+        Current is { HasEnded: false } scope ? scope : BeginInactive(profile, toleratesOutages: true, isListener: true);
 
     /// <summary>Like <see cref="GetOrBegin"/>, but the scope lasts at least until the result is disposed, even if its request ends earlier.</summary>
     /// <param name="profile">The profile of a new scope, or null to return null instead of a new scope.</param>
@@ -132,14 +126,15 @@ internal sealed class ReadScope : IDisposable
     }
 
     // Every replica is current enough for round -1.
-    private static ReadScope BeginInactive(ReadProfile profile, bool toleratesOutages) =>
+    private static ReadScope BeginInactive(ReadProfile profile, bool toleratesOutages, bool isListener = false) =>
         Enter(new()
         {
             _startRound = -1,
             _profile = profile.AfterRestart,
             IsImplicit = true,
             ToleratesOutages = toleratesOutages,
-            _listener = Current is { _isListener: true } listener ? listener : null,
+            _isListener = isListener,
+            _listener = !isListener && Current is { _isListener: true } listener ? listener : null,
         });
 
     private static ReadScope Enter(ReadScope scope)
