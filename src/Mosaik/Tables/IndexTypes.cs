@@ -6,6 +6,7 @@ using System.Text.Json;
 using System.Text.Json.Serialization;
 using System.Text.Json.Serialization.Metadata;
 using Mosaik.Postcard;
+using Mosaik.Primitives;
 using Mosaik.Tables.Protocol;
 
 namespace Mosaik.Collections;
@@ -117,19 +118,9 @@ internal static class IndexTypes
     [UnconditionalSuppressMessage("Trimming", "IL2067", Justification = "The default value of a struct needs no constructor.")]
     public static object? CreateZero(Type type) => type.IsValueType && Nullable.GetUnderlyingType(type) is null ? RuntimeHelpers.GetUninitializedObject(type) : null;
 
-    /// <summary>Runs the application's constructor or converter on a made-up value. Returns null if the application rejects that value.</summary>
+    /// <inheritdoc cref="JsonDefaults.Probe"/>
     public static T? Probe<T>(Func<T?> run)
-        where T : class
-    {
-        try
-        {
-            return run();
-        }
-        catch (Exception error) when (error is not OutOfMemoryException)
-        {
-            return null;
-        }
-    }
+        where T : class => JsonDefaults.Probe(run);
 
     private static byte[]? TrySerialize(object? value, JsonTypeInfo contract) => Probe(() => JsonSerializer.SerializeToUtf8Bytes(value, contract));
 

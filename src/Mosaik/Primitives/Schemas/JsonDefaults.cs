@@ -67,7 +67,8 @@ internal sealed class JsonDefaults(JsonTypeInfo type)
                 : null);
     }
 
-    private static T? Probe<T>(Func<T?> run)
+    /// <summary>Runs the application's constructor, getter or converter on a made-up value. Returns null if the application rejects that value.</summary>
+    public static T? Probe<T>(Func<T?> run)
         where T : class
     {
         try
@@ -76,7 +77,7 @@ internal sealed class JsonDefaults(JsonTypeInfo type)
         }
         catch (Exception error) when (error is not OutOfMemoryException)
         {
-            return null; // the application's constructor, getter or converter rejects the made-up value, so the default stays unknown
+            return null;
         }
     }
 
