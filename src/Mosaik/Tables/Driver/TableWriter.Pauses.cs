@@ -33,14 +33,14 @@ internal sealed partial class TableWriter
     }
 
     /// <summary>Returns false if the call can enter its lane now. The caller holds the lock.</summary>
-    private bool TryPause(PendingCall call)
+    private bool TryPause(PendingCall call, RowWrite[] sequenceMarks)
     {
         var proposal = call.CombinedProposal;
         if (proposal.Conflicts > 0 || call.Chain is not null || IsClosed)
             return false;
 
         // A sequence mark touches the counter, so it can starve the transactions that take an id.
-        var sent = call.ProposalsToSend is [_, { Writes: [_, ..] marks }, ..] ? proposal with { Writes = [.. proposal.Writes, .. marks] } : proposal;
+        var sent = sequenceMarks.Length > 0 ? proposal with { Writes = [.. proposal.Writes, .. sequenceMarks] } : proposal;
         Pause? cause;
         using (driver.Scheduler.Enter(out var core))
             cause = core.OnWrite(TableState.FromPublishedState(instance.PublishedState), sent, Context.Now);

@@ -76,7 +76,8 @@ internal sealed partial class TableWriter(TableDriver driver, CollectionInstance
     {
         var hasRevisions = Array.Exists(proposal.Conditions, static condition => condition.Revision > 0);
         var proposals = chain?.CreateProposals() ?? [proposal];
-        if (CreateSequenceMarks(proposal) is [_, ..] marks) // a chain can commit in part, so its marks do not depend on its last link
+        var marks = CreateSequenceMarks(proposal);
+        if (marks.Length > 0) // a chain can commit in part, so its marks do not depend on its last link
             proposals = [.. proposals, new(chain is null ? [WireKey.PredecessorApplied] : [], marks)];
         if (proposal.Marker != TurnMarker.None)
             proposals = [.. proposals, RetryTally.Encode(proposal.Marker)];
@@ -87,7 +88,7 @@ internal sealed partial class TableWriter(TableDriver driver, CollectionInstance
         };
         lock (SyncRoot)
         {
-            var isFirstOfLane = !TryPause(call) && AddToLane(call);
+            var isFirstOfLane = !TryPause(call, marks) && AddToLane(call);
             if (IsClosed)
                 OnClosed();
             else if (isFirstOfLane && (!IsSending || IsStalled))
