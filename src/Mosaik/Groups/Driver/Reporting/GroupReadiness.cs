@@ -90,8 +90,6 @@ internal sealed class GroupReadiness(GroupsContext context, GroupInstance group)
                 TimeWithoutLeader = now - (_leaderlessSince ?? now),
             };
             var result = ReadinessRule.Evaluate(inputs, readinessContext);
-            if (result.State > ComponentState.AwaitingReplicas && inputs.Status.Suspension is null && group.Driver.Context.Loading.Description is { } progress)
-                result = result with { Reason = $"is loading its data: {progress}" };
             _wasReady |= result.State == ComponentState.Ready;
             _previousResult = result;
             _bootstrappingSince = result.State == ComponentState.Bootstrapping ? _bootstrappingSince ?? now : null;
@@ -134,11 +132,9 @@ internal sealed class GroupReadiness(GroupsContext context, GroupInstance group)
     // Learners usually belong to another service than the voters, and say nothing about the capacity of this one.
     private (int Count, int LaggingCount) CountOtherReplicas(bool canVote)
     {
-        var peers = context.Definitions.PeerDefinitionCache;
-        var replicas = peers.Find(group.Driver.Context.Definition, includeInferred: false)
-            .Where(member => member.Id == group.Id && member.HasFlags(GroupStateFlags.Voter) == canVote)
+        var replicas = FindAnnouncements().Where(member => member.HasFlags(GroupStateFlags.Voter) == canVote)
             .Select(static member => member.Peer).OfType<PeerId>().Where(group.Driver.Bonds.HasMember).ToList();
-        return (replicas.Count, replicas.Count(peers.IsLagging));
+        return (replicas.Count, replicas.Count(context.Definitions.PeerDefinitionCache.IsLagging));
     }
 
     private List<DiscoveredGroup> FindAnnouncements() =>
@@ -162,6 +158,7 @@ internal sealed class GroupReadiness(GroupsContext context, GroupInstance group)
         return new GroupReadinessInputs(status.Core, context.Now - _openedAt)
         {
             IsDiskFullAlone = driver.QuotaPort.IsDiskFullAlone,
+            LoadProgress = driver.Context.Loading.Description,
             Lag = lag,
             OtherReplicas = lag is null ? default : CountOtherReplicas(status.Core.CanVote),
             RequiresQuorum = group.Options.Safety.Digest is not null, // only Safety.Available has no digest

@@ -35,6 +35,9 @@ internal sealed record GroupReadinessInputs(RaftStatus Status, TimeSpan Age)
     /// <summary>Whether a peer has the group's data on its disk and does not have the group open.</summary>
     public bool IsClosedOnPeer { get; init; }
 
+    /// <summary>The progress of a large or slow load of this member's data, as a clause; otherwise null.</summary>
+    public string? LoadProgress { get; init; }
+
     /// <summary>The replication lag, if it endangers this member's current reads; otherwise null.</summary>
     public TimeSpan? Lag { get; init; }
 

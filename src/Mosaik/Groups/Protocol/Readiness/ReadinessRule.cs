@@ -34,6 +34,14 @@ internal static class ReadinessRule
 
     public static ComponentReadiness Evaluate(GroupReadinessInputs group, ReadinessContext node)
     {
+        var result = EvaluateStatus(group, node);
+        return result.State > ComponentState.AwaitingReplicas && group is { Status.Suspension: null, LoadProgress: { } progress }
+            ? result with { Reason = $"is loading its data: {progress}" }
+            : result;
+    }
+
+    private static ComponentReadiness EvaluateStatus(GroupReadinessInputs group, ReadinessContext node)
+    {
         var status = group.Status;
         if (status.State == RaftState.Terminated)
             return EvaluateTerminated(group.Failure);
