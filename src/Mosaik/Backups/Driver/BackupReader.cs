@@ -295,8 +295,7 @@ internal sealed partial class BackupReader(BackupClient client)
         var prefix = BackupNames.GetIndexPrefix(index.GroupDirectory);
         throw index.Snapshots is [var oldest, ..]
             ? new BackupException(BackupProblem.Mismatch, $"the oldest restore point is {BackupLocation.FormatTime(oldest.Time)}; choose a later time")
-            : BackupException.Damaged(
-                $"the first snapshot is missing or was never completed (to start empty, delete the objects below {prefix})", lastUsableTime: null);
+            : BackupException.Damaged($"the first snapshot below {prefix} is missing or was never completed", lastUsableTime: null);
     }
 
     /// <summary>Returns the latest restore point based on a snapshot, its log index, and an error if later entries were lost.</summary>
