@@ -191,7 +191,7 @@ internal sealed class NodeBackup : INodeBackup
     /// <summary>A new volume looks like an unused mount point, so a missing mount is only a suspicion.</summary>
     private void OnUnprovenMount(string doubt)
     {
-        if (Context.Policy.StrictnessLevel >= 1)
+        if (Context.Policy.EnforcesLevel1)
             throw new BackupException(BackupProblem.Unreachable, doubt);
         if (!Interlocked.Exchange(ref _hasReportedMount, true))
             BackupLog.UnprovenMount(Context.Logger, doubt);

@@ -15,6 +15,10 @@ internal sealed record NodePolicy
     /// <summary>The node's <c>StrictnessLevel</c>. A check that only suspects a mistake warns, unless this level includes the check.</summary>
     public int StrictnessLevel { get; init; }
 
+    public bool EnforcesLevel1 => StrictnessLevel >= 1;
+
+    public bool EnforcesLevel2 => StrictnessLevel >= 2;
+
     /// <summary>Whether the node refuses a command or a snapshot of which it would skip a value.</summary>
     public bool RefusesSkippedValues => StrictnessLevel >= UnknownPart.StrictnessLevel;
 

@@ -154,7 +154,7 @@ internal class StateMachineAdapter<TCommand, TQuery, TResult> : IRaftMachine
             GroupsLog.MachineIsShared(context.Logger, context.GroupId, MachineType.Name);
         _context = context;
         _usage.Loop = context.Loop;
-        if (context.NodeContext.Policy.StrictnessLevel < 1 && Machine is not ISnapshotable { TypedState: not null })
+        if (!context.NodeContext.Policy.EnforcesLevel1 && Machine is not ISnapshotable { TypedState: not null })
             _onSharedCollection = () => ReportSharedCollection(context);
         context.ApplyWatchdog.StateMachineType = MachineType;
         context.ApplyWatchdog.IsBuiltIn = BuiltIn is not null;

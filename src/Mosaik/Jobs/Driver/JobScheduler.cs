@@ -49,7 +49,7 @@ internal sealed class JobScheduler(JobDriver driver)
     {
         if (cron.Ambiguity is not { } ambiguity)
             return;
-        if (driver.Context.Policy.StrictnessLevel >= 1)
+        if (driver.Context.Policy.EnforcesLevel1)
             throw new ArgumentException(ambiguity, nameof(cron));
         lock (_lock)
         {

@@ -6,8 +6,6 @@ namespace Mosaik.Tables.Driver;
 /// <summary>Reports the suspected mistakes in the queries of one table or index, each once. Strictness level 2 refuses some of them.</summary>
 internal sealed class QueryWarnings(GroupsContext context, StoreId store)
 {
-    private const int RefusingLevel = 2;
-
     private bool _hasWarnedOfTime, _hasWarnedOfOrder; // a race only repeats a warning
 
     public bool HasWarnedOfPrefix { get; private set; }
@@ -38,7 +36,7 @@ internal sealed class QueryWarnings(GroupsContext context, StoreId store)
 
     private void Report(ref bool hasWarned, string subject, Func<string, string> describe)
     {
-        if (context.Policy.StrictnessLevel >= RefusingLevel)
+        if (context.Policy.EnforcesLevel2)
             throw Refuse(describe(subject));
         Warn(ref hasWarned, subject, describe);
     }

@@ -8,7 +8,7 @@ namespace Mosaik.Tables.Driver;
 // Runs a function together with the checks for its mistakes (TransactionMistake). The returned attempt is not closed yet.
 internal sealed partial class TransactionRunner
 {
-    private bool RefusesSuspicions => context.Policy.StrictnessLevel >= TransactionMistake.StrictnessLevel;
+    private bool RefusesSuspicions => context.Policy.EnforcesLevel2;
 
     private (TransactionAttempt Attempt, ExceptionDispatchInfo? Failure) RunChecked(Action<TransactionAttempt> function, TableState state, RowOverlay? pending)
     {

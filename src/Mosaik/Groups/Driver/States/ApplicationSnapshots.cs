@@ -28,8 +28,6 @@ internal sealed class ApplicationSnapshots(Func<ISnapshotable> getMachine, Actio
 
     private GroupMemory Memory => context.NodeContext.Memory;
 
-    private bool RefusesSkippedValues => context.NodeContext.Policy.RefusesSkippedValues;
-
     // Measuring pauses the group, so only a state that approaches the quota is measured in small steps, which keep its warning timely.
     private long MaxUnmeasuredGrowth => Math.Max(StateBytes > Memory.HeapLimit / 5 ? _snapshotBytes / 6 : _snapshotBytes, SmallStateBytes);
 
@@ -53,7 +51,7 @@ internal sealed class ApplicationSnapshots(Func<ISnapshotable> getMachine, Actio
         if (copy.FileError is { } fileError)
             ReportLargeCopy(fileError);
         RecordSize(copy.Bytes);
-        return RefusesSkippedValues && getMachine().TypedState is { } state
+        return context.NodeContext.Policy.RefusesSkippedValues && getMachine().TypedState is { } state
             ? copy.Release().Select((chunk, index) => index == 0 ? state.AddTypes(chunk) : chunk)
             : copy.Release();
     }
@@ -80,7 +78,7 @@ internal sealed class ApplicationSnapshots(Func<ISnapshotable> getMachine, Actio
         }
 
         // Load may only add to the state that it finds, which needs a new instance. But the application may hold the current instance.
-        if (renew is not null && context.NodeContext.Policy.StrictnessLevel < 1)
+        if (renew is not null && !context.NodeContext.Policy.EnforcesLevel1)
         {
             if (TryLoadIntoUsedMachine(pieces))
             {
@@ -136,7 +134,7 @@ internal sealed class ApplicationSnapshots(Func<ISnapshotable> getMachine, Actio
         if (getMachine().TypedState?.FindUnknownPart([.. pieces]) is not { } part)
             return;
         var cause = UnknownDataException.Create("its snapshot", part.Name, canBeDiscarded: !part.IsUnreadable);
-        if (RefusesSkippedValues)
+        if (context.NodeContext.Policy.RefusesSkippedValues)
             throw new InvalidDataException($"The group stops on this node, because {cause.Message}.", cause);
         LayoutsLog.SkipsValue(context.Logger, context.GroupId, "the snapshot", part.Name);
     }
