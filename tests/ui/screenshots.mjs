@@ -22,7 +22,7 @@ async function generateTraffic(shop) {
     await Promise.all([
       pause(500),
       ...replicas.flatMap(replica => Array.from({ length: Math.round(4 * load) }, () => replica.post('quotes', {}))),
-      ...replicas.flatMap(replica => [42, 7].map(id => replica.post('credits', { id, count: id === 42 ? Math.round(8 * load) : 1 }))),
+      ...replicas.flatMap(replica => [42, 7].map(id => replica.post(id === 42 ? 'credits/optimistic' : 'credits', { id, count: id === 42 ? Math.round(2 * load) : 1 }))),
       shop.post('prices', { count: Math.round(200 * load) }),
       shop.post('orders', { key: `order/${order}` }, { customer }),
       ...Array.from({ length: Math.round(6 * load) }, () => shop.post('mail', {}, { to: `${customer}@example.com`, order, ms: 900 })),
@@ -51,12 +51,18 @@ await terminal.setContent('<pre style="display: inline-block; margin: 0; padding
 await terminal.locator('pre').evaluate((pre, text) => { pre.textContent = text; }, `$ mosaik top --once\n${top.stdout.trimEnd()}`);
 await save(terminal.locator('pre'), 'top.png');
 
-await others[0].post('sickness', {});
-await pause(15_000);
+await pause(30_000); // the slow calls of the start must leave the latency figures
 const second = await openPage(browser, `${shop.url}/mosaik`, faults); // leaving the first page would interrupt its graphs
-for (const [section, link, text, name] of [['Functions', 'pricing.quote', 'Avoided', 'function'], ['Data', 'Hot key', 'Most contended keys', 'table']]) {
+for (const [section, link, text, name] of [['Data', 'Hot key', 'Most contended keys', 'table'], ['Functions', 'pricing.quote', 'Avoided', 'function']]) {
   await second.click(`nav >> text=${section}`);
   await second.getByRole('link', { name: link }).click();
+  if (name === 'function') {
+    // The graph samples the rate of the last 2 s every 5 s. The callers soon avoid the handler, so its failures must begin just before a sample.
+    await second.waitForFunction(() => cluster.at - feed.sampledAt < 2000, null, { polling: 50 });
+    await second.waitForFunction(() => cluster.at - feed.sampledAt >= 3250, null, { polling: 50 });
+    await others[0].post('sickness', {});
+    await second.getByText(/^Failed (?!0$)[\d.]+$/).waitFor();
+  }
   await second.getByText(text, { exact: true }).waitFor();
   await second.mouse.move(0, 0);
   await second.setViewportSize({ width: 1300, height: 560 });
