@@ -1,5 +1,6 @@
 using Mosaik.FileSystem;
 using Mosaik.Groups;
+using Mosaik.Groups.Protocol.Raft.Durability;
 using Mosaik.Primitives;
 using Mosaik.Simulation.Disks;
 using Mosaik.Storage.Protocol;
@@ -80,6 +81,34 @@ public sealed class SegmentWritingTests
         core.Plan(limits.IdleBatchDelay);
 
         Assert.Equal(new JournalJob.Preallocate(expectedMebibytes << 20), Assert.Single(core.Jobs));
+    }
+
+    [Theory]
+    [InlineData(true), InlineData(false)]
+    public void A_requested_snapshot_is_reported_only_after_the_old_files_are_deleted(bool canDelete)
+    {
+        var opened = new GroupDirectory(new FakeDisk(_random).Root, Group, new GroupFile("journal", "majority:1", "test"), initialVoterCount: 1)
+            .Open(new InMemoryLogStore(), mayQuarantine: false, _random, Sizes);
+        using var writer = new JournalWriter(opened);
+        var (log, request) = (new InMemoryLogStore(), new WriteRequest());
+        var core = new JournalCore(opened, log, snapshotStore: null, isSynchronous: false, new JournalLimits { Segments = Sizes });
+        var entry = new LogEntry(Term.One, RandomBytes(10));
+        log.Append(entry.Term, entry.Bytes);
+        request.Append(entry);
+        core.Accept(request.Issue(opened.HardState with { Term = entry.Term }, log.Last.Index, new SnapshotPoint(log.Last, Configuration: null, IsConsistent: true)));
+
+        core.RequestSnapshot();
+        for (var deletions = 0; deletions < 2;)
+        {
+            core.Plan(TimeSpan.FromSeconds(1));
+            Assert.Null(core.IsRequestedSnapshotSaved);
+            var job = core.Jobs.Dequeue();
+            writer.Execute(job);
+            deletions += job is JournalJob.DeleteObsolete ? 1 : 0;
+            core.Complete(job, job is JournalJob.DeleteObsolete && !canDelete ? new IOException("The file is in use.") : null, writer.Usage);
+        }
+
+        Assert.Equal(canDelete, core.IsRequestedSnapshotSaved);
     }
 
     [Fact]

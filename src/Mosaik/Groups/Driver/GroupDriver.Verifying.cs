@@ -91,7 +91,7 @@ internal sealed partial class GroupDriver
             isStored = Journal is null or { IsRequestedSnapshotSaved: true };
             return Journal is not { IsRequestedSnapshotSaved: null, Outage: null };
         }).ConfigureAwait(false);
-        return isStored ? null : "the state could not be saved, so a restart would undo the repair; see the log of this node";
+        return isStored ? null : "the old files could not be replaced, so removed values remain, and a restart may undo a repair; see the log of this node";
     }
 
     private async Task<string?> AwaitSnapshotAsync(RaftCore core)

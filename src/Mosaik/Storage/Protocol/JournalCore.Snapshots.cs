@@ -23,6 +23,7 @@ internal sealed partial class JournalCore
     private IncomingSnapshot? _incomingSnapshot;
     private LogCursor _lastSnapshotCursor;
     private (LogCursor At, int Checkpoints) _requestedCompaction; // where RequestCompaction was last called, and the checkpoints left
+    private bool? _areOldFilesDeleted = true; // by the last checkpoint; null until it has finished
     private TimeSpan _snapshotRetryAt;
     private Exception? _snapshotError;
 
@@ -31,8 +32,8 @@ internal sealed partial class JournalCore
 
     public bool IsSavingSnapshot => _snapshotSaver is not null;
 
-    /// <summary>True once the last requested checkpoint starts, because the one before it is then durable. False after a failure.</summary>
-    public bool? IsRequestedSnapshotSaved => _requestedCompaction.Checkpoints == 0 ? true : _snapshotRetryAt > TimeSpan.Zero ? false : null;
+    /// <summary>True once the last requested checkpoint has deleted the files from before the request. False after a failure.</summary>
+    public bool? IsRequestedSnapshotSaved => _requestedCompaction.Checkpoints == 0 ? _areOldFilesDeleted : _snapshotRetryAt > TimeSpan.Zero ? false : null;
 
     private bool IsRequiredSnapshotDue =>
         _pendingLog.DependsOnUnsavedSnapshot
@@ -177,6 +178,7 @@ internal sealed partial class JournalCore
             changes.AddMetadata(_latestHardState, previous: _startedHardState);
         _snapshotSaver = null;
         _lastSnapshotCursor = saver.Point.Cursor;
+        _areOldFilesDeleted = null;
         if (_requestedCompaction.Checkpoints > 0)
             _requestedCompaction.Checkpoints--;
         _isLastBatchEmpty = false; // an empty batch must follow, which proves to a replay that this write was complete
