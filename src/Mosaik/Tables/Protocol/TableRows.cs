@@ -144,6 +144,8 @@ internal sealed partial class TableRows(TableLimits limits)
     {
         LastWriteRevision = Math.Max(LastWriteRevision, row.Owner == 0 ? row.Revision : 0);
         MaxRowRevision = Math.Max(MaxRowRevision, row.Revision);
+        if (Count == 0)
+            _rows.Tree.Weight = 0; // sums the sizes as the rows arrive, which saves a pass over all rows
         _rows.Tree.Add(RowProbe.FromSortKey(row.KeyBytes).Rank, row);
     }
 
