@@ -161,8 +161,8 @@ internal sealed partial class BackupReader(BackupClient client)
             throw new BackupException(
                 BackupProblem.Conflict,
                 $"two clusters have written to the backup since {BackupLocation.FormatTime(epoch.Record.CreatedAt)}; "
-                + "give one of them another Mosaik:Backup, and "
-                + $"delete its objects below {replacedEpoch.Name.IndexPrefix} (the original) or {epoch.Name.IndexPrefix} (the restored copy)");
+                + "give each of them a new Mosaik:Backup; to restore, copy the backup "
+                + $"without the objects below {replacedEpoch.Name.IndexPrefix} (the original) or {epoch.Name.IndexPrefix} (the restored copy)");
         }
     }
 
