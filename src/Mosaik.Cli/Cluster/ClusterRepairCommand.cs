@@ -1,6 +1,8 @@
 using System.CommandLine;
+using Mosaik.Groups.Driver;
 using Mosaik.Groups.Protocol.Raft.Verifying;
 using Mosaik.Monitoring.Protocol.Operations;
+using Mosaik.Primitives;
 
 namespace Mosaik.Cli.Cluster;
 
@@ -53,7 +55,7 @@ internal static class ClusterRepairCommand
         foreach (var target in members.Where(member => comparedMembers.Contains(member.Node)).OrderBy(member => targets.Contains(member.Node)))
         {
             var origin = targets.Contains(target.Node) ? source : target.Node;
-            if (!await ClusterCommands.TrySendRequestAsync(context, target, () => session.Client.RepairAsync(target, origin, cancellation)))
+            if (!await ClusterCommands.TrySendRequestAsync(context, target, () => RepairMemberAsync(session, target, origin, cancellation)))
                 throw new ToolException($"the repair has stopped at {session.GetNodeName(target.Node)}");
         }
 
@@ -64,6 +66,10 @@ internal static class ClusterRepairCommand
             $"{ClusterVerifyCommand.FormatNames(session, verdict.Agreeing)} have the same state at log index {verdict.Index}");
         return ExitCode.Success;
     }
+
+    // A restart reads the new snapshot, so older files do no harm to a repair.
+    private static async Task<string?> RepairMemberAsync(ClusterSession session, MemberReport member, PeerId source, CancellationToken cancellation) =>
+        await session.Client.RepairAsync(member, source, cancellation) is { } reason and not GroupDriver.OldFilesRemainReason ? reason : null;
 
     private static async Task<(MemberReport[] Members, StateVerdict Verdict)> VerifyAsync(ClusterSession session, CancellationToken cancellation)
     {

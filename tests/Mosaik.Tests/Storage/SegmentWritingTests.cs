@@ -101,14 +101,14 @@ public sealed class SegmentWritingTests
         for (var deletions = 0; deletions < 2;)
         {
             core.Plan(TimeSpan.FromSeconds(1));
-            Assert.Null(core.IsRequestedSnapshotSaved);
+            Assert.Equal(SnapshotOutcome.Pending, core.RequestedSnapshot);
             var job = core.Jobs.Dequeue();
             writer.Execute(job);
             deletions += job is JournalJob.DeleteObsolete ? 1 : 0;
             core.Complete(job, job is JournalJob.DeleteObsolete && !canDelete ? new IOException("The file is in use.") : null, writer.Usage);
         }
 
-        Assert.Equal(canDelete, core.IsRequestedSnapshotSaved);
+        Assert.Equal(canDelete ? SnapshotOutcome.Saved : SnapshotOutcome.SavedBesideOldFiles, core.RequestedSnapshot);
     }
 
     [Fact]

@@ -1,4 +1,5 @@
 using Mosaik.Groups.Protocol.Raft;
+using Mosaik.Groups.Protocol.Raft.Durability;
 using Mosaik.Groups.Protocol.Raft.Verifying;
 using Mosaik.Groups.Protocol.Sync;
 using Mosaik.Primitives;
@@ -9,6 +10,9 @@ namespace Mosaik.Groups.Driver;
 // Executes the operator's commands that compare and repair the members' states. In the reason for a refusal, "it" is the group.
 internal sealed partial class GroupDriver
 {
+    /// <summary>The answer of a member that has saved its own state, but still has older files. The CLI compares it, so the text must not change.</summary>
+    public const string OldFilesRemainReason = "its old files could not be deleted; see the log of this node";
+
     private const string StoppedReason = "it has stopped or restarted on this node";
 
     private static readonly TimeSpan OperatorPollInterval = TimeSpan.FromMilliseconds(20), RepairStallTimeout = TimeSpan.FromMinutes(1);
@@ -78,20 +82,25 @@ internal sealed partial class GroupDriver
         if (failure is not null)
             return failure;
         GroupsLog.StateRepaired(_context.Logger, GroupId, source);
-        return await SaveStateAsync().ConfigureAwait(false);
+        return await SaveStateAsync().ConfigureAwait(false) is { } reason and not OldFilesRemainReason ? reason : null;
     }
 
     // The disk still has an old state, or commands that may lead to another state when they are applied again.
     private async Task<string?> SaveStateAsync()
     {
         await _loop.RunAsync(() => Journal?.RequestSnapshot()).ConfigureAwait(false);
-        var isStored = false;
+        var outcome = SnapshotOutcome.Pending;
         await PollAsync(() =>
         {
-            isStored = Journal is null or { IsRequestedSnapshotSaved: true };
-            return Journal is not { IsRequestedSnapshotSaved: null, Outage: null };
+            outcome = Journal?.RequestedSnapshot ?? SnapshotOutcome.Saved;
+            return outcome != SnapshotOutcome.Pending || Journal?.Outage is not null;
         }).ConfigureAwait(false);
-        return isStored ? null : "the old files could not be replaced, so removed values remain, and a restart may undo a repair; see the log of this node";
+        return outcome switch
+        {
+            SnapshotOutcome.Saved => null,
+            SnapshotOutcome.SavedBesideOldFiles => OldFilesRemainReason,
+            _ => "the state could not be saved, so a restart would undo a repair; see the log of this node",
+        };
     }
 
     private async Task<string?> AwaitSnapshotAsync(RaftCore core)

@@ -56,7 +56,7 @@ internal sealed class JournalDriver(GroupContext context, NodeDataDirectory data
 
     public SlowVoteBackoff VoteBackoff { get; } = new(context.Options.Consensus.ElectionTimeout, context.Random);
 
-    public bool? IsRequestedSnapshotSaved => _coreAndWriter is { } open ? open.Core.IsRequestedSnapshotSaved : false;
+    public SnapshotOutcome RequestedSnapshot => _coreAndWriter?.Core.RequestedSnapshot ?? SnapshotOutcome.Failed;
 
     public bool IsSavingSnapshot => _coreAndWriter?.Core.IsSavingSnapshot == true;
 

@@ -23,7 +23,7 @@ internal sealed partial class JournalCore
     private IncomingSnapshot? _incomingSnapshot;
     private LogCursor _lastSnapshotCursor;
     private (LogCursor At, int Checkpoints) _requestedCompaction; // where RequestCompaction was last called, and the checkpoints left
-    private bool? _areOldFilesDeleted = true; // by the last checkpoint; null until it has finished
+    private SnapshotOutcome _lastCheckpoint = SnapshotOutcome.Saved;
     private TimeSpan _snapshotRetryAt;
     private Exception? _snapshotError;
 
@@ -32,8 +32,9 @@ internal sealed partial class JournalCore
 
     public bool IsSavingSnapshot => _snapshotSaver is not null;
 
-    /// <summary>True once the last requested checkpoint has deleted the files from before the request. False after a failure.</summary>
-    public bool? IsRequestedSnapshotSaved => _requestedCompaction.Checkpoints == 0 ? _areOldFilesDeleted : _snapshotRetryAt > TimeSpan.Zero ? false : null;
+    /// <summary>The result of <see cref="RequestSnapshot"/>. It is known once the last requested checkpoint has tried to delete the older files.</summary>
+    public SnapshotOutcome RequestedSnapshot => _requestedCompaction.Checkpoints == 0 ? _lastCheckpoint
+        : _snapshotRetryAt > TimeSpan.Zero ? SnapshotOutcome.Failed : SnapshotOutcome.Pending;
 
     private bool IsRequiredSnapshotDue =>
         _pendingLog.DependsOnUnsavedSnapshot
@@ -178,7 +179,7 @@ internal sealed partial class JournalCore
             changes.AddMetadata(_latestHardState, previous: _startedHardState);
         _snapshotSaver = null;
         _lastSnapshotCursor = saver.Point.Cursor;
-        _areOldFilesDeleted = null;
+        _lastCheckpoint = SnapshotOutcome.Pending;
         if (_requestedCompaction.Checkpoints > 0)
             _requestedCompaction.Checkpoints--;
         _isLastBatchEmpty = false; // an empty batch must follow, which proves to a replay that this write was complete

@@ -175,7 +175,7 @@ internal sealed partial class JournalCore
             _snapshotSaver?.OnCompleted(error);
         if (job is JournalJob.DeleteObsolete)
         {
-            (_isDeleting, _areOldFilesDeleted) = (false, error is null);
+            (_isDeleting, _lastCheckpoint) = (false, error is null ? SnapshotOutcome.Saved : SnapshotOutcome.SavedBesideOldFiles);
             _snapshotError = error; // reported like a snapshot error, and retried after the next checkpoint
         }
 
@@ -211,7 +211,8 @@ internal sealed partial class JournalCore
         AbandonSnapshot();
         Jobs.Clear();
         _isWriting = _isPreallocating = _isDeleting = _isLastBatchEmpty = false;
-        _areOldFilesDeleted ??= false;
+        if (_lastCheckpoint == SnapshotOutcome.Pending)
+            _lastCheckpoint = SnapshotOutcome.Failed;
         _segmentAtLastPreallocation = 0;
         _snapshotRetryAt = TimeSpan.Zero;
         _pendingLog.Resume(journal.Log.Available, _log);

@@ -25,8 +25,8 @@ internal interface IJournal
 
     bool IsSavingSnapshot { get; }
 
-    /// <summary>Whether <see cref="RequestSnapshot"/> has succeeded, or null while its first attempt is running.</summary>
-    bool? IsRequestedSnapshotSaved { get; }
+    /// <summary>The result of the first attempt after <see cref="RequestSnapshot"/>.</summary>
+    SnapshotOutcome RequestedSnapshot { get; }
 
     /// <summary>Identifies the bootstrap, restore or disaster recovery that started the log to which new entries belong.</summary>
     GroupHistory? History { get; set; }
