@@ -111,8 +111,9 @@ public sealed class LoadingReplicaTests
         });
     }
 
-    [Theory, InlineData(1), InlineData(2), InlineData(3)]
-    public void Loading_replicas_are_reported_as_such_and_get_no_other_advice(int loadingCount)
+    [Theory]
+    [InlineData(1, false), InlineData(2, false), InlineData(3, false), InlineData(2, true), InlineData(3, true)]
+    public void Loading_replicas_are_reported_as_such_and_get_no_other_advice(int loadingCount, bool addsTable)
     {
         using var shop = new WatchedShop(1);
         using var log = new ListLogger();
@@ -123,7 +124,7 @@ public sealed class LoadingReplicaTests
             foreach (var name in names)
             {
                 var disk = new DiskOverrides { Disk = new FakeDisk(new SimulationRandom(1)).Root, Latency = () => shop.DelayAsync(slowNodes.Contains(name) ? 40 : 0.002) };
-                await shop.StartAsync(name, configure: options => options with { Disk = disk, LoggerFactory = log });
+                await shop.StartAsync(name, configure: options => options with { Disk = disk, LoggerFactory = log, Replicas = 3 });
             }
 
             await FillAsync(Array.ConvertAll(names, name => Open(shop[name]))[0], textLength: 1);
@@ -136,6 +137,13 @@ public sealed class LoadingReplicaTests
             log.Lines.Clear();
             slowNodes.UnionWith(names[..loadingCount]);
             Array.ForEach(names, name => Open(shop[name]));
+            if (addsTable)
+            {
+                await shop.DelayAsync(1);
+                slowNodes.Clear(); // only the disk operations of the database, which have begun, stay slow
+                Array.ForEach(names, name => shop[name].Collections.Table<int, string>("news"));
+                Array.ForEach(names, name => shop[name].Collections.Map<int, string>("links"));
+            }
 
             await shop.DelayAsync(30);
             var problem = Assert.Single(shop.Overview.Health.Problems);
@@ -143,7 +151,8 @@ public sealed class LoadingReplicaTests
             Assert.Contains("is loading 'main': it is checking its files.", problem.Cause, StringComparison.Ordinal);
             Assert.Contains("is loading its data: it is checking its files", shop["web-1"].CheckReadiness().ToString(), StringComparison.Ordinal);
             Assert.True(loadingCount == 1 || shop["web-3"].CheckReadiness().ToString().Contains("is loading its data", StringComparison.Ordinal));
-            Assert.DoesNotContain(log.Lines, static line => line.Id == 5004);
+            Assert.DoesNotContain(log.Lines, static line => line.Id is 5004 or 5005);
+            Assert.Equal(addsTable, problem.Impact.Contains("'news'", StringComparison.Ordinal));
 
             slowNodes.Clear();
             await shop.WaitForHeadlineAsync("The network is healthy.", 90);

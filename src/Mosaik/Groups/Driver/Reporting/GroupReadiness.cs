@@ -45,8 +45,14 @@ internal sealed class GroupReadiness(GroupsContext context, GroupInstance group)
     public bool IsAwaitingReplicas => group.Driver.Status.Current is { OnlineTransitionCount: 0, Core.QuorumStatus.QuorumSize: > 0 }
         && CheckReadiness(context.Discovery.Driver.Readiness.GetContext()).State == ComponentState.AwaitingReplicas;
 
-    /// <summary>Whether this member is loading its data, or a peer has yet to load the data on its disk.</summary>
-    public bool IsAwaitingLoad => group.Driver.Context.Loading.Description is not null || FindLoadingPeers(FindAnnouncements()).Count > 0;
+    /// <summary>Whether a member is loading this group, or this group is new and needs the data or the quorum of another group for its bootstrap.</summary>
+    public bool IsAwaitingLoad => IsBeingLoaded(group.Driver) || IsAwaitingDatabase || IsAwaitingLoadOfAnchor;
+
+    private bool IsAwaitingDatabase => group.Driver.Status.Current.Core.AwaitsBackup
+        && group.Options.DataOwner?.EmptyStartGuard?.FindRecords().Any(static record => record.Relation == NameRelation.Unsearched) == true;
+
+    private bool IsAwaitingLoadOfAnchor => group.Driver is { Context.UsesReplicasSetting: true, Status.Current.Voters.Count: 0 }
+        && context.Definitions.Anchor is { Status.Current.IsOnline: false } anchor && IsBeingLoaded(anchor);
 
     /// <summary>The migration that must complete before the group's collection is online, if there is one.</summary>
     public IReadinessComponent? Migration { get; set; }
@@ -132,13 +138,15 @@ internal sealed class GroupReadiness(GroupsContext context, GroupInstance group)
     // Learners usually belong to another service than the voters, and say nothing about the capacity of this one.
     private (int Count, int LaggingCount) CountOtherReplicas(bool canVote)
     {
-        var replicas = FindAnnouncements().Where(member => member.HasFlags(GroupStateFlags.Voter) == canVote)
+        var replicas = FindAnnouncements(group.Driver).Where(member => member.HasFlags(GroupStateFlags.Voter) == canVote)
             .Select(static member => member.Peer).OfType<PeerId>().Where(group.Driver.Bonds.HasMember).ToList();
         return (replicas.Count, replicas.Count(context.Definitions.PeerDefinitionCache.IsLagging));
     }
 
-    private List<DiscoveredGroup> FindAnnouncements() =>
-        context.Definitions.PeerDefinitionCache.Find(group.Driver.Context.Definition, includeInferred: false).FindAll(s => s.Id == group.Id);
+    private bool IsBeingLoaded(GroupDriver driver) => driver.Context.Loading.Description is not null || FindLoadingPeers(FindAnnouncements(driver)).Count > 0;
+
+    private List<DiscoveredGroup> FindAnnouncements(GroupDriver driver) =>
+        context.Definitions.PeerDefinitionCache.Find(driver.Context.Definition, includeInferred: false).FindAll(s => s.Id == driver.GroupId);
 
     private GroupReadinessInputs CollectInputs()
     {
@@ -149,7 +157,7 @@ internal sealed class GroupReadiness(GroupsContext context, GroupInstance group)
 
         // While the group is offline, the peers' gossiped announcements show whether the group already exists on another node.
         // Entries that are only inferred from a peer's list of group ids are excluded.
-        var announcements = status.IsOnline ? [] : FindAnnouncements();
+        var announcements = status.IsOnline ? [] : FindAnnouncements(driver);
         var loadingVoters = FindLoadingPeers(announcements).FindAll(absentVoters.Contains);
         var loadingText = string.Concat(loadingVoters.Select(static voter => $"; {voter:N} is loading its data"));
         var existsNowhere = status.Core is { LastLogEntry.Index.IsZero: true, HasPeerWithLog: false }

@@ -31,6 +31,11 @@ internal sealed partial class HealthAnalyzer
         var groups = UnexplainedGroups.Where(group => loads.Contains(group.Id) && CountMissingVoters(group) <= loads[group.Id].Count()).ToList();
         var unavailableGroups = groups.FindAll(static group => group.Leader is null);
         var nodeIds = nodes.ConvertAll(static node => node.Id);
+
+        // A new group waits for the quorum of an existing one, and a new table waits until the databases of its node are online.
+        var newGroups = UnexplainedGroups.Except(groups)
+            .Where(group => unavailableGroups.Count > 0 && group is { Leader: null, Voters.Count: 0, BootstrapProgress: null, MissingVotersText: not null })
+            .Where(group => !RequiresRestore(group) && nodeIds.Exists(node => IsMember(group, node))).ToList();
         _problems.Add(new Problem(
             unavailableGroups.Count > 0 ? Level.Unhealthy : Level.Degraded,
             $"{FormatNames(nodeIds)} {Phrases.Pluralize(nodes.Count, "is loading its", "are loading their")} data.",
@@ -38,9 +43,13 @@ internal sealed partial class HealthAnalyzer
             Phrases.JoinSentences(
                 first.Impact,
                 FormatGroupSentence(unavailableGroups, "accepts no writes until a quorum has loaded it.", "accept no writes until a quorum has loaded them."),
+                FormatGroupSentence(newGroups, "is new, and waits for that quorum.", "are new, and wait for that quorum."),
                 DescribeQuorumRisk(groups.FindAll(IsDegraded))),
             first.Fix)
-        { Nodes = nodeIds, Subjects = [.. ToSubjects(unavailableGroups, Level.Unhealthy), .. ToSubjects(groups.Except(unavailableGroups), Level.Degraded)] });
+        {
+            Nodes = nodeIds,
+            Subjects = [.. ToSubjects(unavailableGroups.Concat(newGroups), Level.Unhealthy), .. ToSubjects(groups.Except(unavailableGroups), Level.Degraded)],
+        });
     }
 
     // A problem's subjects are the Raft groups and streams that it affects, each with a severity.
