@@ -57,11 +57,10 @@ for (const [section, link, text, name] of [['Data', 'Hot key', 'Most contended k
   await second.click(`nav >> text=${section}`);
   await second.getByRole('link', { name: link }).click();
   if (name === 'function') {
-    // The graph samples the rate of the last 2 s every 5 s. The callers soon avoid the handler, so its failures must begin just before a sample.
-    await second.waitForFunction(() => cluster.at - feed.sampledAt < 2000, null, { polling: 50 });
-    await second.waitForFunction(() => cluster.at - feed.sampledAt >= 3250, null, { polling: 50 });
+    // The graph samples the rate of the last 2 s every 5 s. The callers soon avoid the handler, so the next sample is taken while it still fails.
     await others[0].post('sickness', {});
-    await second.getByText(/^Failed (?!0$)[\d.]+$/).waitFor();
+    await second.waitForFunction(() => cluster.functions.some(row => row.failures > 0), null, { polling: 50 });
+    await second.evaluate(() => { feed.sampledAt = cluster.at - SAMPLE_INTERVAL_MS; appendSamples(); render(); });
   }
   await second.getByText(text, { exact: true }).waitFor();
   await second.mouse.move(0, 0);
