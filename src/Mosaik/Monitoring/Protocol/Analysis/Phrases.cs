@@ -80,7 +80,8 @@ internal static class Phrases
         return (StorageProblem)(number - 1) switch
         {
             StorageProblem.Full => ("its disk is full", $"Free up disk space on {node}, then restart it. No acknowledged write is lost."),
-            StorageProblem.Damaged => ("its data is corrupted", $"Delete the group's directory on {node} or restore it from a backup, then restart {node}."),
+            StorageProblem.Damaged => (
+                "its data is corrupted", $"If other members have the data, delete the group's directory on {node} and restart it. Otherwise restore a backup."),
             StorageProblem.OldCopy => ("its data is a stale copy", $"Delete the group's directory on {node}, then restart it. It fetches the state from the other members."),
             StorageProblem.NewerFormat => ("a later version of Mosaik has written its data", $"Run that version on {node}."),
             _ => ("its disk has failed", $"Repair or replace the disk of {node}, then restart it."),
