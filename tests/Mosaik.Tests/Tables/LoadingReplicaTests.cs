@@ -1,5 +1,9 @@
 using Mosaik.Collections;
+using Mosaik.Discovery.Protocol.Readiness;
 using Mosaik.Groups;
+using Mosaik.Groups.Protocol.Definitions;
+using Mosaik.Groups.Protocol.Raft;
+using Mosaik.Groups.Protocol.Readiness;
 using Mosaik.Monitoring.Protocol.Analysis;
 using Mosaik.Simulation.Disks;
 using Mosaik.Storage.Driver;
@@ -112,7 +116,7 @@ public sealed class LoadingReplicaTests
     }
 
     [Theory]
-    [InlineData(1, false), InlineData(2, false), InlineData(3, false), InlineData(2, true), InlineData(3, true)]
+    [InlineData(1, false), InlineData(2, false), InlineData(3, false), InlineData(1, true), InlineData(2, true), InlineData(3, true)]
     public void Loading_replicas_are_reported_as_such_and_get_no_other_advice(int loadingCount, bool addsTable)
     {
         using var shop = new WatchedShop(1);
@@ -157,6 +161,15 @@ public sealed class LoadingReplicaTests
             slowNodes.Clear();
             await shop.WaitForHeadlineAsync("The network is healthy.", 90);
         });
+    }
+
+    [Theory, InlineData(true), InlineData(false)]
+    public void A_suspension_hides_the_progress_unless_it_makes_room_for_the_snapshot(bool isUnloaded)
+    {
+        var status = new RaftStatus { State = RaftState.Running, Suspension = isUnloaded ? GroupSuspension.Unloaded : GroupSuspension.Restoring };
+        var inputs = new GroupReadinessInputs(status, TimeSpan.Zero) { LoadProgress = "it has received 20 MiB" };
+        var result = ReadinessRule.Evaluate(inputs, new ReadinessContext(PeerCoverage.Complete, TimeSpan.Zero));
+        Assert.Equal((ComponentState.NotReady, isUnloaded), (result.State, result.Reason == "is loading its data: it has received 20 MiB"));
     }
 
     [Fact]

@@ -75,7 +75,7 @@ internal sealed class OfflineWarnings : IDisposable
         {
             _waits.Report(level, describe, reason => CollectionsLog.OfflineWithoutPeers(_logger, level, _instance.StoreId, group.Id, reason));
         }
-        else if (group.Leader is null)
+        else if (group.Leader is null && !group.Readiness.MayAwaitLoadOf(_instance.Services.Groups.Drivers))
         {
             _waits.Report(level, describe, reason => CollectionsLog.NoLeader(_logger, level, _instance.StoreId, group.Bonds.Count + 1, reason));
         }

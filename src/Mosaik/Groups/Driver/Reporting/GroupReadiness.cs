@@ -45,17 +45,15 @@ internal sealed class GroupReadiness(GroupsContext context, GroupInstance group)
     public bool IsAwaitingReplicas => group.Driver.Status.Current is { OnlineTransitionCount: 0, Core.QuorumStatus.QuorumSize: > 0 }
         && CheckReadiness(context.Discovery.Driver.Readiness.GetContext()).State == ComponentState.AwaitingReplicas;
 
-    /// <summary>Whether a member is loading this group, or this group is new and needs the data or the quorum of another group for its bootstrap.</summary>
-    public bool IsAwaitingLoad => IsBeingLoaded(group.Driver) || IsAwaitingDatabase || IsAwaitingLoadOfAnchor;
-
-    private bool IsAwaitingDatabase => group.Driver.Status.Current.Core.AwaitsBackup
-        && group.Options.DataOwner?.EmptyStartGuard?.FindRecords().Any(static record => record.Relation == NameRelation.Unsearched) == true;
-
-    private bool IsAwaitingLoadOfAnchor => group.Driver is { Context.UsesReplicasSetting: true, Status.Current.Voters.Count: 0 }
-        && context.Definitions.Anchor is { Status.Current.IsOnline: false } anchor && IsBeingLoaded(anchor);
+    /// <summary>Whether this member is loading its data, or a peer has yet to load the data on its disk.</summary>
+    public bool IsAwaitingLoad => IsBeingLoaded(group.Driver);
 
     /// <summary>The migration that must complete before the group's collection is online, if there is one.</summary>
     public IReadinessComponent? Migration { get; set; }
+
+    /// <summary>Whether this group is new while another is being loaded. Its bootstrap may need that group's quorum, or the tables of a database.</summary>
+    public bool MayAwaitLoadOf(IEnumerable<GroupDriver> otherGroups) =>
+        group.Driver is { Context.RequiresQuorum: true, Status.Current.Voters.Count: 0 } && otherGroups.Where(other => other != group.Driver).Any(IsBeingLoaded);
 
     /// <summary>Describes the group's state, as the reason why one of its conditions is not met.</summary>
     public string DescribeState()

@@ -1,4 +1,5 @@
 using Mosaik.Discovery.Protocol.Readiness;
+using Mosaik.Groups.Protocol.Definitions;
 using Mosaik.Groups.Protocol.Layouts;
 using Mosaik.Groups.Protocol.Raft;
 using Mosaik.Groups.Protocol.Raft.Voting;
@@ -35,7 +36,8 @@ internal static class ReadinessRule
     public static ComponentReadiness Evaluate(GroupReadinessInputs group, ReadinessContext node)
     {
         var result = EvaluateStatus(group, node);
-        return result.State > ComponentState.AwaitingReplicas && group is { Status.Suspension: null, LoadProgress: { } progress }
+        var hasOtherCause = group.Status.Suspension is { } suspension && suspension != GroupSuspension.Unloaded;
+        return result.State > ComponentState.AwaitingReplicas && !hasOtherCause && group.LoadProgress is { } progress
             ? result with { Reason = $"is loading its data: {progress}" }
             : result;
     }

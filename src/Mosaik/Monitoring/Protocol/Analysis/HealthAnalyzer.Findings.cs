@@ -18,6 +18,9 @@ internal sealed partial class HealthAnalyzer
 
     private void AddRemainingFindings() => AddFindings(finding => !IsRootCause(finding) && !IsSymptomOfListedOutage(finding) && finding.Code != LoadingCode);
 
+    private bool IsLoading(PeerId node, GroupId group) =>
+        _overview.Nodes.Any(view => view.Id == node && view.Findings.Any(finding => finding.Code == LoadingCode && finding.Group == group));
+
     /// <summary>Reports the members that are loading their data once, instead of as missing voters, a missing leader or a stuck member.</summary>
     private void FindLoadingMembers()
     {
@@ -34,21 +37,24 @@ internal sealed partial class HealthAnalyzer
 
         // A new group waits for the quorum of an existing one, and a new table waits until the databases of its node are online.
         var newGroups = UnexplainedGroups.Except(groups)
-            .Where(group => unavailableGroups.Count > 0 && group is { Leader: null, Voters.Count: 0, BootstrapProgress: null, MissingVotersText: not null })
+            .Where(group => group is { Leader: null, Voters.Count: 0, BootstrapProgress: null, MissingVotersText: not null })
             .Where(group => !RequiresRestore(group) && nodeIds.Exists(node => IsMember(group, node))).ToList();
+
+        // The overview lacks a group that no member runs yet, if its id differs from the configured one because Replicas has changed.
+        var isUnavailable = unavailableGroups.Count > 0 || loads.Any(load => _overview.Groups.All(group => group.Id != load.Key));
         _problems.Add(new Problem(
-            unavailableGroups.Count > 0 ? Level.Unhealthy : Level.Degraded,
+            isUnavailable ? Level.Unhealthy : Level.Degraded,
             $"{FormatNames(nodeIds)} {Phrases.Pluralize(nodes.Count, "is loading its", "are loading their")} data.",
             string.Join(' ', findings.Take(3).Select(static finding => finding.Cause)),
             Phrases.JoinSentences(
                 first.Impact,
                 FormatGroupSentence(unavailableGroups, "accepts no writes until a quorum has loaded it.", "accept no writes until a quorum has loaded them."),
-                FormatGroupSentence(newGroups, "is new, and waits for that quorum.", "are new, and wait for that quorum."),
-                DescribeQuorumRisk(groups.FindAll(IsDegraded))),
+                FormatGroupSentence(newGroups, "is new, and waits for the load.", "are new, and wait for the load."),
+                DescribeQuorumRisk(groups.FindAll(static group => group.Leader is not null && IsDegraded(group)))),
             first.Fix)
         {
             Nodes = nodeIds,
-            Subjects = [.. ToSubjects(unavailableGroups.Concat(newGroups), Level.Unhealthy), .. ToSubjects(groups.Except(unavailableGroups), Level.Degraded)],
+            Subjects = [.. ToSubjects(unavailableGroups, Level.Unhealthy), .. ToSubjects(groups.Except(unavailableGroups).Concat(newGroups), Level.Degraded)],
         });
     }
 
