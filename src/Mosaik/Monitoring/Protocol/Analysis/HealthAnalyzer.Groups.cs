@@ -109,7 +109,7 @@ internal sealed partial class HealthAnalyzer
         var transientSuspensions = _overview.Suspensions
             .Where(static entry => entry.Data.Cause is not (SuspensionCause.DefinitionConflict or SuspensionCause.HistoryConflict))
             .Where(entry => !_hasRestore || entry.Data.Cause != SuspensionCause.Restoring)
-            .Where(entry => !IsLoading(entry.Node, entry.Data.Id)); // it has released its old state to make room for a snapshot
+            .Where(entry => !IsLoading(entry.Node, entry.Data.Id)); // it has released its old state to free memory for a snapshot
         foreach (var suspensions in transientSuspensions.GroupBy(static entry => entry.Node))
         {
             var nodeName = _overview.GetNodeName(suspensions.Key);
