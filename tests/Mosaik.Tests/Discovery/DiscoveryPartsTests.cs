@@ -1,3 +1,4 @@
+using Microsoft.Extensions.Time.Testing;
 using Mosaik.Discovery;
 using Mosaik.Discovery.Driver;
 using Mosaik.Discovery.Protocol;
@@ -147,6 +148,23 @@ public sealed class DiscoveryPartsTests
         Assert.False(verifier.Verify(entries[0].Id, entries[1].Digest, entries[1].Signature));
         Assert.False(cache.Contains(entries[0].Id, entries[1].Digest, entries[1].Signature));
         Assert.Equal(4, verifier.RequestCount);
+    }
+
+    [Fact]
+    public void The_cache_evicts_signatures_that_have_not_been_used_for_two_minutes()
+    {
+        var time = new FakeTimeProvider();
+        var cache = new SignatureCache(time: time);
+        SignedPeerEntry[] entries = [.. Enumerable.Range(1, 4).Select(i => TestEntries.Make(i, Now, Now))];
+        void Add(SignedPeerEntry entry) => cache.Add(entry.Id, entry.Digest, entry.Signature);
+        bool IsKnown(SignedPeerEntry entry) => cache.Contains(entry.Id, entry.Digest, entry.Signature);
+
+        Array.ForEach(entries[..3], Add);
+        time.Advance(TimeSpan.FromMinutes(1));
+        Assert.True(IsKnown(entries[0]));
+        time.Advance(TimeSpan.FromMinutes(1));
+        Add(entries[3]);
+        Assert.Equal([true, false, false, true], entries.Select(IsKnown));
     }
 
     [Fact]

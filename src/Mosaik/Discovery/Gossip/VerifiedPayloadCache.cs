@@ -8,7 +8,7 @@ namespace Mosaik.Discovery.Gossip;
 /// </summary>
 /// <remarks>
 /// The cache has a young and an old generation. New and recently used payloads go into the young generation. When the young generation is
-/// full, it replaces the old generation. Thread-safe.
+/// full or has reached <see cref="MaxGenerationAge"/>, it replaces the old generation. Thread-safe.
 /// </remarks>
 internal sealed class VerifiedPayloadCache
 {
@@ -16,10 +16,20 @@ internal sealed class VerifiedPayloadCache
 
     public const int MaxBytesPerGeneration = 4 * 1024 * 1024;
 
+    /// <summary>The copies of a payload arrive within seconds. The time is real in a simulation too, because a miss only repeats a hash.</summary>
+    public static readonly TimeSpan MaxGenerationAge = TimeSpan.FromMinutes(1);
+
     private readonly Lock _lock = new();
+    private readonly TimeProvider _time;
     private Dictionary<MessageId, ReadOnlyMemory<byte>> _youngGeneration = [];
     private Dictionary<MessageId, ReadOnlyMemory<byte>> _oldGeneration = [];
-    private long _youngBytes;
+    private long _youngBytes, _youngStartedAt;
+
+    public VerifiedPayloadCache(TimeProvider? time = null)
+    {
+        _time = time ?? TimeProvider.System;
+        _youngStartedAt = _time.GetTimestamp();
+    }
 
     public static VerifiedPayloadCache Shared { get; } = new();
 
@@ -58,10 +68,11 @@ internal sealed class VerifiedPayloadCache
         if (!_youngGeneration.TryAdd(id, payload))
             return;
         _youngBytes += payload.Length;
-        if (_youngGeneration.Count < MaxCountPerGeneration && _youngBytes < MaxBytesPerGeneration)
+        if (_youngGeneration.Count < MaxCountPerGeneration && _youngBytes < MaxBytesPerGeneration && _time.GetElapsedTime(_youngStartedAt) < MaxGenerationAge)
             return;
         _oldGeneration = _youngGeneration;
         _youngGeneration = [];
         _youngBytes = 0;
+        _youngStartedAt = _time.GetTimestamp();
     }
 }

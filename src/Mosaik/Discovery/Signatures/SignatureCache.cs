@@ -6,22 +6,28 @@ namespace Mosaik.Discovery.Signatures;
 /// <summary>An LRU cache of successfully verified (key, digest, signature) triples. Failures are not cached.</summary>
 /// <remarks>
 /// Verification results do not depend on the node, so all nodes in a process share one cache. The cache also holds weak references to the
-/// verified peer entries, so that those nodes can share the immutable entry objects. Thread-safe.
+/// verified peer entries, so that those nodes can share the immutable entry objects. Peers sign a new entry several times per minute,
+/// so adding a triple also evicts those that have not been used for <see cref="MaxIdleTime"/>. Thread-safe.
 /// </remarks>
 internal sealed class SignatureCache
 {
     public const int DefaultCapacity = 16_384;
 
+    /// <summary>The time is real in a simulation too, because a miss only repeats a verification.</summary>
+    public static readonly TimeSpan MaxIdleTime = TimeSpan.FromMinutes(2);
+
     private readonly Lock _lock = new();
     private readonly int _capacity;
+    private readonly TimeProvider _time;
     private readonly Dictionary<Triple, LinkedListNode<Item>> _byTriple = [];
     private readonly Dictionary<Signature, LinkedListNode<Item>> _bySignature = []; // only items with a shared entry
     private readonly LinkedList<Item> _lruList = new();
 
-    public SignatureCache(int capacity = DefaultCapacity)
+    public SignatureCache(int capacity = DefaultCapacity, TimeProvider? time = null)
     {
         ArgumentOutOfRangeException.ThrowIfLessThan(capacity, 1);
         _capacity = capacity;
+        _time = time ?? TimeProvider.System;
     }
 
     public static SignatureCache Shared { get; } = new();
@@ -45,9 +51,10 @@ internal sealed class SignatureCache
         {
             if (_byTriple.ContainsKey(triple))
                 return;
-            if (_byTriple.Count == _capacity)
-                Evict(_lruList.Last!); // not empty: the capacity is at least 1
-            _byTriple[triple] = _lruList.AddFirst(new Item(triple));
+            var now = _time.GetTimestamp();
+            while (_lruList.Last is { } oldest && (_byTriple.Count == _capacity || _time.GetElapsedTime(oldest.Value.UsedAt, now) >= MaxIdleTime))
+                Evict(oldest);
+            _byTriple[triple] = _lruList.AddFirst(new Item(triple) { UsedAt = now });
         }
     }
 
@@ -86,6 +93,7 @@ internal sealed class SignatureCache
 
     private void Touch(LinkedListNode<Item> node)
     {
+        node.Value.UsedAt = _time.GetTimestamp();
         _lruList.Remove(node);
         _lruList.AddFirst(node);
     }
@@ -102,6 +110,8 @@ internal sealed class SignatureCache
     private sealed class Item(Triple triple)
     {
         public Triple Triple { get; } = triple;
+
+        public long UsedAt { get; set; }
 
         public WeakReference<SignedPeerEntry>? Entry { get; set; }
     }

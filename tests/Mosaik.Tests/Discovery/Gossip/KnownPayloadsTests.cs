@@ -1,3 +1,4 @@
+using Microsoft.Extensions.Time.Testing;
 using Mosaik.Discovery.Gossip;
 using Mosaik.Discovery.Gossip.Protocol;
 
@@ -38,6 +39,20 @@ public sealed class KnownPayloadsTests
 
         var second = BitConverter.GetBytes(1);
         Assert.False(known.TryGet(MessageId.FromContent(second), second, out _));
+    }
+
+    [Fact]
+    public void A_trickle_of_payloads_keeps_only_the_last_two_minutes()
+    {
+        var time = new FakeTimeProvider();
+        var known = new VerifiedPayloadCache(time);
+        for (var i = 0; i < 1000; i++)
+        {
+            time.Advance(TimeSpan.FromSeconds(5));
+            var content = BitConverter.GetBytes(i);
+            known.Add(MessageId.FromContent(content), content);
+            Assert.InRange(known.Count, Math.Min(i + 1, 12), 24);
+        }
     }
 
     [Fact]
