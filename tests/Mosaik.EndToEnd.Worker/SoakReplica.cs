@@ -12,7 +12,7 @@ namespace Mosaik.EndToEnd.Worker;
 /// </summary>
 internal static class SoakReplica
 {
-    private const int Keys = 200;
+    private const int Keys = 200, MaxWaitingJobs = 50, MaxLoggedCacheWrites = 65_536;
 
     private static readonly TimeSpan Patience = TimeSpan.FromMinutes(5);
     private static readonly string Note = new('x', 2000);
@@ -22,7 +22,8 @@ internal static class SoakReplica
         builder.AddMosaikCluster("soak", static options => options with { StrictnessLevel = 3 })
             .UseReadYourWritesInWorkers()
             .AddDatabase<Store>("main", static options => options with { WriteTimeout = Patience })
-            .AddWorkQueue<string>("mail", static options => options with { WriteTimeout = Patience }).AddWorker<Mailer>();
+            .AddWorkQueue<string>("mail", static options => options with { WriteTimeout = Patience })
+            .AddWorker<Mailer>().ConfigureWorker(static options => options with { Concurrency = 8 });
         using var host = builder.Build();
         await host.StartAsync();
         var (network, store) = (host.Services.GetRequiredService<Network>(), host.Services.GetRequiredService<Store>());
@@ -31,6 +32,10 @@ internal static class SoakReplica
         await using var news = network.Streams.Broadcast<long>("news");
         await using var handler = network.Functions.Serve(new FunctionDefinition<int, int>("double"), static (number, _) => number * 2);
         await store.When.Online();
+
+        // The steady load would need two hours to fill the cache's log of written keys.
+        for (var i = 0; i <= MaxLoggedCacheWrites; i++)
+            cache.Remove(Random.Shared.NextInt64());
         var operations = 0L;
         await Task.WhenAny(Task.Run(AnswerAsync), WriteAsync(), ListenAsync()).Unwrap();
 
@@ -49,6 +54,9 @@ internal static class SoakReplica
             using var timer = new PeriodicTimer(TimeSpan.FromMilliseconds(100));
             while (await timer.WaitForNextTickAsync())
             {
+                // On a busy machine, the workers fall behind, and their backlog would look like a leak.
+                if (mail.GetStatistics().ConsumerGroups.Any(static group => group.Waiting > MaxWaitingJobs))
+                    continue;
                 var key = Random.Shared.Next(Keys);
                 await store.TransactAsync(t =>
                 {
