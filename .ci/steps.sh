@@ -40,7 +40,7 @@ long_step mutants            background  code    clone,mutant-build       eng/mu
 long_step soak               background  code    clone,checked-build      eng/soak
 long_step soak-processes     soak        code    clone,release            eng/scenarios/soak
 long_step fleet              background  code    clone,checked-build      eng/fleet
-long_step large-cases        background  code    clone,analyzers          large_cases
+long_step large-cases        mixed       code    clone,analyzers          large_cases
 long_step native             build       code    clone,restore            'nice eng/platforms/native-aot'
 long_step packages           build       tree    clone,release            'nice eng/scenarios/install-packages'
 long_step site               build       tree    clone,release            'nice eng/docs/site'
