@@ -8,8 +8,9 @@ namespace Mosaik.Quic.Streams;
 /// </summary>
 /// <remarks>
 /// ArrayPool.Shared retains only a few dozen arrays per size, so with a hundred busy streams it would allocate for every packet. This pool
-/// retains up to <see cref="MaxRetainedBytes"/> and leaves the rest to the GC. Tests use <see cref="RentedCount"/> to detect leaks and
-/// double returns.
+/// retains up to <see cref="MaxRetainedBytes"/> and leaves the rest to the GC. It also releases the arrays that were not needed during
+/// <see cref="RentsPerTrim"/> rents, or else its size would follow the largest burst so far. Tests use <see cref="RentedCount"/> to detect
+/// leaks and double returns.
 /// </remarks>
 internal sealed class BlockPool
 {
@@ -19,8 +20,11 @@ internal sealed class BlockPool
 
     public const int MaxRetainedBytes = 16 * 1024 * 1024;
 
+    public const int RentsPerTrim = 32 * 1024;
+
     private readonly Stack<byte[]>[] _freeBlocks = [.. Enumerable.Range(0, GetBucketIndex(MaxBlockSize) + 1).Select(static _ => new Stack<byte[]>())];
-    private int _retainedBytes;
+    private readonly int[] _unusedCounts = new int[GetBucketIndex(MaxBlockSize) + 1]; // the smallest size of each stack since the last trim
+    private int _retainedBytes, _rentsSinceTrim;
 
     /// <summary>Arrays that were rented and not returned.</summary>
     public int RentedCount { get; private set; }
@@ -33,10 +37,13 @@ internal sealed class BlockPool
     {
         ArgumentOutOfRangeException.ThrowIfGreaterThan(length, MaxBlockSize);
         RentedCount++;
+        if (++_rentsSinceTrim == RentsPerTrim)
+            Trim();
         var index = GetBucketIndex(length);
         if (!_freeBlocks[index].TryPop(out var block))
             return GC.AllocateUninitializedArray<byte>(MinBlockSize << index);
         _retainedBytes -= block.Length;
+        _unusedCounts[index] = Math.Min(_unusedCounts[index], _freeBlocks[index].Count);
         return block;
     }
 
@@ -50,6 +57,17 @@ internal sealed class BlockPool
             return;
         _retainedBytes += block.Length;
         _freeBlocks[GetBucketIndex(block.Length)].Push(block);
+    }
+
+    private void Trim()
+    {
+        _rentsSinceTrim = 0;
+        for (var index = 0; index < _freeBlocks.Length; index++)
+        {
+            for (var i = 0; i < _unusedCounts[index]; i++)
+                _retainedBytes -= _freeBlocks[index].Pop().Length;
+            _unusedCounts[index] = _freeBlocks[index].Count;
+        }
     }
 
     private static int GetBucketIndex(int length) =>
