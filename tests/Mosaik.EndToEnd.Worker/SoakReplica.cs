@@ -63,7 +63,9 @@ internal static class SoakReplica
                     t.Set(store.Orders, key, new Order(key % 10, Note));
                     t.Enqueue(mail, Note);
                 });
-                cache.Set(Random.Shared.NextInt64(), Note);
+
+                // The cache retains the values of the last seconds for replay, so large values would make the heap follow the machine's speed.
+                cache.Set(Random.Shared.NextInt64(), Note[..100]);
                 await news.SendAsync(Interlocked.Increment(ref operations));
             }
         }
