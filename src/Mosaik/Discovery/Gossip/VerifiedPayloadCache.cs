@@ -16,7 +16,7 @@ internal sealed class VerifiedPayloadCache
 
     public const int MaxBytesPerGeneration = 4 * 1024 * 1024;
 
-    /// <summary>The copies of a payload arrive within seconds. The time is real in a simulation too, because a miss only repeats a hash.</summary>
+    /// <summary>The age at which the young generation becomes the old one. It is real time in a simulation too, because a miss only repeats a hash.</summary>
     public static readonly TimeSpan MaxGenerationAge = TimeSpan.FromMinutes(1);
 
     private readonly Lock _lock = new();
@@ -61,6 +61,13 @@ internal sealed class VerifiedPayloadCache
     {
         lock (_lock)
             AddToYoungGeneration(id, payload);
+    }
+
+    /// <summary>Releases all memory, so that a simulation can measure its heap independently of real time.</summary>
+    public void Clear()
+    {
+        lock (_lock)
+            (_youngGeneration, _oldGeneration, _youngBytes) = ([], [], 0);
     }
 
     private void AddToYoungGeneration(MessageId id, ReadOnlyMemory<byte> payload)

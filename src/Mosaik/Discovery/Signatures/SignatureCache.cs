@@ -13,7 +13,7 @@ internal sealed class SignatureCache
 {
     public const int DefaultCapacity = 16_384;
 
-    /// <summary>The time is real in a simulation too, because a miss only repeats a verification.</summary>
+    /// <summary>The time after which an unused triple is evicted. It is real time in a simulation too, because a miss only repeats a verification.</summary>
     public static readonly TimeSpan MaxIdleTime = TimeSpan.FromMinutes(2);
 
     private readonly Lock _lock = new();
@@ -88,6 +88,18 @@ internal sealed class SignatureCache
                 node.Value.Entry = new WeakReference<SignedPeerEntry>(entry);
                 _bySignature[entry.Signature] = node;
             }
+        }
+    }
+
+    /// <summary>Releases all memory, so that a simulation can measure its heap independently of real time.</summary>
+    public void Clear()
+    {
+        lock (_lock)
+        {
+            while (_lruList.Last is { } oldest)
+                Evict(oldest);
+            _byTriple.TrimExcess();
+            _bySignature.TrimExcess();
         }
     }
 
