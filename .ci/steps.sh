@@ -176,7 +176,8 @@ kubernetes() {
 
 # The cases of unit tests that need minutes: a week of backups, and a member that joins a million entries.
 large_cases() {
-    MOSAIK_NEWCOMER_ENTRIES=1000000 dotnet artifacts/bin/Mosaik.Tests/release/Mosaik.Tests.dll -noLogo -noColor -explicit on \
+    # The week of backups is a single test on one thread, which gets a small share of the cores beside the clusters of other steps.
+    MOSAIK_HANG_SECONDS=7200 MOSAIK_NEWCOMER_ENTRIES=1000000 dotnet artifacts/bin/Mosaik.Tests/release/Mosaik.Tests.dll -noLogo -noColor -explicit on \
         -class '*.BackupCostTests' -class '*.NewcomerUdpTests'
 }
 
