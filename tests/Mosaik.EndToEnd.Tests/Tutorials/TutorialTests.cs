@@ -79,9 +79,20 @@ public sealed class TutorialTests
             Assert.Equal((HttpStatusCode.OK, "2"), await SendAsync(HttpMethod.Get, $"{url}/stock/apple")); // the other table has not changed
         });
 
-        var program = (await File.ReadAllTextAsync(Repository.PathOf("README.md"))).Split("## A web service")[1].Split("```csharp")[1].Split("```")[0];
+        var section = (await File.ReadAllTextAsync(Repository.PathOf("README.md"))).Split("## A web service")[1];
+        var fix = section.Split("With `")[1].Split('`')[0];
+        await File.WriteAllTextAsync(database, (await File.ReadAllTextAsync(database)).Replace("string Product", fix, StringComparison.Ordinal));
+        await RunAsync("Healthy", async url => Assert.Equal((HttpStatusCode.OK, "1"), await SendAsync(HttpMethod.Post, $"{url}/orders/apple")));
+
+        var program = section.Split("```csharp")[1].Split("```")[0];
         await File.WriteAllTextAsync(Repository.PathOf(Service, "Program.cs"), program);
         await reader.RunToEndAsync($"dotnet build {Service} -warnaserror");
+        Directory.Delete(Repository.PathOf(Service, ".mosaik"), recursive: true);
+        await RunAsync("Healthy", async url =>
+        {
+            Assert.Equal(HttpStatusCode.OK, (await SendAsync(HttpMethod.Post, $"{url}/restock/apple")).Status);
+            await BusyMachine.UntilAsync(async () => (await SendAsync(HttpMethod.Get, $"{url}/stock/apple")).Text == "100", "the job has run");
+        });
 
         async Task RunAsync(string readiness, Func<string, Task> use)
         {
