@@ -149,3 +149,10 @@ finish() {
     echo "$passed passed, $failed failed, $skipped skipped"
     exit $((failed > 0))
 }
+
+# restart_on_own_loopback SCRIPT ARGUMENT...: restarts the script in a new network namespace, if the system allows one. On the host's loopback,
+# a socket test may get the port of a process that has ended, and receive the datagrams that its peers still send.
+restart_on_own_loopback() {
+    [ -z "${MOSAIK_ALONE-}" ] && unshare --net ip link set lo up 2>/dev/null || return 0
+    MOSAIK_ALONE=1 exec unshare --net bash -c 'ip link set lo up && exec "$@"' - "$@" {lock}>&-
+}
