@@ -115,9 +115,8 @@ all_sell() {
 
 # Three replicas roll to this version and back. Each must progress in every mix, and the acknowledged ids must have no gap or duplicate.
 contend() {
-    local current=$new/Mosaik.EndToEnd.Member/release former=$dir/shop/program program i
+    local current=$new/Mosaik.EndToEnd.Member/release former=$old/Mosaik.EndToEnd.Member/release program i
     rm -rf "$dir/shop" && mkdir "$dir/shop" && touch "$dir"/{1,2,3}.out
-    cp -rL "$current" "$former" && cp "$old"/Mosaik/release/Mosaik*.dll "$former" || return 1
     for i in 1 2 3; do start_contender $i "$former" || return 1; done
     for program in "$current" "$former"; do
         for i in 1 2 3; do all_sell && stop_contender $i && start_contender $i "$program" || return 1; done
