@@ -42,7 +42,7 @@ long_step soak-processes     soak        code    clone,release            eng/sc
 long_step fleet              background  code    clone,checked-build      eng/fleet
 long_step large-cases        mixed       code    clone,analyzers          large_cases
 long_step native             build       code    clone,restore            'nice eng/platforms/native-aot'
-long_step packages           build       tree    clone,release            'nice eng/scenarios/install-packages'
+long_step packages           build       tree    clone,release            eng/scenarios/install-packages
 long_step site               build       tree    clone,release            'nice eng/docs/site'
 long_step slowest-tests      clusters    code    clone,checked-build,release  'slow_tests --filter-method'
 long_step store-drills       clusters    code    clone,release            eng/scenarios/backup-stores
