@@ -19,7 +19,7 @@ internal static class RegressionSeeds
         ("application/database", [0xb]),
         ("database", [0xe1a, 0x1dc8]),
         ("database/nodes", [0xc2, 0x290, 0x370]),
-        ("collections", [0x85a9330]),
+        ("collections", [0xc4, 0x85a9330]),
         ("collections/disks", [0xe]),
         ("collections/splits", [0x4aa21, 0x2dc7e64, 0x7a636, 0x7b47f]),
     ];

@@ -127,7 +127,9 @@ internal sealed class CollectionLedger(CollectionsWorld world)
         ulong[] gaps = [.. Gaps(writes, from, to)];
         foreach (var gap in gaps)
         {
-            foreach (var candidate in open)
+            // A write that began after a later revision was acknowledged cannot fill this gap, and may be needed to explain its own revision.
+            var latestStart = _writes.Where(w => w.Revision > gap).Select(static w => w.EndedAt).DefaultIfEmpty(long.MaxValue).Min();
+            foreach (var candidate in open.Where(w => w.BeganAt < latestStart))
             {
                 candidate.Revision = gap;
                 if (Replay(before, [.. writes.Append(candidate).OrderBy(static w => w.Revision)]).IsEqual(after))
