@@ -35,7 +35,7 @@ step      released-tests     mixed       code    clone,release,released-builds  
 step      workloads          mixed       code    clone,analyzers,released-builds  'eng/compat workloads'
 long_step mutant-build       build       code    clone,analyzers          'rm -rf "$MOSAIK_PLANTED" && nice eng/mutation/build "$MOSAIK_PLANTED"'
 long_step all-workloads      mixed       code    clone,analyzers,released-builds  'eng/compat workloads --all'
-long_step workload-noise     background  code    clone,released-builds    'eng/compat workloads --all --candidate 61998491 61998491'
+long_step workload-noise     mixed       code    clone,released-builds    'eng/compat workloads --all --candidate 61998491 61998491'
 long_step mutants            background  code    clone,mutant-build       eng/mutation/run
 long_step soak               background  code    clone,checked-build      eng/soak
 long_step soak-processes     soak        code    clone,release            eng/scenarios/soak
