@@ -2,6 +2,9 @@
 # chooses the tests that use only the public API. Those in corrected-results.txt are left out, because the release's expectation was wrong.
 # MOSAIK_PRECOMPILED may name a directory with ReadyToRun builds of today's libraries, with which the tests' processes start sooner.
 
+# describe_failures LOG: the output of a test assembly without its progress lines and the runtime's stack frames, so that the cause comes first.
+describe_failures() { grep -avE '^  (Discovering|Discovered|Starting): |^ *at (System|Xunit)\.|--- End of' "$1"; }
+
 # run_tests COMMIT [fast]: with "fast", it leaves out the tests that the release or this version marks as slow.
 run_tests() {
     local tree=$releases/$1 copy=$dir/$1 library project folder code good bad libraries=() all stale
@@ -34,7 +37,7 @@ run_tests() {
         read -r good bad < <(count_tests "$dir/tests.log" || echo 0 1)
         [ "$bad" -gt 0 ] || { [ $code -eq 0 ] && [ "$good" -gt 0 ]; } || bad=1
         passed=$((passed + good)) failed=$((failed + bad))
-        [ "$bad" -eq 0 ] && echo "ok    $1 $project: $good tests" || { echo "FAIL  $1 $project" && grep -av '^ *at \|--- End of' "$dir/tests.log"; }
+        [ "$bad" -eq 0 ] && echo "ok    $1 $project: $good tests" || { echo "FAIL  $1 $project" && describe_failures "$dir/tests.log"; }
         list_skips "$dir/tests.log"
     done
     sed 's/^-//' "$dir/known" | sort | comm -13 - "$dir/corrected" | sed 's/^/corrected-results.txt names no public test: /' >"$dir/list.err"
