@@ -55,6 +55,12 @@ internal static class RestoreRolloutScenarios
         var mayStall = cluster.Exists(static pod => pod.Backup?.Source is null && !pod.Node.Groups.Context.Options.SharesRestoreSource)
             || cluster.Where(static pod => pod.Backup?.Source is not null).MinBy(static pod => pod.Node.Local.Id)?.Node.Groups.Context.RestoreSource is null;
         world.Require(world.Restorers.Count <= 1, OneHistory, $"{world.Restorers.Count} pods have restored");
+
+        // A pod of an earlier release yields only to a smaller id, so no other pod may overtake it, even if that pod wins the race.
+        // In a cluster of five, the restore can start before the pod with the smallest id has connected.
+        var first = cluster.MinBy(static pod => pod.Node.Local.Id)!; // not empty
+        if (cluster.Count == 3 && first.Backup?.Source is not null && !first.Node.Groups.Context.Options.SharesRestoreSource)
+            world.Require(world.Restorers.TrueForAll(name => name == first.Node.Local.Name), OneHistory, "a pod has overtaken an earlier release");
         world.Require(mayStall || cluster.TrueForAll(static pod => pod.IsReady), OneIsEnough, "the pods are not ready");
     }
 
