@@ -120,6 +120,8 @@ internal sealed record IndexMember(IndexType Type, params IndexStep[] Path)
         time = default;
         if (text.Length is < DateLength or > MaxLength || text.ContainsAnyExcept(TimestampCharacters))
             return false;
+        if (text[DateLength..].StartsWith("T24"u8))
+            return false; // only .NET 11 reads this as the next midnight, and replicas on all runtimes must compute the same key
         var end = text.Length == DateLength ? "T00:00Z\""u8 : text[DateLength..].ContainsAny("Z+-"u8) ? "\""u8 : "Z\""u8;
         Span<byte> json = stackalloc byte[1 + text.Length + end.Length];
         json[0] = (byte)'"';
