@@ -67,6 +67,23 @@ public sealed class ReachTests : IDisposable
     }
 
     [Fact]
+    public void A_node_waits_for_another_that_has_mistaken_its_listing_for_a_stale_one()
+    {
+        var directory = new RendezvousDirectory(Location);
+        var path = Path.Combine(Location, "new.node");
+        Exception? failure = null;
+        var publisher = new Thread(() => failure = Record.Exception(() => directory.Publish(path).Dispose()));
+        using (directory.Publish(path))
+        {
+            publisher.Start();
+            Assert.True(SpinWait.SpinUntil(() => (publisher.ThreadState & (ThreadState.WaitSleepJoin | ThreadState.Stopped)) != 0, BusyMachine.Timeout));
+        }
+
+        publisher.Join();
+        Assert.Null(failure);
+    }
+
+    [Fact]
     public async Task Another_name_key_or_user_has_another_topic_and_another_user_is_rejected_at_the_port()
     {
         var otherLocation = Path.Combine(_home.FullName, "bob");

@@ -19,7 +19,7 @@ namespace Mosaik.Discovery.Driver;
 /// </remarks>
 internal sealed class RendezvousDirectory
 {
-    private const int KeyBytes = 32, TopicBytes = 16, MaxListings = 4096, MaxLockAttempts = 16;
+    private const int KeyBytes = 32, TopicBytes = 16, MaxListings = 4096, MaxLockAttempts = 24;
     private const string Extension = ".node";
     private const UnixFileMode OwnerOnly = UnixFileMode.UserRead | UnixFileMode.UserWrite | UnixFileMode.UserExecute;
 
@@ -59,13 +59,17 @@ internal sealed class RendezvousDirectory
         if (ReadOrCreateKey() != UserKey)
             throw new IOException("The user key was deleted or replaced after this node started, so the node must be restarted");
 
-        // Another node can mistake the new file for a stale one in the instant before it is locked.
+        // Another node can mistake the new file for a stale one in the instant before it is locked. That node then holds the lock until it
+        // has deleted the file, which takes long if its thread is preempted. The pauses add up to about 4 s.
         for (var attempt = 0; attempt < MaxLockAttempts; attempt++)
         {
             var handle = SystemFiles.Operations.TryLock(path);
             if (handle is not null && File.Exists(path))
                 return handle;
             handle?.Dispose();
+#pragma warning disable RS0030 // waits for another process; simulated nodes use no directory
+            Thread.Sleep(attempt * attempt);
+#pragma warning restore RS0030
         }
 
         throw new IOException($"Another process has locked '{path}'");
