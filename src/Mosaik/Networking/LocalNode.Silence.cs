@@ -72,7 +72,10 @@ public sealed partial class LocalNode
             {
                 if (_silentPeers.ContainsKey(peer) || _silentPeers.Count >= MaxSilentPeers)
                     return;
-                var outage = new Outage(_probeBudget, addresses, _connections.GetPath(peer) ?? _addressBook.GetLastPath(peer, Now), Now);
+                var outage = new Outage(_probeBudget, addresses, _connections.GetPath(peer) ?? _addressBook.GetLastPath(peer, Now), Now)
+                {
+                    Rtt = _connections.GetRtt(peer) ?? _addressBook.GetLastRtt(peer),
+                };
                 outage.OnDial(addresses, probePeriod, Now);
                 var silent = _silentPeers[peer] = new SilentPeer(outage, new Signal(_context.Scheduler, _context.TimeProvider));
                 _tasks.Start(() => ProbeWhileSilentAsync(peer, silent));

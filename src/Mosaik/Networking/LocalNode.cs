@@ -424,6 +424,8 @@ public sealed partial class LocalNode
         UpdateAddresses((book, now) =>
         {
             book.OnDisconnected(connection.RemoteId, remoteAddress, isOutbound, now);
+            if (connection.Rtt is { } rtt)
+                book.RecordRtt(connection.RemoteId, rtt);
             _connections.Remove(connection);
         });
         _context.Peers.OnClosed(connection);

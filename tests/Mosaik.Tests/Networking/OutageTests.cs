@@ -40,6 +40,25 @@ public sealed class OutageTests : IDisposable
         await _cluster.UntilAsync(() => producer.IsOnline, 30, "the new subscription");
     });
 
+    [Theory, Slow, InlineData(480), InlineData(510), InlineData(540)]
+    public void A_slow_link_does_not_wait_for_the_thorough_probes_of_departed_peers(int partitionSeconds) => _cluster.Run(async () =>
+    {
+        _cluster.SetRoundTrip(1.2);
+        List<Network> nodes = [];
+        while (nodes.Count < 14)
+            nodes.Add(await _cluster.StartAsync());
+        var producers = nodes.Skip(1).Select(static node => node.Streams.Produce<int>("numbers")).ToList();
+        nodes[0].Streams.Consume<int>("numbers");
+        await _cluster.UntilAsync(() => producers.TrueForAll(static producer => producer.IsOnline), 200, "the subscriptions");
+        Partition(nodes[0], nodes[1]);
+        foreach (var node in nodes.Skip(2))
+            await _cluster.PowerOffAsync(node);
+        await _cluster.DelayAsync(partitionSeconds);
+        Assert.True(!producers[0].IsOnline && nodes[0].Local.IsSilent(nodes[1].Local.Id));
+        _cluster.Wire.Links.Heal();
+        await _cluster.UntilAsync(() => producers[0].IsOnline, 20, "the new subscription"); // thirteen peers share one quick probe per 0.9 s
+    });
+
     [Fact]
     public void The_backoff_of_an_application_keeps_its_delay() => _cluster.Run(async () =>
     {

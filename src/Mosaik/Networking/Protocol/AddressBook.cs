@@ -114,6 +114,12 @@ internal sealed class AddressBook
         OnChanged(peer, peerAddresses, now);
     }
 
+    /// <summary>Remembers the round-trip time of a closed connection for as long as the peer has a stored address.</summary>
+    public void RecordRtt(PeerId peer, TimeSpan rtt) => _peers.GetValueOrDefault(peer)?.LastRtt = rtt;
+
+    /// <summary>Returns the round-trip time of the connection that has closed last, or zero.</summary>
+    public TimeSpan GetLastRtt(PeerId peer) => _peers.GetValueOrDefault(peer)?.LastRtt ?? TimeSpan.Zero;
+
     /// <summary>Returns the most recent unexpired path to the peer, preferring open connections.</summary>
     public TransportAddress? GetLastPath(PeerId peer, TimeSpan now) => _peers.GetValueOrDefault(peer)?.Items
         .Where(i => (i.Source is OutboundPathSource or (int)AddressSource.Inbound) && i.IsUnexpired(now))
@@ -271,6 +277,8 @@ internal sealed class AddressBook
     private sealed class PeerAddressList
     {
         public List<StoredAddress> Items { get; } = [];
+
+        public TimeSpan LastRtt { get; set; }
 
         /// <summary>The peer's node in the eviction list, or null if the peer cannot be evicted.</summary>
         public LinkedListNode<PeerId>? EvictionNode { get; set; }

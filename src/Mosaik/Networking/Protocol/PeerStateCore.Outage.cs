@@ -17,8 +17,8 @@ internal sealed partial class PeerStateCore
     {
         private const int AddressesPerQuickProbe = 4; // attempts start 250 ms apart
 
-        // A quick probe stops before its first retransmission. A thorough probe also finds a slow path, or another one.
-        private static readonly TimeSpan QuickTimeout = TimeSpan.FromMilliseconds(900), ThoroughTimeout = TimeSpan.FromSeconds(5);
+        // On a fast path, a quick probe stops before its first retransmission. A thorough probe also finds a slower path, or another one.
+        private static readonly TimeSpan MinQuickTimeout = TimeSpan.FromMilliseconds(900), ThoroughTimeout = TimeSpan.FromSeconds(5);
         private static readonly TimeSpan ThoroughInterval = TimeSpan.FromSeconds(10), OldThoroughSpacing = TimeSpan.FromSeconds(15);
         private static readonly TimeSpan HintPeriod = TimeSpan.FromSeconds(1), DialPeriod = TimeSpan.FromSeconds(10), Retention = TimeSpan.FromMinutes(10);
 
@@ -37,6 +37,11 @@ internal sealed partial class PeerStateCore
         private TimeSpan _startedAt = startedAt, _neededUntil = startedAt, _probeAt = startedAt, _thoroughAt = startedAt + (ThoroughInterval / 4), _openUntil;
         private TimeSpan _urgentUntil;
         private bool _isProbeReserved;
+
+        /// <summary>The peer's last round-trip time, or zero if it is unknown. A quick probe lasts long enough for a handshake on that path.</summary>
+        public TimeSpan Rtt { get; init; }
+
+        private TimeSpan QuickTimeout => TimeMath.Min(TimeMath.Max(MinQuickTimeout, 2 * Rtt), ThoroughTimeout);
 
         /// <summary>Records a connection attempt, and returns whether it must wait. An attempt waits only if probes cover its addresses.</summary>
         /// <param name="candidates">The attempt's addresses.</param>
