@@ -2,6 +2,7 @@ using System.Threading.Channels;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Logging;
+using Mosaik.Collections;
 using Mosaik.Functions;
 using Mosaik.Hosting.Driver;
 
@@ -10,6 +11,10 @@ namespace Mosaik.Hosting.Tests;
 /// <summary>A stopping host keeps the services running to which a handler can pass work.</summary>
 public sealed class ServiceDependenciesTests
 {
+    private interface IPublisher;
+
+    private interface IKeyedPublisher;
+
     [Theory]
     [InlineData(typeof(Uses<Batcher>), true), InlineData(typeof(Uses<IEnumerable<Uses<Batcher>>>), true), InlineData(typeof(Uses<ChannelWriter<int>>), true)]
     [InlineData(typeof(Uses<IServiceScopeFactory>), true), InlineData(typeof(Uses<Caller<int, int>>), true), InlineData(typeof(Uses<IEnumerable<IHostedService>>), true)]
@@ -23,7 +28,23 @@ public sealed class ServiceDependenciesTests
         Assert.Equal(canReach, new ServiceDependencies(services, [handler]).CanReach([typeof(Batcher)]));
     }
 
+    [Theory]
+    [InlineData(typeof(Uses<IPublisher>), true), InlineData(typeof(Uses<Uses<IPublisher>>), true), InlineData(typeof(Uses<IKeyedPublisher>), true)]
+    [InlineData(typeof(Uses<Shop>), false), InlineData(typeof(Uses<Publisher>), false)]
+    public void A_factory_of_the_application_can_reach_any_singleton(Type handler, bool canReach)
+    {
+        var services = new ServiceCollection().AddSingleton(Channel.CreateUnbounded<int>().Reader).AddScoped<Uses<IPublisher>>();
+        services.AddScoped<IPublisher>(static _ => new Publisher()).AddKeyedScoped<IKeyedPublisher>("bus", static (_, _) => new Publisher());
+        services.AddMosaik("shop").AddDatabase<Shop>("main");
+
+        Assert.Equal(canReach, new ServiceDependencies(services, [handler]).CanReach([typeof(Batcher)]));
+    }
+
     private sealed record Uses<T>(T Dependency);
+
+    private sealed class Publisher : IPublisher, IKeyedPublisher;
+
+    private sealed class Shop(DatabaseSchema schema) : Database(schema);
 
     private sealed record Handler(Batcher Batcher) : IFunctionHandler<int, int>
     {

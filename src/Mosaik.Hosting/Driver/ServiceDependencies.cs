@@ -43,6 +43,11 @@ internal sealed class ServiceDependencies
     private static bool IsInfrastructure(Type type) => type.Assembly == typeof(Network).Assembly || type.Assembly == typeof(DrainPhase).Assembly
         || (type.Namespace is { } name and not (ChannelsNamespace or "System.Collections.Concurrent") && name.Split('.')[0] is "System" or "Microsoft");
 
+    // A factory receives the service provider. Mosaik's own factories of databases and lock providers resolve only the node.
+    private static bool HasOpaqueFactory(ServiceDescriptor service) =>
+        (service.IsKeyedService ? (Delegate?)service.KeyedImplementationFactory : service.ImplementationFactory) is { } factory
+        && factory.Target?.GetType().Assembly.GetName().Name is not ("Mosaik.Hosting" or "Mosaik.DistributedLock");
+
     // A factory may forward an interface to a registered class, or a reader or writer to its channel.
     private static bool MayProvide(Type registered, Type requested) => requested.IsAssignableFrom(registered)
         || (requested.IsGenericType && requested.GetGenericTypeDefinition() == registered)
@@ -58,7 +63,11 @@ internal sealed class ServiceDependencies
         if (IsInfrastructure(type))
             return;
         foreach (var service in _services.Where(service => MayProvide(service.ServiceType, type) && _registrations.Add(service)))
+        {
             AddParameters(GetClass(service));
+            if (HasOpaqueFactory(service))
+                Add(typeof(IServiceProvider));
+        }
     }
 
     // A caller can run the host's own handler, and IEnumerable<T>, Lazy<T> and Func<T> supply T.
