@@ -47,16 +47,17 @@ public sealed partial class NetworkCollections
     /// collections that the node reads outside any scope.
     /// </summary>
     internal Task RestartAsync(ReadScope scope, CancellationToken cancellationToken) =>
-        AddUnscopedWaitsAsync(scope.RestartAsync(cancellationToken), scope, scope.IsImplicit, cancellationToken);
+        AddUnscopedWaitsAsync(scope.RestartAsync(cancellationToken), scope, scope.IsImplicit, messageRound: null, cancellationToken);
 
-    /// <summary>Extends the restart of a scope to the reads that the scope cannot make wait.</summary>
-    internal Task AddUnscopedWaitsAsync(Task restart, ReadScope scope, bool mayReadUnscoped, CancellationToken cancellationToken)
+    /// <summary>Extends the restart of a scope to the reads that the scope cannot make wait. Only a broadcast passes <paramref name="messageRound"/>.</summary>
+    internal Task AddUnscopedWaitsAsync(Task restart, ReadScope scope, bool mayReadUnscoped, long? messageRound, CancellationToken cancellationToken)
     {
         var cannotBlock = _context.Scheduler != TaskScheduler.Default; // a simulation runs the node on the reader's thread
         if (!mayReadUnscoped && !cannotBlock)
             return restart;
-        var barriers = Services.GetInstances<CollectionInstance>().Select(static instance => instance.ReadBarrier);
-        var wait = scope.WaitAsync([.. barriers.Where(barrier => cannotBlock || barrier.RestartUnscopedReads())], cancellationToken);
+        var barriers = Services.GetInstances<CollectionInstance>().Select(static instance => instance.ReadBarrier)
+            .Where(barrier => cannotBlock || barrier.RestartUnscopedReads(isForMessage: messageRound is not null)).ToArray();
+        var wait = messageRound is { } round ? ReadScope.WaitForMessageAsync(barriers, round, cancellationToken) : scope.WaitAsync(barriers, cancellationToken);
         return restart.IsCompleted ? wait : Task.WhenAll(restart, wait);
     }
 }

@@ -51,12 +51,15 @@ public sealed record BroadcastOptions
     public DatumFormat? Format { get; init; }
 
     /// <summary>
+    /// Whether this handle's listener opts out of read-your-writes. Its messages then never wait for a leader, and its reads may miss the
+    /// writes that preceded a message. The default is false. The option has no effect on a node without read-your-writes.
+    /// </summary>
+    public bool AllowsStaleReads { get; init; }
+
+    /// <summary>
     /// Whether topic routing is enabled: the node announces its topic subscriptions, and can publish a message to a topic's subscribers.
     /// </summary>
     internal bool HasTopics { get; init; }
-
-    /// <summary>Whether the listener is exempt from read-your-writes, because it belongs to Mosaik and reads no collection.</summary>
-    internal bool AllowsStaleReads { get; init; }
 
     /// <summary>
     /// Validates the options. Throws a <see cref="MosaikConfigurationException"/> that names the option if a value is

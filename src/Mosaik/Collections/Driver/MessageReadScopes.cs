@@ -38,7 +38,7 @@ internal sealed class MessageReadScopes(NetworkCollections collections) : IMessa
             // A scope does not flow out of an operator such as Where, which therefore gets a new one for each message. The loop's body then reads
             // outside any scope, as it does after the request that started the listener has ended.
             var mayReadUnscoped = scope.HasEnded || (scope.IsImplicit && scope != previous);
-            await (isNewBatch ? collections.AddUnscopedWaitsAsync(restart, scope, mayReadUnscoped, cancellationToken) : restart).ConfigureAwait(false);
+            await (isNewBatch ? collections.AddUnscopedWaitsAsync(restart, scope, mayReadUnscoped, _batchRound, cancellationToken) : restart).ConfigureAwait(false);
             return true;
         }
     }

@@ -15,7 +15,7 @@ namespace Mosaik.Collections.Driver;
 /// Callers that arrive during a query (a round) share the next query. They cannot use the query in flight, because its result may predate a
 /// write that was acknowledged before their call. On a long path, rounds overlap, so that a caller does not wait for two round trips.
 /// </remarks>
-internal sealed class ReadBarrier(CollectionInstance instance, GroupsContext context)
+internal sealed partial class ReadBarrier(CollectionInstance instance, GroupsContext context)
 {
     private const int MaxRoundsInFlight = 4;
 
@@ -36,7 +36,7 @@ internal sealed class ReadBarrier(CollectionInstance instance, GroupsContext con
     private TimeSpan _lastRoundTime, _mayOverlapAt;
     private long _appliedRound; // the number of a round whose index this replica has applied
     private volatile Outage? _outage;
-    private long _unscopedStartRound = -1; // the StartRound of the reads outside any scope
+    private long _unscopedStartRound = -1, _unscopedMessageRound = -1; // the rounds of a ReadScope, for the reads outside any scope
     private bool _isReadUnscoped;
     private volatile bool _hasFinishedUnscopedRead;
 
@@ -47,6 +47,11 @@ internal sealed class ReadBarrier(CollectionInstance instance, GroupsContext con
 
     private ObservedValue<GroupStatus> Status => instance.Group.When.Status;
 
+    private TimeSpan ScopeTimeout => TimeMath.Min(TimeMath.Max(MinScopeTimeout, 3 * instance.Group.Options.Consensus.ElectionTimeout), instance.Options.WriteTimeout);
+
+    private Outage? CurrentOutage =>
+        _outage is { } outage && Status.Current is { IsOnline: false } status && status.OnlineTransitionCount == outage.Status.OnlineTransitionCount ? outage : null;
+
     /// <summary>Waits until the local state is current. If the group is online, the timeout is at least the group's query timeout.</summary>
     public async ValueTask WaitAsync(TimeSpan timeout, CancellationToken cancellationToken)
     {
@@ -56,10 +61,7 @@ internal sealed class ReadBarrier(CollectionInstance instance, GroupsContext con
         using var deadline = new Deadline(context.TimeProvider, TimeMath.Max(timeout, queryTimeout), "The read", cancellationToken: cancellationToken);
         try
         {
-            var (index, number) = await JoinNextRound(startedAt).WaitAsync(deadline.Token).ConfigureAwait(false);
-            if (!HasApplied(Status.Current, index))
-                await Status.WaitAsync(status => HasApplied(status, index), deadline.Token).ConfigureAwait(false);
-            RecordApplied(number);
+            await ApplyAsync(JoinNextRound(startedAt), deadline.Token).ConfigureAwait(false);
         }
         catch (OperationCanceledException) when (deadline.IsExpired && group.TimeoutsStartAt > startedAt)
         {
@@ -95,12 +97,11 @@ internal sealed class ReadBarrier(CollectionInstance instance, GroupsContext con
     /// <returns>The failure, or null.</returns>
     public async ValueTask<CollectionOfflineException?> TryWaitAsync(CancellationToken cancellationToken)
     {
-        if (_outage is { } outage && Status.Current is { IsOnline: false } status && status.OnlineTransitionCount == outage.Status.OnlineTransitionCount)
+        if (CurrentOutage is { } outage)
             return outage.Error;
-        var timeout = TimeMath.Max(MinScopeTimeout, 3 * instance.Group.Options.Consensus.ElectionTimeout);
         try
         {
-            await WaitAsync(TimeMath.Min(timeout, instance.Options.WriteTimeout), cancellationToken).ConfigureAwait(false);
+            await WaitAsync(ScopeTimeout, cancellationToken).ConfigureAwait(false);
             return null;
         }
         catch (CollectionOfflineException error)
@@ -125,11 +126,11 @@ internal sealed class ReadBarrier(CollectionInstance instance, GroupsContext con
     /// Requires the reads outside any scope to see the writes so far. Returns whether there have been such reads, in which case the caller
     /// must await a round for them. Otherwise, the first such read waits itself.
     /// </summary>
-    public bool RestartUnscopedReads()
+    public bool RestartUnscopedReads(bool isForMessage)
     {
         lock (_lock)
         {
-            _unscopedStartRound = LastStartedRound;
+            (isForMessage ? ref _unscopedMessageRound : ref _unscopedStartRound) = LastStartedRound;
             return _isReadUnscoped;
         }
     }
@@ -139,16 +140,26 @@ internal sealed class ReadBarrier(CollectionInstance instance, GroupsContext con
     {
         if (_hasFinishedUnscopedRead)
             return;
-        long startRound;
+        long startRound, messageRound;
         lock (_lock)
-            (_isReadUnscoped, startRound) = (true, _unscopedStartRound);
+            (_isReadUnscoped, startRound, messageRound) = (true, _unscopedStartRound, _unscopedMessageRound);
         if (MustWait(startRound))
             Wait(throwsOnFailure: false);
+        else
+            WaitForMessage(messageRound);
         _hasFinishedUnscopedRead = true;
     }
 
     // The index alone is not enough: under Safety.Available, an offline member may have a divergent log with the same indexes.
     private static bool HasApplied(GroupStatus status, LogIndex index) => status.IsOnline && status.Committed.Index >= index;
+
+    private async ValueTask ApplyAsync(Completion<(LogIndex Index, long Number)> round, CancellationToken cancellationToken)
+    {
+        var (index, number) = await round.WaitAsync(cancellationToken).ConfigureAwait(false);
+        if (!HasApplied(Status.Current, index))
+            await Status.WaitAsync(status => HasApplied(status, index), cancellationToken).ConfigureAwait(false);
+        RecordApplied(number);
+    }
 
     private void RecordApplied(long round)
     {
@@ -156,7 +167,7 @@ internal sealed class ReadBarrier(CollectionInstance instance, GroupsContext con
             return;
         lock (_lock)
             Volatile.Write(ref _appliedRound, Math.Max(_appliedRound, round));
-        _outage = null;
+        (_outage, _overdueRound) = (null, null);
     }
 
     private Completion<(LogIndex Index, long Number)> JoinNextRound(TimeSpan now)

@@ -18,7 +18,8 @@ internal sealed class ReadScope : IDisposable
 
     private volatile ReadProfile? _profile; // null while stale reads are allowed
     private long _startRound;
-    private long _messageRound = -1; // like _startRound, but a failed wait for it never fails a read
+    private long _helperRound = -1; // like _startRound, but a failed wait for it never fails a read
+    private long _messageRound = -1; // like _helperRound, but its wait ends early in an outage
     private int _userCount = 1;
     private volatile bool _toleratesOutages;
     private bool _isListener; // a broadcast began this scope, so a helper must not make its reads throw
@@ -39,7 +40,7 @@ internal sealed class ReadScope : IDisposable
 
     public bool HasEnded => Volatile.Read(ref _userCount) == 0;
 
-    private long DueRound => Math.Max(StartRound, Volatile.Read(ref _messageRound));
+    private long DueRound => Math.Max(StartRound, Volatile.Read(ref _helperRound));
 
     /// <summary>Starts a scope for the rest of the calling async method. The scope takes effect with <see cref="PrepareAsync"/>.</summary>
     /// <param name="startRound">An earlier value of <see cref="ReadBarrier.LastStartedRound"/> to which the scope is backdated, or null.</param>
@@ -75,19 +76,30 @@ internal sealed class ReadScope : IDisposable
             return;
         }
 
-        var mustWait = barrier.MustWait(scope.DueRound);
+        var (dueRound, messageRound) = (scope.DueRound, Volatile.Read(ref scope._messageRound));
+        var mustWait = barrier.MustWait(Math.Max(dueRound, messageRound));
         profile.RecordRead(barrier, mustWait); // before blocking, so that the next request already waits without a thread
         if (!mustWait)
             return;
-        var isOnlyForMessage = !barrier.MustWait(scope.StartRound);
+        var isOnlyForListener = !barrier.MustWait(scope.StartRound);
         try
         {
-            barrier.Wait(throwsOnFailure: !isOnlyForMessage && (!scope.ToleratesOutages || Volatile.Read(ref scope._userCount) > 1));
+            if (barrier.MustWait(dueRound))
+                barrier.Wait(throwsOnFailure: !isOnlyForListener && (!scope.ToleratesOutages || Volatile.Read(ref scope._userCount) > 1));
+            else
+                barrier.WaitForMessage(messageRound);
         }
-        catch (CollectionClosedException) when (isOnlyForMessage)
+        catch (CollectionClosedException) when (isOnlyForListener)
         {
             // The node is stopping, and the listener may still read the last state.
         }
+    }
+
+    /// <summary>Like <see cref="WaitAsync"/>, but for the writes that preceded a message.</summary>
+    public static async Task WaitForMessageAsync(ReadBarrier[] barriers, long round, CancellationToken cancellationToken)
+    {
+        if (barriers is not [])
+            await Task.WhenAll(barriers.Select(barrier => barrier.WaitForMessageAsync(round, cancellationToken))).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
     }
 
     /// <summary>Attributes the following reads to a profile, and waits for the reads that it predicts. Null allows stale reads.</summary>
@@ -104,16 +116,19 @@ internal sealed class ReadScope : IDisposable
     public Task RestartAsync(CancellationToken cancellationToken)
     {
         var round = ReadBarrier.LastStartedRound;
-        var restart = RestartAsync(ref _startRound, round, cancellationToken);
-        return _listener is null ? restart : Task.WhenAll(restart, _listener.RestartForMessageAsync(round, cancellationToken));
+        var restart = WaitAsync(Restart(ref _startRound, round), cancellationToken);
+        return _listener is null ? restart : Task.WhenAll(restart, _listener.WaitAsync(_listener.Restart(ref _listener._helperRound, round), cancellationToken));
     }
 
     /// <summary>Like a restart, but for the writes that preceded a round, and without making any read fail in an outage.</summary>
-    public Task RestartForMessageAsync(long round, CancellationToken cancellationToken) => RestartAsync(ref _messageRound, round, cancellationToken);
+    public Task RestartForMessageAsync(long round, CancellationToken cancellationToken) =>
+        WaitForMessageAsync(Restart(ref _messageRound, round), round, cancellationToken);
 
     /// <summary>Never throws, because a failed wait must not fail work that turns out to read nothing. A read detects the failure itself.</summary>
     public async Task WaitAsync(ReadBarrier[] barriers, CancellationToken cancellationToken)
     {
+        if (barriers is [])
+            return;
         Task waits = Task.WhenAll(barriers.Where(barrier => barrier.MustWait(DueRound)).Select(barrier => barrier.TryWaitAsync(cancellationToken).AsTask()));
         await waits.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
     }
@@ -143,17 +158,18 @@ internal sealed class ReadScope : IDisposable
         return Ambient.Value = scope;
     }
 
-    private Task RestartAsync(ref long start, long round, CancellationToken cancellationToken)
+    /// <summary>Raises one of the scope's rounds, and returns the barriers that the following reads will probably need.</summary>
+    private ReadBarrier[] Restart(ref long start, long round)
     {
         long previous;
         do
             previous = Volatile.Read(ref start);
         while (Interlocked.CompareExchange(ref start, Math.Max(previous, round), previous) != previous);
         if (_profile is not { } profile)
-            return Task.CompletedTask;
+            return [];
         if (Interlocked.CompareExchange(ref _profile, profile.AfterRestart, profile) == profile) // a scope that has just ended must stay ended
             profile.RecordRun();
-        return profile.AfterRestart.Predict() is [_, ..] barriers ? WaitAsync(barriers, cancellationToken) : Task.CompletedTask;
+        return profile.AfterRestart.Predict();
     }
 
     private bool TryAddUser()
