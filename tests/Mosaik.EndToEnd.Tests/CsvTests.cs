@@ -119,6 +119,33 @@ public sealed class CsvTests
         Assert.Contains("different values", Assert.Throws<ToolException>(() => Export<long, Order>(["""{"key":7,"value":{"Id":8}}"""], options)).Message, StringComparison.Ordinal);
     }
 
+    [Theory]
+    [InlineData(',', '.', false, "key,Weight,Distance\n1,-1.125,1.4142135623730951")]
+    [InlineData(';', '.', false, "key;Weight;Distance\n1;-01.125;1.4142135623730951")]
+    [InlineData(';', ',', false, "key;Weight;Distance\n1;-01,125;1,4142135623730951")]
+    [InlineData(',', '.', true, "key,'Weight,'Distance\n1,'-1.125,'1.4142135623730951")]
+    [InlineData(';', ',', true, "key;'Weight;'Distance\n1;'-1,125;'1,4142135623730951")]
+    public void Numbers_stay_numbers_with_a_warning_unless_they_are_protected(char delimiter, char separator, bool isProtected, string expected)
+    {
+        string[] rows = ["""{"key":1,"value":{"Weight":-1.125,"Distance":1.4142135623730951}}"""];
+        var (file, warnings) = Export<int, Parcel>(rows, new() { Delimiter = delimiter, DecimalSeparator = separator, ProtectsNumbers = isProtected });
+        Assert.Equal("\ufeff" + expected, file);
+        Assert.Equal(isProtected ? 0 : 2, warnings.Split('\n').Count(static warning => warning.EndsWith("--protect-numbers", StringComparison.Ordinal)));
+        Assert.Equal(rows, Import<int, Parcel>(file));
+    }
+
+    [Fact]
+    public void An_export_warns_once_per_column_and_only_about_numbers_at_risk()
+    {
+        Assert.Equal(("\ufeffkey,value\n1,19.90\n2,1.2345", ""), Export<int, decimal>(CreateRows("19.90", "1.2345"), new()));
+        Assert.Single(Export<int, decimal>(CreateRows("1.234", "2.345"), new()).Warnings.Split('\n'));
+        Assert.Equal(("key,value\n1,1.234", ""), Export<int, decimal>(CreateRows("1.234"), new() { IsVerbatim = true }));
+        var (file, warnings) = Export<int, decimal>(CreateRows("0.3333333333333333"), new());
+        Assert.Equal(("\ufeffkey,'value\n1,'0.3333333333333333", true), (file, warnings.Contains("written as text", StringComparison.Ordinal)));
+
+        static string[] CreateRows(params string[] values) => [.. values.Select(static (value, i) => $$"""{"key":{{i + 1}},"value":{{value}}}""")];
+    }
+
     [Fact]
     public void Text_that_resembles_a_header_or_a_blank_row_is_imported_from_its_export()
     {
@@ -140,7 +167,7 @@ public sealed class CsvTests
         var (shape, layout) = Describe<(string, int), Order>();
         var records = new CsvExport(new(shape, layout), new() { IsVerbatim = isVerbatim }).Format(rows, CancellationToken.None).ToArray();
         var mark = isVerbatim ? "" : "'";
-        Assert.Equal($"{(isVerbatim ? "" : "\ufeff")}{mark}key.Item1,key.Item2,{mark}Id,{mark}Text,IsPaid,PlacedAt,Tier,{mark}Photo,Tags,{mark}Weight,row.expiresAt", records[0]);
+        Assert.Equal($"{(isVerbatim ? "" : "\ufeff")}{mark}key.Item1,key.Item2,{mark}Id,{mark}Text,IsPaid,PlacedAt,Tier,{mark}Photo,Tags,Weight,row.expiresAt", records[0]);
         Assert.Equal($"\"{mark}000\",0,{mark}9223372036854775807,\"{mark}=1+1\",true,\"1970-01-01T00:00:00Z\",1,\"{mark}\",\"[\"\"=x\"\"]\",0,", records[1]);
         Assert.All(texts[..12].Index(), text => Assert.Contains($",\"{mark}{text.Item}\",true", records[text.Index + 1], StringComparison.Ordinal));
 
@@ -201,6 +228,8 @@ public sealed class CsvTests
     }
 
     private sealed record Link;
+
+    private sealed record Parcel(decimal Weight, double Distance);
 
     private sealed record Customer(string Name, decimal Credit, DateOnly Joined, string? Note, Customer[]? Friends = null);
 

@@ -28,13 +28,31 @@ internal sealed partial class CsvCells
     [GeneratedRegex(@"\.[0-9]{3}\z|\.[0-9]{3,}[eE]|[eE]-3[0-9]{2}", RegexOptions.None, TimeoutMs)]
     private static partial Regex MisreadNumberPattern { get; }
 
-    private static WrittenCell WriteNumber(CsvColumn column, string text, char decimalSeparator)
+    private WrittenCell WriteNumber(CsvColumn column, string text, bool isVerbatim, char decimalSeparator)
     {
         if (!JsonNumberPattern.IsMatch(text))
             return WriteText(text);
         var isNumeric = column.Kind is CellKind.Integer or CellKind.Decimal or CellKind.Float; // any other column is read as JSON, which has no decimal comma
-        var isMisread = text.TrimStart('-', '0', '.').Count(char.IsAsciiDigit) > SpreadsheetDigits || MisreadNumberPattern.IsMatch(text) || (!isNumeric && text.Any(char.IsLetter));
-        return new(isNumeric ? text.Replace('.', decimalSeparator) : text, IsText: false, isMisread);
+        var cell = new WrittenCell(isNumeric ? text.Replace('.', decimalSeparator) : text, IsText: false, NeedsMarker: false);
+        var isLong = text.TrimStart('-', '0', '.').Count(char.IsAsciiDigit) > SpreadsheetDigits;
+        if (isVerbatim || !(isLong || MisreadNumberPattern.IsMatch(text) || (!isNumeric && text.Any(char.IsLetter))))
+            return cell;
+        if (options.ProtectsNumbers)
+            return cell with { NeedsMarker = true };
+
+        // A spreadsheet has no number that could hold these digits, and a rounded id would name another row.
+        if (isLong && column.Kind != CellKind.Float)
+        {
+            if (column.Kind == CellKind.Decimal)
+                Warn(column, "has numbers of more than 15 digits, which are written as text, so that a spreadsheet neither rounds nor adds them; for plain numbers, pass --verbatim");
+            return cell with { NeedsMarker = true };
+        }
+
+        Warn(column, "has numbers that a spreadsheet may round, or read as thousands; to import the file after saving it there, export with --protect-numbers");
+
+        // Outside standard CSV, the import would refuse 1.234 as ambiguous. A leading zero rules out thousands, and keeps the scale of a decimal.
+        var isAmbiguous = isNumeric && (decimalSeparator != '.' || delimiter != ',') && AmbiguousNumberPattern.IsMatch(text.TrimStart('-'));
+        return isAmbiguous ? cell with { Text = cell.Text.Insert(text is ['-', ..] ? 1 : 0, "0") } : cell;
     }
 
     private JsonValue? ReadNumber(string text, bool isInteger, bool isExact)

@@ -131,7 +131,8 @@ internal sealed partial class CsvCells(CsvOptions options, char delimiter, Actio
     {
         (JsonValueKind.Null, _) => new("", IsText: false, NeedsMarker: false),
         (JsonValueKind.True or JsonValueKind.False, _) => new(json.GetRawText(), IsText: false, NeedsMarker: column is { Kind: CellKind.Any, IsIgnored: false }),
-        (JsonValueKind.Number, _) or (JsonValueKind.String, CellKind.Integer or CellKind.Decimal or CellKind.Float) => WriteNumber(column, JsonText.Unquote(json), decimalSeparator),
+        (JsonValueKind.Number, _) or (JsonValueKind.String, CellKind.Integer or CellKind.Decimal or CellKind.Float) =>
+            WriteNumber(column, JsonText.Unquote(json), isVerbatim, decimalSeparator),
         (JsonValueKind.Array, _) when options.WritesArrays && column.HasScalarElements => WriteText(FormatArray(column, json)),
         (not JsonValueKind.String, _) or (_, CellKind.Json) => WriteText(json.GetRawText()),
         (_, CellKind.Any) when IsJson(JsonText.GetString(json)) => WriteText(json.GetRawText()),

@@ -20,6 +20,11 @@ internal sealed record CsvOptions
         Description = "Writes CSV for a program such as PostgreSQL: with its spelling of bytes and durations, and without the marks that protect cells in a spreadsheet.",
     };
 
+    private static readonly Option<bool> ProtectNumbersOption = new("--protect-numbers")
+    {
+        Description = "Writes the CSV numbers that a spreadsheet may round or misread, such as 1.234, as text, which a sum skips. Default: the export warns about them.",
+    };
+
     private static readonly Option<bool> ArraysOption = new("--arrays") { Description = "Writes lists in CSV as PostgreSQL arrays, such as {1,2}. Default: lists are JSON." };
 
     private static readonly Option<string> EncodingOption = new("--encoding")
@@ -49,7 +54,7 @@ internal sealed record CsvOptions
         Description = "Maps a CSV column to a member of another name, such as id=key, or skips the column if MEMBER is empty. Can be repeated.",
     };
 
-    public static Option[] ExportOptions => [CsvOption, DelimiterOption, DecimalOption, VerbatimOption, ArraysOption];
+    public static Option[] ExportOptions => [CsvOption, DelimiterOption, DecimalOption, VerbatimOption, ProtectNumbersOption, ArraysOption];
 
     public static Option[] TableExportOptions => [.. ExportOptions, ColumnOption];
 
@@ -60,6 +65,8 @@ internal sealed record CsvOptions
     public char? DecimalSeparator { get; init; }
 
     public bool IsVerbatim { get; init; }
+
+    public bool ProtectsNumbers { get; init; }
 
     public bool WritesArrays { get; init; }
 
@@ -81,6 +88,8 @@ internal sealed record CsvOptions
         {
             if (!IsGiven(result, CsvOption) && Array.Find(options, option => IsGiven(result, option)) is { } dependent)
                 result.AddError($"{dependent.Name} needs --csv");
+            if (IsGiven(result, VerbatimOption) && IsGiven(result, ProtectNumbersOption))
+                result.AddError("--protect-numbers cannot be combined with --verbatim, which writes no marks");
             if (result.GetResult(ColumnOption)?.Tokens.FirstOrDefault(static token => token.Value.LastIndexOf('=') < 1) is { } mapping)
                 result.AddError($"--column must have the form NAME=MEMBER, or NAME= to skip a column, but is '{mapping.Value}'");
             if (result.GetResult(TimeZoneOption)?.Tokens is [var zone] && !TimeZoneInfo.TryFindSystemTimeZoneById(zone.Value, out _))
@@ -96,6 +105,7 @@ internal sealed record CsvOptions
         Delimiter = parseResult.GetValue(DelimiterOption) switch { null => null, "tab" => '\t', var text => text[0] },
         DecimalSeparator = parseResult.GetValue(DecimalOption) switch { null => null, "comma" => ',', _ => '.' },
         IsVerbatim = parseResult.GetValue(VerbatimOption),
+        ProtectsNumbers = parseResult.GetValue(ProtectNumbersOption),
         WritesArrays = parseResult.GetValue(ArraysOption),
         Encoding = parseResult.GetValue(EncodingOption) is { } encoding ? FindEncoding(encoding) : null,
         IsDayFirst = parseResult.GetValue(DateOrderOption) is { } order ? order == "dmy" : null,

@@ -75,7 +75,7 @@ public sealed class CsvRoundTripTests : IAsyncDisposable
     public async Task Rows_return_from_LibreOffice(string locale, int language, char delimiter, string decimals)
     {
         await FillAsync(1000, tickStep: 1);
-        await _fixture.RunAsync(0, "export", "out.csv", "--csv", "--delimiter", $"{delimiter}", "--decimal", decimals);
+        await _fixture.RunAsync(0, "export", "out.csv", "--csv", "--protect-numbers", "--delimiter", $"{delimiter}", "--decimal", decimals);
         await File.WriteAllTextAsync(
             Path.Combine(Directory.CreateDirectory(_fixture.PathOf("profile/user")).FullName, "registrymodifications.xcu"),
             $"""
