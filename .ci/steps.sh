@@ -32,10 +32,11 @@ step      alerts             mixed       tree    clone,tools              eng/sc
 step      prometheus         mixed       tree    clone,tools,release      eng/scenarios/prometheus
 step      released-programs  mixed       code    clone,release            'eng/compat programs'
 step      released-tests     mixed       code    clone,release,released-builds  'eng/lib/isolate-network eng/compat tests'
+step      released-exports   mixed       code    clone,release,released-builds  'eng/compat exports'
 step      workloads          mixed       code    clone,analyzers,released-builds  'eng/compat workloads'
 long_step mutant-build       build       code    clone,analyzers          'rm -rf "$MOSAIK_PLANTED" && nice eng/mutation/build "$MOSAIK_PLANTED"'
 long_step all-workloads      mixed       code    clone,analyzers,released-builds  'eng/compat workloads --all'
-long_step workload-noise     mixed       code    clone,released-builds    'eng/compat workloads --all --candidate 61998491 61998491'
+long_step workload-noise     mixed       code    clone,released-builds    'eng/compat workloads --all --candidate latest latest'
 long_step mutants            background  code    clone,mutant-build       eng/mutation/run
 long_step soak               background  code    clone,checked-build      eng/soak
 long_step soak-processes     soak        code    clone,release            eng/scenarios/soak
@@ -47,7 +48,7 @@ long_step site               build       tree    clone,release            'nice 
 long_step slowest-tests      clusters    code    clone,checked-build,release  'slow_tests --filter-method'
 long_step store-drills       clusters    code    clone,release            eng/scenarios/backup-stores
 long_step released-slow-tests clusters   code    clone,release,released-builds  'eng/lib/isolate-network eng/compat tests --slow'
-long_step released-older-tests clusters  code    clone,release            'eng/lib/isolate-network eng/compat tests 10689126'
+long_step released-older-tests clusters  code    clone,release            'eng/lib/isolate-network eng/compat tests --older'
 long_step older-releases     clusters    code    clone,release,released-builds  'eng/compat nodes --older'
 long_step twelve-replicas    clusters    code    clone,release,released-builds  'eng/compat fleet'
 long_step contended-rollout  clusters    code    clone,release,released-builds  'eng/compat contention'

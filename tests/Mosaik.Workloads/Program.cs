@@ -10,7 +10,7 @@ try
     return args switch
     {
         ["serve"] => Serve(),
-        ["compare", var seeds, var kind, var list, .. { Length: >= 2 } builds] => Compare(SelectWorkloads(seeds, kind), list, builds),
+        ["compare", var kind, var list, .. { Length: >= 2 } builds] => Compare(kind, list, builds),
         _ => throw new FormatException("Run this program through 'eng/compat workloads'."),
     };
 }
@@ -22,42 +22,51 @@ catch (FormatException error)
 
 static int Serve()
 {
-    while (Console.ReadLine()?.Split('-') is [var seed, var networkSeed])
-        Console.WriteLine(JsonSerializer.Serialize(WorkloadRunner.Run(new Workload(ParseSeed(seed)), ParseSeed(networkSeed))));
+    while (Console.ReadLine()?.Split('-') is [var seed, var networkSeed, var run])
+        Console.WriteLine(JsonSerializer.Serialize(WorkloadRunner.Run(new Workload(ParseSeed(seed), injectsFault: run == "fault"), ParseSeed(networkSeed))));
     return 0;
 }
 
-// Each build is NAME=DIRECTORY, and the first build is the candidate.
-static int Compare(List<Workload> workloads, string list, string[] builds)
+// Each build is NAME=SEEDS=DIRECTORY. The first build is the candidate, which runs the seeds of all others.
+static int Compare(string kind, string list, string[] builds)
 {
-    var parts = builds.Select(static build => build.Split('=', 2)).ToList();
+    var parts = builds.Select(static build => build.Split('=', 3)).ToList();
+    var workloads = SelectWorkloads(string.Join(',', parts.Skip(1).Select(static build => build[1])), kind);
 
     // A library is compared with itself on other network seeds, which shows whether chance can fail a comparison.
-    var libraries = parts.Select((build, i) => new Library(build[0], build[1], i > 0 && build[0] == parts[0][0] ? 1000 : 0)).ToList();
+    var libraries = parts.Select((build, i) => new Library(build[0], build[2], i > 0 && build[0] == parts[0][0] ? 1000 : 0)).ToList();
     var known = KnownRegressions.Parse(libraries[0].Name == Library.Today ? File.ReadLines(list) : []);
     if (known.Keys.FirstOrDefault(static key => !NamesTraffic(key.Split(' '))) is { } unknown)
-        throw new FormatException($"The known regression '{unknown}' must name a traffic of its workload.");
-    var failed = 0;
+        throw new FormatException($"The known regression '{unknown}' must name a traffic of its workload, and for a recovery the traffic with the fault.");
+    var releases = libraries.Zip(parts).Skip(1).Select(static pair => (Library: pair.First, Seeds: ParseSeeds(pair.Second[1]).ToHashSet())).ToList();
+    var (passed, failed) = (0, 0);
     foreach (var workload in workloads)
     {
-        Parallel.ForEach(libraries, library => library.Run(workload.Seed, 0));
-        foreach (var release in libraries.Skip(1))
+        var baselines = releases.Where(release => release.Seeds.Contains(workload.Seed)).Select(static release => release.Library).ToList();
+        Parallel.ForEach(baselines.Append(libraries[0]), library =>
+        {
+            library.Run(workload.Seed, 0);
+            if (workload.Fault is not null)
+                library.Run(workload.Seed, 0, injectsFault: true);
+        });
+        foreach (var release in baselines)
         {
             var comparison = new Comparison(workload, release, libraries[0], known);
             Console.Write(comparison.Run(printsDetails: workloads.Count == 1));
-            failed += comparison.HasFailed ? 1 : 0;
+            (passed, failed) = comparison.HasFailed ? (passed, failed + 1) : (passed + 1, failed);
         }
     }
 
     libraries.ForEach(static library => library.Dispose());
-    Console.WriteLine($"{(workloads.Count * (libraries.Count - 1)) - failed} passed, {failed} failed");
+    Console.WriteLine($"{passed} passed, {failed} failed");
     return Math.Min(failed, 1);
 }
 
 static bool NamesTraffic(string[] columns)
 {
     var workload = new Workload(ParseSeed(columns[1]));
-    return Enumerable.Range(0, workload.Traffic.Count).Any(position => workload.NameOf(position) == columns[2]);
+    return Enumerable.Range(0, workload.Traffic.Count)
+        .Any(position => workload.NameOf(position) == columns[2] && (columns[3] != "recovery" || workload.Fault?.Position == position));
 }
 
 static List<Workload> SelectWorkloads(string seeds, string kind)
@@ -65,10 +74,12 @@ static List<Workload> SelectWorkloads(string seeds, string kind)
     string[] kinds = ["all", .. Enum.GetNames<TrafficKind>().Select(static name => name.ToLowerInvariant())];
     if (!kinds.Contains(kind, StringComparer.Ordinal))
         throw new FormatException($"The kind must be one of: {string.Join(", ", kinds)}.");
-    var workloads = seeds.Split(',').SelectMany(ParseRange).Distinct().Select(static seed => new Workload(seed))
+    var workloads = ParseSeeds(seeds).Select(static seed => new Workload(seed))
         .Where(workload => kind == "all" || workload.Kinds.Contains(Enum.Parse<TrafficKind>(kind, ignoreCase: true))).ToList();
     return workloads.Count > 0 ? workloads : throw new FormatException($"None of the seeds {seeds} has {kind}. Select more seeds.");
 }
+
+static IEnumerable<int> ParseSeeds(string seeds) => seeds.Split(',').SelectMany(ParseRange).Distinct();
 
 static IEnumerable<int> ParseRange(string range)
 {

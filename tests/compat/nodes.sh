@@ -1,11 +1,11 @@
 # The part "nodes" of eng/compat: nodes of released versions run together with those of this one.
 # - Every release: discovery, streams and a map both ways, mixed groups, and an upgrade with a rollback.
-#   107d35a8 has no data directories, and so no upgrade of durable replicas.
+#   The first release has no data directories, and so no upgrade of durable replicas.
 # - The releases with tables also: rolling updates both ways with a table and a queue under load, and their directories and backups.
 # - The part "contention": a rolling update and a rollback while transactions contend for hot rows.
-# - 33af922e also: a rolling update and a rollback while a Rust 0.4 node tries to join (eng/scenarios/rust-rollback).
-# - 7419e619, which has no feature levels: it blocks a level, and is refused after the activation.
-without_rust_4=33af922e without_levels=7419e619 service=Mosaik.EndToEnd.Service
+# - The last release without Rust 0.4 also: a rolling update and a rollback while a Rust 0.4 node tries to join (eng/scenarios/rust-rollback).
+# - The last release without feature levels: it blocks a level, and is refused after the activation.
+service=Mosaik.EndToEnd.Service
 
 # use COMMIT: builds today's service against the library of a release, and today's member too if the release can compile it.
 use() {
@@ -142,15 +142,18 @@ members() {
 
 has_tables() { git merge-base --is-ancestor $without_levels "$released"; }
 
+# run_test NAME DIRECTORY ARGUMENT...: runs the selected end-to-end tests, of which there must be at least one.
+run_test() {
+    dotnet "$2/Mosaik.EndToEnd.Tests.dll" -noLogo -noColor "${@:3}" >"$dir/test.log" 2>&1 \
+        && grep -q 'Total: [1-9]' "$dir/test.log" || { cat "$dir/test.log" && false; }
+    verdict "$1" $?
+    list_skips "$dir/test.log"
+}
+
 # deployed NAME METHOD: runs a test of DeploymentTests, which operates three durable replicas.
 deployed() {
-    local released_cli=()
-    ! has_tables || released_cli=("MOSAIK_RELEASED_CLI=$(cli "$old")")
-    env "${released_cli[@]}" MOSAIK_RELEASED_SERVICE="$old/$service/release/$service.dll" \
-        dotnet "$new/Mosaik.EndToEnd.Tests/release/Mosaik.EndToEnd.Tests.dll" -noLogo -method "*.$2" >"$dir/deployed.log" 2>&1 \
-        && grep -q 'Total: [1-9]' "$dir/deployed.log" || { cat "$dir/deployed.log" && false; }
-    verdict "$1" $?
-    list_skips "$dir/deployed.log"
+    ! has_tables || local -x MOSAIK_RELEASED_CLI=$(cli "$old")
+    MOSAIK_RELEASED_SERVICE=$old/$service/release/$service.dll run_test "$1" "$new/Mosaik.EndToEnd.Tests/release" -method "*.$2"
 }
 
 beside_rust() {

@@ -12,7 +12,7 @@ internal static class KnownRegressions
         foreach (var line in lines.Select(static line => line.Trim()).Where(static line => line is not ("" or ['#', ..])))
         {
             var words = line.Split([' ', '\t'], StringSplitOptions.RemoveEmptyEntries);
-            if (words is not [_, _, _, "successes" or "median" or "p99", _, _, "|", _, ..] || !TryParse(words[4], out var before) || !TryParse(words[5], out var after))
+            if (words is not [_, _, _, "successes" or "median" or "p99" or "recovery", _, _, "|", _, ..] || !TryParse(words[4], out var before) || !TryParse(words[5], out var after))
                 throw new FormatException($"A known regression must have the form 'RELEASE SEED TRAFFIC METRIC BEFORE AFTER | REASON': {line}");
             if (!entries.TryAdd(string.Join(' ', words[..4]), new(before, after)))
                 throw new FormatException($"A known regression must be listed only once: {line}");

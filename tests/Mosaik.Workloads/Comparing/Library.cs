@@ -20,7 +20,8 @@ internal sealed class Library(string name, string directory, int firstNetworkSee
 
     public string Name => name;
 
-    public RunOutcome Run(int seed, int networkSeed) => _outcomes.GetOrAdd($"{seed}-{firstNetworkSeed + networkSeed}", Load);
+    public RunOutcome Run(int seed, int networkSeed, bool injectsFault = false) =>
+        _outcomes.GetOrAdd($"{seed}-{firstNetworkSeed + networkSeed}-{(injectsFault ? "fault" : "load")}", Load);
 
     public void Dispose()
     {
@@ -36,7 +37,7 @@ internal sealed class Library(string name, string directory, int firstNetworkSee
         var json = isCached ? File.ReadAllText(path) : Ask(request);
         if (json is null || JsonSerializer.Deserialize<RunOutcome>(json) is not { } outcome)
             return new([], $"The process crashed, or did not answer within {HangLimit.TotalMinutes} minutes.");
-        if (!isCached && name != Today && outcome.Fault is null)
+        if (!isCached && name != Today && outcome.Error is null)
         {
             // Other comparisons may read the directory at the same time.
             Directory.CreateDirectory(Path.Combine(directory, "outcomes"));

@@ -1,9 +1,10 @@
 namespace Mosaik.Workloads.Comparing;
 
 /// <summary>The outcome of a workload on one library and one network seed.</summary>
-/// <param name="Traffic">The outcome of each traffic.</param>
-/// <param name="Fault">A wrong result or an unexpected exception, or null.</param>
-internal sealed record RunOutcome(IReadOnlyList<TrafficOutcome> Traffic, string? Fault);
+/// <param name="Traffic">The outcome of each traffic. A run with a fault has none.</param>
+/// <param name="Error">A wrong result or an unexpected exception, or null.</param>
+/// <param name="RecoveryMs">The time to recover in a run with a fault.</param>
+internal sealed record RunOutcome(IReadOnlyList<TrafficOutcome> Traffic, string? Error, double RecoveryMs = 0);
 
 /// <summary>The outcome of one traffic.</summary>
 /// <param name="LatenciesMs">The latencies of the successful calls, in ascending order.</param>

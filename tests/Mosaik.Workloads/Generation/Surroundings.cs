@@ -14,6 +14,13 @@ internal sealed record Surroundings(int Nodes, int Voters, int Zones, double Rou
 {
     public double RoundTripInZoneMs => Math.Max(0.2, RoundTripMs / 4);
 
+    /// <summary>The fault of a run that measures a recovery, or null in a run under the workload's own load.</summary>
+    public Fault? Fault { get; private init; }
+
+    /// <summary>Adds a fault. With short round trips, every traffic can serve a light load, and with one format every node can produce messages.</summary>
+    public Surroundings With(Fault fault) =>
+        this with { Fault = fault, RoundTripMs = Math.Min(RoundTripMs, 4), Formats = Formats == Formats.JsonExceptOnFirstNode ? Formats.Json : Formats };
+
     public static Surroundings Draw(Choices choices, bool hasGroups)
     {
         var nodes = choices.Pick(1, 2, 3, 3, 3, 3, 3, 4, 5, 5, 6, 7);

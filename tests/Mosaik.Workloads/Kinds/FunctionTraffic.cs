@@ -27,11 +27,19 @@ internal sealed class FunctionTraffic : ITraffic
         _limit = choices.Pick(Limit.Undeclared, Limit.Undeclared, Limit.Declared, Limit.DeclaredAndCancelable, Limit.None);
         _invalid = choices.Pick(InvalidRequests.None, InvalidRequests.None, InvalidRequests.Scattered, InvalidRequests.InSeries);
         _longMs = choices.Pick(10.0, 100, 500, 2000);
+        if (surroundings.Fault is { } fault)
+        {
+            // A handler must survive a crash, and some calls must need a faulty link. Short calls keep the handlers from being overloaded.
+            _handlers = fault.Kind == FaultKind.Crash ? Math.Max(_handlers, 2) : Math.Min(_handlers, surroundings.Nodes - 1);
+            _longMs = 10;
+        }
+
         (_longShare, var ratio) = choices.Pick((1.0, 1.0), (1, 1), (0.5, 2), (0.25, 90), (0.05, 20));
         _shortMs = _longMs / ratio;
-        _timeoutMs = choices.Pick(30_000, (1.7 * _longMs) + (4 * surroundings.RoundTripMs), (8 * _longMs) + (4 * surroundings.RoundTripMs));
+        var roundTripMs = surroundings.Fault?.SlowRoundTripMs ?? surroundings.RoundTripMs;
+        _timeoutMs = choices.Pick(30_000, (1.7 * _longMs) + (4 * roundTripMs), (8 * _longMs) + (4 * roundTripMs));
         var capacityPerMs = _handlers * _workers / ((_longShare * _longMs) + ((1 - _longShare) * _shortMs));
-        Load = new(choices, surroundings.Nodes, choices.Pick(0.1, 0.3, 0.6, 0.9, 2) * capacityPerMs, MaxDurationMs, keys: 0);
+        Load = new(choices, surroundings, choices.Pick(0.1, 0.3, 0.6, 0.9, 2) * capacityPerMs, MaxDurationMs, keys: 0);
         var workers = _limit == Limit.None ? "unlimited workers" : $"workers {_workers} each (limit {_limit}), capacity {1000 * capacityPerMs:0.##} per second";
         Description = $"handlers on the last {_handlers} nodes, {workers}; {_longShare:0%} need {_longMs} ms{(ratio > 1 ? $", the others {_shortMs:0.##} ms" : "")}; "
             + $"timeout {_timeoutMs:0} ms; invalid requests {_invalid}{(_function.Idempotent ? "; idempotent" : "")}";

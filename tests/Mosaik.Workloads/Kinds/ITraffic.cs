@@ -22,6 +22,9 @@ internal interface ITraffic
 /// <param name="ReadStateAsync">Describes the final state. Null means that the application stores nothing.</param>
 internal sealed record Application(Func<Call, Task<string>> CallAsync, Func<Task<string>>? ReadStateAsync = null)
 {
-    /// <summary>The answer to an invalid request. It counts as a result, but not as a success, because its latency would hide that of the valid calls.</summary>
+    /// <summary>
+    /// The answer to an invalid request, or to a message that no consumer wants. It counts as a result, but not as a success, because its latency
+    /// would hide that of the valid calls.
+    /// </summary>
     public const string Rejection = "rejected";
 }

@@ -7,7 +7,8 @@ namespace Mosaik.Workloads.Kinds;
 /// <summary>Jobs of a work queue. A call succeeds when a worker has run its job.</summary>
 internal sealed class JobTraffic(string name, Choices choices, Surroundings surroundings) : ITraffic
 {
-    private readonly int _workers = choices.Pick(surroundings.Nodes, 1 + choices.Below(surroundings.Nodes));
+    // A worker must survive the fault.
+    private readonly int _workers = Math.Max(surroundings.Fault is null ? 1 : 2, choices.Pick(surroundings.Nodes, 1 + choices.Below(surroundings.Nodes)));
     private readonly int _concurrency = choices.Pick(1, 4, 16);
     private readonly double _durationMs = choices.Pick(0, 1, 10) * surroundings.RoundTripMs;
     private readonly double _retriedShare = choices.Pick(0, 0, 0, 0.05);
@@ -23,7 +24,7 @@ internal sealed class JobTraffic(string name, Choices choices, Surroundings surr
         var completions = Load.Calls.Select(static _ => new TaskCompletionSource<string>()).ToArray();
         var options = new WorkerOptions { Concurrency = _concurrency, RetryDelay = TimeSpan.FromMilliseconds(100) };
         foreach (var replica in replicas.TakeLast(_workers))
-            cluster.RunInBackground(() => replica.Handle.ProcessAsync(RunAsync, options));
+            cluster.RunInBackground(() => replica.Handle.ProcessAsync(RunAsync, options), replica.Node);
         return new(EnqueueAsync, () => Task.FromResult($"runs {runs.Sum()}"));
 
         async Task<string> EnqueueAsync(Call call)

@@ -14,23 +14,36 @@ internal sealed class Cluster(SimulatedWorld world, Surroundings surroundings)
 {
     private readonly long _start = world.Time.GetTimestamp();
     private readonly List<Network> _started = [];
+    private readonly HashSet<Network> _crashed = [];
     private Replica<Store>[]? _store;
 
     public IReadOnlyList<Network> Nodes { get; private set; } = [];
+
+    /// <summary>The nodes in the order in which the calls of the last started traffic number them.</summary>
+    public IReadOnlyList<Network> Callers { get; private set; } = [];
 
     public TimeProvider Time => world.Time;
 
     public double NowMs => Time.GetElapsedTime(_start).TotalMilliseconds;
 
     /// <summary>The first wrong result or unexpected exception, or null.</summary>
-    public string? Fault { get; private set; }
+    public string? Error { get; private set; }
 
     public async Task StartAsync()
     {
         world.Links.Default = CreateLink(surroundings.RoundTripMs);
         while (_started.Count < surroundings.Nodes)
             await StartNodeAsync();
-        Nodes = [.. _started];
+        Callers = Nodes = [.. _started];
+        if (surroundings.Fault is not { } fault)
+            return;
+        while (_started.Count < Nodes.Count + fault.DepartingPeers)
+            await StartNodeAsync();
+        if (fault.SlowRoundTripMs is { } roundTripMs)
+        {
+            foreach (var other in _started.Where(other => other != Nodes[fault.Node]))
+                SetRoundTrip(Nodes[fault.Node], other, roundTripMs);
+        }
     }
 
     public async Task<Network> StartNodeAsync()
@@ -38,12 +51,7 @@ internal sealed class Cluster(SimulatedWorld world, Surroundings surroundings)
         var number = _started.Count;
         var node = await world.StartAsync("workload", CreateOptions(number));
         foreach (var neighbor in _started.Where((_, other) => ZoneOf(number) is { } zone && zone == ZoneOf(other)))
-        {
-            var (first, second) = (node.Local.Endpoint.LocalAddresses[0].Address, neighbor.Local.Endpoint.LocalAddresses[0].Address);
-            world.Links.Set(first, second, CreateLink(surroundings.RoundTripInZoneMs));
-            world.Links.Set(second, first, CreateLink(surroundings.RoundTripInZoneMs));
-        }
-
+            SetRoundTrip(node, neighbor, surroundings.RoundTripInZoneMs);
         _started.Add(node);
         return node;
     }
@@ -59,7 +67,9 @@ internal sealed class Cluster(SimulatedWorld world, Surroundings surroundings)
         do
             await DelayAsync(2000);
         while (!Nodes.All(node => FindGroup(node) is { IsOnline: true }));
-        return [.. replicas.OrderBy(replica => FindGroup(replica.Node)?.Leader != replica.Node.Local.Id).ThenBy(replica => FindGroup(replica.Node)?.Role != GroupRole.Voter)];
+        replicas = [.. replicas.OrderBy(replica => FindGroup(replica.Node)?.Leader != replica.Node.Local.Id).ThenBy(replica => FindGroup(replica.Node)?.Role != GroupRole.Voter)];
+        Callers = [.. replicas.Select(static replica => replica.Node)];
+        return replicas;
 
         Monitoring.GroupFigures? FindGroup(Network node) => node.Monitor.Here.Groups.FirstOrDefault(group => !earlier.Contains(group.Id));
     }
@@ -78,10 +88,10 @@ internal sealed class Cluster(SimulatedWorld world, Surroundings surroundings)
         await elapsed.Task;
     }
 
-    public void Check(bool isRight, string fault) => Fault ??= isRight ? null : fault;
+    public void Check(bool isRight, string error) => Error ??= isRight ? null : error;
 
-    /// <summary>Starts work that nobody awaits. Its exception becomes the run's fault.</summary>
-    public void RunInBackground(Func<Task> work)
+    /// <summary>Starts work that nobody awaits. Its exception becomes the run's error, unless the work belongs to a node that has crashed.</summary>
+    public void RunInBackground(Func<Task> work, Network? node = null)
     {
         _ = ObserveAsync();
 
@@ -93,16 +103,37 @@ internal sealed class Cluster(SimulatedWorld world, Surroundings surroundings)
             }
             catch (Exception error)
             {
-                Fault ??= $"{error}";
+                Check(node is not null && HasCrashed(node), $"{error}");
             }
         }
     }
 
+    public void Isolate(Network node) => world.Isolate(node);
+
+    public void Heal() => world.Heal();
+
+    public bool HasCrashed(Network node) => _crashed.Contains(node);
+
+    public void Crash(Network node)
+    {
+        if (_crashed.Add(node))
+            world.Crash(node);
+    }
+
+    public void CrashDepartingPeers() => _started[Nodes.Count..].ForEach(Crash);
+
     /// <summary>Stops the nodes without draining, because an overloaded run leaves a backlog that is not measured.</summary>
-    public void Crash() => _started.ForEach(world.Crash);
+    public void CrashAll() => _started.ForEach(Crash);
 
     private static LinkConditions CreateLink(double roundTripMs) =>
         new() { MinLatency = TimeSpan.FromMilliseconds(0.45 * roundTripMs), MaxLatency = TimeSpan.FromMilliseconds(0.55 * roundTripMs) };
+
+    private void SetRoundTrip(Network node, Network other, double roundTripMs)
+    {
+        var (first, second) = (node.Local.Endpoint.LocalAddresses[0].Address, other.Local.Endpoint.LocalAddresses[0].Address);
+        world.Links.Set(first, second, CreateLink(roundTripMs));
+        world.Links.Set(second, first, CreateLink(roundTripMs));
+    }
 
     private string? ZoneOf(int number) => surroundings.Zones == 0 ? null : $"zone-{number % surroundings.Zones}";
 

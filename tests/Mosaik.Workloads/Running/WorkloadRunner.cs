@@ -13,7 +13,13 @@ internal static class WorkloadRunner
         {
             using var world = new SimulatedWorld(((ulong)workload.Seed << 32) + (ulong)networkSeed);
             var outcome = new RunOutcome([], "The run did not complete.");
-            world.Run(async () => outcome = await RunAsync(workload, new Cluster(world, workload.Surroundings)));
+            var cluster = new Cluster(world, workload.Surroundings);
+            world.Run(async () =>
+            {
+                await cluster.StartAsync();
+                outcome = workload.Surroundings.Fault is { } fault ? await RecoverAsync(workload, fault, cluster) : await RunAsync(workload, cluster);
+                cluster.CrashAll();
+            });
             return outcome;
         }
         catch (Exception error)
@@ -22,15 +28,24 @@ internal static class WorkloadRunner
         }
     }
 
+    // The traffic runs alone, because chance would decide the faulty node's role in the groups of the other traffic.
+    private static async Task<RunOutcome> RecoverAsync(Workload workload, Fault fault, Cluster cluster)
+    {
+        var traffic = workload.Traffic[fault.Position];
+        var application = await traffic.StartAsync(cluster);
+        await cluster.DelayAsync(2000);
+        var recoveryMs = await new FaultDriver(cluster, fault, traffic.Load, application).MeasureRecoveryAsync();
+        return new([], cluster.Error, recoveryMs);
+    }
+
     private static async Task<RunOutcome> RunAsync(Workload workload, Cluster cluster)
     {
-        await cluster.StartAsync();
         var drivers = new List<LoadDriver>();
         foreach (var traffic in workload.Traffic)
             drivers.Add(new(cluster, traffic.Load, await traffic.StartAsync(cluster)));
         await cluster.DelayAsync(2000);
         drivers.ForEach(static driver => driver.Start());
-        while (cluster.Fault is null && !drivers.TrueForAll(static driver => driver.IsFinished))
+        while (cluster.Error is null && !drivers.TrueForAll(static driver => driver.IsFinished))
             await cluster.DelayAsync(100);
 
         var outcomes = new List<TrafficOutcome>();
@@ -40,8 +55,6 @@ internal static class WorkloadRunner
             outcomes.Add(await driver.GetOutcomeAsync(drivers.Where((_, i) => workload.Kinds[i] == kind).All(static other => other.HasSucceeded)));
         }
 
-        var outcome = new RunOutcome(outcomes, cluster.Fault);
-        cluster.Crash();
-        return outcome;
+        return new(outcomes, cluster.Error);
     }
 }
