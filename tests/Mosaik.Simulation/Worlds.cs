@@ -49,7 +49,7 @@ internal static class Worlds
         LevelScenarios.World, HistoryScenarios.World, ClusterIdScenarios.World, EvidenceScenarios.World, StartOrderScenarios.World,
         SelectionWorldKind.Choices, SelectionWorldKind.SilentVoter, SelectionWorldKind.CutOffVoter, SelectionWorldKind.PartlyConnectedVoter,
         new GroupMigrationsWorldKind(), new BestProducersWorldKind(), GroupScripts.Compaction, GroupScripts.SlowBond, StreamScripts.Stall,
-        new ConvergenceWorld.Kind(), RaftWorldKind.Feed,
+        new ConvergenceWorld.Kind(), RaftWorldKind.Feed, new FirstMessageWorld.Kind(),
         new SparseWorld(new ConvergenceWorld.Kind()), new SparseWorld(new DisastersWorldKind()), new SparseWorld(new DeploymentsWorldKind()),
         .. VariantWorld.Of(
             new DiscoveryWorldKind(null, isMixed: true), new StreamsWorldKind(isMixed: true), new GroupsWorldKind(isMixed: true),

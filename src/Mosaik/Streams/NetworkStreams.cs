@@ -140,6 +140,12 @@ public sealed partial class NetworkStreams
                 RemoveAndCloseProducer(closingDriver);
             _producers[id] = driver;
             _context.Metrics.OnProducerOpened();
+            if (_context.HasRefusedMissingStream)
+            {
+                _context.HasRefusedMissingStream = false;
+                _context.Discovery.Driver.AnnounceStreamsAgain();
+            }
+
             producer = new Producer<T>(this, driver);
             return true;
         }
@@ -241,6 +247,18 @@ public sealed partial class NetworkStreams
     {
         lock (_lock)
             return _producers.GetValueOrDefault(stream) ?? _producers.Values.Where(s => s.Alias == stream).MinBy(s => (UniqueId)s.StreamId);
+    }
+
+    /// <summary>Finds the producer that a consumer asks for. If there is none, the next producer tells the consumer to try again.</summary>
+    internal ProducerDriver? FindProducerForSubscription(StreamId stream)
+    {
+        lock (_lock)
+        {
+            var producer = FindProducer(stream);
+            if (producer is null)
+                _context.HasRefusedMissingStream = true;
+            return producer;
+        }
     }
 
     /// <summary>Returns the id of a local stream that differs from the given one only in its format, or null.</summary>

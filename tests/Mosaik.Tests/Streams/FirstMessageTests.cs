@@ -59,12 +59,12 @@ public sealed class FirstMessageTests : IDisposable
     });
 
     [Theory]
-    [InlineData("crashed", true), InlineData("unwilling", false), InlineData("refused", false), InlineData("disposed", false), InlineData("other", false)]
+    [InlineData("crashed", true), InlineData("refused", false), InlineData("disposed", false), InlineData("other", false)]
     public void Only_a_consumer_that_never_answers_costs_the_whole_wait(string kind, bool isAwaited) => _world.Run(async () =>
     {
         var (node, willing, odd) = (await StartAsync(), await StartAsync(), await StartAsync());
         willing.Streams.Consume<int>(Stream);
-        var consumer = odd.Streams.Consume(kind == "other" ? "prices" : Stream, new ConsumerOptions<int> { SubscribeIf = kind == "unwilling" ? static _ => false : null });
+        var consumer = odd.Streams.Consume<int>(kind == "other" ? "prices" : Stream);
         await SettleAsync();
         if (kind == "disposed")
             await consumer.DisposeAsync();
@@ -100,6 +100,75 @@ public sealed class FirstMessageTests : IDisposable
         await producer.DisposeAsync().AsTask().WaitAsync(TimeSpan.FromMilliseconds(100), _world.Time);
     });
 
+    [Theory]
+    [InlineData("reevaluated"), InlineData("replaced"), InlineData("tagged")]
+    public void A_rejecting_consumer_delays_a_node_once_and_is_awaited_again_after_a_change(string change) => _world.Run(async () =>
+    {
+        var (node, near, far) = (await StartAsync(), await StartAsync(), await StartAsync());
+        SlowDown(node, far);
+        var accepts = false;
+        near.Streams.Consume<int>(Stream);
+        var consumer = far.Streams.Consume(Stream, new ConsumerOptions<int> { SubscribeIf = peer => accepts || peer.Tags.Contains("sensor") });
+        await SettleAsync();
+        Assert.InRange(await WriteOnceAsync(node), MaxWait * 0.9, MaxWait);
+        Assert.InRange(await WriteOnceAsync(node), TimeSpan.Zero, MaxWait / 8);
+
+        if (change == "reevaluated")
+        {
+            accepts = true;
+            consumer.Reevaluate();
+        }
+        else if (change == "replaced")
+        {
+            await consumer.DisposeAsync();
+            consumer = far.Streams.Consume(Stream, new ConsumerOptions<int> { SubscribeIf = static _ => true });
+        }
+        else
+        {
+            node.Discovery.AddTags("sensor");
+        }
+
+        await SettleAsync();
+        await WriteOnceAsync(node);
+        Assert.True(consumer.TryRead(out _));
+    });
+
+    [Fact]
+    public void Producers_that_are_disposed_during_their_wait_stop_waiting_for_a_rejecting_consumer() => _world.Run(async () =>
+    {
+        var (node, other) = (await StartAsync(), await StartAsync());
+        other.Streams.Consume<int>(Stream);
+        other.Streams.Consume(Stream, new ConsumerOptions<int> { SubscribeIf = static _ => false });
+        await SettleAsync();
+        List<bool> results = [];
+        for (var i = 0; i < 5; i++)
+        {
+            await using var producer = node.Streams.Produce<int>(Stream);
+            await _world.DelayAsync(TimeSpan.FromSeconds(1.5));
+            results.Add(producer.TryWrite(i));
+        }
+
+        Assert.Equal([false, false, true, true, true], results);
+    });
+
+    [Fact]
+    public void An_absence_is_forgotten_after_a_late_arrival_and_the_table_is_bounded()
+    {
+        var core = new AbsentConsumersCore(MaxWait);
+        var listed = new ListedConsumers(SecretKey.FromText("peer").PeerId, OrdinaryCount: 1, SelectiveCount: 2, UniqueId.Hash("list"u8));
+        core.OnWaitEnded(Stream, listed, arrivalCount: 0, MaxWait);
+        Assert.Equal(1, core.CountExpected(Stream, listed));
+        core.OnWaitEnded(Stream, listed, arrivalCount: 2, TimeSpan.Zero);
+        Assert.Equal(2, core.CountExpected(Stream, listed));
+        core.OnLateArrival(Stream, listed.Peer);
+        Assert.Equal(3, core.CountExpected(Stream, listed));
+
+        core.OnWaitEnded(Stream, listed, arrivalCount: 0, MaxWait);
+        for (var i = 0; i < AbsentConsumersCore.MaxCount; i++)
+            core.OnWaitEnded((StreamId)UniqueId.Hash(BitConverter.GetBytes(i)), listed, arrivalCount: 0, MaxWait);
+        Assert.Equal(3, core.CountExpected(Stream, listed));
+    }
+
     [Fact]
     public void A_list_counts_each_consumer_and_is_bounded()
     {
@@ -113,6 +182,17 @@ public sealed class FirstMessageTests : IDisposable
     }
 
     private async Task<Network> StartAsync() => await _world.StartAsync("house");
+
+    private async Task<TimeSpan> WriteOnceAsync(Network node)
+    {
+        var startedAt = _world.Time.GetTimestamp();
+        var producer = node.Streams.Produce<int>(Stream);
+        await producer.WriteAsync(21);
+        var elapsed = _world.Time.GetElapsedTime(startedAt);
+        await producer.DisposeAsync();
+        await SettleAsync();
+        return elapsed;
+    }
 
     private async Task SettleAsync() => await _world.DelayAsync(TimeSpan.FromSeconds(3));
 

@@ -41,8 +41,7 @@ public sealed class ReconnectCoreTests
     [Fact]
     public void Terminal_causes_retry_indefinitely_on_the_slow_schedule()
     {
-        CloseCode[] terminal =
-            [CloseCode.NotAllowed, CloseCode.StreamNotFound, CloseCode.DifferentNetwork, CloseCode.GracefulShutdown];
+        CloseCode[] terminal = [CloseCode.NotAllowed, CloseCode.StreamNotFound, CloseCode.DifferentNetwork];
         double[] seconds = [5, 10, 20, 40, 60, 60];
         for (var i = 0; i < seconds.Length; i++)
             Assert.Equal(
@@ -54,7 +53,8 @@ public sealed class ReconnectCoreTests
     {
         Assert.Equal(new NextAttempt(TimeSpan.FromSeconds(0.5), true, false), Closed(CloseCode.GracefulShutdown, healthy: true));
         Assert.Equal(5, Closed(CloseCode.StreamNotFound).Delay.TotalSeconds, 3);
-        Assert.Equal(10, Closed(CloseCode.GracefulShutdown).Delay.TotalSeconds, 3);
+        Assert.Equal(0.5, Closed(CloseCode.GracefulShutdown).Delay.TotalSeconds, 3);
+        Assert.Equal(10, Closed(CloseCode.StreamNotFound).Delay.TotalSeconds, 3);
     }
 
     [Fact]

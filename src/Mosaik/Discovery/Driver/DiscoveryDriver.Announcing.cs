@@ -49,6 +49,16 @@ internal sealed partial class DiscoveryDriver
     public ValueTask OnGossipLaggedAsync(IReadOnlyCollection<PeerId> neighbors) =>
         PostAsync(now => _core.OnGossipLagged(neighbors, now));
 
+    /// <summary>
+    /// Publishes a new version of the local entry, so that the consumers that did not find a stream try again. The entry of a stream that was
+    /// withdrawn and created again may be unchanged, and would then not be published.
+    /// </summary>
+    public void AnnounceStreamsAgain() => Post(new DiscoveryInput.Command(_ =>
+    {
+        SignInBackground(() => Local.RenewVersion(WallMs));
+        Hub.PostOwnEntryChanged(); // for the consumers on this node
+    }));
+
     private void OnAddressChanged(EndpointAddress address)
     {
         Local.Change(e => e.WithAddress(address, TimeProvider.GetUtcNow()));

@@ -65,8 +65,16 @@ internal sealed class DiscoveryHub(TaskScheduler scheduler, int eventsBacklog)
             if (!contentChanged)
                 return; // a keep-alive, in which only the version and the signature are new
             PostToPeerSubscriptions(new SubscribedPeerUpdate(entry.Id, entry, RttChanged: false));
-            if (!affectsAccess)
-                return;
+            if (affectsAccess)
+                PostOwnEntryChanged();
+        }
+    }
+
+    /// <summary>Makes this node's consumers evaluate the local entry again, and retry the producers that have refused them.</summary>
+    public void PostOwnEntryChanged()
+    {
+        lock (_lock)
+        {
             foreach (var subscription in _streamSubscriptions.Values.SelectMany(static list => list).Distinct())
                 subscription.PostOwnEntryChanged();
         }

@@ -11,40 +11,113 @@ namespace Mosaik.Streams.Driver;
 /// </summary>
 internal sealed class ConsumerAdvertisements(StreamContext context)
 {
+    /// <summary>The longest wait for a selective consumer. Including the handshake, a rejection then delays a producer by less than 2 s.</summary>
+    private static readonly TimeSpan MaxSelectiveWait = TimeSpan.FromSeconds(1.8);
+
     private readonly Lock _lock = new();
-    private readonly List<(StreamId Stream, bool IncludesOwnNode)> _consumers = [];
+    private readonly List<(StreamId Stream, bool IsSelective, bool IncludesOwnNode)> _consumers = [];
+    private readonly AbsentConsumersCore _absences = new(MaxSelectiveWait);
+    private long _revision;
 
-    public void Add(StreamId stream, bool includesOwnNode)
+    /// <summary>Lists a consumer. A selective consumer has access rules, with which it may reject a producer.</summary>
+    public void Add(StreamId stream, bool isSelective, bool includesOwnNode)
     {
         lock (_lock)
         {
-            _consumers.Add((stream, includesOwnNode));
+            _consumers.Add((stream, isSelective, includesOwnNode));
+            _revision += isSelective ? 1 : 0;
             Publish();
         }
     }
 
-    public void Remove(StreamId stream, bool includesOwnNode)
+    public void Remove(StreamId stream, bool isSelective, bool includesOwnNode)
     {
         lock (_lock)
         {
-            _consumers.Remove((stream, includesOwnNode));
+            _consumers.Remove((stream, isSelective, includesOwnNode));
             Publish();
         }
     }
 
-    /// <summary>Returns the node of each consumer that reads one of a local stream's ids.</summary>
-    public List<PeerId> FindConsumers(StreamId[] ids)
+    /// <summary>Changes the list, so that producers wait again for the selective consumers that have rejected them.</summary>
+    public void OnRulesChanged()
     {
-        List<PeerId> nodes = [];
         lock (_lock)
-            nodes.AddRange(_consumers.Where(consumer => consumer.IncludesOwnNode && ids.Contains(consumer.Stream)).Select(_ => context.LocalId));
+        {
+            _revision++;
+            Publish();
+        }
+    }
+
+    /// <summary>Returns the node of each consumer that a new producer still waits for after <paramref name="waited"/>.</summary>
+    public List<PeerId> FindConsumers(ProducerDriver producer, TimeSpan waited)
+    {
+        var nodes = FindListed(producer.Ids);
+        lock (_lock)
+            return [.. nodes.SelectMany(listed => Enumerable.Repeat(listed.Peer, _absences.CountExpected(producer.StreamId, listed, waited)))];
+    }
+
+    /// <inheritdoc cref="AbsentConsumersCore.OnWaitEnded"/>
+    public void OnWaitEnded(ProducerDriver producer, StreamParticipants participants, TimeSpan waited)
+    {
+        foreach (var listed in FindListed(producer.Ids))
+        {
+            var arrivalCount = participants.CountArrivals(listed.Peer);
+            lock (_lock)
+                _absences.OnWaitEnded(producer.StreamId, listed, arrivalCount, waited);
+        }
+    }
+
+    /// <inheritdoc cref="AbsentConsumersCore.OnLateArrival"/>
+    public void OnLateArrival(StreamId stream, PeerId peer)
+    {
+        lock (_lock)
+            _absences.OnLateArrival(stream, peer);
+    }
+
+    private List<ListedConsumers> FindListed(StreamId[] ids)
+    {
+        var selectiveIds = Array.ConvertAll(ids, ConsumerList.GetSelectiveId);
+        List<ListedConsumers> nodes = [];
+        byte[] localList;
+        lock (_lock)
+            localList = Encode(_consumers.FindAll(consumer => consumer.IncludesOwnNode && ids.Contains(consumer.Stream)));
+        AddNode(context.Discovery.Driver.Local.Entry, localList);
         foreach (var peer in context.Discovery.Catalog.Peers)
         {
             if (peer.Entry.TicketsOf(Descriptions.ConsumersClass).FirstOrDefault() is { } list)
-                nodes.AddRange(Enumerable.Repeat(peer.Id, ids.Sum(id => ConsumerList.Count(list.Data.Span, id))));
+                AddNode(peer.Entry, list.Data);
         }
 
         return nodes;
+
+        void AddNode(PeerEntry entry, ReadOnlyMemory<byte> list)
+        {
+            var ordinaryCount = ids.Sum(id => ConsumerList.Count(list.Span, id));
+            var selectiveCount = selectiveIds.Sum(id => ConsumerList.Count(list.Span, id));
+            if (ordinaryCount + selectiveCount > 0)
+                nodes.Add(new ListedConsumers(entry.Id, ordinaryCount, selectiveCount, selectiveCount == 0 ? default : GetFingerprint(entry, list.Span)));
+        }
+    }
+
+    // Access rules may have another result after the peer's restart or a change of its list, and for new credentials of either node.
+    private UniqueId GetFingerprint(PeerEntry peer, ReadOnlySpan<byte> list)
+    {
+        var local = context.Discovery.Driver.Local.Entry;
+        var tickets = local.Tickets.Where(static ticket => !Descriptions.IsExemptFromLimits(ticket.Value.Class)).Select(static ticket => ticket.Key);
+        return Hash([UniqueId.Hash(BitConverter.GetBytes(peer.Version.Start)), UniqueId.Hash(list), HashTags(peer), HashTags(local), Hash(tickets)]);
+
+        static UniqueId HashTags(PeerEntry entry) => Hash(entry.Tags.Select(static tag => (UniqueId)tag));
+        static UniqueId Hash(IEnumerable<UniqueId> ids) => UniqueId.Hash([.. ids.SelectMany(static id => id.AsSpan().ToArray())]);
+    }
+
+    // Ordinary consumers come first, so that selective ones never displace them from a full list.
+    private byte[] Encode(List<(StreamId Stream, bool IsSelective, bool IncludesOwnNode)> consumers)
+    {
+        List<StreamId> selectiveIds = [.. consumers.Where(static c => c.IsSelective).Select(static c => ConsumerList.GetSelectiveId(c.Stream))];
+        if (selectiveIds.Count > 0)
+            selectiveIds.Insert(0, (StreamId)UniqueId.Hash(BitConverter.GetBytes(_revision)));
+        return ConsumerList.Encode(consumers.Where(static c => !c.IsSelective).Select(static c => c.Stream).Concat(selectiveIds));
     }
 
     private void Publish()
@@ -56,7 +129,7 @@ internal sealed class ConsumerAdvertisements(StreamContext context)
             if (_consumers.Count == 0)
                 context.Discovery.RemoveTicketsOf(Descriptions.ConsumersClass);
             else
-                context.Discovery.ReplaceTicket(new Ticket(Descriptions.ConsumersClass, ConsumerList.Encode(_consumers.Select(static c => c.Stream))));
+                context.Discovery.ReplaceTicket(new Ticket(Descriptions.ConsumersClass, Encode(_consumers)));
         }
         catch (EntryLimitException error)
         {

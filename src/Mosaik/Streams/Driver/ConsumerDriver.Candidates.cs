@@ -29,6 +29,7 @@ internal sealed partial class ConsumerDriver<T>
     private TimeSpan _nextReportAt;
     private volatile bool _hasUnreportedProgress;
     private bool _hasLoggedLocalProducer;
+    private bool _hasRejectedWithdrawnProducer;
 
     /// <summary>Whether the application or the network has asked the consumer to stop.</summary>
     public bool IsStopping => _stop.IsCancellationRequested;
@@ -101,6 +102,7 @@ internal sealed partial class ConsumerDriver<T>
                 if (producerFeed.IsCompleted)
                     break;
                 var wakeAt = TimeMath.Earliest(SelectProducers(rttFeed), TimeMath.Earliest(ReportProgress(), _reevaluations.NextDueAt));
+                wakeAt = TimeMath.Earliest(wakeAt, CompleteWithdrawals(rttFeed));
                 await _signal.WaitAsync(Context.GetTimeUntil(wakeAt), _stop.Token).ConfigureAwait(false);
             }
         }
@@ -141,7 +143,15 @@ internal sealed partial class ConsumerDriver<T>
         }
 
         if (Interlocked.Exchange(ref _reevaluateAll, 0) != 0)
+        {
             _reevaluations.MarkAllDue();
+
+            // A current producer learns of a changed result from the subscription, but the node of a withdrawn producer would not.
+            if (_hasRejectedWithdrawnProducer && IsAdvertised)
+                Context.Consumers.OnRulesChanged();
+            _hasRejectedWithdrawnProducer = false;
+        }
+
         while (_reevaluations.TryTakeDue(Context.Now, out var id))
             Evaluate(id, contentChanged: false, restarted: false, rttFeed);
     }
@@ -157,16 +167,11 @@ internal sealed partial class ConsumerDriver<T>
                 EvaluateLocalNode(rttFeed);
                 break;
             case StreamPeerDeltaKind.Removed:
-                if (_candidates.Remove(delta.PeerId, out var removedSubscription))
-                    StopSubscription(removedSubscription, Context.Options.DrainTimeout);
-                _reevaluations.Remove(delta.PeerId);
-                _rejectedProducers.TryRemove(delta.PeerId, out _);
-                _selection?.Remove(delta.PeerId, Context.Now);
-                rttFeed.Unsubscribe(delta.PeerId);
+                OnWithdrawn(delta.PeerId, rttFeed);
                 break;
             default:
                 _candidates.TryAdd(delta.PeerId, null);
-                Evaluate(delta.PeerId, delta.ContentChanged, delta.Restarted, rttFeed);
+                Evaluate(delta.PeerId, delta.ContentChanged, HasRestarted(delta), rttFeed);
                 break;
         }
     }

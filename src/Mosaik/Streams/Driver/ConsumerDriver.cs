@@ -66,7 +66,7 @@ internal sealed partial class ConsumerDriver<T> : IConsumerWorker, IAsyncDisposa
         Channels.Observe(_onlineCounter, OnChannelsChanged);
         context.Metrics.OnConsumerOpened(streamId, Labels); // after everything that can throw
         if (IsAdvertised)
-            context.Consumers.Add(streamId, options.IncludeOwnNode);
+            context.Consumers.Add(streamId, isSelective: !Rules.IsEmpty, options.IncludeOwnNode);
         _loop = context.Scheduler.Start(RunAsync);
     }
 
@@ -124,7 +124,7 @@ internal sealed partial class ConsumerDriver<T> : IConsumerWorker, IAsyncDisposa
     }
 
     // A broadcast is advertised through its producer, and a consumer that chooses among producers would keep the others waiting in vain.
-    private bool IsAdvertised => Options is { ReceiveHooks: null, MaxProducers: null, SubscribeIf: null, Tickets.Count: 0 };
+    private bool IsAdvertised => Options is { ReceiveHooks: null, MaxProducers: null };
 
     public IBackoff CreateBackoff()
     {
@@ -322,7 +322,7 @@ internal sealed partial class ConsumerDriver<T> : IConsumerWorker, IAsyncDisposa
         _isClosed = true;
         Context.IgnoredLocalStreams.TryRemove(this, out _);
         if (IsAdvertised)
-            Context.Consumers.Remove(StreamId, Options.IncludeOwnNode);
+            Context.Consumers.Remove(StreamId, isSelective: !Rules.IsEmpty, Options.IncludeOwnNode);
         Channels.Close(CloseCode.Cancelled, CreateClosedException);
         WatchReads(isWaiting: false);
         _isOnline = false; // even if the condition holds without channels

@@ -38,6 +38,7 @@ internal sealed partial class IncomingSubscription<T> : IAsyncDisposable
     private string? _layoutConflict; // why the producer's type was incompatible in the latest handshake
     private string? _reachedLimit; // the limit on subscriptions that has refused the latest attempt
     private long _receivedCount;
+    private PeerEntry? _outdatedEntry; // an entry that listed the stream although the latest attempt did not find it
     private bool _isRepeatedFailure;
     private bool _needsRttCheck;
     private bool _readsAhead; // the producer applies no backpressure (Rust), so the consumer must keep reading
@@ -47,6 +48,7 @@ internal sealed partial class IncomingSubscription<T> : IAsyncDisposable
     private StreamId _requestedStreamId; // a Rust producer may know the stream under another id
     private volatile Signal? _disconnectSignal; // non-null while connected; signaled on disconnect
     private volatile bool _isStopping;
+    private volatile bool _hasLink;
     private volatile SubscriptionStatus _status;
 
     /// <summary>Starts the subscription as soon as the previous subscription to the same producer has closed its link.</summary>
@@ -64,6 +66,7 @@ internal sealed partial class IncomingSubscription<T> : IAsyncDisposable
         _consumer = consumer;
         _context = consumer.Context;
         _producerEntry = entry;
+        ProducerStart = entry.Version.Start;
 
         // ReceiveHooks is set only if this consumer is part of a Broadcast.
         _codec = _defaultCodec = consumer.Options.ReceiveHooks?.GetCodec(entry.Id) ?? consumer.Codec;
@@ -79,9 +82,13 @@ internal sealed partial class IncomingSubscription<T> : IAsyncDisposable
         Interlocked.Exchange(ref _producerEntry, entry); // a channel that is being created concurrently reads the new entry itself
         if (_channel is { } channel)
             _consumer.Channels.UpdatePeer(channel, entry);
-        if (contentChanged)
+        if (contentChanged || IsStreamListedAgain())
             TriggerRetry();
     }
+
+    // A stream that is withdrawn and created again can leave the content of the entry unchanged. A Rust node may list a stream that is gone.
+    private bool IsStreamListedAgain() =>
+        Volatile.Read(ref _outdatedEntry) is { IsRustPeer: false } outdatedEntry && Volatile.Read(ref _producerEntry).IsNewerThan(outdatedEntry);
 
     /// <summary>Triggers an early attempt, because the cause of a refusal may have changed.</summary>
     public void TriggerRetry() => _retrySignal.Set();
@@ -119,6 +126,12 @@ internal sealed partial class IncomingSubscription<T> : IAsyncDisposable
 
     public PeerId ProducerId => _producerEntry.Id;
 
+    /// <summary>The start time in the entry for which the subscription was created.</summary>
+    public long ProducerStart { get; }
+
+    /// <summary>Whether the current attempt has opened its link, so that the producer may be sending messages to it.</summary>
+    public bool HasLink => _hasLink;
+
     public SubscriptionStatus Status
     {
         get => _status;
@@ -140,8 +153,14 @@ internal sealed partial class IncomingSubscription<T> : IAsyncDisposable
             GetOrAddChannel();
         while (!_stop.IsCancellationRequested)
         {
+            Volatile.Write(ref _outdatedEntry, null);
             await _retrySignal.WaitAsync(TimeSpan.Zero).ConfigureAwait(false); // clear earlier triggers, which this attempt covers
+            var entry = Volatile.Read(ref _producerEntry);
             var (outcome, code, wasHealthy) = await AttemptAsync().ConfigureAwait(false);
+            if (outcome == SubscriptionEndReason.ClosedByPeer && code == CloseCode.StreamNotFound)
+                Interlocked.Exchange(ref _outdatedEntry, entry);
+            if (IsStreamListedAgain()) // the newer entry has overtaken the refusal
+                TriggerRetry();
             if (_disconnectSignal is { } disconnectSignal) // the attempt had connected
             {
                 _disconnectSignal = null;
@@ -170,6 +189,12 @@ internal sealed partial class IncomingSubscription<T> : IAsyncDisposable
 
             if (!nextAttempt.NeedsCatalogSync) // an introduction is part of the first attempt
                 Status = SubscriptionStatus.Failed;
+            if (_hasLink)
+            {
+                _hasLink = false;
+                _consumer.OnLinkClosed();
+            }
+
             await WaitForRetryAsync(nextAttempt).ConfigureAwait(false);
         }
 
@@ -244,6 +269,7 @@ internal sealed partial class IncomingSubscription<T> : IAsyncDisposable
             link = await Deadline.RunAsync(
                 _context.TimeProvider, _context.Options.ConnectTimeout, "Connecting", ProducerId,
                 OpenLinkAsync, _stop.Token).ConfigureAwait(false);
+            _hasLink = true;
             _context.Limits.Dials.Remove(ProducerId, this);
             if (_needsRttCheck && !CheckEligibility(link.Rtt))
             {

@@ -14,6 +14,7 @@ internal sealed partial class ProducerDriver<T>
     private readonly Completion _consumersArrived;
     private volatile StreamParticipants? _participants; // null once the first subscriptions are released
     private TimeSpan? _releaseDeadline; // set by the first subscription, under the lock
+    private TimeSpan? _waitingSince; // as above
 
     private InitialSyncTracker InitialSync => _context.Discovery.Driver.InitialSync;
 
@@ -21,13 +22,21 @@ internal sealed partial class ProducerDriver<T>
     internal ValueTask WaitForOtherConsumersAsync(PeerId consumer)
     {
         if (_participants is not { } participants)
+        {
+            _context.Consumers.OnLateArrival(StreamId, consumer);
             return default;
+        }
+
         participants.OnAnswered(consumer);
 
         // Consumers have had their time to connect to an older producer, such as a standby, unless its node has only just found them.
         var isNew = _context.Now < participants.JoinDeadline || InitialSync.TimeSinceFirstSync < InitialSyncTracker.ResponseTimeout;
         lock (_lock)
-            _releaseDeadline ??= isNew ? _context.Now + StreamParticipants.MaxWaitTime : _context.Now;
+        {
+            _waitingSince ??= _context.Now;
+            _releaseDeadline ??= isNew ? _waitingSince + StreamParticipants.MaxWaitTime : _waitingSince;
+        }
+
         if (PollExpectedConsumers() is not null)
             _backgroundLoopSignal.Set(); // the loop continues to poll
         return _consumersArrived.WaitAsync();
@@ -36,7 +45,13 @@ internal sealed partial class ProducerDriver<T>
     /// <summary>Returns null for a producer that is online without consumers, because it has chosen never to wait.</summary>
     private StreamParticipants? CreateParticipants() => _onlineCounter.IsMet || _context.Options.EmulatesRust
         ? null
-        : new StreamParticipants(_context, () => _context.Consumers.FindConsumers(Ids), rules: null); // a refused consumer has arrived too
+        : new StreamParticipants(_context, () => _context.Consumers.FindConsumers(this, GetWaitedTime()), rules: null); // a refused consumer has arrived too
+
+    private TimeSpan GetWaitedTime()
+    {
+        lock (_lock)
+            return (_context.Now - _waitingSince) ?? TimeSpan.Zero;
+    }
 
     /// <summary>Releases the waiting subscriptions if no other is expected. Returns the delay until the next check, or null if none is needed.</summary>
     private TimeSpan? PollExpectedConsumers()
@@ -58,7 +73,12 @@ internal sealed partial class ProducerDriver<T>
 
     private void ReleaseSubscriptions()
     {
-        _participants = null;
+        StreamParticipants? participants;
+        TimeSpan? waitingSince;
+        lock (_lock)
+            (participants, waitingSince, _participants) = (_participants, _waitingSince, null);
+        if (participants is not null && waitingSince is { } start)
+            _context.Consumers.OnWaitEnded(this, participants, _context.Now - start);
         _consumersArrived.TrySetResult();
     }
 }

@@ -145,6 +145,12 @@ internal sealed partial class ProducerDriver<T> : ProducerDriver
         lock (_lock)
             _lastRefusal = (link.RemoteId, code);
         _participants?.OnAnswered(link.RemoteId);
+        if (code == CloseCode.StreamNotFound) // the producer has closed during the handshake, and its successor may already exist
+        {
+            _context.HasRefusedMissingStream = true;
+            _context.Discovery.Driver.AnnounceStreamsAgain();
+        }
+
         _context.Metrics.OnSubscriptionRejected(Labels);
         if (_context.LogLimiter.ShouldLog(code.Name, out var suppressed))
             StreamsLog.ConsumerRefused(_context.Logger, Name, link.RemoteId, code, suppressed);

@@ -62,6 +62,9 @@ internal sealed class StreamContext(NetworkDiscovery discovery, ILogger logger) 
         set => _isStopping = value;
     }
 
+    /// <summary>Whether a consumer has been refused with StreamNotFound since the node last created a producer.</summary>
+    public bool HasRefusedMissingStream { get => Volatile.Read(ref field); set => Volatile.Write(ref field, value); }
+
     /// <summary>Returns the given codec, or the type's default codec if none is given.</summary>
     /// <exception cref="NotSupportedException">The type cannot be serialized.</exception>
     public static IDatumCodec<T> GetCodecOrDefault<T>(IDatumCodec<T>? codec)

@@ -78,6 +78,12 @@ internal sealed class StreamParticipants(StreamContext context, Func<IEnumerable
         }
     }
 
+    public int CountArrivals(PeerId peer)
+    {
+        lock (_lock)
+            return _participants.GetValueOrDefault(peer)?.ArrivalCount ?? 0;
+    }
+
     public void OnDisconnected(PeerId peer, bool hasLeft)
     {
         lock (_lock)

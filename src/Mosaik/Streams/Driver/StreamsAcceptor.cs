@@ -153,7 +153,7 @@ internal sealed class StreamsAcceptor(StreamContext context, NetworkStreams stre
         if (handshake.Network != context.NetworkId)
             return CloseCode.DifferentNetwork;
         requestedStreamId = handshake.Stream;
-        producer = streams.FindProducer(requestedStreamId);
+        producer = streams.FindProducerForSubscription(requestedStreamId);
         return producer is null ? CloseCode.StreamNotFound : null;
     }
 }

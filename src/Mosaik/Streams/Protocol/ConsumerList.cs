@@ -16,6 +16,9 @@ internal static class ConsumerList
     public static byte[] Encode(IEnumerable<StreamId> streams) =>
         [.. streams.Take(MaxCount).Order().SelectMany(static stream => stream.AsSpan()[..PrefixBytes].ToArray())];
 
+    /// <summary>Returns the id under which a selective consumer is listed. Producers of earlier releases do not wait for that id.</summary>
+    public static StreamId GetSelectiveId(StreamId stream) => StreamId.FromRaw([.. stream.AsSpan().ToArray().Select(static value => (byte)~value)]);
+
     /// <summary>Returns how many listed consumers read a stream. A malformed list has none.</summary>
     public static int Count(ReadOnlySpan<byte> list, StreamId stream)
     {

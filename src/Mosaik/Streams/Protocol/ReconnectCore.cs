@@ -39,8 +39,8 @@ internal enum SubscriptionEndReason
 /// <remarks>
 /// <para>The cause of the last failure selects the schedule. Transient failures use the <i>normal</i> backoff, which the application can
 /// configure. A producer that has no capacity for another consumer uses the <i>capacity</i> schedule, which at first retries at least every two
-/// seconds. Persistent failures, such as a rejection, use the <i>slow</i> schedule indefinitely. A producer's shutdown does too, after one
-/// early attempt.</para>
+/// seconds. Persistent failures, such as a rejection, use the <i>slow</i> schedule indefinitely. A producer's shutdown is followed by an
+/// early attempt, which a producer that is really gone rejects.</para>
 /// <para>A healthy connection resets the normal and slow schedules. A <i>trigger</i> is a change that may resolve a persistent failure, such as
 /// an update of the producer's peer entry (its published description). After a trigger, the next slow attempt starts within 250 ms.</para>
 /// <para>The class does not sleep. Call <see cref="OnAttemptEnded"/> after every attempt, optionally followed by <see cref="OnSyncFailed"/> or
@@ -88,7 +88,7 @@ internal sealed class ReconnectCore(IBackoff backoff, RandomSource random)
         {
             // Retry early in case the producer is recreated immediately. That would leave its peer entry unchanged, so nothing else would
             // trigger an attempt.
-            if (reason == CloseCode.GracefulShutdown && wasHealthy)
+            if (reason == CloseCode.GracefulShutdown)
                 return new NextAttempt(WithJitter(DelayAfterShutdown, 0.25), TerminatesChannel: true, NeedsCatalogSync: false);
 
             // Retry immediately only once. A second UnknownPeer in a row uses the normal backoff.
@@ -96,8 +96,7 @@ internal sealed class ReconnectCore(IBackoff backoff, RandomSource random)
                 return new NextAttempt(TimeSpan.Zero, TerminatesChannel: false, NeedsCatalogSync: true);
             if (reason == CloseCode.NoCapacity)
                 return new NextAttempt(GetNextCapacityDelay(now), TerminatesChannel: false, NeedsCatalogSync: false);
-            if (reason == CloseCode.NotAllowed || reason == CloseCode.StreamNotFound
-                || reason == CloseCode.DifferentNetwork || reason == CloseCode.GracefulShutdown)
+            if (reason == CloseCode.NotAllowed || reason == CloseCode.StreamNotFound || reason == CloseCode.DifferentNetwork)
                 return ScheduleSlowRetry();
         }
 
