@@ -87,13 +87,13 @@ internal sealed class ClusterRequirements(NetworkOptions options, bool isHosted,
 
         GroupOptions OnGroup(GroupOptions group, IStateSync? _)
         {
-            ReportNewProblems(!IsVolatile(group.Name));
+            ReportNewProblems(!IsVolatile(group.Name), GetExemptions(group));
             return group;
         }
 
-        void ReportNewProblems(bool isDurable)
+        void ReportNewProblems(bool isDurable, Allowances exemptions = Allowances.None)
         {
-            var problems = FindProblems(isDurable).ToList();
+            var problems = FindProblems(isDurable).Where(problem => !exemptions.HasFlag(problem.Allowance)).ToList();
             var known = (Allowances)Interlocked.Or(ref reported, problems.Aggregate(0, static (all, problem) => all | (int)problem.Allowance));
             if (problems.FindAll(problem => !known.HasFlag(problem.Allowance)) is [_, ..] added)
                 warn(string.Join(' ', added.Select(problem => $"{_prefix}{problem.Text}. [{problem.Allowance}]")));
@@ -103,7 +103,7 @@ internal sealed class ClusterRequirements(NetworkOptions options, bool isHosted,
     /// <summary>The application can open groups at any time, so each group is checked when the node joins it.</summary>
     private GroupOptions CheckGroup(GroupOptions group, IStateSync? sync)
     {
-        Check(hasDurableGroups: !IsVolatile(group.Name));
+        Check(hasDurableGroups: !IsVolatile(group.Name), GetExemptions(group));
         group.Tickets.ThrowIfUnsafe();
         OptionCheck.Require(
             sync is not LogReplaySync || options.Allow.HasFlag(Allowances.NoSnapshots), "StateSync",
@@ -113,9 +113,9 @@ internal sealed class ClusterRequirements(NetworkOptions options, bool isHosted,
     }
 
     /// <summary>Throws one exception that lists all unmet requirements, so that a deployment does not have to fail once for each.</summary>
-    private void Check(bool hasDurableGroups)
+    private void Check(bool hasDurableGroups, Allowances exemptions = Allowances.None)
     {
-        var problems = FindProblems(hasDurableGroups).Where(problem => !options.Allow.HasFlag(problem.Allowance)).ToList();
+        var problems = FindProblems(hasDurableGroups).Where(problem => !(options.Allow | exemptions).HasFlag(problem.Allowance)).ToList();
         if (problems.Count == 0)
             return;
         throw new MosaikConfigurationException(_prefix[..^1], string.Join(Environment.NewLine, [
@@ -125,6 +125,9 @@ internal sealed class ClusterRequirements(NetworkOptions options, bool isHosted,
                 + (isHosted && !isDevelopment ? ". To run one local node without settings, set DOTNET_ENVIRONMENT=Development" : ""),
         ]));
     }
+
+    /// <summary>A reader neither writes nor votes, so it cannot lose writes or data.</summary>
+    private static Allowances GetExemptions(GroupOptions group) => group.IsReader ? Allowances.NoQuorum | Allowances.NoPersistence : Allowances.None;
 
     /// <summary>Returns why the backup directory will not last, and whether it already holds a backup.</summary>
     private static (string Text, bool HasBackup)? FindBackupRisk(NetworkOptions options)

@@ -132,6 +132,7 @@ public sealed partial class NetworkCollections
             Role = usesQuorum ? role : null,
             MaxCommandBytes = RaftWire.MaxCommandBytes, // each handle enforces its own limit
             RejoinTimeout = options.RejoinTimeout,
+            IsReader = !isWriter,
         };
 
         // A migration fills this collection from an older one. It opens that collection, and a replicated value that records its progress.
@@ -194,6 +195,8 @@ public sealed partial class NetworkCollections
 
         void AttachToExistingInstance(CollectionInstance instance)
         {
+            if (isWriter && instance.Group.Options is { IsReader: true } readerOptions) // the node's policy has only admitted a reader
+                _ = _context.Policy.PrepareGroup?.Invoke(readerOptions with { IsReader = false }, null);
             OptionCheck.Require(
                 migrationHandles is null || instance.Migrator is not null, nameof(options.Migration),
                 $"must be set on the first handle of {store:N} that this node opens");

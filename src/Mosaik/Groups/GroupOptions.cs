@@ -192,6 +192,9 @@ public sealed record GroupOptions : ReplicationOptions
     /// <summary>Whether the node has joined the group only to convert its state for another group.</summary>
     internal bool IsMigrationSource { get; init; }
 
+    /// <summary>Whether the node has joined a collection's group with a reader, which holds only a copy of other nodes' data.</summary>
+    internal bool IsReader { get; init; }
+
     /// <summary>
     /// Whether the state only lists running processes. Such a group is not backed up, because a restored cluster would wait for processes
     /// that are gone, and a copy for staging would contact the processes of production.

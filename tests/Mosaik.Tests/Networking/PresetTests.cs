@@ -1,5 +1,6 @@
 using System.Net;
 using Mosaik.Collections;
+using Mosaik.Groups;
 using Mosaik.Networking;
 using Mosaik.Primitives;
 using Mosaik.Testing;
@@ -32,6 +33,20 @@ public sealed class PresetTests : IDisposable
 
         static IEnumerable<string> GetMissing(Exception error) => error.Message.Split("- NetworkOptions.")[1..].Select(static line => line.Split(' ')[0]);
     }
+
+    [Fact]
+    public void A_reader_needs_no_replicas_or_directory_but_a_writer_beside_it_does() => _world.Run(async () =>
+    {
+        var options = NetworkOptions.SafeDefaults with { Key = Key };
+        var console = await _world.StartAsync("shop", options);
+        var reader = console.Collections.MapReader<string, int>("stock");
+        Assert.Throws<MosaikConfigurationException>(() => console.Collections.Map<string, int>("stock"));
+
+        var service = await _world.StartAsync("shop", options with { Replicas = 1, Allow = Allowances.NoPersistence });
+        await reader.When.Reaches(await service.Collections.Map<string, int>("stock").SetAsync("apple", 3));
+        Assert.Equal(3, reader["apple"]);
+        Assert.Throws<MosaikConfigurationException>(() => console.Collections.Map<string, int>("stock", new() { Safety = Safety.Majority(1) }));
+    });
 
     [Fact]
     public void The_safe_defaults_use_json_refuse_early_reads_and_log_findings() => _world.Run(async () =>
