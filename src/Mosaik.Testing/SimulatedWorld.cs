@@ -169,9 +169,14 @@ public sealed class SimulatedWorld : IDisposable
         node.Abort();
     }
 
-    /// <summary>Kills a node's process. Unlike after <see cref="Crash"/>, its host keeps running and reports the closed port.</summary>
-    internal void Kill(Network node)
+    /// <summary>
+    /// Simulates a killed process, as after SIGKILL. Unlike after <see cref="Crash"/>, the node's host keeps running and reports the
+    /// closed port, so peers detect the failure sooner.
+    /// </summary>
+    /// <param name="node">The node.</param>
+    public void Kill(Network node)
     {
+        ArgumentNullException.ThrowIfNull(node);
         ((InMemoryTransport)node.Local.Endpoint).IsKilled = true;
         Crash(node);
     }
