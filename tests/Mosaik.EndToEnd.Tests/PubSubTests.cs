@@ -1,3 +1,7 @@
+using System.Net;
+using Mosaik.Primitives;
+using Mosaik.Streams;
+
 namespace Mosaik.EndToEnd.Tests;
 
 /// <summary>Publishes the lines of a real file between processes over UDP.</summary>
@@ -24,6 +28,27 @@ public sealed class PubSubTests
 
         static ToolProcess Subscribe(params string[] more) =>
             ToolProcess.Mosaik(["sub", "--network", "e2e-lines", "--stream", "lines", .. more]);
+    }
+
+    [Fact]
+    public async Task A_subscriber_prints_json_messages_of_any_type()
+    {
+        await using var node = await Network.StartAsync("e2e-json", new NetworkOptions { BindAddresses = [new(IPAddress.Loopback, 0)] });
+        Assert.Equal("{\"Key\":\"pump\",\"Value\":21.5}\n", await PrintAsync("readings", KeyValuePair.Create("pump", 21.5), DatumFormat.Json()));
+        Assert.Equal("[  1,  2]\n", await PrintAsync<int[]>("indented", [1, 2], DatumFormat.Json(new System.Text.Json.JsonSerializerOptions { WriteIndented = true })));
+        Assert.Equal("open\n", await PrintAsync("words", "open", DatumFormat.Json()));
+        Assert.Equal("open\n", await PrintAsync("bytes", "open"u8.ToArray(), DatumFormat.Json()));
+
+        async Task<string> PrintAsync<T>(string stream, T message, DatumFormat format)
+        {
+            await using var producer = node.Streams.Produce(stream, new ProducerOptions<T> { Format = format });
+            await using var subscriber = ToolProcess.Mosaik(
+                "sub", "--network", "e2e-json", "--stream", stream, "--count", "1", "--listen", "127.0.0.1:0", "--peer", node.Local.Address.ToString());
+            var write = producer.WriteAsync(message, TestContext.Current.CancellationToken);
+            Assert.Equal(0, await subscriber.ExitAsync());
+            await write;
+            return subscriber.Output;
+        }
     }
 
     [Fact]

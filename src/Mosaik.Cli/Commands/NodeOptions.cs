@@ -79,7 +79,14 @@ internal static class NodeOptions
         Description = "Finds nodes by the network name alone: your own nodes on this machine, the nodes on the local network (mDNS), or the "
             + "nodes on the internet (the public DHT and relays). Default: none of these.",
         CustomParser = static result => ParseChoice(
-            result, SettingText.Trim(result.Tokens[0].Value),
+            result,
+            SettingText.Trim(result.Tokens[0].Value) switch
+            {
+                nameof(Reach.ThisMachine) => "this-machine", // the spelling in code and in a service's settings
+                nameof(Reach.LocalNetwork) => "local-network",
+                nameof(Reach.Internet) => "internet",
+                var text => text,
+            },
             ("this-machine", Reach.ThisMachine), ("local-network", Reach.LocalNetwork), ("internet", Reach.Internet)),
     };
 

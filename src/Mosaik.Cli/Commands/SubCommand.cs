@@ -47,7 +47,10 @@ internal static class SubCommand
 
     public static Command Create()
     {
-        var command = new Command("sub", "Subscribes to a stream and prints the lines of all its publishers to stdout.")
+        var command = new Command(
+            "sub",
+            "Subscribes to a stream and prints the lines or JSON messages of all its publishers to stdout. "
+            + "The command is an ordinary consumer, so it can bring a producer online and set its pace.")
         {
             NodeOptions.Network, NodeOptions.Stream, Count, Queue, DropOldest, Equal, From, To, InitialBackoff, MaxBackoff,
         };
@@ -64,24 +67,35 @@ internal static class SubCommand
         });
         command.SetAction((parseResult, cancellation) => CommandContext.RunAsync(
             parseResult,
-            NodeSettings.FromCommandLine(parseResult) with { InterruptedBeforeText = parseResult.GetValue(Count) is { } count ? $"line {count} arrived" : null },
+            ReadSettings(parseResult),
             SubscribeAsync,
             cancellation));
         return command;
     }
 
+    private static NodeSettings ReadSettings(ParseResult parseResult)
+    {
+        var settings = NodeSettings.FromCommandLine(parseResult);
+        return settings with
+        {
+            Options = settings.Options with { Streams = settings.Options.Streams with { IsTool = true } },
+            InterruptedBeforeText = parseResult.GetValue(Count) is { } count ? $"line {count} arrived" : null,
+        };
+    }
+
     private static Task<int> SubscribeAsync(CommandContext context, CancellationToken cancellation)
     {
+        var json = new JsonLines(context.Network);
         var criteria = CreateCriteria(context.ParseResult);
 
         // Filters need strings. Without a filter, lines are passed through as bytes, in any encoding.
         return criteria.MatchesAll
-            ? SubscribeAsync(context, CreateConsumerOptions<byte[]>(context), static line => line, cancellation)
+            ? SubscribeAsync(context, CreateConsumerOptions<byte[]>(context, json), json, static line => line, cancellation)
             : SubscribeAsync(
-                context, CreateConsumerOptions<string>(context) with { Criteria = criteria }, static line => Encoding.UTF8.GetBytes(line), cancellation);
+                context, CreateConsumerOptions<string>(context, json) with { Criteria = criteria }, json, static line => Encoding.UTF8.GetBytes(line), cancellation);
     }
 
-    private static ConsumerOptions<T> CreateConsumerOptions<T>(CommandContext context)
+    private static ConsumerOptions<T> CreateConsumerOptions<T>(CommandContext context, IDatumCodec<T> jsonCodec)
     {
         var parseResult = context.ParseResult;
         var defaults = new ConsumerOptions<T>();
@@ -91,6 +105,7 @@ internal static class SubCommand
         return defaults with
         {
             StreamId = context.Stream,
+            OtherCodec = new(jsonCodec),
             QueueSize = parseResult.GetValue(Queue) ?? defaults.QueueSize,
             QueueFullMode = parseResult.GetValue(DropOldest) ? QueueFullMode.DropOldest : QueueFullMode.Wait,
             SubscribeIf = StreamOptions.CreatePeerFilter(parseResult),
@@ -123,7 +138,7 @@ internal static class SubCommand
     }
 
     private static async Task<int> SubscribeAsync<T>(
-        CommandContext context, ConsumerOptions<T> options, Func<T, byte[]> encode, CancellationToken cancellation)
+        CommandContext context, ConsumerOptions<T> options, JsonLines json, Func<T, byte[]> encode, CancellationToken cancellation)
     {
         await using var consumer = context.Network.Streams.Consume(options);
         Func<byte[], byte[]> format = static line => line;
@@ -139,7 +154,8 @@ internal static class SubCommand
             {
                 while (remainingCount > 0 && consumer.TryRead(out var message))
                 {
-                    output.Write(format(encode(message)));
+                    var line = await json.ResolveAsync(encode(message), consumer, cancellation).ConfigureAwait(false);
+                    output.Write(format(line));
                     output.WriteByte((byte)'\n');
                     remainingCount--;
                 }

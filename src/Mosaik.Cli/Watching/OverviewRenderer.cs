@@ -135,7 +135,7 @@ internal static class OverviewRenderer
                 : Unknown;
             table.Add(
                 HealthText.GetSeverityMarker(overview.Health.GetLevel(stream.Id)) + stream.Name, stream.Type,
-                FormatCell(stream.Producers.Count), FormatCell(stream.SubscriptionCount), FormatCell(stream.SendRate), FormatCell(stream.ReadRate),
+                FormatCell(stream.Producers.Count), FormatCell(stream.ConsumerCount), FormatCell(stream.SendRate), FormatCell(stream.ReadRate),
                 FormatCell(stream.BytesPerSecond), FormatCell(stream.MissedCount), slowestText, stream.Id.ToString("S"));
         }
 

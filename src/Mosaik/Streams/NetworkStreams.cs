@@ -1,5 +1,6 @@
 using System.Runtime.CompilerServices;
 using System.Threading.Channels;
+using Mosaik.Diagnostics;
 using Mosaik.Discovery;
 using Mosaik.Networking;
 using Mosaik.Primitives;
@@ -180,7 +181,7 @@ public sealed partial class NetworkStreams
                 var format = StreamFormat<T>.Resolve(id, options.Format, _context.DefaultFormat);
                 id = format.Id;
                 // Mismatch lets the consumer warn about producers that publish the stream in another format.
-                options = options with { Codec = format.Codec, Format = null, Mismatch = format.Mismatch, OtherCodec = format.OtherCodec };
+                options = options with { Codec = format.Codec, Format = null, Mismatch = format.Mismatch, OtherCodec = options.OtherCodec ?? format.OtherCodec };
             }
 
             var driver = new ConsumerDriver<T>(_context, id, GetRustAlias<T>(id), options, RemoveConsumer);
@@ -278,6 +279,19 @@ public sealed partial class NetworkStreams
                 .GroupBy(static counters => counters.Stream).Select(static group => group.Aggregate(StreamTrafficCounters.Add));
             return [.. produced.Concat(consumed).OrderBy(static c => c.Stream).ThenByDescending(static c => c.IsProducer)];
         }
+    }
+
+    /// <summary>Returns the notices about blocked streams.</summary>
+    internal IEnumerable<Finding> ReadFindings()
+    {
+        ProducerDriver[] producers;
+        IConsumerWorker[] consumers;
+        lock (_lock)
+            (producers, consumers) = ([.. _producers.Values], [.. _consumers]);
+        if (producers.Length + consumers.Length == 0)
+            return [];
+        return producers.OrderBy(static producer => producer.StreamId).Select(static producer => producer.Diagnose())
+            .Concat(consumers.Select(static consumer => consumer.Diagnose())).OfType<Finding>().Take(StreamHealth.MaxFindings);
     }
 
     internal IReadOnlyList<ConsumerLag> GetConsumerLags(StreamId stream)

@@ -46,6 +46,9 @@ public sealed record StreamsOptions
     /// <summary>For simulations: emulates Rust nodes, which support no handshake extensions, such as filters and backpressure.</summary>
     internal bool EmulatesRust { get; init; }
 
+    /// <summary>Whether the node's consumers belong to an operator's tool, so that the status does not report the node's loss.</summary>
+    internal bool IsTool { get; init; }
+
     /// <summary>
     /// Validates the options. Throws a <see cref="MosaikConfigurationException"/> that names the option if a value is
     /// invalid.

@@ -111,7 +111,7 @@ internal sealed class StatusSource(
         };
     }
 
-    /// <summary>Returns the health findings for this node's groups, heap, functions and work queues.</summary>
+    /// <summary>Returns the health findings for this node's groups, heap, functions, work queues and streams.</summary>
     public IEnumerable<Finding> ReadFindings(TimeSpan hungJobThreshold) =>
     [
         .. groups.Drivers.OrderBy(static group => group.GroupId).Select(GroupFindings.Diagnose).OfType<Finding>(),
@@ -120,6 +120,7 @@ internal sealed class StatusSource(
         .. readFunctions().Callers.Select(FunctionHealth.Diagnose).OfType<Finding>(),
         .. FindQueueProblems(hungJobThreshold),
         .. groups.Drivers.OrderBy(static group => group.GroupId).Select(static group => group.Context.Loading.Diagnose()).OfType<Finding>().Take(MaxLoadFindings),
+        .. streams.ReadFindings(),
     ];
 
     /// <summary>Returns the node-level configuration. The per-group configuration is not included.</summary>

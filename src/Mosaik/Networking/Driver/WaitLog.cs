@@ -20,6 +20,10 @@ internal sealed partial class WaitLog(TimeProvider time, ILogger logger)
     private readonly Lock _lock = new();
     private readonly LinkedList<QueuedWait> _queuedWaits = []; // oldest first; each belongs to a pending call
     private ITimer? _queueTimer;
+    private int _overdueCount;
+
+    /// <summary>Whether a wait of <see cref="WatchAmongMany"/> has lasted for the delay and is still pending.</summary>
+    public bool HasOverdueWaits => Volatile.Read(ref _overdueCount) > 0;
 
     /// <summary>Calls <paramref name="report"/> once after the delay. Dispose the result when the wait completes.</summary>
     public ITimer Watch(Action report) =>
@@ -60,6 +64,8 @@ internal sealed partial class WaitLog(TimeProvider time, ILogger logger)
             {
                 dueWaits.Add(wait);
                 Remove(wait);
+                wait.IsOverdue = true;
+                _overdueCount++;
             }
 
             // A timer may round its delay down to whole milliseconds.
@@ -76,6 +82,8 @@ internal sealed partial class WaitLog(TimeProvider time, ILogger logger)
         {
             if (wait.Node is { List: not null } node)
                 _queuedWaits.Remove(node);
+            _overdueCount -= wait.IsOverdue ? 1 : 0;
+            wait.IsOverdue = false;
             if (_queuedWaits.Count > 0)
                 return;
             _queueTimer?.Dispose();
@@ -89,6 +97,8 @@ internal sealed partial class WaitLog(TimeProvider time, ILogger logger)
     private sealed class QueuedWait(WaitLog owner, Action report, long startedAt) : IDisposable
     {
         public LinkedListNode<QueuedWait>? Node { get; set; }
+
+        public bool IsOverdue { get; set; }
 
         public Action Report => report;
 

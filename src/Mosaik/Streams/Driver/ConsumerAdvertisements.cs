@@ -117,7 +117,8 @@ internal sealed class ConsumerAdvertisements(StreamContext context)
         List<StreamId> selectiveIds = [.. consumers.Where(static c => c.IsSelective).Select(static c => ConsumerList.GetSelectiveId(c.Stream))];
         if (selectiveIds.Count > 0)
             selectiveIds.Insert(0, (StreamId)UniqueId.Hash(BitConverter.GetBytes(_revision)));
-        return ConsumerList.Encode(consumers.Where(static c => !c.IsSelective).Select(static c => c.Stream).Concat(selectiveIds));
+        var ids = consumers.Where(static c => !c.IsSelective).Select(static c => c.Stream).Concat(selectiveIds);
+        return ConsumerList.Encode(context.Options.IsTool ? ids.Prepend(ConsumerList.ToolMarker) : ids);
     }
 
     private void Publish()

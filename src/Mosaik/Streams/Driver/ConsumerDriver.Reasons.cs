@@ -1,7 +1,9 @@
 using System.Collections.Concurrent;
 using Microsoft.Extensions.Logging;
+using Mosaik.Diagnostics;
 using Mosaik.Networking.Driver;
 using Mosaik.Primitives;
+using Mosaik.Streams.Protocol;
 
 namespace Mosaik.Streams.Driver;
 
@@ -11,12 +13,13 @@ internal sealed partial class ConsumerDriver<T>
     private readonly WaitLog _waits;
     private IDisposable? _readWatch;
     private volatile string? _lastDecodingProblem;
+    private volatile bool _hasWaitedLong; // for a producer
 
     private const int MaxDescribedProducers = 3;
 
     // Why a producer is not connected, as a phrase that follows its name. The consumer's loop owns the first table, and subscriptions the second.
     private readonly ConcurrentDictionary<PeerId, string> _rejectedProducers = [];
-    private readonly ConcurrentDictionary<PeerId, string> _failedProducers = [];
+    private readonly ConcurrentDictionary<PeerId, (string Text, bool IsNotAllowed)> _failedProducers = [];
 
     /// <summary>Why a read would wait now, or null if it would not.</summary>
     public string? WaitReason
@@ -33,13 +36,17 @@ internal sealed partial class ConsumerDriver<T>
         }
     }
 
+    public Finding? Diagnose() =>
+        _hasWaitedLong && (!_rejectedProducers.IsEmpty || _failedProducers.Any(static failure => failure.Value.IsNotAllowed))
+        && When.Subscribed().WaitReason is { } reason ? StreamHealth.CreateRejected(StreamId, reason) : null;
+
     /// <summary>Records why a subscription has failed. Null means that the subscription has connected or stopped.</summary>
-    public void SetFailure(PeerId producer, string? problem)
+    public void SetFailure(PeerId producer, string? problem, bool isNotAllowed = false)
     {
         if (problem is null)
             _failedProducers.TryRemove(producer, out _);
         else
-            _failedProducers[producer] = problem;
+            _failedProducers[producer] = (problem, isNotAllowed);
     }
 
     /// <summary>
@@ -50,12 +57,17 @@ internal sealed partial class ConsumerDriver<T>
     {
         if (isWaiting && Options.ReceiveHooks is null)
         {
-            _readWatch ??= _waits.Watch(() => _waits.Report(_failedProducers.IsEmpty ? LogLevel.Information : LogLevel.Warning, () => WaitReason));
+            _readWatch ??= _waits.Watch(() =>
+            {
+                _hasWaitedLong = true;
+                _waits.Report(_failedProducers.IsEmpty ? LogLevel.Information : LogLevel.Warning, () => WaitReason);
+            });
             return;
         }
 
         _readWatch?.Dispose();
         _readWatch = null;
+        _hasWaitedLong = false;
     }
 
     private IEnumerable<(PeerId Id, string Text)> FindOtherFormats() => Options.Mismatch is not { } mismatch
@@ -66,7 +78,8 @@ internal sealed partial class ConsumerDriver<T>
     private IEnumerable<string> DescribeMissingProducers()
     {
         var connecting = Channels.Snapshot.Where(static channel => !channel.IsConnected);
-        var problems = _rejectedProducers.Concat(_failedProducers).Select(static pair => (Id: pair.Key, Text: pair.Value))
+        var problems = _rejectedProducers.Select(static pair => (Id: pair.Key, Text: pair.Value))
+            .Concat(_failedProducers.Select(static pair => (Id: pair.Key, pair.Value.Text)))
             .Concat(FindOtherFormats())
             .Concat(connecting.Select(static channel => (Id: channel.ProducerId, Text: "has not answered yet")))
             .DistinctBy(static problem => problem.Id).OrderBy(static problem => problem.Id).ToList();

@@ -1,3 +1,4 @@
+using Mosaik.Diagnostics;
 using Mosaik.Primitives;
 
 namespace Mosaik.Streams.Driver;
@@ -11,6 +12,9 @@ internal interface IConsumerWorker
 
     /// <summary>Reports another consumer on this node, so that the two do not both receive one format.</summary>
     void OnOtherConsumer(StreamId stream);
+
+    /// <summary>Returns a notice if an access rule has left the consumer without a producer for long, and otherwise null.</summary>
+    Finding? Diagnose();
 
     void BeginStop();
 

@@ -218,7 +218,7 @@ internal sealed partial class IncomingSubscription<T> : IAsyncDisposable
             SubscriptionEndReason.Refused when _layoutConflict is not null => $"has an incompatible type. {_layoutConflict.TrimEnd('.')}",
             SubscriptionEndReason.Refused => $"has sent data that this consumer rejects: {code}",
             _ => "cannot be reached",
-        });
+        }, isNotAllowed: outcome == SubscriptionEndReason.ClosedByPeer && code == CloseCode.NotAllowed);
         if (code == CloseCode.TooSlow && !_hasReportedTooSlow)
             ReportTooSlow();
         _hasReportedTooSlow = false;

@@ -1,4 +1,5 @@
 using Microsoft.Extensions.Logging;
+using Mosaik.Diagnostics;
 using Mosaik.Networking;
 using Mosaik.Networking.Driver;
 using Mosaik.Primitives;
@@ -10,7 +11,12 @@ namespace Mosaik.Streams.Driver;
 /// <content>Explains why writes and conditions wait, and reports writes that wait for long.</content>
 internal sealed partial class ProducerDriver<T>
 {
+    /// <summary>Throttling is detected again after each 10 s of net waiting, which takes longer if the writers also run.</summary>
+    private static readonly TimeSpan ThrottlingNoticeTime = 3 * FanOutCore.ThrottlingReportDelay;
+
     private readonly WaitLog _waits;
+    private (TimeSpan At, string Consumers)? _lastThrottling;
+    private bool _hasLongWaitingWrites;
     private (PeerId Consumer, CloseCode Code)? _lastRefusal; // until that consumer is accepted
     private IDisposable? _writeWatch; // started by the first write that waits while the producer is offline
 
@@ -24,12 +30,35 @@ internal sealed partial class ProducerDriver<T>
                 if (_isClosed || (_isOnline && _sendQueue.Count == 0 && _core.HasCapacity))
                     return null;
                 if (_isOnline)
-                    return $"The producer of stream {Name} is throttled by {DescribeBlockingConsumers()}.";
+                    return DescribeThrottling(DescribeBlockingConsumers());
             }
 
             return When.Online().WaitReason; // takes the channel set's lock, which must not be taken under this lock
         }
     }
+
+    public override Finding? Diagnose()
+    {
+        if (_options.Framing is not null) // a broadcast
+            return null;
+        bool hasWaitingWrites;
+        lock (_lock)
+        {
+            if (_isOnline)
+            {
+                return _lastThrottling is var (at, consumers) && _context.Now - at < ThrottlingNoticeTime
+                    ? StreamHealth.CreateThrottled(StreamId, DescribeThrottling(consumers))
+                    : null;
+            }
+
+            hasWaitingWrites = _hasLongWaitingWrites && _sendQueue.Count > 0;
+        }
+
+        // An application may also wait for a condition before its first write.
+        return (hasWaitingWrites || _waits.HasOverdueWaits) && WaitReason is { } reason ? StreamHealth.CreateOffline(StreamId, reason) : null;
+    }
+
+    private string DescribeThrottling(string consumers) => $"The producer of stream {Name} is throttled by {consumers}.";
 
     private IEnumerable<string> DescribeMissingConsumers()
     {
@@ -87,6 +116,8 @@ internal sealed partial class ProducerDriver<T>
                 StopWatchingWrites(); // the writes were canceled
                 return;
             }
+
+            _hasLongWaitingWrites = true;
         }
 
         _waits.Report(
@@ -98,6 +129,7 @@ internal sealed partial class ProducerDriver<T>
     {
         _writeWatch?.Dispose();
         _writeWatch = null;
+        _hasLongWaitingWrites = false;
     }
 
     /// <summary>Reports backpressure, which usually consists of many short waits.</summary>
@@ -105,7 +137,12 @@ internal sealed partial class ProducerDriver<T>
     {
         string? blockingConsumers;
         lock (_lock)
+        {
             blockingConsumers = _core.TryReportThrottling(_context.Now) ? DescribeBlockingConsumers() : null;
+            if (blockingConsumers is not null)
+                _lastThrottling = (_context.Now, blockingConsumers);
+        }
+
         if (blockingConsumers is not null && _logLimiter.ShouldLog("throttled", out _))
             StreamsLog.Throttled(_context.Logger, Name, blockingConsumers, FanOutCore.ThrottlingReportDelay.TotalSeconds);
     }

@@ -1,3 +1,4 @@
+using Mosaik.Diagnostics;
 using Mosaik.Discovery;
 using Mosaik.Networking.Driver;
 using Mosaik.Primitives;
@@ -26,6 +27,9 @@ internal abstract class ProducerDriver(StreamId streamId, StreamId? alias, Type 
     public abstract StreamTrafficCounters Counters { get; }
 
     public abstract IReadOnlyList<ConsumerLag> Lags { get; }
+
+    /// <summary>Returns a notice if writers have been waiting for long, and otherwise null.</summary>
+    public abstract Finding? Diagnose();
 
     /// <summary>Authorizes a consumer after a valid handshake, and then sends to it until either side closes.</summary>
     /// <param name="link">The link; closed when the task completes.</param>

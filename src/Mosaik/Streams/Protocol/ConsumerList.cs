@@ -1,3 +1,5 @@
+using Mosaik.Discovery;
+using Mosaik.Discovery.Protocol.Entries;
 using Mosaik.Primitives;
 
 namespace Mosaik.Streams.Protocol;
@@ -12,6 +14,12 @@ internal static class ConsumerList
     public const int MaxCount = 128;
 
     private const int PrefixBytes = 4;
+
+    /// <summary>The item with which an operator's tool says that the network does not depend on its node.</summary>
+    public static StreamId ToolMarker { get; } = (StreamId)UniqueId.Hash("mosaik.net/streams/tool/1"u8);
+
+    public static bool Contains(PeerEntry entry, StreamId id) =>
+        entry.TicketsOf(Descriptions.ConsumersClass).FirstOrDefault() is { } list && Count(list.Data.Span, id) > 0;
 
     public static byte[] Encode(IEnumerable<StreamId> streams) =>
         [.. streams.Take(MaxCount).Order().SelectMany(static stream => stream.AsSpan()[..PrefixBytes].ToArray())];

@@ -152,13 +152,14 @@ internal sealed partial class HealthAnalyzer
             FormatGroupSentence(singleCopyGroups,
                 singular: "is held in memory by a single node; its data is lost if that node fails.",
                 plural: "are held in memory by a single node; their data is lost if that node fails."));
+        var consumedStreams = DescribeConsumedStreams(unresponsiveNodes);
         var names = FormatNames(unresponsiveNodes);
         var pronoun = Phrases.Pluralize(unresponsiveNodes.Count, "it", "them");
         var problem = new Problem(
             groupsWithoutMembers.Count + streamsWithoutProducer.Count > 0 ? Level.Unhealthy : Level.Degraded,
             $"{names} {Phrases.Pluralize(unresponsiveNodes.Count, "does", "do")} not answer.",
             ExplainUnresponsive(unresponsiveNodes),
-            consequences.Length > 0 ? consequences : $"No group depends on {pronoun}.",
+            Phrases.JoinSentences(consequences.Length > 0 ? consequences : $"No group depends on {pronoun}.", consumedStreams),
             HaveExited(unresponsiveNodes)
                 ? $"Restart {names}. {Phrases.Pluralize(unresponsiveNodes.Count, "It rejoins", "They rejoin")} automatically."
                 : FormatUnresponsiveFix(unresponsiveNodes))
@@ -181,7 +182,7 @@ internal sealed partial class HealthAnalyzer
             Code = "quorum-lost",
             Level = Level.Unhealthy,
             Summary = FormatQuorumLossSummary(groupsWithoutQuorum),
-            Impact = Phrases.JoinSentences(FormatQuorumLossImpact(groupsWithoutQuorum), consequences),
+            Impact = Phrases.JoinSentences(FormatQuorumLossImpact(groupsWithoutQuorum), consequences, consumedStreams),
             Fix = FormatQuorumLossFix(groupsWithoutQuorum, [.. lostVoters]),
         });
     }

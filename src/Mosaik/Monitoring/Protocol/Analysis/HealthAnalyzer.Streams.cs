@@ -18,6 +18,9 @@ internal sealed partial class HealthAnalyzer
     /// <summary>Replaces <see cref="RecentWindow"/> for a consumer that is still falling behind.</summary>
     private static readonly TimeSpan FallingBehindWindow = TimeSpan.FromMinutes(1);
 
+    /// <summary>How long the status shows that a lag policy has dropped messages.</summary>
+    private static readonly TimeSpan DroppedMessagesWindow = TimeSpan.FromMinutes(5);
+
     /// <summary>
     /// An event younger than this indicates an ongoing problem. Nodes repeat an event about once a minute while its problem persists.
     /// </summary>
@@ -57,6 +60,38 @@ internal sealed partial class HealthAnalyzer
                 Subjects = [.. node.Select(static entry => ((UniqueId)entry.Stream.Id, Level.Degraded))],
             });
         }
+    }
+
+    /// <summary>Reports recent losses that no other problem explains, because a burst is usually over before anyone asks for the status.</summary>
+    private void FindDroppedMessages()
+    {
+        foreach (var stream in _overview.Streams.Where(stream => !HasReportedProblem(stream.Id)))
+        {
+            var consumers = stream.Consumers.Where(consumer => _overview.At - consumer.LastMissPeriod?.Last < DroppedMessagesWindow).ToList();
+            if (consumers.Count == 0)
+                continue;
+            var nodes = consumers.ConvertAll(static consumer => consumer.Node);
+            var missedCount = NodeViewBuilder.SaturatingSum(consumers.Select(static consumer => consumer.MissedCount));
+            _problems.Add(new Problem(
+                Level.Healthy,
+                $"The lag policy of '{stream.Name}' has recently dropped messages.",
+                $"{FormatNames(nodes)} fell behind, and {Phrases.Pluralize(nodes.Count, "has", "have")} missed {Phrases.FormatCount(missedCount, "message")} in total.",
+                "Missed messages are not redelivered.",
+                "Speed up the consumer, or raise BufferSize to absorb bursts. If no message may be missed, use LagPolicy.SlowProducer.")
+            { Since = consumers.Min(static consumer => consumer.LastMissPeriod?.First), Nodes = nodes });
+        }
+    }
+
+    /// <summary>Returns a sentence about the streams that unresponsive nodes have consumed, or an empty string if there are none.</summary>
+    private string DescribeConsumedStreams(List<PeerId> nodes)
+    {
+        // Each member of a broadcast consumes it, so those streams would only hide the application's streams.
+        var streams = _overview.Streams
+            .Where(stream => !stream.Name.StartsWith("broadcast/", StringComparison.Ordinal) && stream.LostConsumers.Any(nodes.Contains)).ToList();
+        return streams.Count == 0
+            ? ""
+            : $"{Phrases.Pluralize(nodes.Count, "It", "They")} consumed {Phrases.FormatQuotedList(streams.Select(static stream => stream.Name))}, "
+                + $"and {Phrases.Pluralize(nodes.Count, "misses", "miss")} the messages that are sent now.";
     }
 
     private void FindUndecodableMessages()

@@ -51,6 +51,7 @@ internal sealed partial class HealthAnalyzer(NetworkOverview overview)
             analyzer.RunRule("no-leader", analyzer.FindGroupsWithoutLeader);
             analyzer.RunRule("member-lagging", analyzer.FindStuckMembers);
             analyzer.RunRule("slow-consumer", analyzer.FindSlowConsumers);
+            analyzer.RunRule("messages-dropped", analyzer.FindDroppedMessages);
             analyzer.RunRule("undecodable", analyzer.FindUndecodableMessages);
             analyzer.RunRule("renamed-type", analyzer.FindRenamedStreams);
             analyzer.RunRule("writes-lost", analyzer.FindRollbacks);

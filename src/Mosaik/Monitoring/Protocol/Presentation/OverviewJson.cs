@@ -144,7 +144,7 @@ internal static class OverviewJson
         ("label", stream.Name),
         ("name", overview.UserSuppliedNames.GetValueOrDefault(stream.Id) ?? stream.Type),
         ("producers", stream.Producers.Count),
-        ("consumers", stream.SubscriptionCount),
+        ("consumers", stream.ConsumerCount),
         ("sentPerSecond", Round(stream.SendRate)),
         ("stream.readPerSecond", Round(stream.ReadRate)),
         ("bytesPerSecond", Round(stream.BytesPerSecond)),

@@ -175,7 +175,11 @@ internal sealed record StreamView(StreamId Id, string Name)
 
     public IReadOnlyList<ConsumerView> Consumers { get; init; } = [];
 
-    public long SubscriptionCount { get; init; }
+    /// <summary>The unresponsive nodes that consumed the stream.</summary>
+    public IReadOnlyList<PeerId> LostConsumers { get; init; } = [];
+
+    /// <summary>The number of connected consumers. A consumer of several producers counts once.</summary>
+    public long ConsumerCount { get; init; }
 
     /// <summary>The rate at which a consumer receives messages if it is not lagging.</summary>
     public double? Rate { get; init; }

@@ -1,6 +1,7 @@
 using Mosaik.Diagnostics;
 using Mosaik.Monitoring.Protocol.Details;
 using Mosaik.Primitives;
+using Mosaik.Streams.Protocol;
 
 namespace Mosaik.Monitoring.Protocol.Watching;
 
@@ -77,14 +78,14 @@ internal sealed class NodeViewBuilder(DateTimeOffset epoch, TimeSpan now, IReadO
         return lastSeenAt < ToWallClock(leftAt + TimingMargin);
     }
 
-    /// <summary>Completes the views of the nodes. Omits nodes that have left, and crashed nodes that a new process has replaced.</summary>
+    /// <summary>Completes the views of the nodes. Omits nodes that have left, killed tools, and crashed nodes that a new process has replaced.</summary>
     /// <remarks>The incoming views only identify the node and hold the state from <see cref="GetState"/>.</remarks>
     public List<ObservedNode> BuildNodes(List<ObservedNode> discoveredNodes, IReadOnlyDictionary<PeerId, string> names, EventAggregator events)
     {
         var nodes = MarkNodesThatAnswerOthers(discoveredNodes);
 
         // Remove the nodes that have left or were replaced. Each running node replaces at most one crashed node.
-        nodes.RemoveAll(node => node.View.State == NodeState.Unresponsive && HasLeft(node, events));
+        nodes.RemoveAll(node => node.View.State == NodeState.Unresponsive && (HasLeft(node, events) || IsTool(node)));
         var replacementCandidates = nodes.FindAll(static node => node.View.State is NodeState.Up or NodeState.UpWithoutStatus);
         foreach (var crashedNode in nodes.FindAll(static node => node.View.State == NodeState.Unresponsive))
         {
@@ -141,6 +142,8 @@ internal sealed class NodeViewBuilder(DateTimeOffset epoch, TimeSpan now, IReadO
             node.View.State is NodeState.Unresponsive or NodeState.UnreachableFromWatcher
             || (node.PeerObservation.Reachability?.RespondedAt is { } respondedAt && respondedAt > time + TimingMargin);
     }
+
+    private static bool IsTool(ObservedNode node) => ConsumerList.Contains(node.Entry, ConsumerList.ToolMarker) && node.Entry.Groups.IsEmpty;
 
     /// <summary>A node that has answered another node after it stopped answering the watcher is still running, and is marked as such.</summary>
     private List<ObservedNode> MarkNodesThatAnswerOthers(List<ObservedNode> nodes)

@@ -1,5 +1,6 @@
 using Mosaik.Monitoring.Protocol.Details;
 using Mosaik.Primitives;
+using Mosaik.Streams.Protocol;
 
 namespace Mosaik.Monitoring.Protocol.Watching;
 
@@ -16,12 +17,13 @@ internal static class StreamViewBuilder
             from node in nodes
             from id in node.Entry.Streams.Union(node.Samples.Newest?.Report.Streams.Select(static status => status.Id) ?? [])
             group node by id;
-        var views = nodesByStream.OrderBy(static stream => stream.Key).Select(stream => BuildView(stream.Key, [.. stream], builder)).ToList();
+        var lostNodes = nodes.FindAll(static node => node.View.State == NodeState.Unresponsive);
+        var views = nodesByStream.OrderBy(static stream => stream.Key).Select(stream => BuildView(stream.Key, [.. stream], lostNodes, builder)).ToList();
         var makeUnique = NodeViewBuilder.CreateDisambiguator(views.Select(static view => view.Name));
         return views.ConvertAll(view => view with { Name = makeUnique(view.Name, view.Id.ToString("S", null)) });
     }
 
-    private static StreamView BuildView(StreamId id, List<ObservedNode> nodes, NodeViewBuilder builder)
+    private static StreamView BuildView(StreamId id, List<ObservedNode> nodes, List<ObservedNode> lostNodes, NodeViewBuilder builder)
     {
         var producers = GetParticipants(id, nodes, isProducer: true).ToList();
         var consumers = GetParticipants(id, nodes, isProducer: false).ToList();
@@ -42,13 +44,16 @@ internal static class StreamViewBuilder
 
         // A producer counts each message once per connected consumer.
         var publishRate = SumKnownRates(producers.Select(static producer => producer.MessageRate / Math.Max(1, producer.Status.Connected)));
-        var reportingSide = producers.Count > 0 ? producers : consumers; // both sides count the same subscriptions
+
+        // A producer has one subscription for each consumer, but consumers may select different producers.
+        var connectedNodeCount = consumers.Count(static consumer => consumer.Status.Connected > 0);
         return new StreamView(id, name.Length > 0 ? name : type)
         {
             Type = type,
             Producers = [.. nodes.Where(node => node.Entry.Streams.Contains(id)).Select(static node => node.Id)],
             Consumers = [.. consumerIds.Select(peer => BuildConsumerView(peer, readRates.GetValueOrDefault(peer), [.. lags[peer]], builder))],
-            SubscriptionCount = NodeViewBuilder.SaturatingSum(reportingSide.Select(static participant => (long)participant.Status.Connected)),
+            LostConsumers = [.. lostNodes.Where(node => lags.Contains(node.Id) || HasConsumed(node, id)).Select(static node => node.Id)],
+            ConsumerCount = producers.Select(static producer => producer.Status.Connected).Append(connectedNodeCount).Max(),
             Rate = readRates.Values.Append(publishRate).Max(), // a read rate can be higher, because some producers may not report
             SendRate = SumKnownRates(producers.Select(static producer => producer.MessageRate)),
             ReadRate = SumKnownRates(readRates.Values),
@@ -56,6 +61,11 @@ internal static class StreamViewBuilder
             MissedCount = NodeViewBuilder.SaturatingSum(producers.Select(static participant => participant.Status.Missed)),
         };
     }
+
+    // The entry also covers a node that failed before the monitoring started.
+    private static bool HasConsumed(ObservedNode node, StreamId id) => node.Samples.Newest is { } sample
+        ? sample.FindStream(id, isProducer: false) is not null
+        : ConsumerList.Contains(node.Entry, id) || ConsumerList.Contains(node.Entry, ConsumerList.GetSelectiveId(id));
 
     private static ConsumerView BuildConsumerView(
         PeerId peer, double? readRate, List<(TimeSpan At, ConsumerDetails Lag)> reports, NodeViewBuilder builder)

@@ -1,0 +1,26 @@
+using Mosaik.Diagnostics;
+using Mosaik.Primitives;
+
+namespace Mosaik.Streams.Protocol;
+
+/// <summary>The notices about a blocked stream. A standby producer and a deliberate access rule look the same, so they do not affect the health.</summary>
+internal static class StreamHealth
+{
+    /// <summary>Hundreds of streams may wait for one node, and must not displace other findings.</summary>
+    public const int MaxFindings = 8;
+
+    public static Finding CreateOffline(StreamId stream, string reason) => Create(
+        stream, "is blocked, because its producer lacks consumers.", reason, "Writes wait, and TrySend returns Offline.",
+        "Start a consumer, or correct the rule or the mismatch that the cause names.");
+
+    public static Finding CreateThrottled(StreamId stream, string reason) => Create(
+        stream, "is throttled by a slow consumer.", reason, "Writes are delayed, and TrySend returns Full.",
+        "Speed up the consumer that the cause names, write less, or set QueueFullMode.DropOldest on that consumer.");
+
+    public static Finding CreateRejected(StreamId stream, string reason) => Create(
+        stream, "is blocked for a consumer by an access rule.", reason, "The consumer receives no messages.",
+        "Compare the nodes' tags and tickets with AcceptIf, SubscribeIf, ProducersMust, ConsumersMust and Tickets.");
+
+    private static Finding Create(StreamId stream, string condition, string cause, string impact, string fix) =>
+        new("stream-blocked", FindingLevel.Notice, $"The stream '{stream.Name ?? stream.ToString("S", null)}' {condition}", cause, impact, fix);
+}
