@@ -102,4 +102,7 @@ jobs:
       - run: sudo apt-get update && sudo apt-get install -y --no-install-recommends clang unzip zlib1g-dev
       - run: eng/${{ matrix.script }} 2>&1 | tee "$RUNNER_TEMP/output"
       - name: Fail if anything was skipped
-        run: . eng/lib/common.sh && ! list_skips "$RUNNER_TEMP/output" | grep .
+        # Some released tests skip themselves, as .ci/allowed-skips explains.
+        run: |
+          . eng/lib/common.sh
+          ! list_skips "$RUNNER_TEMP/output" | grep -vE ': (see eng/compat$|Takes 20 s\. |their fixtures use internals that have changed$)'
