@@ -42,8 +42,12 @@ public sealed partial class MosaikBuilder
 
             // Declare the local workers' consumer groups when opening the queue, so that those groups also receive jobs that are enqueued
             // before the workers start.
-            var groups = options.ConsumerGroups.Union(registration.Handlers.Select(static handler => handler.ConsumerGroup), StringComparer.Ordinal);
+            var localGroups = registration.Handlers.Select(static handler => handler.ConsumerGroup).Distinct(StringComparer.Ordinal).ToList();
+            var workers = options.Role == GroupRole.Client || starter.Services.IsDesignTime ? [] : localGroups.ConvertAll(registration.GetWorkerOptions);
+            var groups = options.ConsumerGroups.Union(localGroups, StringComparer.Ordinal);
             var queue = starter.Network.Jobs.WorkQueue<T>(name, options with { ConsumerGroups = [.. groups] });
+            foreach (var worker in workers)
+                queue.Driver.DeclareWorker(worker);
             foreach (var source in registration.HeaderSources)
                 queue.HeaderSource += headers => source(starter.Services, headers);
             return queue;

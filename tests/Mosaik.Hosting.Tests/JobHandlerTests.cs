@@ -5,6 +5,7 @@ using Microsoft.Extensions.Hosting;
 using Mosaik.Collections;
 using Mosaik.Groups;
 using Mosaik.Jobs;
+using Mosaik.Jobs.Protocol;
 using Mosaik.Networking;
 
 namespace Mosaik.Hosting.Tests;
@@ -69,6 +70,38 @@ public sealed class JobHandlerTests
         await host.Services.GetRequiredService<Table<string, int>>().DisposeAsync();
 
         Assert.Equal(["leader", "mail "], new[] { await NextAsync(), await NextAsync() }.Order(StringComparer.Ordinal));
+        await host.StopAsync();
+    }
+
+    [Fact]
+    public async Task A_release_subscribes_to_a_new_type_that_it_enqueues_before_its_workers_start()
+    {
+        using var host = Build(static services =>
+        {
+            services.AddMosaik().AddTable<string, int>("missing", static options => options with { AllowBootstrap = false });
+            AddQueue(services).AddHandler<Mail, Handler>(consumerGroup: "audit");
+        });
+        await host.StartAsync();
+        var queue = host.Services.GetRequiredService<WorkQueue<Work>>();
+
+        // This process has no running worker, so a client session stands in for the earlier release, which has subscribed to another type.
+        await queue.Driver.ActivateFeatureLevelAndCatchUpAsync(TestContext.Current.CancellationToken);
+        var heartbeat = new WorkerHeartbeat("old", RenewalTicks: 1, LeaseMs: 600_000, [new WorkerOffer("audit", Slots: 0, MaxCrashes: 1)]);
+        var number = queue.Driver.Read(static replica => replica.Sessions.CreateCommandNumber(7, 1));
+        await queue.Driver.Group.ExecuteAsync(new JobCommand(number, heartbeat, new AdmissionSettings(1 << 20, 0, []), [], [], [], [])
+        {
+            Extension = new(JobOrigin.Publisher, [], [], [new Subscription("audit", ["old"], MaxBytes: 0, RetentionMs: 0)]),
+        });
+
+        await queue.EnqueueAsync(new Mail(), new() { Id = "mail" });
+        await queue.EnqueueAsync(new Scan());
+
+        Assert.Equal(JobState.Waiting, (await queue.GetStatusAsync("mail"))?.State);
+        Assert.Equal(["mail", "old"], queue.Driver.Read(static replica => replica.FindGroup("audit")?.Policy.Subscription.Types ?? []).Order(StringComparer.Ordinal));
+        var finding = Assert.Single(host.Services.GetRequiredService<Network>().Local.Findings.GetFindings(), static finding => finding.Code == "jobs-dropped");
+        Assert.Contains("such as scan. Dropped jobs: 1.", finding.Cause, StringComparison.Ordinal);
+        await host.Services.GetRequiredService<Table<string, int>>().DisposeAsync();
+        Assert.Equal("mail ", await NextAsync());
         await host.StopAsync();
     }
 

@@ -3,6 +3,7 @@ using Microsoft.EntityFrameworkCore.ChangeTracking;
 using Microsoft.EntityFrameworkCore.Infrastructure;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Logging;
+using Mosaik.Jobs.Driver;
 using Mosaik.Jobs.Driver.Outbox;
 using static Mosaik.EntityFrameworkCore.Driver.OutboxSchema;
 
@@ -20,6 +21,7 @@ internal sealed class ContextOutbox
     private readonly OutboxForwarder _forwarder;
     private readonly ContextEvents? _events;
     private readonly HashSet<string> _writtenQueues = new(StringComparer.Ordinal);
+    private readonly HashSet<JobDriver> _queuesToSubscribe = [];
     private List<Dictionary<string, object>> _rowsForMemory = [];
     private bool _isInserting;
 
@@ -49,6 +51,27 @@ internal sealed class ContextOutbox
 
     /// <summary>Whether EF Core, and not the application, causes the current commit or savepoint.</summary>
     public bool IsWriting => _isInserting || _internals.IsWriting;
+
+    /// <summary>Makes the next save or commit wait if the queue may lack a subscription to a job's type.</summary>
+    public void RequireSubscription(JobDriver queue)
+    {
+        if (queue.MustSubscribe)
+            _queuesToSubscribe.Add(queue);
+    }
+
+    public void Subscribe()
+    {
+        foreach (var queue in _queuesToSubscribe)
+            queue.Subscribe();
+        _queuesToSubscribe.Clear();
+    }
+
+    public async ValueTask SubscribeAsync(CancellationToken cancellationToken)
+    {
+        foreach (var queue in _queuesToSubscribe)
+            await queue.SubscribeAsync(cancellationToken).ConfigureAwait(false);
+        _queuesToSubscribe.Clear();
+    }
 
     public void Insert(List<JobAttempt> attempts)
     {

@@ -49,6 +49,7 @@ internal sealed class OutboxWriter(Lazy<(SqlOutboxStore Store, OutboxForwarder F
                 OutboxLog.KeyNotGenerated(logger, queue.Name, entity);
         }
 
+        context.RequireSubscription(queue);
         var entry = GetRows(db).Add(new(StringComparer.Ordinal)
         {
             [Id] = ToGuid(OutboxForwarder.CreateRandomId(store.GroupsContext)),
@@ -61,12 +62,22 @@ internal sealed class OutboxWriter(Lazy<(SqlOutboxStore Store, OutboxForwarder F
 
     public InterceptionResult<int> SavingChanges(DbContextEventData eventData, InterceptionResult<int> result)
     {
+        Find(eventData)?.Subscribe();
         Find(eventData)?.Jobs.OnSaving();
         return result;
     }
 
-    public ValueTask<InterceptionResult<int>> SavingChangesAsync(
-        DbContextEventData eventData, InterceptionResult<int> result, CancellationToken cancellationToken = default) => new(SavingChanges(eventData, result));
+    public async ValueTask<InterceptionResult<int>> SavingChangesAsync(
+        DbContextEventData eventData, InterceptionResult<int> result, CancellationToken cancellationToken = default)
+    {
+        if (Find(eventData) is { } context)
+        {
+            await context.SubscribeAsync(cancellationToken).ConfigureAwait(false);
+            context.Jobs.OnSaving();
+        }
+
+        return result;
+    }
 
     public int SavedChanges(SaveChangesCompletedEventData eventData, int result)
     {
@@ -89,6 +100,7 @@ internal sealed class OutboxWriter(Lazy<(SqlOutboxStore Store, OutboxForwarder F
     {
         if (Find(eventData) is { } context)
         {
+            context.Subscribe();
             context.Insert(context.Jobs.OnCommitting());
             context.TakeRowsForMemory();
         }
@@ -101,6 +113,7 @@ internal sealed class OutboxWriter(Lazy<(SqlOutboxStore Store, OutboxForwarder F
     {
         if (Find(eventData) is { } context)
         {
+            await context.SubscribeAsync(cancellationToken).ConfigureAwait(false);
             await context.InsertAsync(context.Jobs.OnCommitting(), cancellationToken).ConfigureAwait(false);
             context.TakeRowsForMemory();
         }

@@ -2,7 +2,6 @@ using Microsoft.Extensions.DependencyInjection;
 using Mosaik.Collections.Driver;
 using Mosaik.Jobs;
 using Mosaik.Jobs.Driver;
-using Mosaik.Jobs.Protocol;
 using Mosaik.Networking;
 
 namespace Mosaik.Hosting.Driver;
@@ -19,12 +18,7 @@ internal sealed class HostedWorker<T>
     public HostedWorker(IServiceProvider provider, WorkQueueRegistration<T> registration, string group)
     {
         var handlers = registration.Handlers.FindAll(handler => handler.ConsumerGroup == group);
-        var options = handlers.Find(static handler => handler.Options is not null)?.Options // set by AddWorker
-            ?? new WorkerOptions { ConsumerGroup = group, Types = GetHandledTypes(group, handlers) };
-        foreach (var configuration in registration.WorkerConfigurations.Where(item => item.Group == group))
-            options = configuration.Configure(options);
-        options.Validate();
-        OptionCheck.Require(options.ConsumerGroup == group, nameof(options.ConsumerGroup), "must be passed to ConfigureWorker as its consumerGroup argument");
+        var options = registration.GetWorkerOptions(group);
         foreach (var handler in handlers)
         {
             var route = new JobRoute<T>(CreatePolicy(options, handler), (job, cancellationToken) => RunAsync(handler, job, cancellationToken));
@@ -68,18 +62,6 @@ internal sealed class HostedWorker<T>
         }
 
         return _routes.GetValueOrDefault(typeof(T));
-    }
-
-    /// <summary>
-    /// Returns the types to which a named group subscribes by default, or an empty list for all types. The default group receives every
-    /// job, so that a forgotten handler results in dead letters instead of dropped jobs.
-    /// </summary>
-    private static string[] GetHandledTypes(string group, List<JobHandler<T>> handlers)
-    {
-        // Each handler contributes the names of its [JsonDerivedType] types. A handler of T itself, or without such names, needs all jobs.
-        var names = handlers.ConvertAll(static handler => handler.JobType == typeof(T) ? [] : JobTypeNames<T>.GetDeclaredNames(handler.JobType));
-        var receivesAllTypes = group == WorkerOptions.DefaultGroup || names.Exists(static list => list is []);
-        return receivesAllTypes ? [] : [.. names.SelectMany(static list => list).Distinct(StringComparer.Ordinal)];
     }
 
     private static WorkerOptions CreatePolicy(WorkerOptions groupOptions, JobHandler<T> handler)

@@ -73,6 +73,7 @@ internal sealed class WorkQueueService<T>(IServiceProvider provider, NodeRegistr
         try
         {
             // Wait before registering, so that the subscriptions and schedules of a release that never becomes ready do not take effect.
+            // The exception is a type that this host itself enqueues or forwards meanwhile, to which the queue's driver subscribes at once.
             while (await new DataReadiness(provider, node).WaitAsync(TimeSpan.FromMinutes(1), stoppingToken).ConfigureAwait(false) is { } reason)
             {
                 if (_workers.Count + registration.Schedules.Count > 0)

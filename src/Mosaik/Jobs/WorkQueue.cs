@@ -207,6 +207,7 @@ public sealed partial class WorkQueue<T> : IAsyncDisposable, IDisposable
         var baggage = trace is null ? null : JobBaggage.CreateHeader(trace);
         var body = JobBody.Encode(payload, options?.Id, options?.Key, trace?.Id, baggage, options?.Headers);
         var delayMs = (long)Math.Ceiling(options?.Delay.TotalMilliseconds ?? 0);
+        _instance?.Driver.UseType(type);
         return new PreparedJob(body, delayMs, new JobDetails(options?.IfExists ?? JobConflict.Ignore, type));
     }
 

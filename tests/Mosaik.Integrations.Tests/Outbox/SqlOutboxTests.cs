@@ -44,6 +44,24 @@ public sealed class SqlOutboxTests : IDisposable
         Assert.Empty(_log.Warnings);
     });
 
+    [Theory, InlineData(false), InlineData(true)]
+    public void A_new_type_is_subscribed_before_its_first_job_is_committed(bool isCommitOnly) => Run(async db =>
+    {
+        using var stop = new CancellationTokenSource();
+        var oldWorker = _mails.ProcessAsync(HandleAsync, new() { ConsumerGroup = "billing", Types = ["old"] }, stop.Token);
+        await WaitAsync(1);
+        stop.Cancel();
+        await oldWorker;
+        _mails.Driver.DeclareWorker(new() { ConsumerGroup = "billing", Types = ["old", "new"] });
+
+        // No virtual time passes unless the outbox waits for the queue.
+        if (isCommitOnly)
+            db.Database.BeginTransaction();
+        db.Enqueue(_mails, 1, new() { Type = "new" });
+        await (isCommitOnly ? db.Database.CommitTransactionAsync() : db.SaveChangesAsync());
+        Assert.Equal(["old", "new"], _mails.Driver.Read(static replica => replica.FindGroup("billing")?.Policy.Subscription.Types ?? []));
+    });
+
     [Theory, Slow]
     [InlineData(100_000), InlineData(10)]
     public void Job_control_sees_the_rows_that_wait_for_a_full_queue(int maxSearchedRows) => Run(async db =>

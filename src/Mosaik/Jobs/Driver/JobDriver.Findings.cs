@@ -9,6 +9,9 @@ internal sealed partial class JobDriver
 {
     private const int MaxApplicationLength = 24;
 
+    // A dropped job is an event, so its finding must clear by itself. It degrades the status for long enough to raise an alert.
+    private static readonly TimeSpan DropDegradesFor = TimeSpan.FromMinutes(10), DropIsShownFor = TimeSpan.FromDays(1);
+
     private readonly IDisposable _findingsRegistration;
 
     /// <summary>
@@ -39,11 +42,26 @@ internal sealed partial class JobDriver
     private static string? ParseApplication(string processName) =>
         processName.Split(") [") is [_, .., var lastPart] && lastPart.EndsWith(']') ? SettingText.Visible(lastPart[..^1]) : null;
 
+    private Finding? FindDroppedJobs(string queue)
+    {
+        var (count, lastAt) = Read(static replica => replica.DroppedJobs);
+        var ageMs = QuorumUnixTimeMs - lastAt;
+        if (count == 0 || ageMs >= DropIsShownFor.TotalMilliseconds)
+            return null;
+        var types = Read(static replica => string.Join(", ", replica.DroppedTypes.TakeLast(3).Select(static type => JobText.Truncate(type, JobLimits.MaxNameLength))));
+        return new(
+            "jobs-dropped", ageMs < DropDegradesFor.TotalMilliseconds ? FindingLevel.Degraded : FindingLevel.Notice, $"Jobs of {queue} were dropped.",
+            $"No consumer group subscribed to their types{(Options.Secret is null ? $", such as {SettingText.Visible(types)}" : "")}. Dropped jobs: {count}.",
+            "These jobs never run.", "Deploy a handler for each type that log event 9126 names, and enqueue the jobs again. If no service needs a type, stop enqueuing it.");
+    }
+
     private IEnumerable<Finding> GetFindings()
     {
         var queue = $"the work queue '{(Options.Secret is null ? Name : $"{Group.Id:S}")}'";
         foreach (var finding in GetRestoreFindings(queue))
             yield return finding;
+        if (FindDroppedJobs(queue) is { } droppedJobs)
+            yield return droppedJobs;
         var (overdueCount, conflictingCount) = Schedules.ProblemCounts;
         var hungCount = Read(_ => _session.Workers.Cast<JobWorker>().Sum(static worker => worker.AbandonedAttempts.Count));
         if (hungCount > 0)

@@ -23,7 +23,9 @@ internal sealed partial class JobDriver
         var request = new JobControl(ControlVerb.Forward) { Batch = batch };
         if (request.GetFeatureLevel() == JobLimits.CancellationLevel)
             await ActivateCancellationsAsync(cancellationToken).ConfigureAwait(false);
-        var bytes = batch.Jobs.Sum(job => Predict(RowSummary.Create(job.Id, job.Job), precedingBytes: 0).Growth);
+        var rows = Array.ConvertAll(batch.Jobs, static job => RowSummary.Create(job.Id, job.Job));
+        Array.ForEach(rows, row => UseType(row.Details.Type));
+        var bytes = rows.Sum(row => Predict(row, precedingBytes: 0).Growth);
         await Group.Quota.AdmitAsync(bytes, request, control => ExecuteControlAsync(control, cancellationToken), getReserve: _ => GetReserve())
             .ConfigureAwait(false);
 

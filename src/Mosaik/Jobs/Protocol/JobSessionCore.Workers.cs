@@ -63,7 +63,8 @@ internal sealed partial class JobSessionCore
     private static bool DependsOnLease(LocalAttempt attempt) => attempt is { Worker: not null, IsLeaseLost: false, IsSettlementAccepted: not true };
 
     private IEnumerable<WorkerOffer> GetOffers() =>
-        _workers.Where(static worker => !worker.IsStopping).Select(worker => worker.Offer with { Slots = CountOfferedSlots(worker) });
+        _workers.Where(static worker => !worker.IsStopping).Select(worker => worker.Offer with { Slots = CountOfferedSlots(worker) })
+            .Concat(GetPlaceholders().Select(static placeholder => new WorkerOffer(placeholder.Group, Slots: 0, MaxCrashes: 1)));
 
     private int CountOfferedSlots(LocalWorker worker)
     {

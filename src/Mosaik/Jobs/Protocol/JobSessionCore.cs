@@ -65,7 +65,7 @@ internal sealed partial class JobSessionCore
 
             // Results, and any change to the offers or subscriptions, are sent immediately.
             var localProcess = Replica.FindProcess(_sessionId);
-            if (_attemptsToSettle.Count > 0 || !GetOffers().SequenceEqual(localProcess?.Heartbeat.Offers ?? []))
+            if (_attemptsToSettle.Count > 0 || MustCatchUp || !GetOffers().SequenceEqual(localProcess?.Heartbeat.Offers ?? []))
                 return TimeSpan.Zero;
             if (Replica.FeatureLevel > 1 && FindChangedSubscriptions() is not null)
                 return TimeSpan.Zero;
@@ -139,7 +139,9 @@ internal sealed partial class JobSessionCore
     public JobCommand TakeCommand(TimeSpan now)
     {
         _lastRenewalTicks = Math.Max(_lastRenewalTicks + 1, now.Ticks); // identifies this lease renewal, so it must be unique
-        var maxQueueBytes = _requests.StartBatch(Replica, now); // the queue size up to which this batch's jobs are accepted
+
+        // The queue size up to which this batch's jobs are accepted. The command with which the replica catches up has no requests.
+        var maxQueueBytes = MustCatchUp ? _settings.Admission.MaxBytes : _requests.StartBatch(Replica, now);
 
         // The extension (the fields of feature level 2) is built before the jobs, so that a concurrent cancellation can never leave a job
         // without the details that the extension holds for it.
@@ -173,6 +175,7 @@ internal sealed partial class JobSessionCore
         if (_inFlightCommand is not { } command)
             return;
         _inFlightCommand = null;
+        RemoveFulfilledDeclarations(command);
         if (Replica.Sessions.FindReply(command.Number) is not { } reply)
         {
             _requests.OnResults(default, now); // no reply is available; resending the job results is harmless
@@ -231,11 +234,11 @@ internal sealed partial class JobSessionCore
         return settlements;
     }
 
-    /// <summary>Returns the subscriptions of the registered workers, or null if the queue already has these subscriptions.</summary>
+    /// <summary>Returns the subscriptions of the workers and their placeholders, or null if the queue already has these subscriptions.</summary>
     private Subscription[]? FindChangedSubscriptions()
     {
         var subscriptions = _workers.Select(static worker => worker.Subscription).OfType<Subscription>();
-        Subscription[] desired = [.. subscriptions.Where(item => GetOffers().Any(offer => offer.Group == item.Group))];
+        Subscription[] desired = [.. subscriptions.Where(item => GetOffers().Any(offer => offer.Group == item.Group)), .. GetPlaceholders()];
         return desired.SequenceEqual(Replica.FindProcess(_sessionId)?.Subscriptions ?? [], Subscription.ValueComparer) ? null : desired;
     }
 }

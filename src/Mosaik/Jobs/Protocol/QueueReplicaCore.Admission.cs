@@ -21,6 +21,9 @@ internal sealed partial class QueueReplicaCore
     /// <summary>The types of the jobs that had no subscriber. Snapshots omit this diagnostic value, so replicas may disagree on it.</summary>
     public List<string> DroppedTypes { get; } = [];
 
+    /// <summary>The number of the jobs that had no subscriber, and the queue's time at the last of them. Snapshots omit it too.</summary>
+    public (long Count, long LastAt) DroppedJobs { get; private set; }
+
     /// <summary>
     /// Returns how far a handler may exceed the node's quotas to enqueue here. A queue with a backlog gets the least, so that an early stage
     /// of a pipeline cannot use up the space that the later stages need. Jobs that backpressure has postponed count as a backlog.
@@ -153,8 +156,8 @@ internal sealed partial class QueueReplicaCore
             Withdraw(existingEntry, WithdrawalReason.Replaced); // deletes the queued copies, and prevents retries of the running ones
         if (job.ScheduleOccurrence is { } occurrence)
             RecordLevelOneProgress(occurrence.Name, occurrence.Definition);
-        if (details.Type is { } type && CountJobCopies(type) == 0 && DroppedTypes.Count < JobLimits.MaxJobTypes && !DroppedTypes.Contains(type))
-            DroppedTypes.Add(type);
+        if (details.Type is { } type && CountJobCopies(type) == 0)
+            RecordDrop(type);
         var storedJob = new StoredJob(++_lastJobNumber, Time + job.DelayMs, job.Body, null);
         if (id is not null)
             _ids.Assign(id, storedJob.Number, CountJobCopies(details.Type), admission.DeduplicationWindowMs, Time);
@@ -169,6 +172,13 @@ internal sealed partial class QueueReplicaCore
             group.Counters.EnqueuedCount++;
             AdjustSize(group, storedJob, sign: 1);
         }
+    }
+
+    private void RecordDrop(string type)
+    {
+        DroppedJobs = (DroppedJobs.Count + 1, Time);
+        if (DroppedTypes.Count < JobLimits.MaxJobTypes && !DroppedTypes.Contains(type))
+            DroppedTypes.Add(type);
     }
 
     private int CountJobCopies(string? type)

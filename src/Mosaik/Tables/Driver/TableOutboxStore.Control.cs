@@ -50,17 +50,19 @@ internal sealed partial class TableOutboxStore
         ? TableOutbox.CreateWrite(GetAddress(queue.Driver), OutboxForwarder.CreateRandomId(queue.Driver.Context), queue.EncodeOutboxCancellation(id))
         : throw new ArgumentException("The work queue must have been opened on the same node as the table.", nameof(queue));
 
-    /// <summary>Activates the feature levels that a transaction with jobs needs, so that it commits no cancellation that a queue cannot apply.</summary>
+    /// <summary>Activates the feature levels and subscriptions that a transaction needs, so that it commits no row that a queue cannot apply or would drop.</summary>
     public async ValueTask ActivateAsync(Proposal proposal, CancellationToken cancellationToken)
     {
         foreach (var queue in FindQueues(proposal.Writes.Where(IsCancellation)))
             await queue.ActivateCancellationsAsync(cancellationToken).ConfigureAwait(false);
+        foreach (var queue in FindQueuesToSubscribe(proposal))
+            await queue.SubscribeAsync(cancellationToken).ConfigureAwait(false);
         await driver.Writer.ActivateAsync(TableOutbox.RequiredFeatureLevel, cancellationToken).ConfigureAwait(false);
     }
 
-    /// <summary>Whether a transaction must call <see cref="ActivateAsync"/> itself for its cancellations, instead of joining a chain.</summary>
-    public bool NeedsActivation(Proposal proposal) => proposal.HasJobs() && FindQueues(proposal.Writes.Where(IsCancellation))
-        .Any(static queue => !(queue.Group.When.Status.Current.Core.ActiveLevel >= JobLimits.CancellationLevel));
+    /// <summary>Whether a transaction must call <see cref="ActivateAsync"/> itself, instead of joining a chain.</summary>
+    public bool NeedsActivation(Proposal proposal) => proposal.HasJobs() && (FindQueuesToSubscribe(proposal).Any() || FindQueues(proposal.Writes.Where(IsCancellation))
+        .Any(static queue => !(queue.Group.When.Status.Current.Core.ActiveLevel >= JobLimits.CancellationLevel)));
 
     /// <summary>Returns how far a transaction may exceed the node's quotas. The rows in the outbox count as a backlog of their queue.</summary>
     public QuotaReserve GetReserve(Proposal proposal)
@@ -80,6 +82,10 @@ internal sealed partial class TableOutboxStore
 
     private static bool IsCancellation(RowWrite write) =>
         write.Kind == WriteKind.Enqueue && PreparedJob.IsCancellation(write.Content.AsSpan(TableOutbox.RowIdBytes));
+
+    private IEnumerable<JobDriver> FindQueuesToSubscribe(Proposal proposal) =>
+        services.GetInstances<QueueInstance>().Select(static queue => queue.Driver).Where(queue => queue.MustSubscribe
+            && Array.Exists(proposal.Writes, write => write.Kind == WriteKind.Enqueue && IsAddressedTo(TableOutbox.GetQueueAddress(write), queue)));
 
     private IEnumerable<JobDriver> FindQueues(IEnumerable<RowWrite> writes) =>
         from address in writes.Select(TableOutbox.GetQueueAddress).Distinct(StringComparer.Ordinal)
