@@ -121,6 +121,22 @@ public sealed class RedoLogTests : IDisposable
     });
 
     [Fact]
+    public void The_only_copy_of_a_group_without_a_quorum_is_kept_if_the_redo_log_is_missing() => _world.Run(async () =>
+    {
+        await _world.StartAsync(_host);
+        await _host.Node.Collections.Map<int, int>("local", new() { Safety = Safety.Available }).SetAsync(1, 1);
+        await _world.StopAsync(_host);
+        RedoFence.Set(_disk.Root);
+
+        var error = await Assert.ThrowsAsync<StorageException>(() => _world.StartAsync(_host));
+        Assert.Contains("No other voter has the data of 'local'", error.Message, StringComparison.Ordinal);
+
+        _disk.Root.Rename("node.unfenced", "node"); // the repair that the message describes
+        await _world.StartAsync(_host);
+        Assert.Equal(1, (await _host.Node.Collections.Map<int, int>("local", new() { Safety = Safety.Available }).GetAsync(1)).Value);
+    });
+
+    [Fact]
     public void Replay_leaves_deleted_replaced_and_truncated_groups_alone() => _world.Run(async () =>
     {
         await StartAndWriteAsync();

@@ -21,8 +21,8 @@ public sealed class StorageException : MosaikException
     {
         StorageProblem.Full => $"The disk of '{path}' is full ({detail}). No acknowledged write is lost. Free up space "
             + "and restart.",
-        StorageProblem.Damaged => $"'{path}' is corrupted ({detail}) and was left unchanged. Restore a backup, or "
-            + "delete the directory to start empty.",
+        StorageProblem.Damaged => $"'{path}' is corrupted ({detail}) and was left unchanged. "
+            + (fix ?? "Restore a backup, or delete the directory to start empty."),
         StorageProblem.OldCopy => $"'{path}' is a stale copy that lacks votes or entries that this member has "
             + $"acknowledged ({detail}). Delete the directory and restart; the member then fetches the state from the "
             + "other members.",

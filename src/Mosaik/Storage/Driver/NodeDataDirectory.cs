@@ -71,9 +71,9 @@ internal sealed class NodeDataDirectory(
 
             // After a crash, the latest writes may be only in the redo log that all groups share, so copy them into the groups' own logs.
             // This also fsyncs the directory, which a killed process may have changed without an fsync.
-            RedoReplay.Recover(disk, groupsDirectory);
-            var workers = new DiskWorkers(scheduler, overrides.Latency);
             var logger = new GuardedLogger(loggers?.CreateLogger("Mosaik.Groups") ?? NullLogger.Instance);
+            ReplayOrRepairRedoLog(disk, groupsDirectory, key.PeerId, logger);
+            var workers = new DiskWorkers(scheduler, overrides.Latency);
             var flusher = new SharedFlusher(disk, overrides.Limits, workers.Start, time ?? TimeProvider.System, random, logger);
             var directory = new NodeDataDirectory(groupsDirectory, directoryLock, key, overrides.Limits, scheduler)
             {
@@ -128,6 +128,26 @@ internal sealed class NodeDataDirectory(
         {
             _isDisposed = true;
             CloseIfUnused();
+        }
+    }
+
+    private static void ReplayOrRepairRedoLog(IDisk disk, IDisk groupsDirectory, PeerId localId, ILogger logger)
+    {
+        try
+        {
+            RedoReplay.Recover(disk, groupsDirectory);
+        }
+        catch (JournalDamagedException damage)
+        {
+            if (RedoRepair.Run(disk, groupsDirectory, localId) is [_, ..] soleCopies)
+            {
+                var names = string.Join(", ", soleCopies.Take(3).Select(static name => $"'{SettingText.Visible(name)}'")) + (soleCopies.Count > 3 ? " and others" : "");
+                throw new StorageException(disk.Path, StorageProblem.Damaged, damage,
+                    $"No other voter has the data of {names}, so this node cannot copy it. Either restore a backup into an empty data directory, or "
+                    + "accept the loss of the last seconds before the crash: keep a copy of the directory, rename its file 'node.unfenced' to 'node', and restart.");
+            }
+
+            StorageLog.RedoLogLost(logger, disk.Path);
         }
     }
 

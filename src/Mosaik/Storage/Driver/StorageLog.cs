@@ -46,6 +46,11 @@ internal static partial class StorageLog
         + "Check the disk.")]
     public static partial void RedoLogFailed(ILogger logger, Exception error, string folder);
 
+    [LoggerMessage(9402, LogLevel.Error,
+        "The redo log in '{Folder}' is missing or corrupted, so any group may lack its last writes. The groups with a quorum set their files "
+        + "aside, join as new members, and copy their state from the other voters. Check the disk.")]
+    public static partial void RedoLogLost(ILogger logger, string folder);
+
     [LoggerMessage(9471, LogLevel.Warning,
         "Group {Group:N}: {Count} committed entries were rolled back, and cannot all be merged. The state from before the rollback is in '{Folder}', "
         + "in the files that end in '{Suffix}'. To get it back, stop the node, copy the data directory, delete the group's other files in the "

@@ -11,6 +11,8 @@ namespace Mosaik.Storage.Protocol;
 /// </summary>
 internal sealed class DirectoryProbe : IJournalReplayTarget
 {
+    private bool _readsAllBatches, _hasKnownPeers;
+
     /// <summary>Whether the journal records a nonzero Raft term.</summary>
     public bool HasTerm { get; private set; }
 
@@ -37,6 +39,16 @@ internal sealed class DirectoryProbe : IJournalReplayTarget
         return probe;
     }
 
+    /// <summary>Reads all segments, and returns whether an Available group has entries, but last ran without a peer that has a disk.</summary>
+    /// <exception cref="IOException">A segment cannot be read.</exception>
+    public static bool IsSoleCopy(IDisk disk)
+    {
+        var probe = new DirectoryProbe { _readsAllBatches = true };
+        foreach (var name in disk.ListFiles().Where(JournalFiles.IsSegment).Order(StringComparer.Ordinal))
+            probe.ScanSegment(disk, name);
+        return probe.HasEntries && !probe._hasKnownPeers;
+    }
+
     void IJournalReplayTarget.Append(LogIndex index, Term term, ReadOnlySpan<byte> bytes, ReadOnlySpan<byte> lengthPrefixedBytes, int position) =>
         HasEntries = true;
 
@@ -50,9 +62,7 @@ internal sealed class DirectoryProbe : IJournalReplayTarget
     {
     }
 
-    void IJournalReplayTarget.SetKnownPeers(IReadOnlyList<PeerId> peers)
-    {
-    }
+    void IJournalReplayTarget.SetKnownPeers(IReadOnlyList<PeerId> peers) => _hasKnownPeers = peers.Count > 0;
 
     void IJournalReplayTarget.SetWatermarks(IReadOnlyList<DurableWatermark> watermarks)
     {
@@ -66,7 +76,7 @@ internal sealed class DirectoryProbe : IJournalReplayTarget
         if (!SegmentHeader.TryRead(bytes.AsSpan(0, JournalBlock.Size), out var header))
             throw new JournalDamagedException($"the header of {name} is invalid");
         var reader = new SegmentReader(bytes, header);
-        while (!HasEntries && reader.TryRead(out var batch, out var body))
+        while ((_readsAllBatches || !HasEntries) && reader.TryRead(out var batch, out var body))
         {
             HasTerm |= !batch.Term.IsZero;
             if (!JournalBatch.TryReplay(body, this))

@@ -21,6 +21,12 @@ internal static class RedoReplay
                 Apply(directory, records);
         }
 
+        Discard(dataDirectory);
+    }
+
+    /// <summary>Removes the fence and deletes the redo log. No journal may still depend on the log's records.</summary>
+    public static void Discard(IDisk dataDirectory)
+    {
         RedoFence.Remove(dataDirectory);
         foreach (var name in dataDirectory.ListFiles().Where(static name => name is RedoLog.FileName or JournalFiles.PreallocatedName))
             dataDirectory.Delete(name);
