@@ -287,6 +287,7 @@ public sealed partial class Network
             IsHostConfigured = _options.Host is not null,
             SharedName = _options.SharesStatus ? Local.Name : null,
             ClusterId = _options.ClusterId is { } cluster ? Guid.Parse(cluster) : null,
+            WaitForPeers = _options.WaitForPeers,
             VoteHandoverTimeout = _options.ShutdownTimeout * VoteHandoverFraction, // how long a stopping voter waits to be replaced
             QuorumHoldTime = _options.QuorumHoldTime,
             DefaultSafety = _options.Replicas is { } replicas ? Safety.Majority(replicas) : Safety.Available,
@@ -337,6 +338,7 @@ public sealed partial class Network
         _monitor = new NetworkMonitor(
             Local, source, settings => new Watcher(Discovery, source, settings, UsesSystemSockets ? ClosedPortProbe.IsClosedAsync : null));
         _ = Local.Findings.Register(() => source.ReadFindings(_options.HungJobThreshold)); // findings are self-diagnosed health problems
+        _ = Local.Findings.Register(Groups.Context.Cluster.GetFindings);
         if (_options.ProductionSection is { } section)
             _ = Local.Findings.Register(() => ClusterRequirements.FindMissingSettings(this, section, _options.IsStrictnessChosen));
         var reportsHealth = _options.ReportsHealth || _options.PrometheusEndpoint is not null;

@@ -75,6 +75,13 @@ public sealed partial record NetworkOptions
     public string? ClusterId { get; init => field = SettingText.NullIfEmpty(value); }
 
     /// <summary>
+    /// Whether a node without data waits without a time limit for its configured <see cref="Peers"/> before it bootstraps a group with a
+    /// quorum. Each peer must answer, or its host must report the port as closed. If false (the default), the node waits for 60 seconds, so
+    /// new replicas behind a firewall can create a second, empty cluster.
+    /// </summary>
+    public bool WaitForPeers { get; init; }
+
+    /// <summary>
     /// The memory that the node's collections, tables, work queues and caches may use: a percentage of the heap limit such as <c>50%</c>, a
     /// size such as <c>512MiB</c>, or <c>off</c>. Null (the default) means 62%, or a lower percentage if the heap limit is below 253 MiB.
     /// The maximum is 85%. At the quota, writes that add data throw <see cref="QuotaExceededException"/>.

@@ -184,6 +184,7 @@ internal sealed class NodeStarter(IServiceProvider provider, NodeRegistration re
             Zone = settings.Zone,
             Host = settings.Host,
             ClusterId = settings.ClusterId,
+            WaitForPeers = settings.WaitForPeers ?? (registration.Key is null && ReadWaitForPeersVariable()),
             Backup = settings.Backup,
             RestoreFrom = settings.RestoreFrom,
             BackupKey = settings.BackupKey,
@@ -222,6 +223,18 @@ internal sealed class NodeStarter(IServiceProvider provider, NodeRegistration re
             CongestionControl = settings.CongestionControl ?? options.CongestionControl,
             MaxDatagramSize = settings.MaxDatagramSize ?? options.MaxDatagramSize,
         };
+    }
+
+    private bool ReadWaitForPeersVariable()
+    {
+        try
+        {
+            return provider.GetService<IConfiguration>()?[NodeSettings.WaitForPeersVariable] is { Length: > 0 } text && SwitchText.Parse(text);
+        }
+        catch (FormatException error)
+        {
+            throw new MosaikConfigurationException(NodeSettings.WaitForPeersVariable, $"cannot be read: {error.Message}");
+        }
     }
 
     private NetworkOptions ApplyPresets(string network, NetworkOptions options)

@@ -65,6 +65,9 @@ internal sealed class GroupsContext(NetworkDiscovery discovery, ILogger logger) 
     /// <inheritdoc cref="NetworkOptions.ClusterId"/>
     public Guid? ClusterId { get; init; }
 
+    /// <inheritdoc cref="NetworkOptions.WaitForPeers"/>
+    public bool WaitForPeers { get; init; }
+
     /// <summary>Tracks the cluster's id, which keeps a node that cannot reach its cluster from starting empty.</summary>
     public ClusterDriver Cluster { get; set; } = null!; // set before a group can be joined
 

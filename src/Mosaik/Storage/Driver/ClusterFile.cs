@@ -10,12 +10,14 @@ namespace Mosaik.Storage.Driver;
 /// <summary>
 /// Persists the cluster ids in the data directory. A cluster id is a UUID that distinguishes an existing cluster from a newly created, empty
 /// one. The leader of a group with a quorum creates an id if it knows of none. Leaders may do so concurrently, which results in several ids
-/// (docs/protocol/definitions.md#cluster-id). Thread-safe.
+/// (docs/protocol/definitions.md#cluster-id).
 /// </summary>
 internal sealed class ClusterFile(GroupsContext context, NodeDataDirectory dataDirectory) : IClusterIdStore
 {
     /// <summary>The file name. It is also the key under which a backup records the cluster ids in its <c>group</c> metadata file.</summary>
     public const string Name = "cluster";
+
+    private const string SkippedPeersWord = "skipped-peers"; // follows the ids; earlier releases ignore it like a corrupted id
 
     private static readonly TimeSpan RetryDelay = TimeSpan.FromSeconds(30), ShutdownTimeout = TimeSpan.FromSeconds(2);
 
@@ -23,7 +25,18 @@ internal sealed class ClusterFile(GroupsContext context, NodeDataDirectory dataD
     private readonly Signal _stoppedSignal = new(context.Scheduler, context.TimeProvider);
     private volatile string? _pendingText;
     private volatile bool _isStopping;
-    private bool _isStarted;
+    private bool _isStarted, _hasSkippedPeers;
+    private Guid[] _ids = [];
+
+    public bool HasSkippedPeers
+    {
+        get => _hasSkippedPeers;
+        set
+        {
+            _hasSkippedPeers = value;
+            Store(_ids);
+        }
+    }
 
     /// <summary>Parses whitespace-separated ids. Corrupted ids are skipped, because the node can learn them from its peers again.</summary>
     public static IEnumerable<Guid> Parse(string? text) =>
@@ -40,9 +53,10 @@ internal sealed class ClusterFile(GroupsContext context, NodeDataDirectory dataD
         {
             var storedText = TextFile.ReadText(dataDirectory.Root, Name);
             var restoredGroups = dataDirectory.GroupFiles.Find(static file => file.Cluster is not null);
+            (_ids, _hasSkippedPeers) = ([.. Parse(storedText)], storedText?.Contains(SkippedPeersWord, StringComparison.Ordinal) == true);
             _isStarted = true;
             context.Scheduler.Post(() => WriteChangesAsync(storedText));
-            return [.. Parse(storedText), .. restoredGroups.SelectMany(static restoredGroup => Parse(restoredGroup.File.Cluster))];
+            return [.. _ids, .. restoredGroups.SelectMany(static restoredGroup => Parse(restoredGroup.File.Cluster))];
         }
         catch (Exception error) when (error is IOException or UnauthorizedAccessException)
         {
@@ -52,7 +66,8 @@ internal sealed class ClusterFile(GroupsContext context, NodeDataDirectory dataD
 
     public void Store(IEnumerable<Guid> ids)
     {
-        _pendingText = string.Join(' ', ids) + "\n";
+        _ids = [.. ids];
+        _pendingText = string.Join(' ', _ids) + (_hasSkippedPeers ? $" {SkippedPeersWord}\n" : "\n");
         _changeSignal.Set();
     }
 

@@ -119,6 +119,7 @@ internal sealed class BootstrapDriver(GroupContext context, DefinitionDriver def
             ConnectedVoterWithData = Array.Find(members, bond => bond.Extension?.Role == GroupRole.Voter && gate?.BelongsToHistory(bond.PeerId) == true)?.PeerId,
             FormerMembers = definitions.Scan?.ConversionSourceMembers ?? [],
             IsClusterIdConfigured = context.NodeContext.ClusterId is not null,
+            WaitsForPeers = context.NodeContext.WaitForPeers && !context.NodeContext.Cluster.HasData,
             Backup = backup?.LookUpRestorePoint() ?? context.Migrator?.LookUp(bonds.PublicView) ?? ObserveContainers(),
             Anchor = ObserveAnchor(attempt),
             FindSilentPeers = FindSilentPeers,
@@ -196,9 +197,14 @@ internal sealed class BootstrapDriver(GroupContext context, DefinitionDriver def
         {
             attempt.HasWarnedOfIgnoredPeers = true;
             if (context.RequiresQuorum)
+            {
                 DefinitionsLog.BootstrapsWithoutPeers(context.Logger, context.GroupId, peers);
+                context.NodeContext.Cluster.OnPeersSkipped();
+            }
             else
+            {
                 DefinitionsLog.DiscoveryTimedOut(context.Logger, context.GroupId, peers, BootstrapCore.DiscoveryTimeout);
+            }
         }
 
         // The pacer wakes a group that waits for its turn, and such a wait is no reason for a warning. Without a quorum, only the wait for

@@ -1,3 +1,4 @@
+using Mosaik.Diagnostics;
 using Mosaik.Discovery;
 using Mosaik.Discovery.Driver.Readiness;
 using Mosaik.Discovery.Protocol.Entries;
@@ -24,6 +25,7 @@ internal sealed class ClusterDriver(GroupsContext context) : IReadinessComponent
     private IReadOnlyList<Guid> _announcedIds = [];
     private volatile GroupSuspension? _mismatchSuspension;
     private volatile bool _hasDataAndId; // once true, OnGroupOnline has nothing left to record and skips the lock
+    private bool _hasSkippedPeers; // a bootstrap has ignored a silent peer, and the configured peers have not all answered since
     private long _mergedPeersVersion; // the version of the peers' announcements that was last merged
 
     public string Kind => "cluster";
@@ -42,6 +44,16 @@ internal sealed class ClusterDriver(GroupsContext context) : IReadinessComponent
     /// The reason for suspending all groups if the cluster id on disk or on the peers differs from the configured id; otherwise null.
     /// </summary>
     public GroupSuspension? MismatchSuspension => _mismatchSuspension;
+
+    /// <inheritdoc cref="ClusterCore.HasData"/>
+    public bool HasData
+    {
+        get
+        {
+            lock (_lock)
+                return _core.HasData;
+        }
+    }
 
     /// <summary>
     /// Returns whether this node may bootstrap a group. If a cluster id is configured, it must be confirmed. For a quorum-based group, the node
@@ -81,6 +93,7 @@ internal sealed class ClusterDriver(GroupsContext context) : IReadinessComponent
         lock (_lock)
         {
             _core.Restore(File?.Load() ?? [], hasData);
+            _hasSkippedPeers = File?.HasSkippedPeers == true;
             MergeAndAnnounceIds();
 
             // Announce the configured id even before it is confirmed. Otherwise, new replicas of two different clusters could connect to
@@ -139,6 +152,37 @@ internal sealed class ClusterDriver(GroupsContext context) : IReadinessComponent
         }
     }
 
+    /// <summary>Records that a group with a quorum may be bootstrapped although a peer has not answered.</summary>
+    public void OnPeersSkipped() => SetSkippedPeers(true);
+
+    /// <summary>Reports the silent peers after a bootstrap without them, until all configured peers have answered at the same time.</summary>
+    /// <remarks>The skipped addresses are not remembered, because a pod that restarts behind the firewall gets another address.</remarks>
+    public IEnumerable<Finding> GetFindings()
+    {
+        lock (_lock)
+        {
+            if (!_hasSkippedPeers)
+                return [];
+        }
+
+        // Other nodes keep gossiping the entry of a peer that has been silent since before this process started.
+        var discovery = context.Discovery.Driver;
+        bool IsOutdated(PeerId peer) => discovery.State.SignedEntries.TryGetValue(peer, out var entry) && entry.Version.Update < discovery.Local.ProcessStartMs;
+        if (discovery.Seeds.DescribeUnresponsivePeers(IsOutdated) is not { } peers)
+        {
+            SetSkippedPeers(false);
+            return [];
+        }
+
+        return
+        [
+            new(
+                "peer-skipped", FindingLevel.Degraded, "Groups were bootstrapped without an answer from a configured peer.", $"There is still no answer from {peers}.",
+                "If that peer has the data, these replicas serve a second, empty cluster, whose writes will conflict.",
+                "Allow UDP between the replicas, or remove the peer from Mosaik:Peers. Set Mosaik:WaitForPeers and Mosaik:ClusterId."),
+        ];
+    }
+
     public ComponentReadiness CheckReadiness(ReadinessContext readinessContext)
     {
         Refresh();
@@ -150,6 +194,15 @@ internal sealed class ClusterDriver(GroupsContext context) : IReadinessComponent
                 return ComponentReadiness.NotReady($"has not been found: {mismatch.Reason}");
             return ComponentReadiness.WaitingForPeers(
                 "has not been found on a peer or in the data directory. Check Mosaik:Peers, the firewall and the volume");
+        }
+    }
+
+    private void SetSkippedPeers(bool hasSkippedPeers)
+    {
+        lock (_lock)
+        {
+            _hasSkippedPeers = hasSkippedPeers;
+            File?.HasSkippedPeers = hasSkippedPeers;
         }
     }
 

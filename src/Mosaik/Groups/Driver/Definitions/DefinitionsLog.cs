@@ -54,7 +54,7 @@ internal static partial class DefinitionsLog
 
     [LoggerMessage(4351, LogLevel.Warning,
         "Group {Group:N}: this node no longer waits for an answer from {Peers}, and may bootstrap the group empty. If the group exists there, " +
-        "the two will conflict. Correct Mosaik:Peers or the firewall, and set Mosaik:ClusterId.")]
+        "the two will conflict. Correct Mosaik:Peers or the firewall, and set Mosaik:WaitForPeers and Mosaik:ClusterId.")]
     public static partial void BootstrapsWithoutPeers(ILogger logger, GroupId group, string peers);
 
     [LoggerMessage(9470, LogLevel.Warning,

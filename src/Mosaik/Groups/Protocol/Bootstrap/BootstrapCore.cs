@@ -187,7 +187,7 @@ internal sealed class BootstrapCore
             return new(BootstrapCause.Allowed);
         if (_view.FindSilentPeers(IsPresumedDead) is not { } silent)
             return new(BootstrapCause.Allowed);
-        if (silent is { HasTimedOut: true, IsMisconfigured: false })
+        if (silent is { HasTimedOut: true, IsMisconfigured: false } && !_view.WaitsForPeers)
             return new(BootstrapCause.Allowed) { IgnoredPeers = silent.Names };
         var waitReason = $"this node waits for an answer from {silent.Names}, where it may exist already; "
             + "restore the connection, or remove that peer from Mosaik:Peers";

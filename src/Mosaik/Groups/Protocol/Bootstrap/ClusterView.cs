@@ -38,6 +38,9 @@ internal sealed record ClusterView
     /// <summary>Whether the operator has set <c>ClusterId</c>, which declares that the cluster already exists.</summary>
     public bool IsClusterIdConfigured { get; init; }
 
+    /// <summary>Whether <c>WaitForPeers</c> is set and the node has no data of a cluster, so that silent peers are awaited without a time limit.</summary>
+    public bool WaitsForPeers { get; init; }
+
     /// <summary>Whether to wait for or restore a backup, or null if the group may start empty.</summary>
     public BackupLookupResult? Backup { get; init; }
 
