@@ -33,6 +33,9 @@ internal sealed class NodeDisk(NodeWorld world, int node, int slowestFlush = 40)
     /// <summary>No operation starts until this event has completed.</summary>
     public Completion? StalledUntil { get; set; }
 
+    /// <summary>Whether the groups use the redo log as soon as their writes overlap. It applies from the next start.</summary>
+    public bool SharesFlushes { get; set; }
+
     /// <summary>Whether an error comes from a process that kept running briefly after its simulated crash.</summary>
     public static bool IsCausedByCrash(Exception? error) => error is StorageException { InnerException: KilledException } or KilledException;
 
@@ -51,7 +54,8 @@ internal sealed class NodeDisk(NodeWorld world, int node, int slowestFlush = 40)
         }
 
         _isDying = false;
-        return new DiskOverrides { Disk = _disk.Root, Limits = Small, Latency = () => StalledUntil is { IsCompleted: false } stall ? stall.WaitAsync().AsTask() : WaitAsync(clock) };
+        var limits = SharesFlushes ? Small with { Segments = new(32 * JournalBlock.Size, 128 * JournalBlock.Size), SharedFlushThreshold = 1 } : Small;
+        return new DiskOverrides { Disk = _disk.Root, Limits = limits, Latency = () => StalledUntil is { IsCompleted: false } stall ? stall.WaitAsync().AsTask() : WaitAsync(clock) };
     }
 
     /// <summary>Its process crashes: a few more operations reach the cache.</summary>

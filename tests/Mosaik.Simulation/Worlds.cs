@@ -47,6 +47,7 @@ internal static class Worlds
         new ApplicationWorldKind(), new FunctionsWorld.Kind(), new LoadWorld.Kind(),
         FaultyStoreScenario.World, RestoreScenarios.World, RollbackScenarios.World, BackupIncidentScenarios.World,
         LevelScenarios.World, HistoryScenarios.World, ClusterIdScenarios.World, EvidenceScenarios.World, StartOrderScenarios.World,
+        IsolationScenarios.World, RedoDamageScenarios.World, JobReleaseScenarios.World,
         SelectionWorldKind.Choices, SelectionWorldKind.SilentVoter, SelectionWorldKind.CutOffVoter, SelectionWorldKind.PartlyConnectedVoter,
         new GroupMigrationsWorldKind(), new BestProducersWorldKind(), GroupScripts.Compaction, GroupScripts.SlowBond, StreamScripts.Stall,
         new ConvergenceWorld.Kind(), RaftWorldKind.Feed, new FirstMessageWorld.Kind(),

@@ -1,4 +1,5 @@
 using System.Net;
+using Mosaik.Diagnostics;
 using Mosaik.FileSystem;
 using Mosaik.Groups;
 using Mosaik.Groups.Driver;
@@ -32,12 +33,16 @@ internal sealed class Instance(ScenarioWorld world, int index)
 
     public string? ClusterId { get; set; }
 
+    public bool WaitsForPeers { get; set; }
+
     /// <summary>Whether a blocked link drops the probes of a port. Otherwise the firewall rejects them, so that the port seems closed.</summary>
     public bool HasSilentFirewall { get; set; }
 
     public bool IsRunning { get; private set; }
 
     public bool IsReady => IsRunning && Node.CheckReadiness().IsReady;
+
+    public IEnumerable<Finding> Findings => Node.Local.Findings.GetFindings();
 
     public Network Node => LastProcess.Node;
 
@@ -66,6 +71,7 @@ internal sealed class Instance(ScenarioWorld world, int index)
             SecretKey = _key,
             Replicas = world.HasQuorum ? world.Replicas : null,
             ClusterId = ClusterId,
+            WaitForPeers = WaitsForPeers,
             BindAddresses = [new IPEndPoint(Address, Port)],
             Peers = [$"dns:service:{Port}"],
             HostLookup = (_, _) => Task.FromResult<IPAddress[]>([.. world.Instances.Select(static instance => instance.Address)]),
