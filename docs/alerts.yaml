@@ -33,6 +33,14 @@ groups:
         annotations:
           summary: A release may misread stored rows. Run 'mosaik status' for the property and the fix.
 
+      - alert: MosaikClusterIdMissing
+        expr: max by (network) (mosaik_health_findings{code="cluster-id-missing"}) > 0
+        for: 1h
+        labels:
+          severity: warning
+        annotations:
+          summary: Replicas without their volumes would start empty. Set the cluster id that 'mosaik status' shows.
+
       - alert: MosaikAbsent
         expr: max by (network) (max_over_time(mosaik_health_level[1d])) unless max by (network) (mosaik_health_level)
         for: 2m

@@ -38,6 +38,16 @@ tests:
       - { expr: *firing, eval_time: 1m, exp_samples: [{ labels: '{alertname="MosaikSchemaChanged"}', value: 1 }] }
       - { expr: *firing, eval_time: 3m, exp_samples: [] }
 
+  - name: A missing cluster id alerts after an hour, although its finding is a notice
+    interval: 1m
+    input_series:
+      - series: mosaik_health_findings{network="n", instance="a", code="cluster-id-missing", level="notice"}
+        values: 1+0x60 0
+    promql_expr_test:
+      - { expr: *firing, eval_time: 59m, exp_samples: [] }
+      - { expr: *firing, eval_time: 60m, exp_samples: [{ labels: '{alertname="MosaikClusterIdMissing"}', value: 1 }] }
+      - { expr: *firing, eval_time: 61m, exp_samples: [] }
+
   - name: A rolling update alerts only if it does not finish
     interval: 1m
     input_series:

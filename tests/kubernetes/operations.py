@@ -13,12 +13,17 @@ results = []
 
 
 def install(team):
-    """The manual's three commands give a monitored cluster with a backup. The third command prints the cluster id."""
+    """The manual's commands give a monitored cluster with a backup, and end with its cluster id."""
     team.create_namespace()
     team.deploy()
     team.settle()
     team.start_writing()
     team.cluster_id = read_cluster_id(team)
+    team.deploy(clusterId=team.cluster_id)
+    team.settle()
+    for pod in team.pods():
+        variables = {variable["name"]: variable.get("value") for variable in pod.container["env"]}
+        require((variables["Mosaik__ClusterId"], variables["MOSAIK_WAIT_FOR_PEERS"]) == (team.cluster_id, "true"), f"{pod.name} could start empty")
     rules = team.get("prometheusrule/shop")["spec"]["groups"][0]["rules"]
     with open("docs/alerts.yaml") as alerts:
         text = alerts.read()
@@ -52,7 +57,7 @@ def is_limited(team, customers, source):
 def upgrade(team):
     """Helm returns when all pods are updated. The new values trust an ingress, which no other client can impersonate."""
     require(is_limited(team, range(1, 21), GATEWAY), "X-Forwarded-For avoids the rate limit without a trusted proxy")
-    team.deploy(image="shop:2", clusterId=team.cluster_id, trustedProxies=[f"{GATEWAY}/32"])
+    team.deploy(image="shop:2", trustedProxies=[f"{GATEWAY}/32"])
     require(team.images() == ["shop:2"] * 3, f"Helm returned with the images {team.images()}")
     team.settle()
     require(not is_limited(team, range(21, 41), GATEWAY), "the customers of the ingress share a rate limit")
@@ -172,7 +177,7 @@ def restore_by_install(team):
 def restore_by_upgrade(team):
     """The empty cluster asks for RestoreFrom, which a rolling update gives to only one pod at first."""
     delete_namespace(team)
-    team.deploy("", clusterId=team.cluster_id)
+    team.deploy("")
     require(until(lambda: ["RestoreFrom" in request(pod.address, "/ready")[1] for pod in team.pods()] == [True] * 3), "the pods do not ask for RestoreFrom")
     team.deploy(restoreFrom=team.values["backup"])
     team.settle()

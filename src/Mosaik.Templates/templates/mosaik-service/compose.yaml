@@ -8,6 +8,8 @@ x-network: &network
   Mosaik__Network: "PROJECT_NAME"
   Mosaik__Key: ${MOSAIK_KEY:?put a random network key into the file .env}
   Mosaik__Peers: dns:nodes:7001
+  # After the first start, add this variable to .env, with the id that "mosaik status" shows. Replicas without volumes then never start empty.
+  Mosaik__ClusterId:
 
 x-container: &container
   build: { context: ., additional_contexts: { feed: "${MOSAIK_FEED:-~/feed}" } }
@@ -26,6 +28,7 @@ x-replica: &replica
     Mosaik__Listen: 0.0.0.0:7001
     Mosaik__Replicas: 3
     Mosaik__DataDirectory: /data/mosaik
+    MOSAIK_WAIT_FOR_PEERS: "true" # the setting WaitForPeers, in a form that an image with an older Mosaik ignores
 
 services:
   replica-1: { <<: *replica, hostname: replica-1, ports: [ "127.0.0.1:8081:8080" ], volumes: [ "data-1:/data" ] }

@@ -1,6 +1,7 @@
 # The chart reads a Secret that has the name of the release. Create it once, and keep your own values in a file:
 #   kubectl create secret generic RELEASE --from-literal=key=$(openssl rand -hex 32)
 #   helm upgrade --install RELEASE ./chart -f production.yaml --wait
+# After the first installation, add clusterId to that file, and repeat the second command.
 # "key" is the network key, and "previousKey" is the old key during a rotation. Other entries become environment variables,
 # such as AWS_ACCESS_KEY_ID or Mosaik__BackupKey.
 

@@ -33,6 +33,8 @@ spec:
             - { name: Mosaik__Replicas, value: "{{ int .Values.voters }}" }
             - { name: Mosaik__DataDirectory, value: /data/mosaik }
             - { name: Mosaik__QuorumHoldTime, value: "{{ int .Values.quorumHoldSeconds }}s" }
+            # The setting WaitForPeers, in a form that an image with an older Mosaik ignores instead of rejecting it.
+            - { name: MOSAIK_WAIT_FOR_PEERS, value: "true" }
             - { name: Mosaik__PrometheusEndpoint, value: "0.0.0.0:9464" }
             - { name: Mosaik__Host, valueFrom: { fieldRef: { fieldPath: spec.nodeName } } }
             - { name: Mosaik__Zone, valueFrom: { fieldRef: { fieldPath: "metadata.labels['topology.kubernetes.io/zone']" } } }
