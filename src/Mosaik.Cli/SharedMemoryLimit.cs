@@ -1,6 +1,7 @@
 using System.CommandLine;
 using Mosaik.Monitoring.Driver;
 using Mosaik.Primitives;
+using Mosaik.Quic;
 using Mosaik.Quotas.Protocol;
 
 namespace Mosaik.Cli;
@@ -46,16 +47,57 @@ internal sealed record SharedMemoryLimit(bool IsStrict)
         var need = dataBytes is { } bytes
             ? $"downloads {Usage.FormatBytes(bytes)} and may need {Usage.FormatBytes(bytes * PeakFactor)} of memory"
             : "downloads data of unknown size";
-        var job = $"{GetServiceName()}-cli";
-        var message = $"this command {need}, but shares its memory limit with a replica, and {Usage.FormatBytes(freeBytes)} are free; "
-            + $"run it in a separate pod ('kubectl create job {job} --from=cronjob/{job}', then 'kubectl exec job/{job} -- ...') "
-            + "or container ('docker compose run --rm cli ...')";
+        var message = DescribeShortage(need, freeBytes);
         if (dataBytes > (limit.IsStrict ? 0 : freeBytes))
             throw new ToolException(message);
         await configuration.Error.WriteLineAsync($"warning: {message}");
     }
 
+    /// <summary>Measures the memory that is left for an import, after the command has downloaded the group. Returns null outside a replica.</summary>
+    public static ImportCheck? BeginImport(ParseResult parseResult, bool isDryRun)
+    {
+        if (parseResult.InvocationConfiguration is not ToolConfiguration { MemoryLimit: { } limit } configuration)
+            return null;
+        GC.Collect(GC.MaxGeneration, GCCollectionMode.Aggressive, blocking: true, compacting: true); // returns the garbage of the download
+        GC.Collect(0); // a collection measures the memory before it frees any
+        var memory = GC.GetGCMemoryInfo();
+        return new(Math.Max(0, memory.HighMemoryLoadThresholdBytes - memory.MemoryLoadBytes), refuses: limit.IsStrict && !isDryRun, configuration.Error);
+    }
+
+    private static string DescribeShortage(string need, long freeBytes)
+    {
+        var job = $"{GetServiceName()}-cli";
+        return $"this command {need}, but shares its memory limit with a replica, and {Usage.FormatBytes(freeBytes)} are free; "
+            + $"run it in a separate pod ('kubectl create job {job} --from=cronjob/{job}', then 'kubectl exec job/{job} -- ...') "
+            + "or container ('docker compose run --rm cli ...')";
+    }
+
     // A StatefulSet names its pods NAME-ORDINAL.
     private static string GetServiceName() =>
         Environment.MachineName.Split('-') is [_, _, ..] parts && parts[^1].All(char.IsAsciiDigit) ? string.Join('-', parts[..^1]) : "NAME";
+
+    /// <summary>Compares the data that an import adds with the free memory, while the import checks its file.</summary>
+    internal sealed class ImportCheck(long freeBytes, bool refuses, TextWriter stderr)
+    {
+        // The command and the replica each keep a copy, with its overhead. Their garbage is only an estimate, so it causes only a warning.
+        private const double MinFactor = 2.25;
+
+        // The measurement of the free memory is less exact than this.
+        private const int MinCheckedBytes = 8 * 1024 * 1024;
+
+        private bool _hasWarned;
+
+        /// <exception cref="ToolException">The data does not fit.</exception>
+        public void Check(long addedBytes, string position)
+        {
+            var (neededBytes, isRefused) = (addedBytes * PeakFactor, refuses && addedBytes * MinFactor > freeBytes);
+            if (addedBytes < MinCheckedBytes || neededBytes <= freeBytes || (_hasWarned && !isRefused))
+                return;
+            var message = DescribeShortage($"adds {Usage.FormatBytes(addedBytes)} {position}, which may need {Usage.FormatBytes(neededBytes)} of memory", freeBytes);
+            if (isRefused)
+                throw new ToolException($"{message}; nothing was imported");
+            _hasWarned = true;
+            stderr.WriteLine(UntrustedText.SanitizeLine($"warning: {message}"));
+        }
+    }
 }

@@ -146,6 +146,24 @@ public sealed class CsvTests
         static string[] CreateRows(params string[] values) => [.. values.Select(static (value, i) => $$"""{"key":{{i + 1}},"value":{{value}}}""")];
     }
 
+    [Theory]
+    [InlineData("thanks;=1+1;", ',', true), InlineData("first line\n@SUM(A1)", '\t', true), InlineData("a;\"+1", ',', true)]
+    [InlineData("thanks;=1+1;", ';', false), InlineData("=1+1", ',', false), InlineData("a; b-c", ',', false)]
+    public void An_export_warns_about_a_formula_behind_a_semicolon_or_a_line_end(string text, char delimiter, bool warns)
+    {
+        var (_, warnings) = Export<int, string>([$$"""{"key":1,"value":{{JsonSerializer.Serialize(text)}}}"""], new() { Delimiter = delimiter });
+        Assert.Equal(warns, warnings.Contains("becomes a formula", StringComparison.Ordinal));
+    }
+
+    [Theory, InlineData("key", "b"), InlineData("key", "=1"), InlineData("the key", "b")]
+    public void The_second_header_of_joined_exports_is_refused(string keyName, string secondValue)
+    {
+        CsvOptions options = new() { Mappings = [(keyName, "key")] };
+        var (first, second) = (Export<string, string>(["""{"key":"a","value":"a"}"""], options), Export<string, string>([$$"""{"key":"b","value":"{{secondValue}}"}"""], options));
+        var message = Assert.Throws<ToolException>(() => Import<string, string>($"{first.File}\n{second.File}", options)).Message;
+        Assert.StartsWith("line 3 of 'f': the row repeats the header", message, StringComparison.Ordinal);
+    }
+
     [Fact]
     public void Text_that_resembles_a_header_or_a_blank_row_is_imported_from_its_export()
     {

@@ -74,6 +74,25 @@ public sealed class ServiceSettingsTests : IAsyncLifetime
         }
     }
 
+    [Fact]
+    public async Task An_import_is_refused_only_if_the_data_that_it_adds_may_not_fit_beside_the_replica()
+    {
+        var database = _node.Collections.Database("main", static schema => new Files(schema), new CollectionOptions { WriteTimeout = BusyMachine.Timeout });
+        await database.When.Online();
+        var (file, text) = (Path.Combine(_root.FullName, "rows.jsonl"), new string('x', 500_000));
+        _variables["DOTNET_GCTotalPhysicalMemory"] = "0x10000000"; // 256 MiB
+
+        // The second file is as large as the first, but repeats its keys.
+        foreach (var (keyCount, exitCode) in ((int, int)[])[(220, 1), (2, 0)])
+        {
+            await File.WriteAllLinesAsync(file, Enumerable.Range(0, 220).Select(i => $$"""{"key":{{i % keyCount}},"value":"{{text}}"}"""));
+            await using var tool = ToolProcess.Mosaik(_variables, "table", "import", "main/contents", file, "--only-missing", "--wait", "300s");
+            Assert.True(await tool.ExitAsync() == exitCode, tool.Errors);
+            Assert.Equal(exitCode == 1, tool.Errors.Contains("shares its memory limit with a replica", StringComparison.Ordinal));
+            Assert.Equal(exitCode == 1 ? 0 : keyCount, (await database.Contents.GetSnapshotAsync()).Count);
+        }
+    }
+
     private sealed class Files(DatabaseSchema schema) : Database(schema)
     {
         public Table<int, string> Contents { get; } = schema.Table<int, string>("contents");

@@ -16,6 +16,9 @@ internal sealed class ImportFile(Stream content, string displayName) : IDisposab
 
     public string DisplayName => displayName;
 
+    /// <summary>Whether the file starts with a byte order mark. It is known once the file has been read.</summary>
+    public bool HasByteOrderMark { get; private set; }
+
     /// <summary>Opens a file, or stdin if the path is "-". The input must be UTF-8, or UTF-16 with a byte order mark.</summary>
     public static async Task<ImportFile> OpenAsync(string path, CancellationToken cancellation)
     {
@@ -105,6 +108,7 @@ internal sealed class ImportFile(Stream content, string displayName) : IDisposab
         _ = content.ReadAtLeast(start, start.Length, throwOnEndOfStream: false);
         var isUtf16 = start is [0xff, 0xfe, _] or [0xfe, 0xff, _];
         content.Position = isUtf16 ? 2 : start is [0xef, 0xbb, 0xbf] ? 3 : 0;
+        HasByteOrderMark = content.Position > 0;
         return isUtf16
             ? new UnicodeEncoding(bigEndian: start[0] == 0xfe, byteOrderMark: false, throwOnInvalidBytes: true)
             : new UTF8Encoding(encoderShouldEmitUTF8Identifier: false, throwOnInvalidBytes: true);

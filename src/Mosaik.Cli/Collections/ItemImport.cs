@@ -6,6 +6,7 @@ using Mosaik.Codecs.Json;
 using Mosaik.Collections;
 using Mosaik.Postcard.Layouts;
 using Mosaik.Primitives;
+using Mosaik.Quotas.Protocol;
 
 namespace Mosaik.Cli.Collections;
 
@@ -31,11 +32,18 @@ internal sealed class ItemImport(ImportFile file, ParseResult parseResult)
 
     private readonly TextWriter _stderr = parseResult.InvocationConfiguration.Error;
     private CsvImport? _csv;
-    private int _processedCount;
+    private SharedMemoryLimit.ImportCheck? _memory;
+    private int _processedCount, _line, _storedCount;
+    private bool _isWriting;
 
     public bool IsDryRun { get; } = parseResult.GetValue(DryRunOption);
 
     public bool AddsOnlyMissing { get; } = parseResult.GetValue(OnlyMissingOption);
+
+    public bool IsCsvExport => _csv is { IsExport: true };
+
+    /// <summary>The columns whose null in the current row needs a check.</summary>
+    public CsvColumn[] NullColumns => _csv is { NullColumns: [_, ..] columns } && !parseResult.GetValue(UncheckedOption) ? columns : [];
 
     /// <summary>The number of rows with each <see cref="RowEffect"/>, or null unless the collection is a table.</summary>
     public int[]? Effects { get; set; }
@@ -45,9 +53,20 @@ internal sealed class ItemImport(ImportFile file, ParseResult parseResult)
     /// <summary>Imports the file, and prints the result.</summary>
     public async Task RunAsync(TextCollection collection, CollectionShape shape, Layout? layout, CancellationToken cancellation)
     {
-        _csv = CsvOptions.Read(parseResult) is { } options ? new CsvImport(file, new(shape, layout), options, _stderr) : null;
         (shape.Types[^1] as RawType)?.KeepsUnfitJson = parseResult.GetValue(UncheckedOption);
-        await collection.ImportAsync(this, cancellation).ConfigureAwait(false);
+        (_memory, _storedCount) = (SharedMemoryLimit.BeginImport(parseResult, IsDryRun), collection.Reader.State.Items.Count);
+        try
+        {
+            _csv = CsvOptions.Read(parseResult) is { } options ? new CsvImport(file, new(shape, layout), options, _stderr) : null;
+            await collection.ImportAsync(this, cancellation).ConfigureAwait(false);
+        }
+        catch (OutOfMemoryException)
+        {
+            throw new ToolException(
+                $"line {Math.Max(_line, 1)} of {file.DisplayName}: the command ran out of memory, of which it may use {Usage.FormatBytes(GC.GetGCMemoryInfo().TotalAvailableMemoryBytes)}; "
+                + $"give it more memory, or split the file and import the parts; {(_isWriting ? "the earlier lines may have been imported" : "nothing was imported")}");
+        }
+
         if (Effects is not null)
         {
             await _stderr.WriteLineAsync(
@@ -68,19 +87,21 @@ internal sealed class ItemImport(ImportFile file, ParseResult parseResult)
         RunAsync(fields, (json, _) => readItem(json), checkBatch: null, writeBatch, cancellation);
 
     /// <summary>Also passes the line to <paramref name="readItem"/>, and each batch to <paramref name="checkBatch"/> before the first write.</summary>
+    /// <remarks><paramref name="checkBatch"/> returns the bytes that the batches so far add. Without it, the items beyond the stored number count as new.</remarks>
     public async Task RunAsync<TItem>(
-        string[] fields, Func<JsonElement, int, TItem> readItem, Action<List<TItem>>? checkBatch, Func<List<TItem>, ValueTask<Revision>> writeBatch, CancellationToken cancellation)
+        string[] fields, Func<JsonElement, int, TItem> readItem, Func<List<TItem>, long>? checkBatch, Func<List<TItem>, ValueTask<Revision>> writeBatch, CancellationToken cancellation)
     {
         // The validation pass retains only the last batch. If the input has several batches, it is parsed a second time for writing.
-        (int Line, List<TItem> Items)[] lastBatch = []; // empty, or one batch
-        var totalCount = 0;
+        (int Line, List<TItem> Items, int Bytes)[] lastBatch = []; // empty, or one batch
+        var (totalCount, addedBytes) = (0, 0L);
         try
         {
             foreach (var batch in ReadBatches(fields, readItem, cancellation))
             {
-                checkBatch?.Invoke(batch.Items);
                 lastBatch = [batch];
                 totalCount += batch.Items.Count;
+                addedBytes = checkBatch?.Invoke(batch.Items) ?? addedBytes + (totalCount > _storedCount ? batch.Bytes : 0);
+                _memory?.Check(addedBytes, $"up to line {_line} of {file.DisplayName}");
                 if (PassesMilestone(totalCount, batch.Items.Count))
                     await _stderr.WriteLineAsync($"checked {totalCount} items").ConfigureAwait(false);
             }
@@ -89,7 +110,7 @@ internal sealed class ItemImport(ImportFile file, ParseResult parseResult)
         {
             throw new ToolException($"{file.DisplayName} starts with a UTF-16 byte order mark, but is not valid UTF-16; nothing was imported");
         }
-        catch (DuplicateRowException error)
+        catch (RefusedRowException error)
         {
             throw new ToolException($"line {error.Line} of {file.DisplayName}: {Shorten(error.Message)}; nothing was imported");
         }
@@ -103,15 +124,16 @@ internal sealed class ItemImport(ImportFile file, ParseResult parseResult)
         var fitsInOneBatch = lastBatch.Sum(static batch => batch.Items.Count) == totalCount;
         var batches = fitsInOneBatch ? lastBatch : ReadBatches(fields, readItem, cancellation);
         using var progress = new ProgressBar(_stderr, totalCount);
-        foreach (var (line, items) in batches)
+        _isWriting = true;
+        foreach (var (line, items, _) in batches)
         {
             try
             {
                 await writeBatch(items).ConfigureAwait(false);
             }
-            catch (Exception error) when (error is MosaikException or DuplicateRowException)
+            catch (Exception error) when (error is MosaikException or RefusedRowException)
             {
-                var cause = error is DuplicateRowException duplicate ? $"in line {duplicate.Line}, {Shorten(error.Message)}, and repeat the import" : error.Message;
+                var cause = error is RefusedRowException refusal ? $"in line {refusal.Line}, {Shorten(error.Message)}, and repeat the import" : error.Message;
                 throw new ToolException($"the import stopped at line {line} of {file.DisplayName}, and all earlier lines were imported: {cause}");
             }
 
@@ -148,25 +170,22 @@ internal sealed class ItemImport(ImportFile file, ParseResult parseResult)
         return readItem(json.RootElement, lineNumber);
     }
 
-    private IEnumerable<(int Line, List<TItem> Items)> ReadBatches<TItem>(string[] fields, Func<JsonElement, int, TItem> readItem, CancellationToken cancellation)
+    private IEnumerable<(int Line, List<TItem> Items, int Bytes)> ReadBatches<TItem>(string[] fields, Func<JsonElement, int, TItem> readItem, CancellationToken cancellation)
     {
-        int batchStartLine = 0, bytesLeft = 0;
+        int batchStartLine = 0, batchBytes = 0;
         var items = new List<TItem>();
         foreach (var (lineNumber, line) in _csv?.ReadItems() ?? file.ReadLines().Select(static (line, i) => (i + 1, line)))
         {
             cancellation.ThrowIfCancellationRequested();
             if (line.Length <= ImportFile.MaxLineBytes && !line.Span.ContainsAnyExcept(" \t\r"u8))
                 continue; // a blank line
-            bytesLeft -= line.Length;
-            if (bytesLeft < 0) // starts a new batch; also true for the first item
+            if (items.Count > 0 && batchBytes + line.Length > BatchBytes)
             {
-                if (items.Count > 0)
-                    yield return (batchStartLine, items);
-                batchStartLine = lineNumber;
-                bytesLeft = BatchBytes - line.Length;
-                items = [];
+                yield return (batchStartLine, items, batchBytes);
+                (items, batchBytes) = ([], 0);
             }
 
+            (batchStartLine, batchBytes, _line) = (items.Count == 0 ? lineNumber : batchStartLine, batchBytes + line.Length, lineNumber);
             try
             {
                 items.Add(ParseItem(line, lineNumber, fields, readItem));
@@ -180,12 +199,12 @@ internal sealed class ItemImport(ImportFile file, ParseResult parseResult)
         }
 
         if (items.Count > 0)
-            yield return (batchStartLine, items);
+            yield return (batchStartLine, items, batchBytes);
     }
 }
 
-/// <summary>Thrown when the row in a line of an imported file violates a unique index.</summary>
-internal sealed class DuplicateRowException(int line, string message) : Exception(message)
+/// <summary>Thrown when the row in a line of an imported file violates a unique index, or has a forbidden null.</summary>
+internal sealed class RefusedRowException(int line, string message) : Exception(message)
 {
     public int Line => line;
 }

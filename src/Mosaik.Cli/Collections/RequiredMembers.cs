@@ -7,11 +7,14 @@ namespace Mosaik.Cli.Collections;
 
 /// <summary>
 /// Finds the members that a normalized JSON value lacks, although its constructor has no default for them. The serializer accepts such a value,
-/// and the application then reads null or zero.
+/// and the application then reads null or zero. The same pass warns about an undeclared enum number, which the serializer also accepts.
 /// </summary>
 internal sealed class RequiredMembers(Layout schema, Action<string> warn)
 {
-    private bool _hasWarned;
+    private bool _hasWarned, _hasWarnedOfEnum;
+
+    /// <summary>Returns a member of an object, or an undefined value.</summary>
+    public static JsonElement GetMember(JsonElement json, string name) => json.ValueKind == JsonValueKind.Object && json.TryGetProperty(name, out var member) ? member : default;
 
     /// <summary>Checks a value, and warns once about the members that are only suspicious.</summary>
     /// <param name="value">The value.</param>
@@ -47,7 +50,17 @@ internal sealed class RequiredMembers(Layout schema, Action<string> warn)
         }
     }
 
-    private static JsonElement GetMember(JsonElement json, string name) => json.ValueKind == JsonValueKind.Object && json.TryGetProperty(name, out var member) ? member : default;
+    // The application can store such a number, and its export must stay importable.
+    private void CheckEnum(LayoutNode node, long number, string path)
+    {
+        var isDeclared = node.Kind == NodeKind.Flags
+            ? node.Members.Aggregate((ulong)number, static (rest, member) => rest & ~member.Tag) == 0
+            : node.Members.Any(member => member.Tag == (ulong)number);
+        if (isDeclared || _hasWarnedOfEnum)
+            return;
+        _hasWarnedOfEnum = true;
+        warn($"{path} has the number {number}, which the enum {node.Name} does not declare; the application reads that number, so check that it is intended");
+    }
 
     private IEnumerable<(string Path, bool IsRefused, string Note)> FindMissing(JsonElement json, JsonElement stored, int type, string path)
     {
@@ -59,6 +72,8 @@ internal sealed class RequiredMembers(Layout schema, Action<string> warn)
             node = node.Members.FirstOrDefault(member => member.Name == name) is { } selected ? schema.Nodes[selected.Type] : node;
         }
 
+        if (node.IsEnum && json.ValueKind == JsonValueKind.Number && json.TryGetInt64(out var number))
+            CheckEnum(node, number, path);
         return (node.Kind, json.ValueKind) switch
         {
             (NodeKind.Sequence, JsonValueKind.Array) => json.EnumerateArray().SelectMany((element, i) => FindMissing(element, default, node.Members[0].Type, $"{path}[{i}]")),

@@ -1,5 +1,6 @@
 using System.IO.Hashing;
 using System.Text;
+using Mosaik.Cli.Csv;
 using Mosaik.Tables.Protocol;
 using Mosaik.Tables.Protocol.Databases;
 
@@ -11,12 +12,17 @@ namespace Mosaik.Cli.Collections;
 /// </summary>
 /// <param name="addsOnlyMissing">Whether existing rows are kept.</param>
 /// <param name="hasEqualValue">Compares the value of a stored row with that of a new row.</param>
+/// <param name="checkWrite">Receives each row that will be written, and the stored row if there is one. It may refuse the row.</param>
 /// <param name="formatKey">Formats a row's key for a message.</param>
-internal sealed class TableImportPlan(bool addsOnlyMissing, Func<TableItem, TableItem, bool> hasEqualValue, Func<TableItem, string> formatKey)
+internal sealed class TableImportPlan(
+    bool addsOnlyMissing, Func<TableItem, TableItem, bool> hasEqualValue, Action<ImportedRow, TableItem?> checkWrite, Func<TableItem, string> formatKey)
 {
     private readonly Dictionary<(ulong, ulong), int> _rowLines = []; // the last line that writes each row
     private readonly Dictionary<(ulong, ulong), int> _indexKeyLines = []; // the last line that takes each key of a unique index
     private readonly HashSet<int> _replacedLines = []; // JSON Lines may repeat a row's key
+
+    /// <summary>The bytes by which the selected rows make the table's keys and values grow.</summary>
+    public long AddedBytes { get; private set; }
 
     /// <summary>Hashes bytes to 128 bits, which stand for the bytes. A tuple needs less padding than <see cref="UInt128"/>.</summary>
     public static (ulong, ulong) Hash(ReadOnlySpan<byte> bytes, ulong seed = 0)
@@ -31,7 +37,7 @@ internal sealed class TableImportPlan(bool addsOnlyMissing, Func<TableItem, Tabl
     /// <param name="indexes">The table's enforced unique indexes.</param>
     /// <param name="now">The Unix time in milliseconds at which the file's rows count as expired.</param>
     /// <param name="storedTime">The same for stored rows.</param>
-    /// <exception cref="DuplicateRowException">The transaction would violate a unique index.</exception>
+    /// <exception cref="RefusedRowException">The transaction would violate a unique index, or the check refuses one of its rows.</exception>
     public RowEffect[] Add(ImportedRow[] rows, TableState table, IndexState[] indexes, long now, long storedTime)
     {
         var effects = Array.ConvertAll(rows, row => Select(row, table.Items.Find(row.Write.SortKey) is { } stored && !stored.IsOverdue(storedTime) ? stored : null, now));
@@ -66,8 +72,11 @@ internal sealed class TableImportPlan(bool addsOnlyMissing, Func<TableItem, Tabl
         var exists = isRepeated || stored is not null;
         if (exists && addsOnlyMissing)
             return RowEffect.Kept;
+        checkWrite(row, stored);
         if (isRepeated)
             _replacedLines.Add(earlierLine);
+        else
+            AddedBytes += row.Write.CountBytes() - (stored?.Bytes.Length ?? 0);
         _rowLines[key] = row.Line;
         return exists ? RowEffect.Changed : RowEffect.Added;
     }
@@ -82,7 +91,7 @@ internal sealed class TableImportPlan(bool addsOnlyMissing, Func<TableItem, Tabl
         var other = _indexKeyLines.TryGetValue(key, out var line) && !_replacedLines.Contains(line) ? $"line {line}"
             : holder is not null && !holder.IsOverdue(now) && !_rowLines.ContainsKey(Hash(holder.KeyBytes)) ? $"the stored row with the key {formatKey(holder)}"
             : null;
-        _indexKeyLines[key] = other is null ? row.Line : throw new DuplicateRowException(
+        _indexKeyLines[key] = other is null ? row.Line : throw new RefusedRowException(
             row.Line,
             $"the row with the key {formatKey(entry.Row)} has the same {FormatMembers(index.Definition, entry.Row)} as {other}, which a unique index forbids; "
             + "change or remove one of the two rows");
@@ -92,6 +101,9 @@ internal sealed class TableImportPlan(bool addsOnlyMissing, Func<TableItem, Tabl
 /// <summary>A row of an imported file.</summary>
 internal readonly record struct ImportedRow(int Line, RowWrite Write)
 {
+    /// <summary>The CSV columns that are null, although their members are not nullable.</summary>
+    public CsvColumn[] NullColumns { get; init; } = [];
+
     public TableItem ToItem() => TableItem.Create(new EncodedWrite(Write), revision: 0, expiresAt: 0, owner: 0);
 }
 

@@ -87,12 +87,15 @@ internal sealed class TextTableAdapter<TKey, TValue>(Table<TKey, TValue> table, 
         await table.CatchUpAsync(cancellation).ConfigureAwait(false);
         var effects = import.Effects = new int[Enum.GetValues<RowEffect>().Length];
         var plan = CreatePlan(import);
-        await import.RunAsync(["key", "value", TextField.ExpiryFieldName], ReadRow, Check, WriteAsync, cancellation).ConfigureAwait(false);
+        await import.RunAsync(["key", "value", TextField.ExpiryFieldName], Read, Check, WriteAsync, cancellation).ConfigureAwait(false);
 
-        void Check(List<ImportedRow> batch)
+        ImportedRow Read(JsonElement item, int line) => ReadRow(item, line) with { NullColumns = import.NullColumns };
+
+        long Check(List<ImportedRow> batch)
         {
             foreach (var effect in batch.Chunk(TableLimits.MaxTransactionRows).SelectMany(rows => AddToPlan(plan, rows)))
                 effects[(int)effect] += import.IsDryRun ? 1 : 0;
+            return plan.AddedBytes;
         }
 
         async ValueTask<Revision> WriteAsync(List<ImportedRow> batch)
@@ -124,6 +127,17 @@ internal sealed class TextTableAdapter<TKey, TValue>(Table<TKey, TValue> table, 
             return RowLifetime.Until(time.GetDateTimeOffset());
         throw new FormatException($"'{TextField.ExpiryFieldName}' must be a time with a zone, such as \"2030-01-31T12:00:00Z\"");
     }
+
+    // The application may have written other escapes. It can observe the scale of a decimal and the order of a dictionary, which DeepEquals ignores.
+    private static bool HaveEqualTokens(JsonElement left, JsonElement right) => left.ValueKind == right.ValueKind && left.ValueKind switch
+    {
+        JsonValueKind.Object => left.GetPropertyCount() == right.GetPropertyCount() && left.EnumerateObject().Zip(right.EnumerateObject())
+            .All(static pair => pair.First.NameEquals(pair.Second.Name) && HaveEqualTokens(pair.First.Value, pair.Second.Value)),
+        JsonValueKind.Array => left.GetArrayLength() == right.GetArrayLength()
+            && left.EnumerateArray().Zip(right.EnumerateArray()).All(static pair => HaveEqualTokens(pair.First, pair.Second)),
+        JsonValueKind.Number => left.GetRawText() == right.GetRawText(),
+        _ => JsonElement.DeepEquals(left, right),
+    };
 
     private IEnumerable<TableRow<TKey, TValue>> SelectByIndex(string name)
     {
@@ -176,18 +190,26 @@ internal sealed class TextTableAdapter<TKey, TValue>(Table<TKey, TValue> table, 
         }
     }
 
-    private TableImportPlan CreatePlan(ItemImport import) => new(import.AddsOnlyMissing, HaveEqualValues, item => keyType.ToField("key", ToRow(item).Key).Json);
+    private TableImportPlan CreatePlan(ItemImport import) =>
+        new(import.AddsOnlyMissing, HaveEqualValues, (row, stored) => CheckNulls(row, stored, import.IsCsvExport), item => keyType.ToField("key", ToRow(item).Key).Json);
 
     private TableRow<TKey, TValue> ToRow(TableItem item) => new(item, table.Codec.ValueCodec, bypassesDecodeCache: true);
 
-    // The application may have written other escapes, or the members in another order.
-    private bool HaveEqualValues(TableItem stored, TableItem row)
+    private JsonElement? ToJson(TableItem item) => valueType is RawType { Transcoder: var transcoder } && transcoder.ToJson(item.GetPart(1).ToArray()) is { } json
+        ? JsonElement.Parse(json, new JsonDocumentOptions { MaxDepth = JsonText.MaxDepth })
+        : null;
+
+    private bool HaveEqualValues(TableItem stored, TableItem row) =>
+        stored.GetPart(1).SequenceEqual(row.GetPart(1)) || (ToJson(stored) is { } left && ToJson(row) is { } right && HaveEqualTokens(left, right));
+
+    /// <summary>The application can store null in such a member itself, so a row may keep that null, and an export may restore a missing row.</summary>
+    private void CheckNulls(ImportedRow row, TableItem? stored, bool isExport)
     {
-        if (stored.GetPart(1).SequenceEqual(row.GetPart(1)))
-            return true;
-        var options = new JsonDocumentOptions { MaxDepth = JsonText.MaxDepth };
-        return valueType is RawType { Transcoder: var transcoder } && transcoder.ToJson(stored.GetPart(1).ToArray()) is { } left
-            && transcoder.ToJson(row.GetPart(1).ToArray()) is { } right && JsonElement.DeepEquals(JsonElement.Parse(left, options), JsonElement.Parse(right, options));
+        if (row.NullColumns is [] || (stored is null && isExport))
+            return;
+        var value = stored is null ? null : ToJson(stored);
+        if (Array.Find(row.NullColumns, column => column.Path[1..].Aggregate(value ?? default, RequiredMembers.GetMember).ValueKind != JsonValueKind.Null) is { } refused)
+            throw new RefusedRowException(row.Line, $"a cell stands for null, but a row requires {refused.Name}; fill in the cell, or pass --unchecked to store null");
     }
 
     private RowEffect[] AddToPlan(TableImportPlan plan, ImportedRow[] rows, bool isRetry = false)

@@ -1,6 +1,8 @@
+using System.Text;
 using System.Text.Json;
 using System.Text.Json.Nodes;
 using System.Text.RegularExpressions;
+using Mosaik.Tables.Protocol;
 
 namespace Mosaik.Cli.Csv;
 
@@ -13,24 +15,31 @@ internal sealed partial class CsvCells
     [GeneratedRegex(@"\\(?<character>.)", RegexOptions.ExplicitCapture | RegexOptions.Singleline, TimeoutMs)]
     private static partial Regex EscapePattern { get; }
 
-    private JsonArray ReadArray(CsvColumn outerElement, string text)
+    // The elements are collected as JSON text, because a node for each would need a hundred times the memory of the cell.
+    private JsonNode? ReadArray(CsvColumn outerElement, string text)
     {
-        var position = 0;
-        var result = ReadElements(outerElement);
-        return text.AsSpan(position).IsWhiteSpace() ? result : throw CreateError();
+        var (position, count, json) = (0, 0, new StringBuilder());
+        ReadElements(outerElement);
+        return text.AsSpan(position).IsWhiteSpace() ? ParseJson(json.ToString()) : throw CreateError();
 
         // The position is at the opening brace.
-        JsonArray ReadElements(CsvColumn element)
+        void ReadElements(CsvColumn element)
         {
-            JsonArray array = [];
+            json.Append('[');
             position += text.AsSpan(position) is ['{', '}', ..] ? 1 : 0;
-            while (text.AsSpan(position) is [',', ..] || (array.Count == 0 && text.AsSpan(position) is ['{', ..]))
+            for (var isFirst = true; text.AsSpan(position) is [',', ..] || (isFirst && text.AsSpan(position) is ['{', ..]); isFirst = false)
             {
+                if (++count > TableLimits.MaxValueBytes)
+                    throw new FormatException($"has more than {TableLimits.MaxValueBytes} elements, but the value of a row can have at most 2 MiB");
                 position++;
-                array.Add(element.Element is { } inner && text.AsSpan(position) is ['{', ..] ? ReadElements(inner) : ReadElement(element));
+                json.Append(isFirst ? "" : ",");
+                if (element.Element is { } inner && text.AsSpan(position) is ['{', ..])
+                    ReadElements(inner);
+                else
+                    json.Append(ReadElement(element)?.ToJsonString() ?? "null");
             }
 
-            return text.AsSpan(position++) is ['}', ..] ? array : throw CreateError();
+            json.Append(text.AsSpan(position++) is ['}', ..] ? ']' : throw CreateError());
         }
 
         JsonNode? ReadElement(CsvColumn element)

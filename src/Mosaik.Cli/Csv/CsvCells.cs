@@ -38,6 +38,10 @@ internal sealed partial class CsvCells(CsvOptions options, char delimiter, Actio
     [GeneratedRegex($@"^(\P{{L}}|\z|({TrueWords}|{FalseWords})\s*\z|(({Weekday})?{Month}|{Weekday}(?=[0-9]+[./-]))[0-9][0-9 ,.:/-]*\z)", AnyCase, TimeoutMs)]
     private static partial Regex ConvertedTextPattern { get; }
 
+    // A spreadsheet that splits at semicolons does not see the quotation mark that starts the cell.
+    [GeneratedRegex("[;\\n]\"*[=+@-]", RegexOptions.None, TimeoutMs)]
+    private static partial Regex InnerFormulaPattern { get; }
+
     // PostgreSQL writes placed_at, and a person writes "Placed at", for the member PlacedAt.
     public static bool AreSimilar(string left, string right) =>
         left.Where(IsSignificant).Select(char.ToUpperInvariant).SequenceEqual(right.Where(IsSignificant).Select(char.ToUpperInvariant));
@@ -63,6 +67,8 @@ internal sealed partial class CsvCells(CsvOptions options, char delimiter, Actio
             return cell;
         if (cell.Text.Length >= MaxSpreadsheetLength)
             Warn(column, "has a cell of more than 32,766 characters, which a spreadsheet may truncate; do not import the file after saving it there");
+        if (delimiter != ';' && InnerFormulaPattern.IsMatch(cell.Text))
+            Warn(column, "has text that becomes a formula if a spreadsheet splits the file at semicolons, as in Germany; for such a spreadsheet, export with --delimiter \";\"");
         return cell.Text.AsSpan().ContainsAny('\r', '\0') ? new(JsonMarker + JsonText.Quote(cell.Text), IsText: true, NeedsMarker: true) { HasMarker = true } : cell;
     }
 

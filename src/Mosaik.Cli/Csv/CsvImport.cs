@@ -12,7 +12,7 @@ namespace Mosaik.Cli.Csv;
 /// <summary>Reads a CSV file as the lines of a JSON Lines import (docs/operations/cli.md#csv).</summary>
 internal sealed class CsvImport
 {
-    private const int MaxTitleRows = 20, MaxQuotedLength = 60, MaxCells = 16_384;
+    private const int MaxTitleRows = 20, MaxQuotedLength = 60, MaxCells = 16_384, MaxInspectedRows = 1000;
     private const int MaxCellLength = 4 * TableLimits.MaxValueBytes; // hexadecimal bytes and indented JSON are longer than their values
 
     private readonly ImportFile _file;
@@ -40,7 +40,14 @@ internal sealed class CsvImport
             .Where(static target => target.column.Kind is CellKind.Date or CellKind.Time or CellKind.Instant).ToList();
         foreach (var record in dates is [] || options.IsDayFirst is not null ? [] : ReadRows())
             dates.ForEach(target => _cells.LearnDateOrder(target.column, record.Cells.ElementAtOrDefault(target.i).Text ?? ""));
+        IsExport = HasFormOfExport();
     }
+
+    /// <summary>Whether the file is written as an export writes it. Its nulls then come from stored rows, and are not missing text.</summary>
+    public bool IsExport { get; }
+
+    /// <summary>The columns in which the row that was read last has null, although their members are not nullable.</summary>
+    public CsvColumn[] NullColumns { get; private set; } = [];
 
     /// <summary>Enumerates the rows as JSON objects.</summary>
     /// <exception cref="ToolException">A row is invalid.</exception>
@@ -72,6 +79,24 @@ internal sealed class CsvImport
     private static string Quote(string text) => $"'{(text.Length <= MaxQuotedLength ? text : text[..MaxQuotedLength] + "…")}'";
 
     private static string FormatNames(IEnumerable<CsvColumn> columns) => string.Join(", ", columns.Select(static column => column.Name));
+
+    // Joined exports each start with a byte order mark, which hides a quotation mark, and may mark different columns.
+    private static (string Name, bool IsQuoted) ReadAsHeader(Cell cell) => cell is { IsQuoted: false, Text: ['\ufeff', .. var text] }
+        ? ReadAsHeader(text is ['"', .. var quoted, '"'] ? new(quoted, IsQuoted: true) : new(text, IsQuoted: false))
+        : (GetName(cell), cell.IsQuoted);
+
+    // An export has the exact names of the columns, and quotes all text. A verbatim export has no byte order mark.
+    private bool HasFormOfExport()
+    {
+        var hasExactNames = _header.Cells.Select(GetName).Zip(_targets)
+            .All(cell => Array.Exists(cell.Second, column => column.Name == cell.First) || Array.Exists(_options.Mappings, mapping => mapping.Name == cell.First));
+        if (_header.Line > 1 || !hasExactNames)
+            return false;
+        var quoting = ReadRows().Take(MaxInspectedRows).SelectMany(record => record.Cells.Zip(_targets))
+            .Where(static cell => cell is (not { IsQuoted: false, Text: "" or CsvTable.DefaultMarker }, [{ Kind: CellKind.Text or CellKind.Json or CellKind.Bytes }, ..]))
+            .Select(static cell => cell.First.IsQuoted).ToHashSet();
+        return !quoting.Contains(false) && (quoting.Contains(true) || _file.HasByteOrderMark);
+    }
 
     private (char, CsvRecord) FindHeader()
     {
@@ -141,12 +166,13 @@ internal sealed class CsvImport
             throw new FormatException($"the row has more than {MaxCells} cells");
         if (record.IsMalformed)
             throw new FormatException("a quotation mark is misplaced or not closed; enclose the whole cell in quotation marks, and double those inside it");
-        if (record.Cells.SequenceEqual(_header.Cells))
-            throw new FormatException("the row repeats the header");
+        if (record.Cells.Select(ReadAsHeader).SequenceEqual(_header.Cells.Select(ReadAsHeader)))
+            throw new FormatException("the row repeats the header; remove that line, or import joined files one by one");
         var hasUnnamedCell = record.Cells.Where((cell, i) => cell.Text is not "" && (i >= _targets.Length || GetName(_header.Cells[i]) is "")).Any();
         if (hasUnnamedCell || record.Cells.Length <= Array.FindLastIndex(_header.Cells, static cell => GetName(cell) is not ""))
             throw new FormatException($"the row has {record.Cells.Length} cells, which do not match the header's named columns; quote each cell that contains the separator");
 
+        NullColumns = [];
         var item = new JsonObject();
         if (_table.HasValueMembers || _table.HasEmptyValue)
             item[CsvTable.ValueField] = new JsonObject();
@@ -184,7 +210,11 @@ internal sealed class CsvImport
         if (isNull && !column.IsNullable)
             throw new FormatException($"stands for null, but a row requires {column.Name}{(isText ? "; pass --null NULL to read empty cells as empty text" : "")}");
         if (isNull && column.IsAnnotatedNotNull)
+        {
+            NullColumns = [.. NullColumns, column];
             _cells.Warn(column, $"has cells that are read as null, although its member is not nullable{(isText ? "; pass --null NULL to read empty cells as empty text" : "")}");
+        }
+
         return isNull ? null : _cells.Read(column, text, hasMarkers: header.Text.StartsWith(CsvTable.TextMarker));
     }
 
