@@ -20,4 +20,11 @@ public sealed class CorrectedResultTests
             where entry.Line.Split(" | ") is not [_, _, var step] || !allowed.Contains(step)
             select $"{Results}:{entry.Number}: the third column must link to the anchor of an upgrade step in {Page}");
     }
+
+    [Fact]
+    public void A_changed_rule_is_never_exempt_from_a_step() => SourceText.AssertNone(
+        from entry in SourceText.Lines(Results)
+        where entry.Line.Split(" | ") is [not ['#', ..], var reason, var step]
+            && reason.StartsWith("changed rule:", StringComparison.Ordinal) && !step.StartsWith(Page, StringComparison.Ordinal)
+        select $"{Results}:{entry.Number}: a changed rule breaks a promise, so it needs an upgrade step in {Page}");
 }
