@@ -32,6 +32,17 @@ public sealed class BackupTimelineTests
         Assert.Contains("failover", new BackupTimeline([], [logs[0], logs[1] with { IsLinked = false }], 130_000).FindWarning(), StringComparison.Ordinal);
     }
 
+    [Theory, InlineData(2), InlineData(1)]
+    public void Such_writes_are_also_suspect_after_a_snapshot_or_another_failover_and_if_they_overlap(ulong firstIndex)
+    {
+        var logs = CreateLogs([100, 160]).ConvertAll(static log => log with { IsLinked = false });
+        var (late, snapshot) = (logs[1] with { FirstIndex = firstIndex }, new SnapshotName(new EpochName("group", 1, "history"), Index: 1, Time: 100_000, Nonce: 0));
+        const string Interval = "between 1970-01-01T00:01:40.000Z and 1970-01-01T00:02:40.000Z";
+        Assert.Contains(Interval, new BackupTimeline([snapshot], [late], 130_000).FindWarning(), StringComparison.Ordinal);
+        Assert.Contains(Interval, new BackupTimeline([], [logs[0], late], 130_000).FindWarning(), StringComparison.Ordinal);
+        Assert.Null(new BackupTimeline([], [logs[0], late], 160_000).FindWarning());
+    }
+
     [Fact]
     public void A_merge_hides_neither_a_jump_nor_a_stall_nor_a_gap_nor_a_snapshot()
     {

@@ -65,9 +65,14 @@ internal sealed class BackupTimeline
         if (_objects.Exists(item => item.FirstIndex > firstLater.LastIndex && item.FirstTime < laterTime - BackupClock.ToleranceMs))
             return DescribeWrongClock(laterTime);
 
-        // A new leader does not know when the writes that its predecessor left behind were committed, and uploads them as unlinked.
-        if (firstLater is { IsLinked: false, Bytes: > 0 } && _objects[_lastIncluded] is { IsLinked: true } last && firstLater.FirstIndex == last.LastIndex + 1)
-            return $"some writes after {BackupLocation.FormatTime(last.LastTime)} have the time of a failover, {BackupLocation.FormatTime(laterTime)}, so the state may lack them";
+        // A new leader that cannot date its predecessor's writes gives them the time of its election, and uploads them as unlinked. They can
+        // follow a snapshot or the writes of another failover, and can overlap what the predecessor has uploaded.
+        var last = _objects[_lastIncluded];
+        if (last.LastTime <= _maxTime && _objects.Exists(item => item is { IsLinked: false, Bytes: > 0 } && item.FirstTime == laterTime && item.LastIndex > last.LastIndex))
+        {
+            return $"writes between {BackupLocation.FormatTime(last.LastTime)} and {BackupLocation.FormatTime(laterTime)} may have the time of a failover "
+                + "instead of their own, so the state may lack them";
+        }
 
         // Stalled timestamps follow a jump. If the clock was ahead, that jump is presumably the largest pause before them.
         var pause = laterTime - GetLastIncludedTime(_lastIncluded);

@@ -1,4 +1,5 @@
 using Mosaik.Groups;
+using Mosaik.Groups.Protocol;
 using Mosaik.Groups.Protocol.Raft;
 
 namespace Mosaik.Backups.Protocol;
@@ -41,6 +42,9 @@ internal sealed class UploadCore(BackupLimits limits, IRaftMachine machine, ulon
 
     /// <summary>The pause between two uploads of small log objects.</summary>
     public TimeSpan Interval { get; init; } = MinInterval;
+
+    /// <summary>Whether each command starts with the time at which a leader has appended it (<see cref="AgreedClock"/>).</summary>
+    public bool HasCommandTimes { get; init; }
 
     /// <summary>The highest log index up to which the backup is known to be complete, or 0.</summary>
     public ulong RestorableIndex { get; private set; }
@@ -120,10 +124,11 @@ internal sealed class UploadCore(BackupLimits limits, IRaftMachine machine, ulon
         if (_range is { } range && chain.EndIndex < range.Start && log.Available.Start.Value <= chain.EndIndex)
         {
             // The store ends before the range starts, and the local log has the entries in between. Upload those entries first.
-            List<LogBatch> missingBatches = [];
-            CopyEntries(log, chain.EndIndex + 1, range.Start, missingBatches, _unlinkedSince ?? now, _startUnixTimeMs);
-            missingBatches.ForEach(static batch => batch.HasLateTimestamps = batch.FirstWriteAt is not null);
-            _batches.InsertRange(0, missingBatches);
+            List<LogBatch> datedBatches = [], lateBatches = [];
+            var lastDatedIndex = CopyDatedEntries(log, chain, range.Start, datedBatches, _unlinkedSince ?? now);
+            CopyEntries(log, lastDatedIndex + 1, range.Start, lateBatches, _unlinkedSince ?? now, _startUnixTimeMs);
+            lateBatches.ForEach(static batch => batch.HasLateTimestamps = batch.FirstWriteAt is not null);
+            _batches.InsertRange(0, [.. datedBatches, .. lateBatches]);
             _range = (chain.EndIndex, chain.EndIndex);
         }
 
@@ -210,6 +215,29 @@ internal sealed class UploadCore(BackupLimits limits, IRaftMachine machine, ulon
             RestorableIndex = Math.Max(RestorableIndex, range.Uploaded);
             _unlinkedSince = null;
         }
+    }
+
+    /// <summary>
+    /// Copies the entries after the stored log with the times in their commands, and returns the last copied index. Any other entry gets the
+    /// time of the next command. The copy stops at a time that contradicts the stored log or the election, because a clock was wrong then.
+    /// </summary>
+    private ulong CopyDatedEntries(ILogStore log, LogChain chain, ulong lastIndex, List<LogBatch> batches, TimeSpan now)
+    {
+        var (copiedIndex, time) = (chain.EndIndex, chain.EndTime);
+        for (var index = copiedIndex + 1; HasCommandTimes && index <= lastIndex && log.TryGet(new LogIndex(index), out var entry); index++)
+        {
+            if (entry.Bytes.Span is not [(byte)EntryKind.Command, .. var command])
+                continue;
+
+            // A timestamp that sets the clock back has a high bit, and so counts as too late.
+            if (!AgreedClock.TryRead(ref command, out var ownTime) || ownTime < time - BackupClock.ToleranceMs || ownTime > _startUnixTimeMs + BackupClock.ToleranceMs)
+                break;
+            time = Math.Min(Math.Max(time, ownTime), _startUnixTimeMs);
+            CopyEntries(log, copiedIndex + 1, index, batches, now, time);
+            copiedIndex = index;
+        }
+
+        return copiedIndex;
     }
 
     private void CopyEntries(ILogStore log, ulong firstIndex, ulong lastIndex, List<LogBatch> batches, TimeSpan now, long unixTimeMs)
