@@ -58,8 +58,14 @@ internal sealed record BackupClient(BackupStore Store, ObjectCodec Codec, TimePr
         return storedObject is not null ? (true, Codec.Decode(name, storedObject)) : (false, null);
     }
 
-    public Task<List<string>> ListAsync(string prefix, CancellationToken cancellationToken) =>
-        ListAsync(prefix, parse: static item => item.Name, isLast: static (_, _) => false, cancellationToken);
+    /// <summary>Tests for an empty object. Unlike <see cref="ReadAsync"/>, the method allows no time for a download.</summary>
+    public async Task<bool> ExistsAsync(string name, CancellationToken cancellationToken) =>
+        await RunWithRetriesAsync(deadline => Store.ReadAsync(name, deadline.Token), RequestTimeout, stallTimeout: null, cancellationToken).ConfigureAwait(false) is not null;
+
+    public Task<List<string>> ListAsync(string prefix, CancellationToken cancellationToken) => ListAsync(prefix, maxCount: int.MaxValue, cancellationToken);
+
+    public Task<List<string>> ListAsync(string prefix, int maxCount, CancellationToken cancellationToken) =>
+        ListAsync(prefix, parse: static item => item.Name, isLast: (_, count) => count == maxCount, cancellationToken);
 
     /// <summary>
     /// Lists the objects that <paramref name="parse"/> accepts. Stops when <paramref name="isLast"/>, given an item and the count so far,

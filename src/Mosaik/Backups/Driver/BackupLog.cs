@@ -24,6 +24,11 @@ internal static partial class BackupLog
         EventName = "BackupRestoreRepeated")]
     public static partial void RestoreRepeated(ILogger logger, GroupId group);
 
+    [LoggerMessage(9252, LogLevel.Warning,
+        "Group {Group:N}: the restored state may differ from the state of the requested time, because {Reason}. Check the data, or restore "
+        + "a time outside that interval.", EventName = "BackupRestoredInDoubt")]
+    public static partial void RestoredInDoubt(ILogger logger, GroupId group, string reason);
+
     [LoggerMessage(9202, LogLevel.Information,
         "Group {Group:N}: restored the backup up to {Time:O}. The group comes online when a quorum has the data.", EventName = "BackupRestored")]
     public static partial void Restored(ILogger logger, GroupId group, DateTimeOffset time);

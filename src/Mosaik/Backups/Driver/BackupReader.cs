@@ -166,6 +166,12 @@ internal sealed partial class BackupReader(BackupClient client)
         }
     }
 
+    public async Task<long> FindLastWriteTimeAsync(BackupIndex index, BackupEpoch epoch, CancellationToken cancellationToken)
+    {
+        var newestLogs = await ListLogsAsync(epoch.Name, afterIndex: ulong.MaxValue, cancellationToken).ConfigureAwait(false); // at most one
+        return Math.Max(newestLogs is [var log] ? log.LastTime : 0, index.FindLatestSnapshot(epoch.Name)?.Time ?? 0);
+    }
+
     private static string DescribeDamage(string name, bool exists) => $"the backup object {name} is {(exists ? "damaged" : "missing")}";
 
     /// <summary>Reads the object into which a running cluster has merged a log object since the restore was planned, if there is one.</summary>
@@ -183,12 +189,6 @@ internal sealed partial class BackupReader(BackupClient client)
     {
         var (_, body) = await client.ReadAsync(snapshot.ManifestName, cancellationToken).ConfigureAwait(false);
         return body is null ? null : SnapshotManifest.Decode(body.Bytes.Span);
-    }
-
-    private async Task<long> FindLastWriteTimeAsync(BackupIndex index, BackupEpoch epoch, CancellationToken cancellationToken)
-    {
-        var newestLogs = await ListLogsAsync(epoch.Name, afterIndex: ulong.MaxValue, cancellationToken).ConfigureAwait(false); // at most one
-        return Math.Max(newestLogs is [var log] ? log.LastTime : 0, index.FindLatestSnapshot(epoch.Name)?.Time ?? 0);
     }
 
     /// <summary>Reads a group's index. A damaged epoch record is an error only if a restore to <paramref name="maxTime"/> needs it.</summary>

@@ -33,6 +33,7 @@ internal sealed class EpochWriter(GroupBackup group, BackupReader reader)
         var index = await reader.ReadIndexAsync(group.GroupDirectory, stopToken).ConfigureAwait(false);
         if (index.CanStartEpoch(history, group.IsStateless))
         {
+            await ThrowIfWritesWereMissedAsync(index, history, stopToken).ConfigureAwait(false);
             var restoreDigest = group.RestoreSource ?? UniqueId.Zero;
             var record = new EpochRecord(history, group.UnixTimeMs, group.Name, group.Context.Definition.Description, restoreDigest)
             {
@@ -81,6 +82,19 @@ internal sealed class EpochWriter(GroupBackup group, BackupReader reader)
         var isListingComplete = expiredNames.Count < MaxDeletionsPerListing;
         foreach (var name in isListingComplete ? expiredNames.Concat(index.ExpiredObjects) : expiredNames)
             await _metadataClient.DeleteAsync(name, stopToken).ConfigureAwait(false);
+    }
+
+    // The other members may have copied the restored state for minutes since the restore last read the end of the backup.
+    private async Task ThrowIfWritesWereMissedAsync(BackupIndex index, GroupHistory history, CancellationToken stopToken)
+    {
+        if (history.IsUnconfirmedRestore && group.RestoreSource is not null && index.Epochs is [.., var latest]
+            && RestorePlanCore.HasMissedWrites(history, latest, await reader.FindLastWriteTimeAsync(index, latest, stopToken).ConfigureAwait(false)))
+        {
+            throw new BackupException(
+                BackupProblem.Conflict,
+                "the original cluster has written to the backup during this restore, and keeps the backup; stop this copy; "
+                + "to replace the original cluster, stop it too, and restore again with empty volumes");
+        }
     }
 
     private async Task ClaimDestinationAsync(CancellationToken stopToken)

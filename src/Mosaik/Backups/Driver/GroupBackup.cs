@@ -88,6 +88,9 @@ internal sealed class GroupBackup : IGroupBackup
     /// <summary>When the last upload succeeded, in Unix milliseconds, or 0. Thread-safe.</summary>
     public long LastUploadTime { get => Volatile.Read(ref field); set => Volatile.Write(ref field, value); }
 
+    /// <summary>When this member last committed an entry, in ticks of the node's monotonic time. Thread-safe.</summary>
+    public long LastCommitTicks { get => Volatile.Read(ref field); private set => Volatile.Write(ref field, value); }
+
     // The group's directory in the store. It stays the same when the group's safety mode (its quorum rule) changes.
     public string GroupDirectory => BackupNames.GetGroupDirectory(Context.Definition.IdWithoutSafety);
 
@@ -300,12 +303,17 @@ internal sealed class GroupBackup : IGroupBackup
 
     private void OnCommitting(RaftCore raft, BackupAudit audit, ulong firstIndex, ulong lastIndex)
     {
+        LastCommitTicks = Context.Now.Ticks;
+
         // A recovery starts another history in a new term, and commits entries before EndStep can close the uploader.
         if (_uploader is { IsClosed: false } uploader && uploader.Term == raft.Term)
         {
-            uploader.Capture(firstIndex, lastIndex);
+            if (uploader.Capture(firstIndex, lastIndex))
+                _replacementWatch?.OnWrite();
             return;
         }
+
+        _replacementWatch?.OnWrite(); // any of the entries may be a write
 
         // This member is not uploading. Find the newest write, so that the audit can check later that it has reached the store.
         for (var index = lastIndex; index >= firstIndex && audit.CanScheduleCheck; index--)

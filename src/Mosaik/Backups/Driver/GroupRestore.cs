@@ -32,6 +32,8 @@ internal sealed class GroupRestore(GroupBackup groupBackup, RestorePlanner plann
     private ExceptionDispatchInfo? _failure;
     private BackupOwner? _predecessor;
     private LogIndex? _unsavedIndex;
+    private string? _loadingDoubt;
+    private volatile Doubt? _doubt;
     private volatile string? _waitReason;
     private volatile int _loadedObjects, _totalObjects;
     private long _loadedAtTicks; // 0 unless the other voters still have to copy the loaded state
@@ -53,6 +55,9 @@ internal sealed class GroupRestore(GroupBackup groupBackup, RestorePlanner plann
 
     /// <inheritdoc cref="IGroupBackup.MayStartEmpty"/>
     public bool MayStartEmpty => _decision is null;
+
+    /// <summary>Returns why a history that this member has restored may lack the state of the requested time, or null. Thread-safe.</summary>
+    public string? FindDoubt(GroupHistory? history) => _doubt is { } doubt && doubt.HistoryId == history?.Id ? doubt.Reason : null;
 
     /// <summary>Describes what this member's restore is doing, or returns null if none is running. Thread-safe.</summary>
     public string? DescribeProgress(RaftStatus status, int peerCount)
@@ -125,6 +130,7 @@ internal sealed class GroupRestore(GroupBackup groupBackup, RestorePlanner plann
         var voters = new VoterSet([new GroupMember(context.LocalId, context.Incarnation)], components.Settings.DesiredVoters);
         var state = new RestoredState(components.Machine, components.Sync?.SnapshotStore, voters, components.Settings.MaxLevel);
         IsLoading = true;
+        _loadingDoubt = groupBackup.IsStateless ? null : RestorePlanCore.FindDoubt(point);
         _loadedObjects = 0;
         _totalObjects = (point.Snapshot?.Manifest.ChunkCount ?? 0) + point.Logs.Count;
         context.Layouts?.AddBackupLayout(point.Snapshot?.Manifest.Layout); // registers the schema with which the backup was serialized
@@ -175,6 +181,9 @@ internal sealed class GroupRestore(GroupBackup groupBackup, RestorePlanner plann
         _loadResult = null;
         IsLoading = _unsavedIndex is not null;
         BackupLog.Restored(context.Logger, context.GroupId, DateTimeOffset.FromUnixTimeMilliseconds(point.Time));
+        _doubt = _loadingDoubt is null ? null : new Doubt(history.Id, _loadingDoubt);
+        if (_loadingDoubt is not null)
+            BackupLog.RestoredInDoubt(context.Logger, context.GroupId, _loadingDoubt);
     }
 
     /// <summary>Looks for a restore point and updates the decision. If the group is blocked, schedules another lookup.</summary>
@@ -203,6 +212,8 @@ internal sealed class GroupRestore(GroupBackup groupBackup, RestorePlanner plann
             _decision = blockedReason is not null
                 ? new BackupLookupResult(ShouldRestore: false, blockedReason)
                 : plan?.Source is null ? null : BackupLookupResult.Restore; // without a restore point, the group starts empty
+            if (_decision is not null && _decision.Reason == _waitReason)
+                _decision = _decision with { PostponesTimeouts = true };
             _nextLookupAt = blockedReason is null ? TimeSpan.MaxValue : groupBackup.Context.Now + LookupInterval;
 
             // A node that only joins a running group also finds a point, but does not load it and so has no deviation to report.
@@ -237,12 +248,24 @@ internal sealed class GroupRestore(GroupBackup groupBackup, RestorePlanner plann
                 await RunOnLoopAsync(() => state.RaiseFeatureLevel(adjuster.Apply(state.IsCopy))).ConfigureAwait(false);
             }
 
-            await RunOnLoopAsync(() => _loadResult = (state, point)).ConfigureAwait(false);
+            if (groupBackup.Rollback.IsActive || !await planner.HasPredecessorReturnedAsync(LogAndRetry, groupBackup.StopToken).ConfigureAwait(false))
+                await RunOnLoopAsync(() => _loadResult = (state, point)).ConfigureAwait(false);
+            else
+                await RunOnLoopAsync(DiscardLoadedState).ConfigureAwait(false);
         }
         catch (Exception error) when (!groupBackup.StopToken.IsCancellationRequested)
         {
             await groupBackup.Context.Loop.PostAsync(() => _failure ??= ExceptionDispatchInfo.Capture(error)).ConfigureAwait(false);
         }
+    }
+
+    // The next lookup reports the refusal, and waits for silence.
+    private void DiscardLoadedState()
+    {
+        if (!groupBackup.Components.Machine.TryReset())
+            throw new BackupException(BackupProblem.Conflict, $"{RestorePlanCore.ClusterIsRunning}; then restart this replica");
+        (IsLoading, DownloadError) = (false, null);
+        Reset();
     }
 
     private async Task RunOnLoopAsync(Action action)
@@ -277,4 +300,6 @@ internal sealed class GroupRestore(GroupBackup groupBackup, RestorePlanner plann
         groupBackup.LogFailure(error);
         return true;
     }
+
+    private sealed record Doubt(UniqueId HistoryId, string Reason);
 }

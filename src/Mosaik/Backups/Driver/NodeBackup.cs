@@ -38,6 +38,7 @@ internal sealed class NodeBackup : INodeBackup
         if (Destination?.Client.Store is DirectoryBackupStore directory && settings.ChecksMount)
             (directory.OnUnprovenMount, directory.DataDirectory) = (OnUnprovenMount, settings.DataDirectory);
         Source = OpenStore(settings.RestoreFrom, nameof(settings.RestoreFrom));
+        Challenge = Destination is null || Source is null ? null : new RestoreChallenge(groups, Destination);
     }
 
     public BackupSettings Settings { get; }
@@ -56,6 +57,9 @@ internal sealed class NodeBackup : INodeBackup
     public NodeRestores Restores { get; }
 
     public RestoreCommitter Committer { get; }
+
+    /// <summary>Asks whether a running cluster uses the destination. Null unless both stores are set.</summary>
+    public RestoreChallenge? Challenge { get; }
 
     public LogLimiter WarningLimiter { get; }
 
@@ -108,6 +112,8 @@ internal sealed class NodeBackup : INodeBackup
         if (Destination is not null && Context.DataDirectory is { } dataDirectory)
             _closedGroups = new ClosedGroupAudit(Context, dataDirectory, Destination.Client);
         var audit = _closedGroups?.RunAsync(stopToken) ?? Task.CompletedTask;
+        var responder = Destination is null ? Task.CompletedTask : new ChallengeResponder(_groups, Destination).RunAsync(stopToken);
+        var challenge = Challenge?.RunAsync(stopToken) ?? Task.CompletedTask;
         GuardedGauge lagGauge = Context.Meter.CreateGauge<long>("mosaik.groups.backup.lag", "ms", "Age of the oldest committed write that the backup lacks.");
         var stopSignal = new Signal(Context.Scheduler, Context.TimeProvider);
         using var stopRegistration = stopToken.Register(stopSignal.Set);
@@ -120,7 +126,7 @@ internal sealed class NodeBackup : INodeBackup
                 lagGauge.Record((long)(GetGroupStatus(driver).Lag?.TotalMilliseconds ?? 0), driver.Context.Metrics.Labels);
         }
 
-        await audit.ConfigureAwait(false);
+        await Task.WhenAll(audit, responder, challenge).ConfigureAwait(false);
     }
 
     /// <summary>Returns the current backup and restore problems of all groups.</summary>
@@ -128,7 +134,8 @@ internal sealed class NodeBackup : INodeBackup
     {
         var drivers = _groups.Drivers;
         var nodeFindings = BackupFindings.CreateForDestination(Settings.DestinationRisk, Destination?.Client.Store.IsVersioned ?? false)
-            .Concat(BackupFindings.CreateForClosedGroups(_closedGroups?.MissingGroups ?? [], _closedGroups?.Error));
+            .Concat(BackupFindings.CreateForClosedGroups(_closedGroups?.MissingGroups ?? [], _closedGroups?.Error))
+            .Concat(BackupFindings.CreateForDoubts(drivers.Select(static driver => (GetName(driver), driver.Backup?.Restore.FindDoubt(driver.Status.Current.Core.History)))));
         return BackupFindings.Create(
             GetStatus(drivers).Groups,
             blockedGroups: drivers.Select(driver => (GetName(driver), FindBlockedReason(driver))),

@@ -13,6 +13,7 @@ internal sealed class RestorePlanner(GroupBackup groupBackup)
 {
     private readonly BackupNameSearch _nameSearch = new(groupBackup);
     private readonly WriterWatchCore _writerWatch = new(groupBackup.NodeBackup.Settings.Interval);
+    private volatile bool _hasPredecessor;
 
     /// <summary>Returns the point to restore, or a plan without a point if the group may start empty.</summary>
     /// <exception cref="BackupException">The group must not start, or the store has failed.</exception>
@@ -63,6 +64,16 @@ internal sealed class RestorePlanner(GroupBackup groupBackup)
             .ConfigureAwait(false);
     }
 
+    /// <summary>Reads the end of the backup again after the planned point is loaded. Returns whether its cluster has shown itself meanwhile.</summary>
+    public async Task<bool> HasPredecessorReturnedAsync(Func<BackupException, bool> shouldRetry, CancellationToken stopToken)
+    {
+        if (!_hasPredecessor || groupBackup.NodeBackup.Destination is not { } destination)
+            return false;
+        var reader = new BackupReader(destination.Client with { ShouldRetry = shouldRetry });
+        var index = await reader.ReadIndexAsync(groupBackup.GroupDirectory, stopToken).ConfigureAwait(false);
+        return await ObserveWriterAsync(reader, index, stopToken).ConfigureAwait(false) == WriterActivity.Live;
+    }
+
     private static BackupException CreateMismatchException(string reason) => new(BackupProblem.Mismatch, reason);
 
     // A stateless group only elects a leader, so its snapshots hold no application data.
@@ -83,17 +94,38 @@ internal sealed class RestorePlanner(GroupBackup groupBackup)
         var facts = await RestoreSurvey.ObserveAsync(groupBackup, reader, time, isRunning: false, stopToken).ConfigureAwait(false);
         if (facts.Point is null)
             await _nameSearch.ThrowIfDefinitionChangedAsync(reader, stopToken).ConfigureAwait(false);
-        else if (predecessor is not null && groupBackup.NodeBackup.Destination is { } destination && (writtenIndex ?? facts.Point.Index) is { Epochs.Count: > 0 } index)
-            facts = facts with { Writer = await RestoreSurvey.ObserveWriterAsync(groupBackup, _writerWatch, destination, index, stopToken).ConfigureAwait(false) };
+
+        // A group that starts empty also adopts the predecessor's ids. A plan that is refused anyway writes no challenge to the store.
+        _hasPredecessor = predecessor is not null;
+        if (_hasPredecessor && groupBackup.NodeBackup.Destination is { } destination && RestorePlanCore.Decide(facts).Action != RestoreAction.Refuse)
+        {
+            var index = facts.Point is null ? null : writtenIndex ?? facts.Point.Index;
+            facts = facts with { Writer = await ObserveWriterAsync(destination, index, stopToken).ConfigureAwait(false) };
+            if (facts.Writer != WriterActivity.Silent && groupBackup.NodeBackup.Challenge?.Error is { } error)
+            {
+                groupBackup.LogFailure(error);
+                throw CreateMismatchException($"this node cannot ask whether a running cluster uses its backup, because {error.Message}; "
+                    + "give the replicas full access to Mosaik:Backup, or set it to an empty destination");
+            }
+        }
 
         var plan = RestorePlanCore.Decide(facts) switch
         {
             (RestoreAction.Refuse, { } reason) => throw CreateMismatchException(reason),
             (RestoreAction.Wait, var reason) => new RestorePlan(Source: null, DeviationReason: null) { WaitReason = reason },
-            (_, var reason) when facts.Point is { } point => new RestorePlan((reader, point), reason),
+            (_, var reason) when facts.Point is { } point => new RestorePlan((reader, point), RestorePlanCore.FindDoubt(point) is null ? reason : null),
             (_, var reason) => new RestorePlan(Source: null, context.Migrator is null ? reason : null), // a migration fills the group from its restored source
         };
         return plan with { Predecessor = predecessor };
+    }
+
+    // A cluster of an earlier release answers no challenge, so only its uploads reveal it.
+    private async Task<WriterActivity> ObserveWriterAsync(BackupReader destination, BackupIndex? index, CancellationToken stopToken)
+    {
+        var uploads = index is { Epochs.Count: > 0 }
+            ? await RestoreSurvey.ObserveWriterAsync(groupBackup, _writerWatch, destination, index, stopToken).ConfigureAwait(false)
+            : WriterActivity.Silent;
+        return groupBackup.NodeBackup.Challenge?.Ask() is { } answers && answers > uploads ? answers : uploads;
     }
 }
 

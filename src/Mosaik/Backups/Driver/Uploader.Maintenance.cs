@@ -17,6 +17,9 @@ internal sealed partial class Uploader
 
     private static readonly TimeSpan CheckInterval = TimeSpan.FromMinutes(1), RetentionInterval = TimeSpan.FromHours(1);
 
+    // A check needs about ten requests. The idle groups share one check per interval, so that their cost does not grow with their number.
+    private static readonly TimeSpan IdleCheckInterval = TimeSpan.FromMinutes(6);
+
     private volatile BackupException? _lastMaintenanceError;
     private bool _hasDiverged;
 
@@ -29,6 +32,7 @@ internal sealed partial class Uploader
         var reader = new BackupReader(_reader.Client with { ShouldRetry = null }); // gives up after three failures; the loop retries later
         var checkedIndex = 0UL;
         var nextRetentionAt = TimeSpan.Zero;
+        var idle = (Index: 0UL, Until: TimeSpan.Zero); // while the backup ends at that index, the retention waits until that time
         var nextMergeAt = TimeSpan.Zero;
         var limits = NodeBackup.Settings.Limits;
         var merger = new LogMerger(
@@ -39,7 +43,7 @@ internal sealed partial class Uploader
             _wakeSignal.Set(); // a snapshot also becomes due while the group is idle
             var restorableIndex = WithLockedCore(static core => core.RestorableIndex); // the last log index that the destination should have, or 0
             var retentionTime = WithLockedCore(core => core.GetRetentionTime(Now, _groupBackup.UnixTimeMs));
-            var isRetentionDue = Now >= nextRetentionAt;
+            var isRetentionDue = Now >= nextRetentionAt && (restorableIndex != idle.Index || Now >= idle.Until);
             var needsCheck = restorableIndex != checkedIndex || isRetentionDue || _lastMaintenanceError is not null;
             if (_isClosed || !needsCheck)
                 continue;
@@ -48,7 +52,10 @@ internal sealed partial class Uploader
                 var listing = await CheckDestinationAsync(reader, epoch, restorableIndex, isRetentionDue, retentionTime, stopToken).ConfigureAwait(false);
                 checkedIndex = restorableIndex;
                 if (isRetentionDue)
+                {
                     nextRetentionAt = Now + retentionInterval;
+                    idle = (restorableIndex, Now + (IdleCheckInterval * (NodeBackup.GetOpenGroups().Count - 1)));
+                }
 
                 // If other groups keep merging until the next check is due, this group tries again after that check.
                 var checkedAt = Now;

@@ -58,6 +58,7 @@ internal sealed partial class Uploader
         _core = new UploadCore(group.NodeBackup.Settings.Limits, group.Components.Machine, raft.Committed.Index.Value, Now, group.UnixTimeMs)
         {
             Interval = group.NodeBackup.Settings.Interval,
+            HasCommandTimes = group.Context is { Options.AgreesOnTime: true, NodeContext.Policy.ApplicationTime: null },
         };
         Completion = client.Scheduler.Start(RunAsync);
     }
@@ -91,20 +92,21 @@ internal sealed partial class Uploader
     private bool IsHistoryCurrent =>
         _groupBackup.Raft == _raft && _historyGate.Claim.Id == History.Id && _raft is { State: RaftState.Running, IsUnloaded: false };
 
-    /// <summary>Copies entries that are being committed. Called on the loop.</summary>
-    public void Capture(ulong firstIndex, ulong lastIndex)
+    /// <summary>Copies entries that are being committed. Returns false if they are certainly no writes. Called on the loop.</summary>
+    public bool Capture(ulong firstIndex, ulong lastIndex)
     {
-        bool mustWake;
+        bool mustWake, isBehind;
         long changedBytes;
         lock (_lock)
         {
             if (_isClosed)
-                return;
+                return true;
             var previousState = (_core.NextDeadline, _core.IsLinked);
             _core.BufferEntries(_groupBackup.Components.Log, firstIndex, lastIndex, Now, _groupBackup.UnixTimeMs);
             EnforceBudget();
             mustWake = previousState != (_core.NextDeadline, _core.IsLinked);
             changedBytes = _core.BytesSinceSnapshot;
+            isBehind = _core.BehindSince is not null;
         }
 
         // An open snapshot retains the values that later writes replace. Abandon it before a slow store doubles the memory use.
@@ -117,6 +119,7 @@ internal sealed partial class Uploader
 
         if (mustWake)
             _wakeSignal.Set();
+        return isBehind;
     }
 
     /// <summary>Uploads a new snapshot, even if the log has not grown.</summary>

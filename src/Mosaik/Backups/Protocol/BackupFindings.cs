@@ -73,6 +73,18 @@ internal static class BackupFindings
         }
     }
 
+    /// <summary>Reports the restored groups for which <see cref="RestorePlanCore.FindDoubt"/> has returned a reason.</summary>
+    public static IEnumerable<Finding> CreateForDoubts(IEnumerable<(string, string?)> groups)
+    {
+        if (FormatReasons(groups) is { } reasons)
+        {
+            yield return new Finding(
+                "restore-in-doubt", FindingLevel.Degraded, "The backup cannot prove that some groups have the state of the requested time.", reasons,
+                "These groups may lack writes that were acknowledged before that time.",
+                "Check the data, or restore a time outside that interval. To accept the result, restart the node.");
+        }
+    }
+
     /// <summary>Reports the stored groups that are neither open nor in the backup, or the <paramref name="error"/> that hides them.</summary>
     public static IEnumerable<Finding> CreateForClosedGroups(IEnumerable<string> missingGroups, string? error)
     {

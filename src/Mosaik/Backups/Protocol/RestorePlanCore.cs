@@ -12,6 +12,11 @@ internal static class RestorePlanCore
     public const string ExceedsQuota =
         "the restored state does not fit the quotas of its voters; remove other data, or raise Mosaik:MemoryQuota or Mosaik:DiskQuota";
 
+    /// <summary>The refusal of a restore that would take the backup from another cluster.</summary>
+    public const string ClusterIsRunning =
+        "a running cluster still writes to its backup; to rehearse a restore, use another Mosaik:Network, and another Mosaik:Backup or none; "
+        + "to replace that cluster, stop all its replicas; to join it, correct Mosaik:Peers";
+
     public static RestoreDecision Decide(RestoreFacts facts)
     {
         if (facts.Survivor is { NeedsAdjustment: false } survivor && !IsNewerThan(facts.Point, survivor))
@@ -26,12 +31,24 @@ internal static class RestorePlanCore
             null => new(RestoreAction.StartEmpty, "the backup contains no write to them, so they started empty"),
             { TimeWarning: { } warning, PrecedesGap: false } => new(RestoreAction.Load, warning),
             { Snapshot: null } => new(RestoreAction.Load, "the state at that time is empty"),
-            { PrecedesGap: true } point when facts.MayGapBeEmpty => new(RestoreAction.Load,
-                $"the backup has a gap from {BackupLocation.FormatTime(point.Time)} until a leader change, which lacks writes only if the backup was lagging then"),
+            { PrecedesGap: true } point when facts.MayGapBeEmpty => new(RestoreAction.Load, DescribeLeaderGap(point)),
             { PrecedesGap: true } point => new(RestoreAction.Load, $"the backup has a gap, so its last usable state is that of {BackupLocation.FormatTime(point.Time)}"),
             _ => new(RestoreAction.Load),
         };
     }
+
+    /// <summary>Returns why the backup cannot prove that a loadable point has the state of the requested time, or null.</summary>
+    public static string? FindDoubt(RestorePoint point) => point switch
+    {
+        { RequestedTime: null } => null,
+        { PrecedesGap: true } => DescribeLeaderGap(point),
+        _ => point.TimeWarning,
+    };
+
+    /// <summary>Whether the cluster from which a history was restored has uploaded writes that the restore has not seen.</summary>
+    /// <remarks>A restored history starts after the last write that its plan has seen, whatever the clocks say, so this is no guess.</remarks>
+    public static bool HasMissedWrites(GroupHistory restored, BackupEpoch latest, long lastWriteTime) =>
+        restored.Supersedes(latest.Record.History.Id) && lastWriteTime >= restored.StartedAt;
 
     /// <summary>Whether a restore or recovery elsewhere has taken over a history's backup, so that no restore would return its further writes.</summary>
     public static bool IsReplaced(BackupIndex index, GroupHistory history) =>
@@ -48,8 +65,16 @@ internal static class RestorePlanCore
             ? survivor.LastEntry.IsBehind(survivor.LastBackupEntry)
             : IsReplaced(point.Index, history));
 
+    private static string DescribeLeaderGap(RestorePoint point)
+    {
+        var end = (point.Snapshot is var (snapshot, _) ? point.Index.FindNextInEpoch(snapshot)?.Time : null) ?? point.LastWriteTime;
+        return $"the backup has a gap between {BackupLocation.FormatTime(point.Time)} and a leader change at {BackupLocation.FormatTime(end)}, "
+            + "which lacks writes only if the backup was lagging then";
+    }
+
     private static string? FindRefusal(RestoreFacts facts) => facts switch
     {
+        { Writer: WriterActivity.Live, Survivor: null } => ClusterIsRunning,
         { Writer: WriterActivity.Live } =>
             "a running cluster still writes to its backup; connect this node to that cluster, stop that cluster, or give a copy its own Mosaik:Backup",
 

@@ -2,7 +2,7 @@ namespace Mosaik.Backups.Protocol;
 
 /// <summary>
 /// Detects a running cluster by watching the end of its backup. The rule compares positions instead of time stamps, so no clock has to be
-/// right. An idle cluster uploads nothing and is not detected; that cluster fences itself (<see cref="RestorePlanCore.IsReplaced"/>).
+/// right. An idle cluster uploads nothing, so only <see cref="ChallengeWatchCore"/> detects it.
 /// </summary>
 /// <param name="uploadInterval">The pause between the uploads of a busy leader.</param>
 internal sealed class WriterWatchCore(TimeSpan uploadInterval)
@@ -27,7 +27,7 @@ internal sealed class WriterWatchCore(TimeSpan uploadInterval)
     }
 }
 
-/// <summary>Whether another cluster uploads to the destination of a restore.</summary>
+/// <summary>Whether another cluster uses the destination of a restore. Of two observations, the higher value counts.</summary>
 internal enum WriterActivity
 {
     Silent,

@@ -9,4 +9,7 @@ internal sealed record BackupLookupResult(bool ShouldRestore, string Reason)
 
     /// <summary>Whether the group has no backup, and the converted state of a migration's source takes its place.</summary>
     public bool IsMigration { get; init; }
+
+    /// <inheritdoc cref="BootstrapDecision.PostponesTimeouts"/>
+    public bool PostponesTimeouts { get; init; }
 }

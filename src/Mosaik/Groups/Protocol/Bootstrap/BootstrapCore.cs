@@ -156,7 +156,7 @@ internal sealed class BootstrapCore
         if ((_view.ConnectedVoterWithData ?? members.Find(static s => s.HasFlags(GroupStateFlags.Bootstrapped))?.Peer) is { } dataOwner)
             return new(BootstrapCause.ExistsElsewhere, $"it exists on {dataOwner:N}, and this node waits for a leader that has its data");
         if ((backup.ShouldRestore ? DescribeRestoreObstacle(members, backup.IsMigration) : backup.Reason) is { } obstacle)
-            return new(BootstrapCause.AwaitsBackup, obstacle);
+            return new(BootstrapCause.AwaitsBackup, obstacle) { PostponesTimeouts = backup.PostponesTimeouts };
         var decision = CheckWitnesses();
         var restores = decision.Cause == BootstrapCause.Allowed && !_facts.HasLeader && _facts.Progress == LocalProgress.None;
         var action = backup.IsMigration ? BootstrapCause.Migrates : BootstrapCause.RestoresBackup;
