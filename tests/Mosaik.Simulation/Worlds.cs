@@ -42,6 +42,7 @@ internal static class Worlds
         new OutboxWorldKind(hasNodes: false), new OutboxWorldKind(hasNodes: true), new BacklogWorld.Kind(), new CancellationWorld.Kind(),
         new DisastersWorldKind(), new DeploymentsWorldKind(stopsOnlyHolder: true), new HealthWorldKind(),
         BarrierScenarios.World, RestorePlanScenarios.World, RestoreCrossingScenarios.World, RestoreCommitScenarios.World, RestoreRolloutScenarios.World,
+        RestoreGuardScenarios.World, OutageFailoverScenario.World,
         new DatabaseWorld.Kind(), new DatabaseNodesWorld.Kind(), new DatabaseNodesWorld.RollbacksKind(), new DatabaseNodesWorld.TurnsKind(),
         new ApplicationWorldKind(hasDatabase: true),
         new ApplicationWorldKind(), new FunctionsWorld.Kind(), new LoadWorld.Kind(),

@@ -57,10 +57,11 @@ internal sealed class ShopPod
 
     public IEnumerable<Finding> Findings => Node.Local.Findings.GetFindings();
 
-    // A queue reports a mismatch when it has followed a table whose backup ends early. The application must be consistent nevertheless.
+    // A queue reports a mismatch when it has followed a table whose backup ends early, and a restore reports a doubt near a wrong clock or a
+    // failover. The application must be consistent, and have the requested state, nevertheless.
     public bool IsHealthy => Node.Groups.Drivers.All(static driver => driver.Status.Current is { IsOnline: true, IsVoterSetComplete: true })
         && Array.TrueForAll(Tables, static table => table.When.Online().IsMet)
-        && Node.CheckReadiness().IsReady && Findings.All(static finding => finding is { Level: FindingLevel.Notice } or { Code: "restore-mismatch" });
+        && Node.CheckReadiness().IsReady && Findings.All(static finding => finding is { Level: FindingLevel.Notice } or { Code: "restore-mismatch" or "restore-in-doubt" });
 
     public TimeSpan BackupLag => Node.Groups.Context.Backup?.GetStatus(Node.Groups.Drivers).Groups.Max(static group => group.Lag) ?? TimeSpan.Zero;
 

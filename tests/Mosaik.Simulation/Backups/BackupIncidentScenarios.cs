@@ -51,8 +51,10 @@ internal static class BackupIncidentScenarios
     private static async Task RestoreCopyTwiceAsync(BackupWorld world)
     {
         const string NeverMixed = "two clusters never mix their histories";
-        var original = await DeployAndBackUpAsync(world, replicas: 1);
-        var state = original[0].Read();
+        world.Settings = world.Settings with { Replicas = 1 };
+        var original = await world.DeployEarlierReleaseAsync();
+        var state = await world.WriteAsync(original);
+        await world.ExpectBackedUpAsync(original);
         world.SetRestoreFrom(MainUrl);
         for (var start = 0; start < 2; start++)
         {

@@ -1,4 +1,5 @@
 using System.Net;
+using Mosaik.Backups.Driver;
 using Mosaik.Backups.Protocol;
 using Mosaik.Primitives;
 using Mosaik.Quic;
@@ -17,6 +18,7 @@ internal sealed class BackupWorld : NodeWorld
     private readonly Func<BackupWorld, Task> _script;
     private readonly List<BackupPod> _running = [];
     private int _starts, _lastEvent;
+    private bool _startsEarlierRelease;
 
     public BackupWorld(ulong seed, RunOptions options, Func<BackupWorld, Task> script)
         : base(seed, options)
@@ -74,6 +76,18 @@ internal sealed class BackupWorld : NodeWorld
         return cluster;
     }
 
+    /// <summary>Deploys a cluster that does not answer the challenge of a restore, so that only its uploads reveal it.</summary>
+    public async Task<List<BackupPod>> DeployEarlierReleaseAsync()
+    {
+        _startsEarlierRelease = true;
+        var cluster = await DeployAsync();
+        _startsEarlierRelease = false;
+        return cluster;
+    }
+
+    /// <summary>Starts a node that has the current settings, but opens no group.</summary>
+    public Task<Network> StartServiceAsync(string name) => StartNodeAsync(name, Settings with { AdjustBackup = AdjustBackup }, []);
+
     public async Task StartPodAsync(List<BackupPod> cluster, NodeDisk? volume = null)
     {
         var (address, disk) = (new IPAddress([10, 8, 0, (byte)++_starts]), volume ?? (HasVolumes ? new NodeDisk(this, _starts, 3) : null));
@@ -86,7 +100,7 @@ internal sealed class BackupWorld : NodeWorld
             HostLookup = (_, _) => Task.FromResult<IPAddress[]>([.. cluster.Select(static pod => pod.Address).Append(address).Distinct()]),
             PortProbe = (at, _) => Task.FromResult(Transports.FindTransport(at) is null),
             Disk = disk?.Mount(isEmpty: false, Time) ?? new DiskOverrides(),
-            AdjustBackup = settings => settings with { Limits = Limits, Retention = Retention, StoreFactory = url => url.Host == "main" ? Store : OtherStore },
+            AdjustBackup = AdjustBackup,
         }, []);
         cluster.Add(new BackupPod(node, address, disk, Kind));
         _running.Add(cluster[^1]);
@@ -167,7 +181,7 @@ internal sealed class BackupWorld : NodeWorld
     public async Task ExpectRefusalAsync(string cause, string invariant, int? count = null)
     {
         var cluster = await StartClusterAsync(count);
-        await PassAsync(12);
+        await PassAsync(12 + 15); // damage is found only during the download, which follows the challenge
         Require(cluster.Exists(pod => pod.IsUnreadyBecause(cause)) && !cluster.Exists(static pod => pod.IsReady || pod.Status.IsOnline), invariant, $"no refusal with '{cause}'");
         await StopAsync(cluster, crashes: false);
     }
@@ -205,4 +219,11 @@ internal sealed class BackupWorld : NodeWorld
     protected override Task RunAsync() => _script(this);
 
     protected override string Describe() => $"{_script.Method.Name} {Kind} volumes {HasVolumes}" + string.Concat(_running.Select(static pod => $"\n    {pod}"));
+
+    private BackupSettings AdjustBackup(BackupSettings settings) => settings with
+    {
+        Limits = Limits,
+        Retention = Retention,
+        StoreFactory = url => url.Host != "main" ? OtherStore : _startsEarlierRelease ? new EarlierReleaseStore(Store) : Store,
+    };
 }

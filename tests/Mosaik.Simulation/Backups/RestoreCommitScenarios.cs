@@ -16,6 +16,8 @@ internal static class RestoreCommitScenarios
         "restore-commits", "a restore of a database and a queue crashes twice, after each number of uploaded objects",
         [CommitWithoutDatabaseAsync, .. Enumerable.Range(0, Steps).Select(CrashAfter), OpenLate("main"), OpenLate("mails"), CommitElsewhereAsync]);
 
+    private static bool IsUploaded(string name) => !name.StartsWith(ChallengeRules.Prefix, StringComparison.Ordinal);
+
     private static Func<BackupWorld, Task> CrashAfter(int objects)
     {
         return CrashTwiceAsync;
@@ -46,7 +48,7 @@ internal static class RestoreCommitScenarios
                 world.Require(objects < Steps - 1 || IsCommitted(store), Late, "the steps do not reach the commit");
                 store.IsDown = static _ => false;
 
-                bool HasStopped() => store.Objects.Count >= before.Count + objects;
+                bool HasStopped() => store.Objects.Keys.Count(IsUploaded) >= before.Count(IsUploaded) + objects;
             }
 
             var isCommitted = IsCommitted(store);

@@ -28,7 +28,7 @@ internal static class RestorePlanScenarios
     private static async Task LeaveSettingBehindAsync(BackupWorld world)
     {
         world.Settings = world.Settings with { Replicas = world.Random.Pick(1, 3) };
-        var blue = await world.DeployAsync();
+        var blue = await world.DeployEarlierReleaseAsync();
         await blue.ConvertAll(OpenIdle)[0].SetAsync(1, 1);
         await world.WriteAsync(blue);
         world.Settings = world.Settings with { RestoreFrom = MainUrl, ClusterId = blue[0].Node.Groups.Context.Cluster.Id.ToString() };
@@ -52,14 +52,14 @@ internal static class RestorePlanScenarios
 
     private static async Task ReplaceIdleClusterAsync(BackupWorld world)
     {
-        var blue = await world.DeployAsync();
+        var blue = await world.DeployEarlierReleaseAsync();
         var state = await world.WriteAsync(blue);
         await world.PassAsync(12);
         world.SetRestoreFrom(MainUrl);
         var green = await world.RestoreAsync(state, Fenced);
         await world.ExpectBackedUpAsync(green);
 
-        // An idle cluster does not read the store, so it sees the replacement only with its next write.
+        // The idle cluster has missed the challenge, so it sees the replacement only with its next write.
         await world.TryWriteAsync(blue[0]);
         await world.PassAsync(1);
         world.Require(!(await Task.WhenAll(blue.Select(world.TryWriteAsync))).Contains(true), Fenced, "a later write was acknowledged");

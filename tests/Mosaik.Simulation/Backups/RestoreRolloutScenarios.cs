@@ -51,7 +51,7 @@ internal static class RestoreRolloutScenarios
             await world.StartPodAsync(cluster);
         }
 
-        await world.PassAsync(20);
+        await world.PassAsync(20 + 15); // the challenge precedes the download
         var mayStall = cluster.Exists(static pod => pod.Backup?.Source is null && !pod.Node.Groups.Context.Options.SharesRestoreSource)
             || cluster.Where(static pod => pod.Backup?.Source is not null).MinBy(static pod => pod.Node.Local.Id)?.Node.Groups.Context.RestoreSource is null;
         world.Require(world.Restorers.Count <= 1, OneHistory, $"{world.Restorers.Count} pods have restored");
@@ -76,6 +76,7 @@ internal static class RestoreRolloutScenarios
             await world.StartPodAsync(cluster);
         }
 
+        await world.PassAsync(world.Random.Pick(0, 12, 12)); // most faults must strike after the challenge
         HashSet<string> served = [];
         for (var round = 0; round < 8; round++)
         {

@@ -109,7 +109,7 @@ internal static class RestoreScenarios
     private static async Task TakeOverDestinationAsync(BackupWorld world)
     {
         world.Settings = world.Settings with { Replicas = 1 };
-        var original = await world.DeployAsync();
+        var original = await world.DeployEarlierReleaseAsync();
         var state = await world.WriteAsync(original);
         await world.ExpectBackedUpAsync(original);
         world.SetRestoreFrom(MainUrl);

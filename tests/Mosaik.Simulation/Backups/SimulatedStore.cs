@@ -22,9 +22,13 @@ internal sealed class SimulatedStore(TimeProvider time, RandomSource random) : B
     /// <summary>Returns a task that delays the read of a name.</summary>
     public Func<string, Task> BeforeRead { get; set; } = static _ => Task.CompletedTask;
 
+    public bool RejectsWrites { get; set; }
+
     public bool RejectsDeletions { get; set; }
 
     public bool IgnoresConditions { get; set; }
+
+    public int Requests { get; private set; }
 
     public int Writes { get; private set; }
 
@@ -39,7 +43,7 @@ internal sealed class SimulatedStore(TimeProvider time, RandomSource random) : B
     {
         Writes++;
         var bytes = content.ToArray();
-        return RunAsync(name, () => Objects.TryAdd(name, bytes) || IgnoresConditions);
+        return RunAsync(name, () => RejectsWrites ? throw new UnauthorizedAccessException() : Objects.TryAdd(name, bytes) || IgnoresConditions);
     }
 
     public override async Task<byte[]?> ReadAsync(string name, CancellationToken cancellationToken)
@@ -74,6 +78,7 @@ internal sealed class SimulatedStore(TimeProvider time, RandomSource random) : B
 
     private async Task<T> RunAsync<T>(string name, Func<T> request)
     {
+        Requests++;
         await Task.Delay(TimeSpan.FromMilliseconds(random.NextBelow(MaxLatencyMs + 1)), time);
         if (IsDown(name))
             throw new IOException("The store is down.");

@@ -82,6 +82,28 @@ public sealed class BackupCostTests(ITestOutputHelper output) : IDisposable
         },
         TimeSpan.FromDays(8));
 
+    [Theory, Slow, InlineData(1), InlineData(40)]
+    public void An_idle_cluster_makes_at_most_one_request_per_five_seconds(int groups) => _world.Run(
+        async () =>
+        {
+            await using var node = await _world.StartAsync("shop", new()
+            {
+                Replicas = 1,
+                Backup = "file:///unused",
+                AdjustBackup = backup => backup with { StoreFactory = _ => _store },
+            });
+            for (var i = 0; i < groups; i++)
+                await node.Collections.Map<int, int>($"map-{i}").SetAsync(1, 1);
+            await _world.DelayAsync(TimeSpan.FromMinutes(5));
+            var (writes, earlierRequests) = (_store.Writes, _store.Reads + _store.Listings);
+            await _world.DelayAsync(TimeSpan.FromHours(4)); // includes one periodic check of each group
+            var requests = _store.Reads + _store.Listings - earlierRequests;
+            output.WriteLine($"{requests} requests in four hours");
+            Assert.InRange(requests, 4 * Hour / 8, 4 * Hour / 5);
+            Assert.Equal(writes, _store.Writes);
+        },
+        TimeSpan.FromDays(1));
+
     [Fact]
     public void A_group_merges_only_while_its_node_runs_fewer_than_four_merges() => _world.Run(async () =>
     {
