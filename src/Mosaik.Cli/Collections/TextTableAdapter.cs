@@ -199,8 +199,20 @@ internal sealed class TextTableAdapter<TKey, TValue>(Table<TKey, TValue> table, 
         ? JsonElement.Parse(json, new JsonDocumentOptions { MaxDepth = JsonText.MaxDepth })
         : null;
 
-    private bool HaveEqualValues(TableItem stored, TableItem row) =>
-        stored.GetPart(1).SequenceEqual(row.GetPart(1)) || (ToJson(stored) is { } left && ToJson(row) is { } right && HaveEqualTokens(left, right));
+    private bool HaveEqualValues(TableItem stored, TableItem row)
+    {
+        if (stored.GetPart(1).SequenceEqual(row.GetPart(1)))
+            return true;
+        if (ToJson(stored) is not { } left || ToJson(row) is not { } right)
+            return false;
+
+        // The members of a record have the order of a CSV file's columns, which means nothing to the application.
+        var isRecord = valueType is RawType { Transcoder.Root: var (layout, type) } && layout.Nodes[type].Kind == NodeKind.Record;
+        return isRecord && left.ValueKind == JsonValueKind.Object && right.ValueKind == JsonValueKind.Object
+            ? left.GetPropertyCount() == right.GetPropertyCount()
+                && left.EnumerateObject().All(member => HaveEqualTokens(member.Value, RequiredMembers.GetMember(right, member.Name)))
+            : HaveEqualTokens(left, right);
+    }
 
     /// <summary>The application can store null in such a member itself, so a row may keep that null, and an export may restore a missing row.</summary>
     private void CheckNulls(ImportedRow row, TableItem? stored, bool isExport)

@@ -69,6 +69,15 @@ public sealed class ImportedValueTests : IAsyncDisposable
     }
 
     [Fact]
+    public async Task Another_order_of_the_columns_changes_no_row()
+    {
+        var table = await _fixture.OpenAsync<int, Article>();
+        await table.SetAsync(1, new("tea", 19.9m));
+        await table.SetAsync(2, new("milk", 1.5m));
+        Assert.StartsWith("0 added, 1 changed, 1 unchanged", await _fixture.ImportAsync(0, "Price,Name,key\n19.9,tea,1\n1.50,milk,2", "--csv"), StringComparison.Ordinal);
+    }
+
+    [Fact]
     public async Task An_undeclared_enum_number_is_stored_with_a_warning_unless_it_may_not_fit_the_type()
     {
         var table = await _fixture.OpenAsync<int, Order>();
