@@ -12,7 +12,7 @@ internal sealed class MosaikAnalyzer : DiagnosticAnalyzer
     [
         Rules.NondeterministicApply, Rules.EffectInApply, Rules.LeakedState, Rules.RepeatedEffect, Rules.BypassedTransaction, Rules.DeferredWork,
         Rules.UnawaitedWrite, Rules.IgnoredComparison, Rules.DroppedLock, Rules.UnsafeRetry, Rules.UnpreservedType, Rules.DateTimeKey,
-        Rules.LostUpdate, Rules.UnsavedChange, Rules.RetriedInsert,
+        Rules.LostUpdate, Rules.UnsavedChange, Rules.RetriedInsert, Rules.ChangedCapture,
     ];
 
     public override void Initialize(AnalysisContext context)
@@ -24,6 +24,7 @@ internal sealed class MosaikAnalyzer : DiagnosticAnalyzer
             var source = new SourceIndex(start.Compilation);
             start.RegisterOperationAction(method => StateMachineCheck.Run(method, source), OperationKind.MethodBody);
             start.RegisterOperationAction(function => RepeatedFunctionCheck.Run(function, source), OperationKind.DelegateCreation);
+            start.RegisterOperationAction(function => CapturedVariableCheck.Run(function, source), OperationKind.DelegateCreation);
             start.RegisterOperationAction(handler => RetryCheck.Run(handler, source), OperationKind.CatchClause);
             start.RegisterOperationAction(call => RetryCheck.RunOnPolicy(call, source), OperationKind.Invocation);
             start.RegisterOperationAction(call => StoredTypeCheck.Run(call, source), OperationKind.Invocation);

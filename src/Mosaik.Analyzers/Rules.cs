@@ -53,6 +53,9 @@ internal static class Rules
     public static DiagnosticDescriptor RetriedInsert { get; } = Create(
         "MOSAIK015", "A retry of an insert with a new id must check IsSafeToRepeat", "This retry of {0} can insert its row twice, because a failed call may have taken effect, and each call gets a new id. Retry only if IsTransient and IsSafeToRepeat are true.");
 
+    public static DiagnosticDescriptor ChangedCapture { get; } = Create(
+        "MOSAIK016", "A variable that a transaction captures must not change before the transaction is awaited", "'{0}' changes before the transaction is awaited, but this function can run later or again, and then reads the new value. Copy the variable to a local that does not change, or await the transaction first.");
+
     private static DiagnosticDescriptor Create(string id, string title, string message) => new(
         id, title, message, "Mosaik", DiagnosticSeverity.Info, isEnabledByDefault: true, helpLinkUri: $"{Page}#{id.ToLowerInvariant()}");
 

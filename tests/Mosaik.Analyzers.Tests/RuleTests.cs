@@ -55,7 +55,8 @@ public sealed partial class RuleTests
     {
         Assert.Equal(Ids[..11], GetRules(level: 1));
         Assert.Equal(Ids[11..12], GetRules(level: 2));
-        Assert.Equal(Ids[12..], GetRules(level: 3));
+        Assert.Equal(Ids[12..15], GetRules(level: 3));
+        Assert.Equal(Ids[15..], GetRules(level: 4));
 
         static string[] GetRules(int level) => FindIds(File.ReadAllText(Repository.PathOf("src", "Mosaik.Analyzers", "buildTransitive", $"level-{level}.globalconfig")));
     }
