@@ -81,7 +81,9 @@ internal sealed partial class PermitBatcher(Group<Take, Unit, int, Decision> gro
         IReadOnlyList<ReplyAt<Decision>>? decisions = null;
         try
         {
-            using var timeout = new CancellationTokenSource(TimeMath.Max(batch.Deadline - Context.Now, TimeSpan.Zero), Context.TimeProvider);
+            // An overdue batch is still sent, so that the other servers count its permits. A canceled token would prevent that.
+            var remainingTime = TimeMath.Max(batch.Deadline - Context.Now, TimeSpan.FromMilliseconds(1));
+            using var timeout = new CancellationTokenSource(remainingTime, Context.TimeProvider);
             decisions = await group.ExecuteManyAsync(_sentRequests, AtMostOnceOptions, timeout.Token).ConfigureAwait(false);
         }
         catch (Exception error) when (error is OperationCanceledException or MosaikException or ObjectDisposedException)

@@ -246,6 +246,7 @@ public sealed partial class NetworkCollections
     {
         var valueCodec = ValueCodec.Create<T>(format ?? _context.DefaultFormat, store);
         _context.Initializers.Run(valueCodec.JsonContract);
+        valueCodec.OnChange = _context.ValueChanges.Report;
         valueCodec.Cache = GetDecodedCache<T>();
         return valueCodec;
     }

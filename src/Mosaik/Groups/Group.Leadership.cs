@@ -45,7 +45,7 @@ public partial class Group<TCommand, TQuery, TResult>
         if (Options.AgreesOnTime)
             encodedCommands = Array.ConvertAll(encodedCommands, PrependTimestampPlaceholder);
         var totalBytes = encodedCommands.Sum(static command => (long)command.Length);
-        var call = Submit(new CommandCall(encodedCommands, totalBytes, SubmitMode.WaitForCommit, Scheduler) { LeaderTerm = term });
+        var call = Submit(new CommandCall(encodedCommands, totalBytes, SubmitMode.WaitForCommit, Scheduler) { LeaderTerm = term }, cancellationToken);
         return WithTracing(call, AwaitRangeAsync(commands: [], call, cancellationToken)); // the commands are needed only for an exception
     }
 

@@ -113,6 +113,28 @@ public partial class Group<TCommand, TQuery, TResult>
             throw new GroupOfflineException<TCommand>(Id, [], OfflineOutcome.NotSubmitted, reason, assigned: null, detail);
     }
 
+    /// <summary>
+    /// Answers a strong query from the local state, because the leader has ignored a part of it. The leader's answer serves as the read
+    /// barrier: its position includes every write that was acknowledged before the query began (Raft's ReadIndex).
+    /// </summary>
+    private async ValueTask<QueryResultAt<TResult>> QueryAfterBarrierAsync(
+        TQuery query, LogIndex position, string unknownPart, TimeSpan timeout, CancellationToken cancellationToken)
+    {
+        try
+        {
+            // The index alone is not enough: under Safety.Available, an offline member may have a divergent log with the same indexes.
+            await GroupCondition.Create(When.Status, status => status.IsOnline && status.Committed.Index >= position)
+                .WaitAsync(timeout == Timeout.InfiniteTimeSpan ? timeout : TimeMath.Max(timeout, Options.Consensus.QueryTimeout), cancellationToken)
+                .ConfigureAwait(false);
+        }
+        catch (TimeoutException)
+        {
+            throw new GroupQueryOfflineException<TQuery>(Id, query, unknownPart);
+        }
+
+        return await QueryAsync(query, Consistency.Weak, cancellationToken).ConfigureAwait(false);
+    }
+
     /// <summary>Returns an error if this node's query layout is incompatible with that of the leader, which answers strong queries.</summary>
     private MosaikDecodeException? GetQueryConflictError() =>
         Leader is { } leader && _driver.Context.Layouts?.Members.FindQueryConflict(leader) is { } conflict

@@ -20,7 +20,7 @@ namespace Mosaik.Groups;
 /// <remarks>
 /// <para>
 /// A command is serialized and queued before the method returns, and serialization errors are thrown synchronously.
-/// Canceling a call stops the wait, but the command may still be executed.
+/// A call whose token is already canceled has no effect. A later cancellation stops the wait, but the command may still be executed.
 /// </para>
 /// <para>
 /// Calls from all handles on one node keep their order while leadership is stable. Whether an acknowledged command can
@@ -162,7 +162,7 @@ public partial class Group<TCommand, TQuery, TResult> : IAsyncDisposable, IDispo
         if (options.Timeout != TimeSpan.Zero)
             call.EnableRetries(RetrySettings.FromOptions(options), _groups.Context.Now, deduplicatedCall: null, CancellationToken.None);
         call.Retry?.GetRetryBlocker = CreateRetryBlockerCheck(commands: []); // runs before each retry; here it checks only for disposal
-        Submit(call);
+        Submit(call, CancellationToken.None);
         return WithTracing(call, AwaitIndexAsync(command, call, CancellationToken.None));
     }
 
@@ -325,7 +325,7 @@ public partial class Group<TCommand, TQuery, TResult> : IAsyncDisposable, IDispo
         call.Retry?.GetRetryBlocker = CreateRetryBlockerCheck(commands.ToArray());
         Exception? backlogError = _driver.CallQueue.BacklogBytes is > 0 and var backlogBytes ? QuotaPort.CheckBacklog(backlogBytes) : null;
         if ((backlogError ?? GetUpgradePendingError(commands)) is not { } error)
-            return Submit(call);
+            return Submit(call, cancellationToken);
         call.Fail(error);
         return call;
     }
@@ -336,11 +336,11 @@ public partial class Group<TCommand, TQuery, TResult> : IAsyncDisposable, IDispo
     {
         ThrowIfDisposed();
         call.EnableRetries(retry, _groups.Context.Now, deduplicatedCall: null, cancellationToken);
-        return Submit(call);
+        return Submit(call, cancellationToken);
     }
 
-    /// <summary>Starts the call's tracing span and queues the call for the driver.</summary>
-    private protected TCall Submit<TCall>(TCall call)
+    /// <summary>Starts the call's tracing span and queues the call for the driver. The caller must await the result with the same token.</summary>
+    private protected TCall Submit<TCall>(TCall call, CancellationToken cancellationToken)
         where TCall : CommandCall
     {
         if (Tracing.IsEnabled && Options.IsTraced)
@@ -349,7 +349,8 @@ public partial class Group<TCommand, TQuery, TResult> : IAsyncDisposable, IDispo
             call.Trace = CallTrace.Start(operation, _driver.MachineType, _groups.Context.NetworkId, Id, call.CommandCount);
         }
 
-        _driver.CallQueue.Add(call);
+        if (!cancellationToken.IsCancellationRequested) // otherwise the wait for the result is canceled immediately
+            _driver.CallQueue.Add(call);
         return call;
     }
 
@@ -392,11 +393,11 @@ public partial class Group<TCommand, TQuery, TResult> : IAsyncDisposable, IDispo
         if (retry is { } settings)
             call.EnableRetries(settings, _groups.Context.Now, cancellationToken);
         _driver.CallQueue.Add(call);
-        return AwaitQueryResultAsync(query, call, cancellationToken);
+        return AwaitQueryResultAsync(query, call, retry?.Timeout ?? TimeSpan.Zero, cancellationToken);
     }
 
     private async ValueTask<QueryResultAt<TResult>> AwaitQueryResultAsync(
-        TQuery query, StrongQueryCall call, CancellationToken cancellationToken)
+        TQuery query, StrongQueryCall call, TimeSpan timeout, CancellationToken cancellationToken)
     {
         var response = await call.Result.WaitAsync(cancellationToken).ConfigureAwait(false);
         if (GetQueryConflictError() is { } conflict)
@@ -406,6 +407,8 @@ public partial class Group<TCommand, TQuery, TResult> : IAsyncDisposable, IDispo
         if (response.Outcome != QueryOutcome.Answered)
             throw new GroupQueryOfflineException<TQuery>(
                 Id, query, Leader is null ? OfflineReason.NoLeader : OfflineReason.QueryTimeout, MissingVoters);
+        if (call.PartUnknownToLeader is { } part)
+            return await QueryAfterBarrierAsync(query, response.Position, part, timeout, cancellationToken).ConfigureAwait(false);
         return _instance.Machine.ResultCodec.TryDecode(response.Result.Span, out var result)
             ? new QueryResultAt<TResult>(result, response.Position)
             : throw new MosaikDecodeException($"the query result is not a valid {typeof(TResult).GetDisplayName()}", 0);

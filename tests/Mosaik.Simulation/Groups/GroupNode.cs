@@ -60,7 +60,7 @@ internal sealed class GroupNode
 
     public PeerId Id => _key.PeerId;
 
-    public bool IsPaused => Processor.IsPaused;
+    public bool IsPaused => Processor.IsHeld;
 
     /// <summary>Seconds on this node's clock per second of simulation time.</summary>
     public double ClockRate => _world.Plan.Clocks[Index].Rate;

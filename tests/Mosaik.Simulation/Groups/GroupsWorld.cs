@@ -31,6 +31,9 @@ internal sealed class GroupsWorld : NodeWorld
 
     public GroupsPlan Plan { get; }
 
+    /// <summary>Whether some commands use up the time of a step.</summary>
+    public bool HasBacklogs { get; init; }
+
     public SimulatedCredentials TicketIssuer { get; }
 
     public IReadOnlyList<SimulatedGroup> Groups { get; }

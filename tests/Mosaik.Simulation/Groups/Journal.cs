@@ -78,6 +78,7 @@ internal class Journal(Membership owner) : IStateMachine<Note, Question, Answer,
     public Note Apply(Note command, in ApplyContext context)
     {
         owner.BeforeApply();
+        owner.Compute(context.Committed.Index);
         var line = new Line(context.Committed.Index.Value + 1, context.Term, command);
         owner.Group.Ledger.OnApplied(owner, this, line);
         Add(line);

@@ -85,6 +85,13 @@ internal sealed class Membership
         throw new BrokenMachineException();
     }
 
+    /// <summary>Lets every 16th note use up the time of a step, if the world has backlogs.</summary>
+    public void Compute(LogIndex position)
+    {
+        if (_world is { HasBacklogs: true, IsQuiet: false } && position.Value % 16 == 0 && _handles.Count > 0)
+            Node.Processor.Compute(Handle.Options.Consensus.ElectionTimeout / 19);
+    }
+
     /// <summary>Called a few times per second.</summary>
     public void Check()
     {

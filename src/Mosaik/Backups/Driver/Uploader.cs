@@ -55,7 +55,8 @@ internal sealed partial class Uploader
         Term = raft.Term;
         _reader = new BackupReader(client with { ShouldRetry = ReportAndShouldRetry });
         _wakeSignal = new Signal(client.Scheduler, client.Time);
-        _core = new UploadCore(group.NodeBackup.Settings.Limits, group.Components.Machine, raft.Committed.Index.Value, Now, group.UnixTimeMs)
+        var lastObservedIndex = raft.StartedCommit ?? raft.Committed.Index.Value;
+        _core = new UploadCore(group.NodeBackup.Settings.Limits, group.Components.Machine, lastObservedIndex, Now, group.UnixTimeMs)
         {
             Interval = group.NodeBackup.Settings.Interval,
             HasCommandTimes = group.Context is { Options.AgreesOnTime: true, NodeContext.Policy.ApplicationTime: null },
@@ -246,7 +247,7 @@ internal sealed partial class Uploader
             if (isDraining && BehindSince is null)
                 return; // the store has all captured writes
             if (_snapshot is null && WithLockedCore(core => !core.IsLinked || (!isDraining && IsSnapshotDue(core))))
-                await RunOnLoopAsync(() => BeginSnapshot(epoch, backgroundTasks, stopToken)).ConfigureAwait(false);
+                await RunBetweenCommitsAsync(() => BeginSnapshot(epoch, backgroundTasks, stopToken), stopToken).ConfigureAwait(false);
             var dueEntries = WithLockedCore(core => core.BeginUpload(Now, isDraining)); // null if nothing is due
             if (dueEntries is var (name, body))
             {
@@ -351,6 +352,30 @@ internal sealed partial class Uploader
         }).ConfigureAwait(false);
         if (!hasRun)
             throw new OperationCanceledException();
+    }
+
+    /// <summary>Like <see cref="RunOnLoopAsync"/>, but waits while a commit is partly applied, because the state may then have a part of a call.</summary>
+    private async Task RunBetweenCommitsAsync(Action action, CancellationToken stopToken)
+    {
+        Completion? deferred = null;
+        await RunOnLoopAsync(() =>
+        {
+            if (_raft.StartedCommit is null)
+            {
+                action();
+                return;
+            }
+
+            var completion = deferred = new Completion(_groupBackup.Context.Scheduler);
+            _raft.RunAfterBacklog(() =>
+            {
+                if (IsHistoryCurrent && !stopToken.IsCancellationRequested)
+                    action();
+                completion.TrySetResult();
+            });
+        }).ConfigureAwait(false);
+        if (deferred is not null)
+            await deferred.WaitAsync(stopToken).ConfigureAwait(false);
     }
 
     private T WithLockedCore<T>(Func<UploadCore, T> read)

@@ -43,6 +43,8 @@ internal sealed partial class CacheDriver
 
     public ValueTask WriteAsync(byte[] key, byte[]? value, Expiry expiry, CancellationToken cancellationToken)
     {
+        if (cancellationToken.IsCancellationRequested)
+            return ValueTask.FromCanceled(cancellationToken);
         var completion = new CallResult<bool>(_context.Scheduler);
         lock (_lock)
         {
@@ -58,6 +60,8 @@ internal sealed partial class CacheDriver
 
     public ValueTask RemoveByPrefixAsync(byte[] prefix, CancellationToken cancellationToken)
     {
+        if (cancellationToken.IsCancellationRequested)
+            return ValueTask.FromCanceled(cancellationToken);
         var completion = new CallResult<bool>(_context.Scheduler);
         lock (_lock)
         {
@@ -96,6 +100,7 @@ internal sealed partial class CacheDriver
     {
         while (true)
         {
+            cancellationToken.ThrowIfCancellationRequested();
             var waiters = JoinLookup(key, hasFactory: true);
             try
             {

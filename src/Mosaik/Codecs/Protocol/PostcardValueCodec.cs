@@ -20,7 +20,13 @@ internal sealed class PostcardValueCodec<T>(StoreId store) : ValueCodec<T>(Datum
 
     public override PostcardConverter Converter => _converter;
 
-    public override byte[] Encode(T value, int maxBytes) => CanonicalCodec<T>.Instance.Encode(value, maxBytes);
+    public override byte[] Encode(T value, int maxBytes)
+    {
+        var bytes = CanonicalCodec<T>.Instance.Encode(value, maxBytes);
+        if (NeedsSample && TryDecode(bytes, out var copy))
+            SampleChanges(value, copy);
+        return bytes;
+    }
 
     public override bool TryDecode(ReadOnlySpan<byte> bytes, [MaybeNullWhen(false)] out T value) =>
         _converter.TryDecode(bytes, out value, PostcardForm.Delimited).IsSuccess;

@@ -92,7 +92,7 @@ internal static partial class CollectionsLog
 
     [LoggerMessage(5015, LogLevel.Warning,
         "Priority queue {Store:N} orders an entry incorrectly if the member {Member} of its priority {Type} is null. Store a value such as "
-        + "MinValue instead of null, or migrate to a priority type in which that member is not nullable.")]
+        + "MinValue instead of null, or migrate to a priority type in which that member is not nullable, or to a queue with PriorityOrder.ByComparer.")]
     public static partial void NullPriorityMisordered(ILogger logger, StoreId store, string member, string type);
 
     [LoggerMessage(5013, LogLevel.Warning,

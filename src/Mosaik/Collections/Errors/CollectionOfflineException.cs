@@ -37,7 +37,7 @@ public abstract class CollectionOfflineException : MosaikException
     public StoreId StoreId { get; }
 
     /// <inheritdoc/>
-    public override bool IsTransient => true;
+    public override bool IsTransient => Reason != OfflineReason.ReplyLost;
 
     /// <inheritdoc/>
     public override bool IsSafeToRepeat => Outcome != OfflineOutcome.Unknown;

@@ -66,16 +66,22 @@ internal ref struct CommandWriter : IDisposable
     public void Dispose() => _writer.Dispose();
 
     /// <summary>Writes a key, a priority or a value in postcard.</summary>
+    public void WriteValue<T>(T value) => WritePostcard(value, codec: null);
+
     [SkipLocalsInit]
     [MethodImpl(MethodImplOptions.AggressiveOptimization)]
-    public void WriteValue<T>(T value)
+    private void WritePostcard<T>(T value, ValueCodec<T>? codec)
     {
         var scratch = new PostcardWriter(stackalloc byte[StackBufferSize]) { MaxBytes = _writer.MaxBytes };
         try
         {
             CanonicalCodec<T>.Instance.Converter.Write(ref scratch, in value);
             if (!CanonicalCodec<T>.IsSimpleType)
-                CanonicalCodec<T>.Instance.Decode(scratch.Written); // if a constructor rejects the value, fail here and not on every member
+            {
+                var copy = CanonicalCodec<T>.Instance.Decode(scratch.Written); // if a constructor rejects the value, fail here and not on every member
+                codec?.SampleChanges(value, copy);
+            }
+
             _writer.WriteBytes(scratch.Written);
         }
         finally
@@ -89,7 +95,7 @@ internal ref struct CommandWriter : IDisposable
     public void WriteValue<T>(T value, ValueCodec<T>? codec)
     {
         if (codec is null || codec.Format.IsPostcard)
-            WriteValue(value); // avoids allocating an array
+            WritePostcard(value, codec); // avoids allocating an array
         else
             _writer.WriteBytes(codec.Encode(value, _writer.MaxBytes ?? int.MaxValue));
     }

@@ -166,7 +166,8 @@ internal sealed class SortKeyEncoders : TypeShapeVisitor
         throw CreateUnsupportedException(typeof(TUnion), "unions cannot be ordered");
 
     private static NotSupportedException CreateUnsupportedException(Type type, string reason) =>
-        new($"{type.GetDisplayName()} cannot be a priority: {reason}. Use an integer, a string, or a record of those.");
+        new($"{type.GetDisplayName()} cannot be a priority: {reason}. Use an integer, a string, or a record of those. "
+            + "To order by IComparable instead, set CollectionOptions.PriorityOrder to PriorityOrder.ByComparer.");
 
     private static void Write(ref PostcardWriter writer, ulong value) =>
         BinaryPrimitives.WriteUInt64BigEndian(writer.Take(sizeof(ulong)), value);

@@ -109,6 +109,8 @@ internal sealed partial class GroupContext(GroupsContext node, GroupKey key, Gro
 
     public ApplyWatchdog ApplyWatchdog { get; } = new(node.TimeProvider, node.Logger, definition.Id);
 
+    public StepBudget StepBudget { get; } = new(node.TimeProvider, options.Consensus.ElectionTimeout);
+
     public LoadProgress Loading => field ?? LazyInitializer.EnsureInitialized(ref field, () => new(this));
 
     /// <summary>Whether the state machine's latest attempt to save a snapshot has failed.</summary>

@@ -60,15 +60,15 @@ internal sealed partial class GroupDriver
         _core.Query(call, call.Query, isStrong: true, _context.Now, _effects.Current);
     }
 
-    /// <summary>
-    /// Defers a weak query (local read) if the node has not received the group's state yet. Returns true if the query was deferred.
-    /// </summary>
-    public bool TryDeferQuery(GroupCall query)
+    /// <summary>Answers a weak query (local read), unless it must wait for the group's state or for the backlog.</summary>
+    public void StartQuery(LocalQueryCall query)
     {
-        if (_context.Options.AnswersBeforeOnline || Status.Current.HasState)
-            return false;
-        _calls.DeferQuery(query);
-        return true;
+        if (DivergedAt is null && !_context.Options.AnswersBeforeOnline && !Status.Current.HasState)
+            _calls.DeferQuery(query);
+        else if (_core.MustDeferQuery())
+            _calls.AnswerAfterBacklog(query, this);
+        else
+            query.Answer(this);
     }
 
     public GroupContext Context => _context;

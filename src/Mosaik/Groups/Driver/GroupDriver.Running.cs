@@ -109,7 +109,11 @@ internal sealed partial class GroupDriver
             var hasWork = effects is null ? _loop.HasItems : FinishStep(effects);
             if (effects is not null && _localMember.MustRestart)
                 return;
-            if (!hasWork)
+
+            // A backlog continues behind the scheduler's other work, which may have to send this step's heartbeats.
+            if (_core.HasBacklog && !IsWaitingForDisk)
+                await _context.Scheduler.Start(static () => Task.CompletedTask).ConfigureAwait(false);
+            else if (!hasWork)
                 await _loop.WaitAsync(GetTimeToNextDeadline()).ConfigureAwait(false);
         }
     }

@@ -80,6 +80,8 @@ internal sealed partial class GroupDriver
         // The loop keeps running until every bond has reported that it is closed.
         await _loop.PostAsync(_bonds.Close).ConfigureAwait(false);
         await _bonds.WhenStoppedAsync().ConfigureAwait(false);
+        if (_hasBacklog) // other members may have acknowledged these commands, so the backup needs them too
+            await _loop.RunAsync(() => _core.FinishBacklog(_context.Now, _effects.Current)).ConfigureAwait(false);
         if (isGraceful && BackupPort is { } backup)
             await backup.FlushAsync().ConfigureAwait(false);
         _shutdown.StopLoop();
@@ -191,8 +193,15 @@ internal sealed partial class GroupDriver
             var loopTimeout = _context.NodeContext.VoteHandoverTimeout;
             using (var loopDeadline = new Deadline(_context.TimeProvider, loopTimeout, "Reaching a group", cancellationToken: cancellationToken))
             {
-                var request = _loop.RunAsync(() => drainCompletion = _calls.GetDrainCompletion()).AsTask();
+                Completion? backlogEnd = null;
+                var request = _loop.RunAsync(() =>
+                {
+                    drainCompletion = _calls.GetDrainCompletion();
+                    backlogEnd = _core.HasBacklog ? _calls.GetBacklogCompletion() : null;
+                }).AsTask();
                 await request.WaitAsync(loopDeadline.Token).ConfigureAwait(false);
+                if (backlogEnd is not null)
+                    await backlogEnd.WaitAsync(loopDeadline.Token).ConfigureAwait(false);
             }
 
             using var deadline = new Deadline(_context.TimeProvider, DrainTimeout, "Draining calls", cancellationToken: cancellationToken);

@@ -54,6 +54,7 @@ internal sealed partial class GroupDriver : IBondObserver
     private RaftCore _core;
     private Task _runTask = Task.CompletedTask;
     private long _lastBytesFromLeaderAt;
+    private volatile bool _hasBacklog; // at the end of the last step
 
     // Whether the effects of the last step are held back until the term and the vote are durable.
     private bool _isAwaitingFsync;
@@ -196,6 +197,7 @@ internal sealed partial class GroupDriver : IBondObserver
     private RaftEffects? Step()
     {
         using var step = _loop.Enter();
+        _context.StepBudget.BeginStep();
 
         // 1. Pass the inputs to the core. Its timeouts are extended while many groups overload the node, or while votes are slow to persist.
         _core.SetTimeoutExtension(_context.TimeoutExtension + (Journal?.VoteBackoff.Extension ?? TimeSpan.Zero));
@@ -216,6 +218,7 @@ internal sealed partial class GroupDriver : IBondObserver
         var previousLastIndex = _core.LogPosition.Index;
         _core.Mesh.WantsAllBonds = !IsBuiltInMachine || Volatile.Read(ref _repairCount) > 0; // applications use Group.Bonds as a member list
         _core.Flush(_context.Now, _effects.Current, hasMoreCommands: CallQueue.HasPendingCommand);
+        _hasBacklog = _core.HasBacklog;
         _bonds.ApplyMesh(_core.Mesh);
         if (_core.Role == RaftRole.Leader && _core.LogPosition.Index > previousLastIndex)
             _calls.OnBatchAppended(_core.LogPosition.Index);

@@ -211,6 +211,12 @@ internal static partial class GroupsLog
         + "group, because that deadlocks.", EventName = "ApplyBlocks")]
     public static partial void ApplyIsBlocked(ILogger logger, GroupId group, string command, int count, TimeSpan time);
 
+    [LoggerMessage(4050, LogLevel.Warning,
+        "Group {Group:N}: {Method} has been running on a {Type} for longer than the election timeout of {Timeout}. This node sends and answers "
+        + "no heartbeats meanwhile, so the group can lose its leader. Split the work into shorter calls, do it outside the state machine, "
+        + "or raise ElectionTimeout. If you implement ApplyBatch, lower CommandQueueCapacity.")]
+    public static partial void CallOutlastsElectionTimeout(ILogger logger, GroupId group, string method, string type, TimeSpan timeout);
+
     [LoggerMessage(4489, LogLevel.Warning,
         "Group {Group:N}: applying {Count} commands has taken more than {Time}, which stalls the group on this node. "
         + "The process is probably short of CPU or memory. Check its limits and its garbage collection pauses.")]

@@ -21,10 +21,15 @@ internal sealed class ReplyingStateMachineAdapter<TCommand, TQuery, TResult, TRe
     private TReply[] _currentBatchReplies = [];
     private bool? _appliesInPlace; // cached, because it is read for each command
 
+    private delegate void BatchApplier(ReadOnlySpan<TCommand> commands, Span<TReply> replies, in ApplyContext context);
+
     public override bool HasReplies => true;
 
     // In place means that the state machine reads the encoded commands directly from the log's memory.
     private protected override bool AppliesInPlace => _appliesInPlace ??= InPlaceApplier is not null;
+
+    private protected override Delegate BatchMethod =>
+        new BatchApplier(((IStateMachine<TCommand, TQuery, TResult, TReply>)Machine).ApplyBatch);
 
     private InPlaceApplier<TReply>? InPlaceApplier => BuiltIn?.InPlaceApplier as InPlaceApplier<TReply>;
 

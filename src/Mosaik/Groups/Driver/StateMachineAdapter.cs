@@ -1,4 +1,5 @@
 using System.Buffers;
+using System.Diagnostics;
 using System.Diagnostics.CodeAnalysis;
 using System.Runtime.InteropServices;
 using Mosaik.Diagnostics;
@@ -35,6 +36,7 @@ internal class StateMachineAdapter<TCommand, TQuery, TResult> : IRaftMachine
     private GroupContext? _context;
     private ApplicationSnapshots? _applicationSnapshots; // null for a built-in data type, and without snapshots
     private bool _hasReportedLazyResult, _hasReportedSharedCollection;
+    private bool _splitsBatches;
     private Action? _onSharedCollection; // null if query results share nothing that may be mutable
     private StateMachineUsage _usage; // detects an instance that is shared, or has state from an earlier group
     private TCommand[] _decodedCommands = []; // reused for each batch; stays unfilled for an in-place state machine
@@ -136,6 +138,12 @@ internal class StateMachineAdapter<TCommand, TQuery, TResult> : IRaftMachine
     // The commands of a built-in data type change only with its feature level.
     private LayoutGuard? Layouts => _builtIn is null ? _context?.Layouts : null;
 
+    // The commands of a built-in data type take microseconds, and its readers would see a partly applied commit.
+    private StepBudget? Budget => _builtIn is null ? _context?.StepBudget : null;
+
+    /// <summary>The state machine's <c>ApplyBatch</c> method.</summary>
+    private protected virtual Delegate BatchMethod => Machine.ApplyBatch;
+
     private bool HasHeaders => Time is not null || Deduplication is not null;
 
     /// <summary>
@@ -154,10 +162,20 @@ internal class StateMachineAdapter<TCommand, TQuery, TResult> : IRaftMachine
             GroupsLog.MachineIsShared(context.Logger, context.GroupId, MachineType.Name);
         _context = context;
         _usage.Loop = context.Loop;
+        (CommandCodec as RoundTripVerifyingCodec<TCommand>)?.OnChange = context.NodeContext.ValueChanges.Report;
         if (!context.NodeContext.Policy.EnforcesLevel1 && Machine is not ISnapshotable { TypedState: not null })
             _onSharedCollection = () => ReportSharedCollection(context);
         context.ApplyWatchdog.StateMachineType = MachineType;
         context.ApplyWatchdog.IsBuiltIn = BuiltIn is not null;
+        if (BuiltIn is null)
+        {
+            context.ApplyWatchdog.ElectionTimeout = context.Options.Consensus.ElectionTimeout;
+
+            // An application's own ApplyBatch may have a cost per batch, which shorter batches would multiply.
+            var implementer = DiagnosticMethodInfo.Create(BatchMethod)?.DeclaringTypeName;
+            _splitsBatches = implementer?.StartsWith("Mosaik.Groups.IStateMachine`", StringComparison.Ordinal) == true;
+        }
+
         if (_usage.HasState)
             context.PrepareStateMachine = ResetForReuse;
     }
@@ -168,14 +186,26 @@ internal class StateMachineAdapter<TCommand, TQuery, TResult> : IRaftMachine
         Invariant.Holds(Loop is { IsCurrent: true });
         if (_builtIn is not null)
             return Machine.Query(query);
-        var result = QueryResultCopier.Copy(Machine.Query(query), out var isComplete, _onSharedCollection);
+        var result = QueryResultCopier.Copy(RunQuery(query), out var isComplete, _onSharedCollection);
         if (!isComplete && !_hasReportedLazyResult && _context is { } context)
             GroupsLog.QueryResultIsLazy(context.Logger, GroupId, typeof(TResult).GetDisplayName());
         _hasReportedLazyResult |= !isComplete;
         return result;
     }
 
-    public void ApplyBatch(ReadOnlySpan<ReadOnlyMemory<byte>> commands, in RaftApplyContext context)
+    public bool IsStepOver() => Budget?.IsOver() == true;
+
+    public void ApplyBatch(ReadOnlySpan<ReadOnlyMemory<byte>> commands, in RaftApplyContext context) => ApplyBatch(commands, context, mayStop: false);
+
+    public int ApplyUntilStepIsOver(ReadOnlySpan<ReadOnlyMemory<byte>> commands, in RaftApplyContext context) => ApplyBatch(commands, context, mayStop: true);
+
+    public void OnQueryForwarded(object call, PeerId leader)
+    {
+        if (call is StrongQueryCall query)
+            query.PartUnknownToLeader = Layouts?.Members.FindUnknownQueryPart(leader, query.Query.Span);
+    }
+
+    private int ApplyBatch(ReadOnlySpan<ReadOnlyMemory<byte>> commands, in RaftApplyContext context, bool mayStop)
     {
         Invariant.Holds(Loop is { IsCurrent: true });
         _usage.HasState = true;
@@ -186,7 +216,7 @@ internal class StateMachineAdapter<TCommand, TQuery, TResult> : IRaftMachine
         if (AppliesInPlace && !HasHeaders)
             ApplyRun(commands, runStart: 0, commands.Length, context); // there is nothing to strip or decode
         else
-            ParseAndApplyRuns(commands, firstIndex, context);
+            commands = commands[..ParseAndApplyRuns(commands, firstIndex, context, mayStop)];
 
         // Pass the results of the deduplicated calls to the local callers that await them.
         foreach (var (offset, id) in _newDeduplicationIds)
@@ -197,20 +227,35 @@ internal class StateMachineAdapter<TCommand, TQuery, TResult> : IRaftMachine
 
         _newDeduplicationIds.Clear();
         _commandsWithoutHeaders.Clear();
+        var lastIndex = firstIndex + (ulong)commands.Length - 1;
         if (startedAt is { } applyStartedAt)
-            Traces?.OnApplied(LogRange.FromBounds(firstIndex, firstIndex + (ulong)commands.Length - 1), context.Term, applyStartedAt, Tracing.Now);
-        OnBatchApplied(commands.Length, firstIndex, context.AwaitedRange);
+            Traces?.OnApplied(LogRange.FromBounds(firstIndex, lastIndex), context.Term, applyStartedAt, Tracing.Now);
+        OnBatchApplied(commands.Length, firstIndex, context.AwaitedRange is { } awaited && awaited.Start.Value <= lastIndex
+            ? LogRange.FromBounds(awaited.Start.Value, Math.Min(awaited.End.Value, lastIndex))
+            : null);
         Array.Clear(_decodedCommands, 0, commands.Length);
         _applicationSnapshots?.OnApplied(commands);
         _context?.Loading.OnApplied(commands);
+        return commands.Length;
     }
 
-    private void ParseAndApplyRuns(ReadOnlySpan<ReadOnlyMemory<byte>> commands, ulong firstIndex, in RaftApplyContext context)
+    // Returns the number of applied commands.
+    private int ParseAndApplyRuns(ReadOnlySpan<ReadOnlyMemory<byte>> commands, ulong firstIndex, in RaftApplyContext context, bool mayStop)
     {
         var runStart = 0;
+        var budget = _splitsBatches ? Budget : null;
+        var nextCheck = budget?.BeginRun() ?? int.MaxValue;
         var skipCheck = Layouts is { MaySkipValues: true } layouts ? layouts : null;
         for (var i = 0; i < commands.Length; i++)
         {
+            if (i == nextCheck && budget is not null)
+            {
+                ApplyRun(commands, runStart, i, context);
+                if (budget.IsOver() && mayStop)
+                    return i;
+                (runStart, nextCheck) = (i, i + budget.BeginRun());
+            }
+
             var payload = commands[i].Span;
             var isValid = TryStripHeaders(ref payload, out var id)
                 && (AppliesInPlace || CommandCodec.TryDecode(payload, out _decodedCommands[i]!)); // the value is not used on failure
@@ -243,6 +288,7 @@ internal class StateMachineAdapter<TCommand, TQuery, TResult> : IRaftMachine
         }
 
         ApplyRun(commands, runStart, commands.Length, context);
+        return commands.Length;
     }
 
     /// <summary>Decodes a log entry into a command and an optional deduplication id.</summary>
@@ -310,7 +356,7 @@ internal class StateMachineAdapter<TCommand, TQuery, TResult> : IRaftMachine
             }
 
             var bytes = new ArrayBufferWriter<byte>();
-            ResultCodec.Encode(Machine.Query(decoded), bytes);
+            ResultCodec.Encode(RunQuery(decoded), bytes);
             result = bytes.WrittenMemory;
             return true;
         }
@@ -393,6 +439,22 @@ internal class StateMachineAdapter<TCommand, TQuery, TResult> : IRaftMachine
     {
         if (!Interlocked.Exchange(ref _hasReportedSharedCollection, true))
             GroupsLog.QueryResultIsShared(context.Logger, GroupId, typeof(TResult).GetDisplayName());
+    }
+
+    // Every query follows a call of IsStepOver, which has read the clock.
+    private TResult RunQuery(TQuery query)
+    {
+        if (_builtIn is not null || _context is not { } context)
+            return Machine.Query(query);
+        context.ApplyWatchdog.BeginQuery(typeof(TQuery).IsValueType ? typeof(TQuery) : query?.GetType() ?? typeof(TQuery), context.StepBudget.CheckedAt);
+        try
+        {
+            return Machine.Query(query);
+        }
+        finally
+        {
+            context.ApplyWatchdog.End();
+        }
     }
 
     private void ResetForReuse()

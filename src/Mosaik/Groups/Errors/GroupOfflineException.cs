@@ -13,7 +13,7 @@ public abstract class GroupOfflineException : MosaikException
     private protected GroupOfflineException(GroupId group, OfflineOutcome outcome, OfflineReason reason, LogRange? assigned, string? detail)
         : base(reason == OfflineReason.ReplyLost
             ? $"The group {group:N} has executed the command ({reason}), but the state machine's reply is not "
-                + "available on this node."
+                + "available on this node. A retry cannot return it, so query the state instead."
             : $"The group {group:N} could not complete the command ({reason}): "
                 + $"{OfflineMessages.Describe(reason, detail)}. {OfflineMessages.Describe(outcome, reason)}")
     {
@@ -29,7 +29,7 @@ public abstract class GroupOfflineException : MosaikException
     internal string? Detail { get; }
 
     /// <inheritdoc/>
-    public override bool IsTransient => Reason is not (OfflineReason.TooLarge or OfflineReason.Diverged);
+    public override bool IsTransient => Reason is not (OfflineReason.TooLarge or OfflineReason.Diverged or OfflineReason.ReplyLost);
 
     /// <inheritdoc/>
     public override bool IsSafeToRepeat => Outcome != OfflineOutcome.Unknown;

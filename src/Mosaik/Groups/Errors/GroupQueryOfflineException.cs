@@ -16,6 +16,15 @@ public sealed class GroupQueryOfflineException<TQuery> : MosaikException
         Reason = reason;
     }
 
+    internal GroupQueryOfflineException(GroupId group, TQuery query, string partUnknownToLeader)
+        : base($"The group {group:N} did not answer the query ({OfflineReason.UpgradePending}): the leader's release does not know "
+            + $"{partUnknownToLeader}, and this node lacks the current state to answer it instead. Retry when this node has caught up, or "
+            + "finish the rollout.")
+    {
+        Query = query;
+        Reason = OfflineReason.UpgradePending;
+    }
+
     /// <inheritdoc/>
     public override bool IsTransient => true;
 

@@ -29,7 +29,7 @@ public enum OfflineReason
 
     /// <summary>
     /// The command was executed, but the state machine's reply is not available, because this node applied the log entry before it could
-    /// match the entry to the call.
+    /// match the entry to the call, or because an earlier call had the same id. The failure is permanent: a retry cannot return the reply.
     /// </summary>
     ReplyLost,
 
@@ -47,7 +47,7 @@ public enum OfflineReason
     /// <summary>
     /// A command uses a property, enum value, union case or integer range that another member's release does not know. The call will
     /// succeed once all members have been upgraded. This reason is also reported when a required feature level (a version of a built-in
-    /// state machine) is not active or cannot be activated yet.
+    /// state machine) is not active or cannot be activated yet, and when neither the leader's release nor this node's state can answer a strong query.
     /// </summary>
     UpgradePending,
 

@@ -42,6 +42,9 @@ internal sealed class ComparedMembers
             return;
         }
 
+        var eventLists = contract?.Properties.Where(property => property.Get is not null && !contract.IsDeserialized(property))
+            .Select(static property => property.AttributeProvider).OfType<MemberInfo>() ?? allMembers.Where(IsPublic);
+        PendingEventLists = CreateMembers(eventLists.Where(static member => MemberStorage.IsPendingEventList(member) && !MemberStorage.HasIgnoreAttribute(member)), fix: "");
         var unexposedFields = FindUnexposedFields(allMembers, contract);
         PrivateFields = isFramework ? [] : CreateMembers(unexposedFields, PrivateFieldFix);
         (StoredMembers, ComputedProperties) = contract is null ? SelectByReflection(allMembers) : SelectByContract(allMembers, contract);
@@ -60,6 +63,9 @@ internal sealed class ComparedMembers
 
     /// <summary>The computed properties that may depend on private fields.</summary>
     public Member[] ComputedProperties { get; } = [];
+
+    /// <summary>The lists of domain events that are not stored because of their name, although no attribute excludes them.</summary>
+    public Member[] PendingEventLists { get; } = [];
 
     private static IEnumerable<FieldInfo> FindUnexposedFields(MemberInfo[] allMembers, JsonTypeInfo? contract)
     {

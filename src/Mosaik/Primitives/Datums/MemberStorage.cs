@@ -35,7 +35,9 @@ internal static class MemberStorage
     /// Whether a member is meant to be excluded from serialization: it is a list of pending domain events, or it has <c>[NonSerialized]</c>
     /// or any attribute with "Ignore" in its name.
     /// </summary>
-    public static bool IsIgnored(MemberInfo member) => IsPendingEventList(member) || member.CustomAttributes.Any(static attribute =>
+    public static bool IsIgnored(MemberInfo member) => IsPendingEventList(member) || HasIgnoreAttribute(member);
+
+    public static bool HasIgnoreAttribute(MemberInfo member) => member.CustomAttributes.Any(static attribute =>
         attribute.AttributeType == typeof(NonSerializedAttribute) || attribute.AttributeType.Name.Contains("Ignore", StringComparison.Ordinal));
 
     /// <summary>

@@ -25,12 +25,15 @@ internal sealed class RoundTripVerifier
     private static readonly Loss ChangedValueLoss = new(Path: "", "would be read back with another value", Fix: null);
 
     private HashSet<object>? _visited;
+    private Action<ValueChange>? _onChange;
+    private (Type Type, string? Member) _place; // the innermost member that is being compared
 
     /// <summary>Throws if a value differs from its copy, which was deserialized from JSON with <paramref name="contract"/>.</summary>
+    /// <remarks><paramref name="onChange"/> receives the differences that are no reason to throw.</remarks>
     /// <exception cref="InvalidDataException">The copy differs.</exception>
-    public static void Verify<T>(T value, T copy, JsonTypeInfo? contract)
+    public static void Verify<T>(T value, T copy, JsonTypeInfo? contract, Action<ValueChange>? onChange = null)
     {
-        if (new RoundTripVerifier().Compare(value, copy, contract, depth: 0) is not { } loss)
+        if (new RoundTripVerifier { _onChange = onChange, _place = (typeof(T), null) }.Compare(value, copy, contract, depth: 0) is not { } loss)
             return;
         var fix = loss.Fix ?? "Use another type, or add a converter for it";
         throw new InvalidDataException($"{typeof(T).Name.Split('`')[0]}{loss.Path} {loss.Effect}. {fix}.");
@@ -49,6 +52,12 @@ internal sealed class RoundTripVerifier
         if (hasLostDerivedType || (!MatchesEncoding(copy, bytes, encode) && MatchesEncoding(value, bytes, encode)))
             Verify(value, copy, contract: null);
     }
+
+    /// <summary>Reports the lost comparers and discarded events of a copy that a non-JSON serializer has produced. Refuses nothing.</summary>
+    public static void FindChanges<T>(T value, T copy, Action<ValueChange> onChange) =>
+        new RoundTripVerifier { _onChange = onChange, _place = (typeof(T), null) }.Compare(value, copy, contract: null, depth: 0);
+
+    private static bool HasItems(object? list) => list is ICollection collection ? collection.Count > 0 : list is IEnumerable items && items.Cast<object>().Any();
 
     private static bool MatchesEncoding<T>(T value, ReadOnlySpan<byte> bytes, Func<T, byte[]> encode)
     {
@@ -102,6 +111,8 @@ internal sealed class RoundTripVerifier
         var isJsonObject = contract is not null && contract.HasProperties();
         if (!isJsonObject && value is IEnumerable items and not string && copy is IEnumerable copies)
         {
+            if (_onChange is not null && CollectionComparers.IsLost(value, copy))
+                _onChange(new(_place.Type, _place.Member, IsLostComparer: true));
             var itemLoss = CompareItems(items, copies, contract, depth);
             if (itemLoss is not null || value.GetType() != copyType)
                 return itemLoss;
@@ -166,6 +177,12 @@ internal sealed class RoundTripVerifier
     private Loss? CompareObjects(object value, object copy, JsonTypeInfo? contract, int depth)
     {
         var members = GetComparedMembers(copy.GetType(), contract);
+        foreach (var events in members.PendingEventLists)
+        {
+            if (_onChange is not null && HasItems(events.Getter(value)) && !HasItems(events.Getter(copy)))
+                _onChange(new(copy.GetType(), events.Name, IsLostComparer: false));
+        }
+
         // An opaque type, such as BigInteger, is compared as a unit. Equals is trusted for formattable types, such as numbers and dates.
         // Other types may only have reference equality, so their text must differ too.
         if (members.IsOpaque && !value.Equals(copy) && (value is IFormattable || value.ToString() != copy.ToString()))
@@ -198,7 +215,13 @@ internal sealed class RoundTripVerifier
         {
             var original = member.Getter(value);
             var isOmitted = member.ShouldSerialize is { } shouldSerialize && !shouldSerialize(value, original);
-            if (isOmitted || Compare(original, member.Getter(copy), member.Contract, depth + 1) is not { } loss)
+            if (isOmitted)
+                continue;
+            var outerPlace = _place;
+            _place = (copy.GetType(), member.Name);
+            var loss = Compare(original, member.Getter(copy), member.Contract, depth + 1);
+            _place = outerPlace;
+            if (loss is null)
                 continue;
 
             // Ignore the difference if a second call on the original differs too, for example because the getter reads the clock.

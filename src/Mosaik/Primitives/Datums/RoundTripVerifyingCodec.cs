@@ -12,6 +12,9 @@ internal sealed class RoundTripVerifyingCodec<T>(IDatumCodec<T> codec) : IDatumC
 {
     public IDatumCodec<T> Inner => codec;
 
+    /// <summary>Receives the differences of a JSON value that do not reject it.</summary>
+    public Action<ValueChange>? OnChange { get; set; }
+
     public void Encode(T datum, IBufferWriter<byte> writer)
     {
         var bytes = EncodeToArray(datum, LimitedBuffer.GetLimit(writer));
@@ -19,7 +22,7 @@ internal sealed class RoundTripVerifyingCodec<T>(IDatumCodec<T> codec) : IDatumC
         {
             if (json.Decode(bytes, out var jsonCopy) is { } error)
                 throw new InvalidDataException($"Its JSON cannot be read back: {error.Message}", error);
-            RoundTripVerifier.Verify(datum, jsonCopy, json.UnderlyingReadContract);
+            RoundTripVerifier.Verify(datum, jsonCopy, json.UnderlyingReadContract, OnChange);
         }
         else
         {

@@ -86,6 +86,19 @@ internal sealed class JournalMachine : IRaftMachine, IBuiltInMachine
         }
     }
 
+    /// <summary>How many more commands and queries fit into the current step, or null if steps are unlimited.</summary>
+    public int? StepBudget { get; set; }
+
+    public bool IsStepOver() => StepBudget <= 0;
+
+    public int ApplyUntilStepIsOver(ReadOnlySpan<ReadOnlyMemory<byte>> commands, in RaftApplyContext context)
+    {
+        var count = Math.Clamp(StepBudget ?? commands.Length, 1, commands.Length);
+        ApplyBatch(commands[..count], context);
+        StepBudget -= count;
+        return count;
+    }
+
     public bool TryReset()
     {
         if (!IsResettable)
@@ -98,6 +111,7 @@ internal sealed class JournalMachine : IRaftMachine, IBuiltInMachine
 
     public bool TryQuery(ReadOnlyMemory<byte> query, out ReadOnlyMemory<byte> result, out Exception? error)
     {
+        StepBudget--;
         var isKnown = query.IsEmpty;
         result = isKnown ? Encode(string.Join(',', _state)) : default;
         error = isKnown ? null : new NotSupportedException("There is no such query.");

@@ -40,6 +40,9 @@ internal sealed partial class RaftCluster(ulong seed = 1)
     /// <summary>Whether every step checks for one leader per term and, in Majority, one committed entry per index.</summary>
     public bool ChecksHistory { get; set; } = true;
 
+    /// <summary>Returns how many commands and queries fit into a turn. Null means that turns are unlimited.</summary>
+    public Func<int>? DrawStepBudget { get; set; }
+
     public IEnumerable<ClusterNode> Nodes => _nodes.Values;
 
     public ClusterNode this[string name] => _nodes[name];
@@ -235,6 +238,7 @@ internal sealed partial class RaftCluster(ulong seed = 1)
     /// <summary>Runs a batch of inputs and then executes their effects.</summary>
     public void Turn(ClusterNode node, params ReadOnlySpan<ClusterEvent> events)
     {
+        node.Machine.StepBudget = DrawStepBudget?.Invoke();
         foreach (var next in events)
         {
             Trace?.Invoke(next.Input.Describe(node));

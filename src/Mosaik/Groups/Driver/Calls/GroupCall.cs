@@ -125,6 +125,9 @@ internal sealed class StrongQueryCall(ReadOnlyMemory<byte> query, TaskScheduler 
 {
     public ReadOnlyMemory<byte> Query => query;
 
+    /// <summary>The part of the query that the release of the answering leader does not know, or null. Set before <see cref="Result"/>.</summary>
+    public string? PartUnknownToLeader { get; set; }
+
     public CallResult<QueryCompletion> Result { get; } = new(scheduler);
 
     public void EnableRetries(RetrySettings settings, TimeSpan now, CancellationToken cancellationToken) =>
@@ -136,13 +139,21 @@ internal sealed class StrongQueryCall(ReadOnlyMemory<byte> query, TaskScheduler 
 }
 
 /// <summary>A weak query, which is answered from this node's own state machine.</summary>
-internal sealed class LocalQueryCall<TResult>(Func<TResult> query, Func<Exception> createTimeoutError, TaskScheduler scheduler) : GroupCall
+internal abstract class LocalQueryCall : GroupCall
+{
+    public sealed override void Start(GroupDriver driver) => driver.StartQuery(this);
+
+    public abstract void Answer(GroupDriver driver);
+}
+
+/// <inheritdoc/>
+internal sealed class LocalQueryCall<TResult>(Func<TResult> query, Func<Exception> createTimeoutError, TaskScheduler scheduler) : LocalQueryCall
 {
     public Completion<QueryResultAt<TResult>> Result { get; } = new(scheduler);
 
     public override void FailWithTimeout() => Fail(createTimeoutError());
 
-    public override void Start(GroupDriver driver)
+    public override void Answer(GroupDriver driver)
     {
         if (driver.DivergedAt is { } divergedAt) // the state includes entries that the leader lacks, and could not be rolled back
         {
@@ -150,8 +161,6 @@ internal sealed class LocalQueryCall<TResult>(Func<TResult> query, Func<Exceptio
             return;
         }
 
-        if (driver.TryDeferQuery(this))
-            return; // the query waits until this node has received the group's state
         try
         {
             Result.TrySetResult(new QueryResultAt<TResult>(query(), driver.Committed.Index));

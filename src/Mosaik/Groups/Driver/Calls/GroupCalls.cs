@@ -36,7 +36,7 @@ internal sealed class GroupCalls(GroupContext context, RaftCore core)
     // number of commands in this list.
     private readonly List<GroupCall> _redirectedCalls = [];
     private RaftCore _core = core;
-    private Completion? _drainCompletion;
+    private Completion? _drainCompletion, _backlogCompletion;
     private bool _isWaitingForPauseToEnd; // if true, the end of the command pause wakes the loop, and new commands do not
 
     public CallQueue Queue { get; } = new(context.Options.CommandQueueCapacity, context.Loop.Wake);
@@ -97,6 +97,14 @@ internal sealed class GroupCalls(GroupContext context, RaftCore core)
     /// <summary>Returns a completion that is signaled once no calls are pending, or once the pending calls can no longer succeed.</summary>
     public Completion GetDrainCompletion() => _drainCompletion ??= new Completion(context.Scheduler);
 
+    /// <summary>Returns a completion that is signaled once the present backlog is finished, or the group has stopped.</summary>
+    public Completion GetBacklogCompletion()
+    {
+        var completion = _backlogCompletion = new Completion(context.Scheduler);
+        _core.RunAfterBacklog(() => completion.TrySetResult());
+        return completion;
+    }
+
     /// <summary>Records that the leader has appended a batch, so that the pacer can schedule the next batch.</summary>
     public void OnBatchAppended(LogIndex end) => _pacer.OnBatchAppended(end, context.Now);
 
@@ -126,6 +134,17 @@ internal sealed class GroupCalls(GroupContext context, RaftCore core)
     {
         Invariant.Holds(context.Loop.IsCurrent);
         _deferredQueries.Add(query, context.Now);
+    }
+
+    /// <summary>Queues a weak query behind the commits and queries that wait for the state machine.</summary>
+    public void AnswerAfterBacklog(LocalQueryCall query, GroupDriver driver)
+    {
+        AddPending(query);
+        _core.RunAfterBacklog(() =>
+        {
+            _pendingCalls.Remove(query);
+            query.Answer(driver);
+        });
     }
 
     /// <summary>
@@ -172,6 +191,7 @@ internal sealed class GroupCalls(GroupContext context, RaftCore core)
     public void FailAll(Func<OfflineOutcome?, Exception> createError)
     {
         _drainCompletion?.TrySetResult();
+        _backlogCompletion?.TrySetResult();
         foreach (var call in _redirectedCalls)
             call.Fail(createError(call.CommandCount > 0 ? OfflineOutcome.NotSubmitted : null));
         _redirectedCalls.Clear();

@@ -1,3 +1,5 @@
+using Mosaik.Groups.Driver.Reporting;
+
 namespace Mosaik.Groups.Driver.Calls;
 
 /// <summary>The parts of exception messages that explain why a call failed and what the caller can do.</summary>
@@ -5,7 +7,10 @@ internal static class OfflineMessages
 {
     /// <summary>Describes the cause of a failure, followed by an optional detail such as which voters are missing.</summary>
     public static string Describe(OfflineReason reason, string? detail) =>
-        detail is null ? Describe(reason) : $"{Describe(reason)} ({detail})";
+        detail is null ? Describe(reason)
+        : !UnavailabilityText.CountsReachableVoters(detail) ? $"{Describe(reason)} ({detail})"
+        : $"{Describe(reason)} ({detail}); if the other replicas are running, they have not opened the group or collection, or have disposed "
+            + "of it, so keep its handle open on every replica for the lifetime of the process";
 
     /// <summary>Describes the cause of a failure, as a clause to embed in a sentence.</summary>
     public static string Describe(OfflineReason reason) => reason switch

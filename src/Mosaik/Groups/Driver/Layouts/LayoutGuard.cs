@@ -107,6 +107,7 @@ internal sealed partial class LayoutGuard(GroupContext context, GroupLayouts loc
     {
         Query = localLayouts.Query,
         Result = localLayouts.Result,
+        JsonQuerySchema = JsonLayout.ExtractSchema(localLayouts.JsonQuery),
         KeysMayGrow = true,
         RefusesSkippedValues = RefusesSkippedValues,
         RejectsUnknownSubclasses = localLayouts.RejectsUnknownSubclasses,
@@ -140,6 +141,8 @@ internal sealed partial class LayoutGuard(GroupContext context, GroupLayouts loc
                 HasOtherFields = localLayouts.HasOtherFields(claim),
                 RefusesSkippedValues = claim.RefusesSkippedValues,
                 QueryConflict = localLayouts.FindQueryConflict(claim),
+                PostcardQueries = localLayouts.FindUnknownQueryParts(claim),
+                JsonQueries = localLayouts.FindJsonQueryDifference(claim),
             });
             return true;
         }

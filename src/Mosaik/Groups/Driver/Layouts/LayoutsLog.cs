@@ -41,6 +41,17 @@ internal static partial class LayoutsLog
         "Replace init with set, or use a constructor parameter with a default. StrictnessLevel 3 refuses such a type.")]
     public static partial void InitializerIgnored(ILogger logger, string property);
 
+    [LoggerMessage(4277, LogLevel.Warning,
+        "{Member} has a comparer that is not stored, so the value is read back with the default comparer, and lookups or the order can differ. " +
+        "With JSON, make the collection a get-only property whose initializer sets the comparer. Otherwise normalize the keys, and store a " +
+        "collection with the default comparer. Either change stops this warning.")]
+    public static partial void ComparerLost(ILogger logger, string member);
+
+    [LoggerMessage(4278, LogLevel.Warning,
+        "{Member} has events that are not stored, so the list is read back empty. If that is intended, add [JsonIgnore] to the property, which " +
+        "stops this warning. To store the events, give the property another name.")]
+    public static partial void EventsDiscarded(ILogger logger, string member);
+
     [LoggerMessage(5701, LogLevel.Warning,
         "Group {Group:N}: this release may misread the JSON values that another release has stored. {Change}. StrictnessLevel 2 refuses such a release.")]
     public static partial void JsonChanged(ILogger logger, GroupId group, string change);

@@ -24,7 +24,9 @@ internal sealed class MemberTypeCompatibility
     public void Set(Member member)
     {
         var others = Array.FindAll(_members, other => other.Peer != member.Peer);
-        _members = member is { Postcard: null, Json: null, QueryConflict: null, HasOtherFields: false } ? others : [.. others, member];
+        _members = member is { Postcard: null, Json: null, QueryConflict: null, PostcardQueries: null, JsonQueries: null, HasOtherFields: false }
+            ? others
+            : [.. others, member];
     }
 
     public void Remove(PeerId peer) => _members = Array.FindAll(_members, member => member.Peer != peer);
@@ -73,6 +75,10 @@ internal sealed class MemberTypeCompatibility
     /// <summary>Returns the reason why the leader cannot answer this node's queries, or null if the query types are compatible.</summary>
     public string? FindQueryConflict(PeerId leader) => Find(leader)?.QueryConflict;
 
+    /// <summary>Returns the part of an encoded query that the leader's release does not know, or null.</summary>
+    public string? FindUnknownQueryPart(PeerId leader, ReadOnlySpan<byte> query) =>
+        Find(leader) is { } member ? member.PostcardQueries?.FindUnknownPart(query) ?? member.JsonQueries?.FindUnknownPart(query)?.Name : null;
+
     /// <summary>What one member has announced in its last handshake.</summary>
     /// <param name="peer">The member.</param>
     /// <param name="processStart">The start time of the member's process.</param>
@@ -96,6 +102,12 @@ internal sealed class MemberTypeCompatibility
 
         /// <summary>Why the member cannot answer this node's queries, or null.</summary>
         public string? QueryConflict { get; init; }
+
+        /// <summary>The parts of postcard queries that the member does not know, or null.</summary>
+        public LayoutDifference? PostcardQueries { get; init; }
+
+        /// <summary>The difference from the member's JSON queries, or null if the schemas are equal or unknown.</summary>
+        public JsonDifference? JsonQueries { get; init; }
 
         public bool IsConnected { get; set; } = true;
 

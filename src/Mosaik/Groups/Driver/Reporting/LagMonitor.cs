@@ -27,7 +27,7 @@ internal sealed class LagMonitor(GroupContext context)
             meter.OnQueryFailed();
         if (meter.IsProbing && bond.IsLagProbeAnswered)
             meter.OnResponse(now, committed, logEnd);
-        if (meter.Advance(now, committed, logEnd, isStalled: isWaitingForDisk && bond.HasMessages))
+        if (meter.Advance(now, committed, logEnd, isStalled: isWaitingForDisk && bond.HasMessages, core.KnownCommit == core.Committed ? null : core.BacklogSince))
             bond.SendLagProbe();
         Publish(meter.Lag, meter.LaggingSince);
     }

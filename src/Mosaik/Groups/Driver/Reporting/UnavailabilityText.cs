@@ -6,6 +6,9 @@ namespace Mosaik.Groups.Driver.Reporting;
 /// <summary>Explains why a group has no quorum, or why this node has suspended its part in the group.</summary>
 internal static class UnavailabilityText
 {
+    /// <summary>Whether an explanation says that too few voters are reachable. A running node that has not opened the group is not.</summary>
+    public static bool CountsReachableVoters(string explanation) => explanation.Contains(" are reachable", StringComparison.Ordinal);
+
     /// <summary>Returns the explanation as a clause to embed in a message, or null if the group has a leader or enough voters.</summary>
     public static string? Describe(in RaftStatus status)
     {

@@ -194,7 +194,7 @@ internal sealed class CopyComparer(bool checksSharing)
             while (frameworkBase is not null && !MemberStorage.IsFrameworkType(frameworkBase))
                 frameworkBase = frameworkBase.BaseType;
             HasItems = isSequence && (isGenerated || frameworkBase?.IsAssignableTo(typeof(IEnumerable)) == true);
-            Comparer = HasItems ? type.GetProperty("Comparer") ?? type.GetProperty("KeyComparer") : null;
+            Comparer = HasItems ? CollectionComparers.FindProperty(type) : null;
             Fields = isTuple ? [.. MemberStorage.GetMembers(type).OfType<FieldInfo>()] : IsScalar || (isGenerated && isSequence) ? [] : GetStateFields(type);
             var isReadOnlyCollection = isGenerated || type.Namespace is "System.Collections.Immutable" or "System.Collections.Frozen"
                 || type.Name.StartsWith("Empty", StringComparison.Ordinal);

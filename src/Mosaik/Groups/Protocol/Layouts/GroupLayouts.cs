@@ -26,6 +26,9 @@ internal sealed record GroupLayouts(Layout Data)
     /// <summary>The layout of the query results; null if it is not known.</summary>
     public Layout? Result { get; private init; }
 
+    /// <summary>The layout of the queries if they are JSON; otherwise null. Only its schema is announced.</summary>
+    public Layout? JsonQuery { get; private init; }
+
     /// <summary>The schema of the commands if they are JSON; otherwise null.</summary>
     public Layout? JsonCommands { get; private init; }
 
@@ -38,14 +41,19 @@ internal sealed record GroupLayouts(Layout Data)
     // The serializers of the types that Data describes.
     private IReadOnlyList<PostcardConverter?> Converters { get; init; } = [];
 
+    private PostcardConverter? PostcardQueries { get; init; }
+
     /// <summary>
     /// Returns the layouts of a state machine's types, or null if the command type is <see cref="Unit"/> or uses a custom codec or
     /// converter.
     /// </summary>
     public static GroupLayouts? Create<TCommand, TQuery, TResult>(IDatumCodec<TCommand> commands, IDatumCodec<TQuery> queries, IDatumCodec<TResult> results)
     {
+        var jsonQuery = queries is RoundTripVerifyingCodec<TQuery> { Inner: JsonDatumCodec<TQuery> jsonQueries }
+            ? JsonLayout.CreateForCommands(jsonQueries.ReadContract, MaxBytes)
+            : null;
         if (commands is RoundTripVerifyingCodec<TCommand> { Inner: JsonDatumCodec<TCommand> json })
-            return CreateForJson(json.ReadContract);
+            return CreateForJson(json.ReadContract, jsonQuery);
         if (typeof(TCommand) == typeof(Unit) || commands is not PostcardDatumCodec<TCommand> postcard)
             return null;
         var builder = new LayoutBuilder();
@@ -53,7 +61,15 @@ internal sealed record GroupLayouts(Layout Data)
         var commandType = data.Nodes[data.Roles[0].Type];
         if (commandType.Kind == NodeKind.Opaque)
             return null; // a custom converter hides the structure of the command type
-        return new GroupLayouts(data) { Converters = builder.Converters, PostcardCommands = postcard.Converter, Query = GetLayout(queries), Result = GetLayout(results) };
+        return new GroupLayouts(data)
+        {
+            Converters = builder.Converters,
+            PostcardCommands = postcard.Converter,
+            PostcardQueries = (queries as PostcardDatumCodec<TQuery>)?.Converter,
+            JsonQuery = jsonQuery,
+            Query = GetLayout(queries),
+            Result = GetLayout(results),
+        };
     }
 
     /// <summary>Returns a hash that is equal on members that can read each other's commands, queries and results completely.</summary>
@@ -93,9 +109,25 @@ internal sealed record GroupLayouts(Layout Data)
         return null;
     }
 
-    private static GroupLayouts? CreateForJson(JsonTypeInfo contract) => JsonLayout.CreateForCommands(contract, MaxBytes) is { } layout
+    /// <summary>Returns the parts of postcard queries that a member without a <see cref="FindQueryConflict"/> does not know, or null.</summary>
+    public LayoutDifference? FindUnknownQueryParts(LayoutClaim memberLayouts)
+    {
+        if (PostcardQueries is null || Query is null || memberLayouts.Query is not { } other || other.Equals(Query) || other.FindConflict(Query) is not null)
+            return null;
+        var (builder, role) = (new LayoutBuilder(), Query.Roles[0].Name);
+        return LayoutDifference.Compute(builder.Build([(role, LayoutUse.Message, PostcardQueries)]), builder.Converters, other, role);
+    }
+
+    /// <summary>Like <see cref="FindUnknownQueryParts"/>, but for JSON queries. Returns null if the schemas are equal or unknown.</summary>
+    public JsonDifference? FindJsonQueryDifference(LayoutClaim memberLayouts) =>
+        JsonQuery is not null && JsonLayout.ExtractSchema(JsonQuery) is { } schema && memberLayouts.JsonQuerySchema is { } other && !other.Equals(schema)
+            ? new(schema, other, new JsonDefaultTable(JsonQuery))
+            : null;
+
+    private static GroupLayouts? CreateForJson(JsonTypeInfo contract, Layout? query) => JsonLayout.CreateForCommands(contract, MaxBytes) is { } layout
         ? new(layout)
         {
+            JsonQuery = query,
             JsonCommands = JsonLayout.ExtractSchema(layout),
             RejectsUnknownSubclasses = !contract.GetReachableContracts().Exists(static type => type.PolymorphismOptions is { IgnoreUnrecognizedTypeDiscriminators: true }),
         }

@@ -22,6 +22,9 @@ internal sealed record LayoutClaim(Layout Data, LocalProgress Progress, int Memb
     /// <inheritdoc cref="GroupLayouts.Result"/>
     public Layout? Result { get; init; }
 
+    /// <summary>The schema of the sender's JSON queries; null for another format, or if its version of this library does not announce it.</summary>
+    public Layout? JsonQuerySchema { get; init; }
+
     /// <summary>Whether the sender's version of this library replicates keys that it cannot decode.</summary>
     public bool KeysMayGrow { get; init; }
 
@@ -51,6 +54,7 @@ internal sealed record LayoutClaim(Layout Data, LocalProgress Progress, int Memb
         {
             Query = Layout.Decode(query),
             Result = Layout.Decode(result),
+            JsonQuerySchema = reader.TryReadBytes(out var json) && Layout.Decode(json) is { Roles.Length: 1 } schema ? schema : null,
             KeysMayGrow = (flags & KeysMayGrowFlag) != 0,
             RefusesSkippedValues = (flags & RefusesSkippedValuesFlag) != 0,
             RejectsUnknownSubclasses = (flags & RejectsUnknownSubclassesFlag) != 0,
@@ -66,6 +70,8 @@ internal sealed record LayoutClaim(Layout Data, LocalProgress Progress, int Memb
             writer.WriteBytes(layout is null ? [] : layout.Encoded.Span);
         writer.WriteByte((byte)((KeysMayGrow ? KeysMayGrowFlag : 0) | (RefusesSkippedValues ? RefusesSkippedValuesFlag : 0)
             | (RejectsUnknownSubclasses ? RejectsUnknownSubclassesFlag : 0)));
+        if (JsonQuerySchema is not null)
+            writer.WriteBytes(JsonQuerySchema.Encoded.Span);
         return writer.ToArrayAndDispose();
     }
 

@@ -1,3 +1,5 @@
+using Mosaik.Primitives;
+
 namespace Mosaik.Groups.Protocol.Raft;
 
 /// <summary>
@@ -30,6 +32,18 @@ internal interface IRaftMachine
     /// <param name="commands">The encoded commands. The state machine may keep them.</param>
     /// <param name="context">The commands' position in the log.</param>
     void ApplyBatch(ReadOnlySpan<ReadOnlyMemory<byte>> commands, in RaftApplyContext context);
+
+    /// <summary>
+    /// Like <see cref="ApplyBatch"/>, but may stop once <see cref="IsStepOver"/> is true. Returns the number of applied commands, at least one.
+    /// </summary>
+    int ApplyUntilStepIsOver(ReadOnlySpan<ReadOnlyMemory<byte>> commands, in RaftApplyContext context)
+    {
+        ApplyBatch(commands, context);
+        return commands.Length;
+    }
+
+    /// <summary>Whether the state machine has used up its time in this step. The first answer in each step must be false.</summary>
+    bool IsStepOver() => false;
 
     /// <summary>Passes the state machine's replies to a local caller, right after the caller's last command is applied.</summary>
     /// <param name="call">The object that was submitted with the commands to identify the caller.</param>
@@ -68,6 +82,12 @@ internal interface IRaftMachine
 
     /// <summary>Runs an encoded query against the current state. <paramref name="error"/> comes from the state machine or a codec.</summary>
     bool TryQuery(ReadOnlyMemory<byte> query, out ReadOnlyMemory<byte> result, out Exception? error);
+
+    /// <summary>Reports which leader will answer a local caller's query, unless the query is forwarded again.</summary>
+    void OnQueryForwarded(object call, PeerId leader)
+    {
+        // Only a state machine whose query type can change between releases needs to know the leader.
+    }
 
     /// <summary>Whether a command from another member may be appended. The check must be cheap and must not throw.</summary>
     bool IsWellFormed(ReadOnlySpan<byte> command);

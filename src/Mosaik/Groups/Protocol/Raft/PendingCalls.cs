@@ -54,11 +54,12 @@ internal sealed class PendingCalls(RandomSource random, IRaftMachine machine, bo
         return id;
     }
 
-    /// <summary>Adds a query that is forwarded to the leader, and returns its request id.</summary>
-    public ulong AddForwardedQuery(object token, BondView bond, TimeSpan deadline)
+    /// <summary>Adds a query that is forwarded to the leader while the local log ends at <paramref name="logEnd"/>. Returns its request id.</summary>
+    public ulong AddForwardedQuery(object token, BondView bond, TimeSpan deadline, LogIndex logEnd)
     {
         var id = CreateRequestId();
-        _forwardedRequests.Add(id, new ForwardedRequest(token, Count: 0, SubmitMode.WaitForCommit, IsQuery: true, bond.Number, ++_lastSequence));
+        machine.OnQueryForwarded(token, bond.Peer);
+        _forwardedRequests.Add(id, new ForwardedRequest(token, Count: 0, SubmitMode.WaitForCommit, IsQuery: true, bond.Number, ++_lastSequence, logEnd));
         _queryDeadlines.Enqueue((id, deadline));
         return id;
     }
@@ -78,6 +79,15 @@ internal sealed class PendingCalls(RandomSource random, IRaftMachine machine, bo
     /// <summary>Like <see cref="ExtendCallDeadlines"/>, for queries.</summary>
     public void ExtendQueryDeadlines(BondView bond, long sequence, TimeSpan until) =>
         ExtendDeadlines(_queryDeadlines, _queryDeadlineExtension, bond, sequence, until);
+
+    /// <summary>Extends the timeouts of forwarded queries if the oldest one was sent after entries that are not applied yet.</summary>
+    public void ExtendQueriesBehind(LogIndex applied, TimeSpan until)
+    {
+        while (_queryDeadlines.TryPeek(out var oldest) && !_forwardedRequests.ContainsKey(oldest.Id))
+            _queryDeadlines.Dequeue();
+        if (_queryDeadlines.TryPeek(out var next) && _forwardedRequests[next.Id].LogEnd > applied)
+            _queryDeadlineExtension.Extend(until);
+    }
 
     /// <summary>Handles the leader's acknowledgement of a forwarded call. Returns false if the range does not match the call.</summary>
     public bool TryAcknowledge(ulong id, LogRange assignedRange, Term term, RaftEffects effects)
@@ -284,7 +294,8 @@ internal sealed class PendingCalls(RandomSource random, IRaftMachine machine, bo
     private readonly record struct AppendedCall(object Token, LogRange AssignedRange, Term Term);
 
     [StructLayout(LayoutKind.Auto)]
-    private readonly record struct ForwardedRequest(object Token, int Count, SubmitMode Mode, bool IsQuery, long BondNumber, long Sequence);
+    private readonly record struct ForwardedRequest(
+        object Token, int Count, SubmitMode Mode, bool IsQuery, long BondNumber, long Sequence, LogIndex LogEnd = default);
 }
 
 /// <summary>What the caller of a command waits for.</summary>

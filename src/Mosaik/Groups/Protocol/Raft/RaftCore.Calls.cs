@@ -169,7 +169,7 @@ internal sealed partial class RaftCore
 
     private void ForwardQueryToLeader(BondView bond, object token, ReadOnlySpan<byte> query, TimeSpan deadline)
     {
-        var requestId = _pendingCalls.AddForwardedQuery(token, bond, deadline);
+        var requestId = _pendingCalls.AddForwardedQuery(token, bond, deadline, _log.Last.Index);
         _step.Send(bond, RaftFrames.EncodeForwardQuery(query, requestId: requestId, term: _settings.IsMajorityMode ? _term : null));
     }
 
@@ -211,6 +211,8 @@ internal sealed partial class RaftCore
         // A query that was sent in this term also counts as its sender's confirmation of this leader, which a ReadIndex read needs.
         if (message is ForwardMessage.Query query)
         {
+            if (HasBacklog && _term == query.Term)
+                leadership.ProgressTracker.OnActivity(bond); // long steps let the follower's Raft responses queue up behind its queries
             leadership.Submit(new QueuedRead(null, bond, query.RequestId, query.Bytes, _step.Now + _settings.QueryTimeout)
             { IsConfirmedBySender = query.Term == _term });
         }

@@ -127,7 +127,7 @@ internal sealed partial class RaftCore
         if (_log.PendingWrite is not { } writes)
             return;
         var state = new HardState(
-            _term, _votedFor, Committed.Index, _bootstrapHistory.Lineage, _bootstrapHistory.HasHadLegacyPeer,
+            _term, _votedFor, KnownCommit.Index, _bootstrapHistory.Lineage, _bootstrapHistory.HasHadLegacyPeer,
             _restartBarrier.KnownPeers, _staleCopyDetector.Watermarks);
 
         // Tells the storage whether it may take a snapshot now, and at which position.

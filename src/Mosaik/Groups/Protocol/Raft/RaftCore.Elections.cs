@@ -239,6 +239,7 @@ internal sealed partial class RaftCore
     // Discards the state of the current leader or candidacy. Pending calls fail, unless they are carried over a leadership transfer.
     private void ClearRoleState()
     {
+        _log.FinishBacklog(); // first, so that the committed calls succeed
         EndQuiescence(); // quiescence is the pause of heartbeats in an idle group
         FlushResponse(); // sends any queued AppendEntries response to the old leader
         if (Leader is { } formerLeader)

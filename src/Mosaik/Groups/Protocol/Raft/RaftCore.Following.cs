@@ -70,6 +70,7 @@ internal sealed partial class RaftCore
     /// <summary>Accepts the sender as the leader of its term. Returns null if the sender is refused or the term has another leader.</summary>
     private AcceptedLeader? TryAcceptLeader(BondView bond, in AppendEntries message)
     {
+        _log.FinishBacklog();
         if (ShouldRejectLeader(bond, message))
         {
             _step.RaiseEvent(new RaftEvent.RefusedLeader(bond.Peer, message.Term, GetEndPosition(message), _log.Committed));
@@ -144,6 +145,7 @@ internal sealed partial class RaftCore
             return TryAppendEntries(leader, bond, message);
         }
 
+        _log.FinishBacklog();
         leader.IsLogVerified = false;
         if (_settings.IsMajorityMode)
             leader.QueueResponse(bond, _log.Committed.Index.Value, Vote.Denied);
@@ -244,13 +246,16 @@ internal sealed partial class RaftCore
     {
         // A member below the leader's commit index is still lagging. Its catch-up continues with the leader's next message.
         leader.IsFollowerLagging = bond.SupportsExtensions && !_syncScheme.RetainsFullLog
-            && Math.Max(index, _log.Committed.Index.Value) < leaderCommit.Value;
+            && Math.Max(index, _log.KnownCommit.Index.Value) < leaderCommit.Value;
         if (leader.IsFollowerLagging)
         {
             leader.IsLogVerified = false;
             _log.CommitUpTo(index);
             return;
         }
+
+        // A member comes online only with a current state.
+        var mayDefer = leader.IsLogVerified;
 
         // The member has caught up, so lift the delays and limits that apply to a new, lagging or restarted member.
         leader.IsLogVerified = true;
@@ -259,7 +264,7 @@ internal sealed partial class RaftCore
         _legacyBatchLimit.OnCatchUpCompleted();
         _restartBarrier.OnLogVerified();
         leader.QueueResponse(bond, index, _quorum.CountsTowardQuorum ? Vote.Granted : Vote.Abstained);
-        _log.CommitUpTo(Math.Min(leaderCommit.Value, index));
+        _log.CommitUpTo(Math.Min(leaderCommit.Value, index), mayDefer: mayDefer);
     }
 
     /// <summary>Adopts the leader's lineage once the logs match from index 1. Returns false if a required truncation fails.</summary>

@@ -15,7 +15,7 @@ internal sealed partial class RaftCore
     private void CheckSafety()
     {
         var last = _log.Last;
-        Invariant.Always(_log.Committed <= last, "the commit index is within the log");
+        Invariant.Always(_log.KnownCommit <= last, "the commit index is within the log");
         Invariant.Always(_log.DurableIndex <= last.Index, "the durable index is within the log");
         Invariant.Always(last.Term <= _term, "no entry is from a future term");
         Invariant.Always((_leadership is null && _election is null) || _votedFor == _settings.Member, "a leader or candidate has voted for itself");
@@ -38,5 +38,8 @@ internal sealed partial class RaftCore
         // Only an idle leader, or a follower that is not catching up, may be quiescent (pause the group's own heartbeats).
         Invariant.Holds(!IsQuiescent || (_leadership?.QueuedCount == 0 && _log.Committed == _log.Last) || _acceptedLeader is { CatchUp: null });
         Invariant.Holds(CatchUp is null || _acceptedLeader is { IsLogVerified: false });
+
+        // Commits wait in the backlog only while the role lasts in which they were learned, and never during a catch-up.
+        Invariant.Holds(KnownCommit == Committed || _leadership is not null || _acceptedLeader is { CatchUp: null });
     }
 }

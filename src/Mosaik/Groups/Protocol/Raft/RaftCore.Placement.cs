@@ -34,7 +34,7 @@ internal sealed partial class RaftCore
         if (_leadership is { PlacementReview: { } review } leadership && now >= review.DueAt)
         {
             if (isServing && State == RaftState.Running && leadership.SettledVoters is { } voterSet)
-                next = review.Run(voterSet, Committed.Index.Value, leadership.AppendedBytes, estimateRoundTrip, mayMove);
+                next = review.Run(voterSet, KnownCommit.Index.Value, leadership.AppendedBytes, estimateRoundTrip, mayMove);
             else
                 review.Postpone();
             if (next is not null)

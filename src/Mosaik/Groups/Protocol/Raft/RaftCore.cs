@@ -37,10 +37,10 @@ namespace Mosaik.Groups.Protocol.Raft;
 /// because the core acknowledges them only after <see cref="OnDurable"/>.</item>
 /// <item><b>Send.</b> Send the frames in order on each bond, and then close the listed bonds. A frame may be lost only together with all
 /// later frames on its bond, unless <see cref="FrameKinds.MayBeDropped"/> allows it.</item>
-/// <item><b>Publish.</b> The core has already applied the committed entries. Report rollbacks first, then the status, and then complete
+/// <item><b>Publish.</b> The core has already applied the entries up to <see cref="Committed"/>. Report rollbacks first, then the status, and then complete
 /// the calls and queries.</item>
 /// <item><b>Continue.</b> Return the effects to their pool, terminate the group if they require it, and call <see cref="Advance"/> no
-/// later than <see cref="NextDeadline"/>.</item>
+/// later than <see cref="NextDeadline"/>. While <see cref="HasBacklog"/> is true, start the next step immediately.</item>
 /// </list>
 /// <para>The core does not open bonds, validate tickets or decode commands. An exception from the state machine or the log store
 /// propagates and leaves the core unusable.</para>
@@ -335,7 +335,8 @@ internal sealed partial class RaftCore
         BeginInput(now, effects);
         if (State != RaftState.Terminated)
         {
-            UpdateMesh(); // first, because a leader postpones membership changes while it lacks bonds
+            _log.ContinueBacklog();
+            UpdateMesh(); // before the leader's work, because a leader postpones membership changes while it lacks bonds
 
             // TryFlush fails if the leader is no longer a voter.
             if (_leadership is { } leadership && !leadership.TryFlush(hasMoreCommands))
@@ -367,6 +368,8 @@ internal sealed partial class RaftCore
 
         if (_earlyElection.TryFire())
             StartEarlyElection();
+        if (HasBacklog) // the leader applies the same commands before it answers
+            _pendingCalls.ExtendQueriesBehind(Committed.Index, _step.Now + _settings.QueryTimeout);
         _pendingCalls.FailExpired(_step.Now, _step.Effects);
         _staleCopyDetector.Advance(_term);
         _syncProvider.Advance(_step.Now);

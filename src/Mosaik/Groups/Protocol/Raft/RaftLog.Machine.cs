@@ -6,7 +6,7 @@ using Mosaik.Waiting;
 
 namespace Mosaik.Groups.Protocol.Raft;
 
-// Applies entries to the state machine as soon as they commit, so Committed is also the last applied position. Also runs queries.
+// Applies committed entries to the state machine, and runs queries. RaftLog.Backlog.cs decides in which step that happens.
 // In Majority mode (standard Raft), an entry's first byte marks it as a command, a no-op or a configuration entry, and only commands reach the
 // state machine. In Available mode, every entry is a command.
 internal sealed partial class RaftLog
@@ -46,19 +46,6 @@ internal sealed partial class RaftLog
             _step.RaiseEvent(new RaftEvent.Unloaded());
     }
 
-    /// <summary>Commits and applies entries up to an index, or to the end of the log if that is lower.</summary>
-    /// <param name="index">The new commit index.</param>
-    /// <param name="progress">The leader's progress tracker, which supplies the reason for a voter's removal. Null on followers.</param>
-    public void CommitUpTo(ulong index, ProgressTracker? progress = null)
-    {
-        index = Math.Min(index, Last.Index.Value);
-        if (index <= Committed.Index.Value)
-            return;
-        CommitObserver?.Invoke(Committed.Index.Value + 1, index);
-        ApplyUpTo(index, isReplay: false, progress);
-        _onCommitted();
-    }
-
     public bool IsValidCommand(ReadOnlySpan<byte> command) => _machine.IsWellFormed(command);
 
     /// <summary>Whether a feature level (a version of the state machine's behavior) can apply all of the commands.</summary>
@@ -94,7 +81,7 @@ internal sealed partial class RaftLog
     }
 
     // A replay rebuilds the state, and completes no calls. logEnd only overrides the last log position reported to the state machine.
-    private void ApplyUpTo(ulong index, bool isReplay, ProgressTracker? progress = null, LogCursor? logEnd = null)
+    private void ApplyUpTo(ulong index, bool isReplay, ProgressTracker? progress = null, LogCursor? logEnd = null, bool mayStop = false)
     {
         Invariant.Always(!IsUnloaded, "no entry is applied to a state that was unloaded");
         while (Committed.Index.Value < index)
@@ -108,7 +95,10 @@ internal sealed partial class RaftLog
                 // Replies are needed only for the commands that local callers are waiting for.
                 var awaitedRange = isReplay ? null : _pendingCalls.GetAwaitedRange(first, next - 1);
                 var context = new RaftApplyContext(Committed, logEnd ?? Last, term, awaitedRange, ActiveLevel);
-                _machine.ApplyBatch(CollectionsMarshal.AsSpan(_applyBatch), context);
+                if (mayStop)
+                    next = first + (ulong)_machine.ApplyUntilStepIsOver(CollectionsMarshal.AsSpan(_applyBatch), context);
+                else
+                    _machine.ApplyBatch(CollectionsMarshal.AsSpan(_applyBatch), context);
                 _applyBatch.Clear();
                 if (_machine.BuiltIn?.CopiedValues is { Count: > 0 } values)
                 {
@@ -132,6 +122,8 @@ internal sealed partial class RaftLog
                 _pendingCalls.CompleteCommitted(_store, Committed.Index, _step.Effects);
             if (Committed.Index.Value == breakIndex)
                 Breakpoint?.OnReached();
+            if (mayStop && Committed.Index.Value < index && _machine.IsStepOver())
+                return;
         }
     }
 

@@ -50,7 +50,7 @@ internal sealed partial class RaftLog
 
     public LogCursor Last => _store.Last;
 
-    /// <summary>The last committed and applied entry.</summary>
+    /// <summary>The last committed and applied entry. See also <see cref="KnownCommit"/>.</summary>
     public LogCursor Committed { get; private set; }
 
     /// <summary>In Majority mode, the configuration entries in the log.</summary>
@@ -132,6 +132,7 @@ internal sealed partial class RaftLog
     /// </summary>
     public bool TryTruncate(ulong index, PeerId leader)
     {
+        FinishBacklog();
         if (index <= Committed.Index.Value)
         {
             if (_settings.IsMajorityMode)
@@ -174,6 +175,7 @@ internal sealed partial class RaftLog
         PeerId leader, LogCursor snapshotCursor, UniqueId? lineage, (LogIndex Index, ConfigEntry Entry)? config, LogCursor? lastCommonEntry,
         bool isMerged = false)
     {
+        Invariant.Always(_lastQueuedCommit is null, "no commit waits while a snapshot is installed");
         if (config?.Entry.Level > _settings.MaxLevel)
             throw new InvalidDataException($"The snapshot from {leader:N} has feature level {config.Value.Entry.Level}, which this release does not support.");
 

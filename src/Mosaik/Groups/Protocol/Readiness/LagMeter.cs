@@ -51,12 +51,13 @@ internal sealed class LagMeter(TimeSpan queryTimeout)
     /// <param name="committed">The last applied entry.</param>
     /// <param name="logEnd">The last received entry.</param>
     /// <param name="isStalled">Whether the leader's messages wait for the follower's disk.</param>
-    public bool Advance(TimeSpan now, LogIndex committed, LogIndex logEnd, bool isStalled)
+    /// <param name="backlogSince">Since when commits have waited for the state machine. A probe overtakes them.</param>
+    public bool Advance(TimeSpan now, LogIndex committed, LogIndex logEnd, bool isStalled, TimeSpan? backlogSince = null)
     {
         _stalledSince = isStalled ? _stalledSince ?? now : null;
         if (IsProbing && committed > _mark.LogEnd)
             (_provenLag, _mark) = (_mark.At - _probe.SentAt, (now, logEnd));
-        SetLag(now, TimeMath.Max(TimeMath.Max(Lag, _provenLag), now - (_stalledSince ?? now)));
+        SetLag(now, TimeMath.Max(TimeMath.Max(Lag, _provenLag), now - TimeMath.Min(_stalledSince ?? now, backlogSince ?? now)));
 
         // A high result is checked again immediately, so that it does not outlast the last write.
         var isActive = _hasQueryFailed || committed.Value >= _probe.Committed.Value + MinEntriesPerProbe;

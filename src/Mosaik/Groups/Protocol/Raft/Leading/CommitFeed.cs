@@ -64,7 +64,7 @@ internal sealed class CommitFeed
             bond.IsResting = false;
         }
 
-        Send(_log.Last.Index, _log.Committed.Index);
+        Send(_log.Last.Index, _log.KnownCommit.Index);
         foreach (var bond in _members)
             bond.FedIndex = null;
         _members.Clear();
@@ -79,7 +79,7 @@ internal sealed class CommitFeed
     /// <summary>Sends the entries up to a new commit index. Call this method before the log commits them.</summary>
     public void OnCommitting(LogIndex commit)
     {
-        if (HasMembers && commit > _log.Committed.Index)
+        if (HasMembers && commit > _log.KnownCommit.Index)
             SendToAll(commit, isResponseOptional: true);
     }
 
@@ -89,13 +89,13 @@ internal sealed class CommitFeed
         if (caller.FedIndex is not { } fedIndex || fedIndex == _log.Last.Index)
             return;
         _recipients.Add(caller);
-        Send(_log.Last.Index, _log.Committed.Index, isResponseOptional: true);
+        Send(_log.Last.Index, _log.KnownCommit.Index, isResponseOptional: true);
     }
 
     public void SendHeartbeatIfDue()
     {
         if (_step.Now >= NextHeartbeatAt)
-            SendToAll(_log.Committed.Index, isResponseOptional: false);
+            SendToAll(_log.KnownCommit.Index, isResponseOptional: false);
     }
 
     /// <summary>Lets the fed members rest. They continue to rest after the leader has woken, until they send Wake themselves.</summary>
@@ -108,7 +108,7 @@ internal sealed class CommitFeed
             bond.IsResting = true;
         }
 
-        Send(_log.Committed.Index, _log.Committed.Index);
+        Send(_log.KnownCommit.Index, _log.KnownCommit.Index);
     }
 
     public void EndQuiescence() => _nextHeartbeatAt = _replicator.NextHeartbeatAt;
@@ -120,7 +120,7 @@ internal sealed class CommitFeed
             return;
         (bond.IsResting, bond.ReportedIndex) = (false, null);
         _recipients.Add(bond);
-        Send(_log.Committed.Index, _log.Committed.Index);
+        Send(_log.KnownCommit.Index, _log.KnownCommit.Index);
     }
 
     /// <summary>Wakes the resting members, which would otherwise treat the pulses of a former leader as heartbeats.</summary>
@@ -164,7 +164,7 @@ internal sealed class CommitFeed
     // Returns the index at which the message ends.
     private LogIndex SendBatch(LogIndex previous, LogIndex end, LogIndex commit, in MessageTail tail)
     {
-        Invariant.Always(previous >= _log.Committed.Index, "a fed member has been sent all committed entries");
+        Invariant.Always(previous >= _log.KnownCommit.Index, "a fed member has been sent all committed entries");
         var maxBytes = Math.Min(_settings.MaxBatchBytes, _settings.MaxEntryBytesPerMessage);
         var last = previous;
         long bytes = 0;
@@ -180,7 +180,7 @@ internal sealed class CommitFeed
         // Only the last message has the new commit index. Otherwise the member could publish a part of a call, or consider itself lagging.
         var cursor = new LogCursor(_log.Store.TermAt(previous) ?? Term.Zero, previous);
         var frame = RaftFrames.EncodeAppendEntries(
-            _term, _settings.LocalId, cursor, CollectionsMarshal.AsSpan(_batch), bytes, last < end ? _log.Committed.Index : commit, tail);
+            _term, _settings.LocalId, cursor, CollectionsMarshal.AsSpan(_batch), bytes, last < end ? _log.KnownCommit.Index : commit, tail);
         foreach (var bond in _batchRecipients)
         {
             bond.FedIndex = last;

@@ -258,7 +258,7 @@ internal sealed class Leadership
         // 1. A new read waits until a quorum confirms this leader by answering its next message (a ReadIndex round). To save messages, ask
         // only the fastest quorum: the voters that answered earlier rounds first. If those are not known, ask all members.
         var readRound = _replicator.Round + 1;
-        var needsReadRound = _log.Committed.Term == _term && _reads.AssignRound(readRound, _progress);
+        var needsReadRound = _log.KnownCommit.Term == _term && _reads.AssignRound(readRound, _progress);
         if (needsReadRound && !_progress.HasFastestQuorum)
             _replicator.RequestHeartbeat();
 
@@ -332,7 +332,7 @@ internal sealed class Leadership
         }
 
         _feed.OnCommitting(new LogIndex(quorumIndex));
-        _log.CommitUpTo(quorumIndex, _progress);
+        _log.CommitUpTo(quorumIndex, _progress, mayDefer: true);
         if (_reads.Count > 0 && !_progress.UsesReadIndex && !IsTakingOver)
             _reads.RespondToAll();
     }
@@ -352,7 +352,7 @@ internal sealed class Leadership
 
     private void SampleCommitIndex()
     {
-        _progress.OnHeartbeat(_log.Committed.Index.Value);
+        _progress.OnHeartbeat(_log.KnownCommit.Index.Value);
         _nextCommitSampleAt = _step.Now + _settings.HeartbeatInterval;
     }
 
@@ -361,7 +361,7 @@ internal sealed class Leadership
     /// </summary>
     private bool TryChangeConfig()
     {
-        var commitIndex = _log.Committed.Index.Value;
+        var commitIndex = _log.KnownCommit.Index.Value;
         _isDraining = false;
         if (_progress.TryRecordLeavingVoters(commitIndex))
             _replicator.RequestHeartbeat();

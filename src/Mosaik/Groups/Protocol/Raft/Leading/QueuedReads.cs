@@ -81,7 +81,7 @@ internal sealed class QueuedReads(StepContext step, RaftLog log)
         var confirmedRound = progress.ConfirmedRound;
         var completedCount = 0;
 
-        // Committed entries are applied immediately, so the state is at least as new as when the round started.
+        // A query follows all known commits, so the state is at least as new as when the round started.
         while (completedCount < _reads.Count && _reads[completedCount].Round != 0 && _reads[completedCount].Round <= confirmedRound)
             Respond(_reads[completedCount++]);
         _reads.RemoveRange(0, completedCount);
@@ -97,10 +97,10 @@ internal sealed class QueuedReads(StepContext step, RaftLog log)
 
     public void Respond(QueuedRead read)
     {
-        if (read.Sender is { } sender)
-            log.ExecuteQuery(sender, read.RequestId, read.Query);
+        if (log.MustDeferQuery())
+            Defer(read);
         else
-            log.ExecuteQuery(read.Token!, read.Query); // only forwarded reads have no token
+            Execute(read);
     }
 
     public void FailExpired()
@@ -130,6 +130,16 @@ internal sealed class QueuedReads(StepContext step, RaftLog log)
 
     /// <summary>Drops the reads that arrived over a bond (the connection to one member).</summary>
     public void DropForwardedBy(BondView bond) => _reads.RemoveAll(r => r.Sender == bond);
+
+    private void Defer(QueuedRead read) => log.RunAfterBacklog(() => Execute(read), read.Query.Length);
+
+    private void Execute(QueuedRead read)
+    {
+        if (read.Sender is { } sender)
+            log.ExecuteQuery(sender, read.RequestId, read.Query);
+        else
+            log.ExecuteQuery(read.Token!, read.Query); // only forwarded reads have no token
+    }
 
     private void Fail(QueuedRead read)
     {

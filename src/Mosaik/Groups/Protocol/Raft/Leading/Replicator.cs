@@ -15,7 +15,7 @@ internal sealed class Replicator(RaftSettings settings, StepContext step, BondTa
 {
     public const int EntryOverhead = 20; // the bytes reserved per entry in a message, in addition to its payload
 
-    private ulong _announcedCommit = log.Committed.Index.Value;
+    private ulong _announcedCommit = log.KnownCommit.Index.Value;
     private bool _isHeartbeatRequested;
 
     public TimeSpan NextHeartbeatAt { get; private set; }
@@ -35,7 +35,7 @@ internal sealed class Replicator(RaftSettings settings, StepContext step, BondTa
     public ulong BroadcastRound { get; private set; }
 
     /// <summary>Whether the commit index has advanced since the last broadcast.</summary>
-    public bool HasUnannouncedCommit => log.Committed.Index.Value > _announcedCommit;
+    public bool HasUnannouncedCommit => log.KnownCommit.Index.Value > _announcedCommit;
 
     /// <summary>Whether a read or a voter replacement needs a new round of responses from the followers.</summary>
     public bool IsHeartbeatRequested => _isHeartbeatRequested;
@@ -76,7 +76,7 @@ internal sealed class Replicator(RaftSettings settings, StepContext step, BondTa
     /// </summary>
     public void ResendLastEntryToRustPeers()
     {
-        if (log.Last.Index <= log.Committed.Index || !log.Store.TryGet(log.Last.Index, out var last))
+        if (log.Last.Index <= log.KnownCommit.Index || !log.Store.TryGet(log.Last.Index, out var last))
             return;
         var previousIndex = log.Last.Index.Previous;
         var previous = new LogCursor(log.Store.TermAt(previousIndex) ?? Term.Zero, previousIndex);
@@ -96,7 +96,7 @@ internal sealed class Replicator(RaftSettings settings, StepContext step, BondTa
     {
         List<LogEntry> page = [];
         long bytes = 0;
-        for (var index = cursor.Index.Next; index <= log.Committed.Index && log.Store.TryGet(index, out var entry); index = index.Next)
+        for (var index = cursor.Index.Next; index <= log.KnownCommit.Index && log.Store.TryGet(index, out var entry); index = index.Next)
         {
             if (page.Count > 0 && bytes + entry.Bytes.Length + (page.Count * EntryOverhead) > settings.MaxReplayResponseBytes)
             {
@@ -159,7 +159,7 @@ internal sealed class Replicator(RaftSettings settings, StepContext step, BondTa
         }
 
         NextHeartbeatAt = step.Now + HeartbeatInterval;
-        _announcedCommit = log.Committed.Index.Value;
+        _announcedCommit = log.KnownCommit.Index.Value;
         BroadcastRound = Round;
         _isHeartbeatRequested = false;
     }
@@ -178,6 +178,6 @@ internal sealed class Replicator(RaftSettings settings, StepContext step, BondTa
             IsResponseOptional = IsOnlyReplicating && !_isHeartbeatRequested,
             Side = entries.IsEmpty ? partitionTieBreak.DescribeLocalSide() : null,
         };
-        return RaftFrames.EncodeAppendEntries(term, settings.LocalId, previous, entries, bytes, log.Committed.Index, extensionFields);
+        return RaftFrames.EncodeAppendEntries(term, settings.LocalId, previous, entries, bytes, log.KnownCommit.Index, extensionFields);
     }
 }
