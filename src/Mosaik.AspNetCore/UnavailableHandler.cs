@@ -16,8 +16,8 @@ using Mosaik.Primitives;
 namespace Mosaik.AspNetCore;
 
 /// <summary>
-/// Responds with 503 when Mosaik is unavailable on this replica, and with 409 when a write violates a unique index. A gRPC call gets the
-/// corresponding status. The exception's message is logged but not sent to the client, because it reveals node and group names.
+/// Responds with 503 when Mosaik is unavailable on this replica, and with 409 when a write violates a unique index or has lost its reply.
+/// A gRPC call gets the corresponding status. The exception's message is logged but not sent to the client, because it reveals node and group names.
 /// </summary>
 internal sealed partial class UnavailableHandler(ILoggerFactory loggers) : IExceptionHandler, IDeveloperPageExceptionFilter
 {
@@ -82,10 +82,10 @@ internal sealed partial class UnavailableHandler(ILoggerFactory loggers) : IExce
             return false;
         context.Response.Clear();
         context.Response.StatusCode = GetStatus(error);
-        if (error is DuplicateKeyException duplicate)
+        if (DescribeConflict(error) is { } conflict)
         {
             LogConflict(_logger, error.Message);
-            await WriteProblemAsync(context, "Conflict", DescribeDuplicate(duplicate), isSafeToRepeat: null).ConfigureAwait(false);
+            await WriteProblemAsync(context, "Conflict", conflict, isSafeToRepeat: error is DuplicateKeyException ? null : false).ConfigureAwait(false);
             return true;
         }
 
@@ -101,25 +101,31 @@ internal sealed partial class UnavailableHandler(ILoggerFactory loggers) : IExce
     private static void SetGrpcStatus(GrpcFailure failure)
     {
         var error = FindHandledCause(failure.Error);
-        if (error is DuplicateKeyException duplicate)
-            failure.SetAlreadyExists(DescribeDuplicate(duplicate));
+        if (DescribeConflict(error) is { } conflict)
+            failure.SetAlreadyExists(conflict);
         else if (error is not null)
             failure.SetUnavailable(DescribeOutage(HasNoEffect(error)), HasNoEffect(error));
     }
 
     private static int GetStatus(MosaikException error) =>
-        error is DuplicateKeyException ? StatusCodes.Status409Conflict : StatusCodes.Status503ServiceUnavailable;
+        DescribeConflict(error) is not null ? StatusCodes.Status409Conflict : StatusCodes.Status503ServiceUnavailable;
 
     private static bool HasNoEffect(MosaikException error) => error.IsSafeToRepeat && !CallerWrites.HasWritten;
 
-    private static string DescribeDuplicate(DuplicateKeyException error) => $"The value of {error.IndexName} is already in use.";
+    private static string? DescribeConflict(MosaikException? error) => error switch
+    {
+        DuplicateKeyException duplicate => $"The value of {duplicate.IndexName} is already in use.",
+        GroupOfflineException { Reason: OfflineReason.ReplyLost } or CollectionOfflineException { Reason: OfflineReason.ReplyLost } =>
+            "The command has run, but its reply is not available. Do not repeat the request. Read the current state instead.",
+        _ => null,
+    };
 
     private static string DescribeOutage(bool isSafeToRepeat) => isSafeToRepeat
         ? "This replica cannot serve the request at the moment. Retry the request."
         : "This replica cannot determine whether the request took effect. Check the outcome before you retry.";
 
     private static MosaikException? FindHandledCause(Exception exception) =>
-        FindMosaikCause(exception) is { } error && (error is DuplicateKeyException || IsUnavailability(error)) ? error : null;
+        FindMosaikCause(exception) is { } error && (DescribeConflict(error) is not null || IsUnavailability(error)) ? error : null;
 
     /// <summary>Includes groups and collections that have stopped on this node, because other replicas still serve them.</summary>
     private static bool IsUnavailability(MosaikException error) =>
