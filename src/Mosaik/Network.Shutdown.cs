@@ -61,6 +61,10 @@ public sealed partial class Network
     /// </remarks>
     private async Task StopAsync(bool isGraceful, Exception? cause)
     {
+        // Like calls, the running handlers of shared subscriptions may need every other subsystem, and may call this node's functions.
+        if (isGraceful && _streams is { } sharing && sharing.GetMembers().Length > 0)
+            await WaitOrAbandonAsync(RunStep("shared subscriptions", sharing.StopMembersAsync), _abort.Token).ConfigureAwait(false);
+
         // Running calls may need every other subsystem, so they finish first, within the DrainTimeout of their handlers.
         if (isGraceful && _functions?.Subsystem.Server is { } functions && functions.BeginLeaving())
             await WaitOrAbandonAsync(RunStep("function calls", () => functions.DrainAsync(_abort.Token)), _abort.Token).ConfigureAwait(false);

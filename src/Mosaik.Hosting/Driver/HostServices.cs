@@ -5,6 +5,7 @@ using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.Logging.Abstractions;
 using Microsoft.Extensions.Options;
 using Mosaik.Hosting.Driver.Presets;
+using Mosaik.Networking;
 
 namespace Mosaik.Hosting.Driver;
 
@@ -29,6 +30,20 @@ internal static class HostServices
 
         /// <summary>How long services may take to stop; it may be infinite.</summary>
         public TimeSpan ShutdownTimeout => (provider.GetService<IOptions<HostOptions>>()?.Value ?? new HostOptions()).ShutdownTimeout;
+
+        /// <summary>
+        /// Returns how long running handlers may continue. They get only part of the shutdown timeout, because the rest is needed to cancel them,
+        /// return their work, and leave the cluster.
+        /// </summary>
+        public TimeSpan GetDrainTimeout(TimeSpan? configured)
+        {
+            var shutdownTimeout = provider.ShutdownTimeout;
+            var isUnlimited = shutdownTimeout == Timeout.InfiniteTimeSpan;
+            OptionCheck.Require(
+                isUnlimited || configured is null || configured <= shutdownTimeout * 0.7,
+                "DrainTimeout", "must be at most 70% of HostOptions.ShutdownTimeout. Raise that timeout too");
+            return configured ?? (isUnlimited ? TimeSpan.FromSeconds(15) : shutdownTimeout / 2);
+        }
 
         /// <summary>
         /// Resolves the node for an integration. If the node is not registered, throws an exception that mentions

@@ -25,17 +25,9 @@ internal sealed class HostedWorker<T>
             _routes.Add(handler.JobType, provider.UsesReadYourWrites ? route.WithReadScopes(ReadProfile.IsExempt(handler.ServiceType)) : route);
         }
 
-        // Draining (waiting for running handlers) gets only part of the shutdown timeout. The rest is needed to cancel the handlers, return
-        // their jobs to the queue, and leave the cluster.
-        var shutdownTimeout = provider.ShutdownTimeout;
-        var drainTimeout = options.DrainTimeout;
-        var isUnlimited = shutdownTimeout == Timeout.InfiniteTimeSpan;
-        OptionCheck.Require(
-            isUnlimited || drainTimeout is null || drainTimeout <= shutdownTimeout * 0.7,
-            nameof(options.DrainTimeout), "must be at most 70% of HostOptions.ShutdownTimeout. Raise that timeout too");
         Options = options with
         {
-            DrainTimeout = drainTimeout ?? (isUnlimited ? TimeSpan.FromSeconds(15) : shutdownTimeout / 2),
+            DrainTimeout = provider.GetDrainTimeout(options.DrainTimeout),
 
             // Each route decides whether its own jobs are discarded. This flag only makes the worker request a version of the queue's
             // protocol that supports discarding.

@@ -52,4 +52,7 @@ internal static partial class HostingLog
 
     [LoggerMessage(7830, LogLevel.Error, "A worker of the work queue {Queue} has stopped, so this replica no longer processes its jobs. Fix the cause and restart the replica")]
     public static partial void WorkerStopped(ILogger logger, Exception error, string queue);
+
+    [LoggerMessage(7480, LogLevel.Critical, "The handler of the shared subscription {Subscription} cannot run, so the host stops. The exception has the cause.")]
+    public static partial void StreamHandlerStopped(ILogger logger, Exception error, string subscription);
 }

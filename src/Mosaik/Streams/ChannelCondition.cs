@@ -27,6 +27,7 @@ public sealed class ChannelCondition
     private readonly int _minCount;
     private readonly bool _isInverted;
     private readonly ImmutableArray<Func<PeerEntry, bool>> _predicates;
+    private readonly ImmutableArray<string> _subscriptions;
 
     // Created by the first wait, under the ChannelSet's lock. From then on, the ChannelSet reports every change to this condition.
     private ConditionSource? _source;
@@ -34,12 +35,14 @@ public sealed class ChannelCondition
     private int _waiterCount;
 
     internal ChannelCondition(ChannelSet channels)
-        : this(channels, minCount: 1, inverted: false, predicates: [])
+        : this(channels, minCount: 1, inverted: false, predicates: [], subscriptions: [])
     {
     }
 
-    private ChannelCondition(ChannelSet channels, int minCount, bool inverted, ImmutableArray<Func<PeerEntry, bool>> predicates)
+    private ChannelCondition(
+        ChannelSet channels, int minCount, bool inverted, ImmutableArray<Func<PeerEntry, bool>> predicates, ImmutableArray<string> subscriptions)
     {
+        _subscriptions = subscriptions;
         _channels = channels;
         _minCount = minCount;
         _isInverted = inverted;
@@ -65,7 +68,7 @@ public sealed class ChannelCondition
     public ChannelCondition AtLeast(int count)
     {
         ArgumentOutOfRangeException.ThrowIfNegative(count);
-        return new ChannelCondition(_channels, count, _isInverted, _predicates);
+        return new ChannelCondition(_channels, count, _isInverted, _predicates, _subscriptions);
     }
 
     /// <summary>
@@ -87,17 +90,28 @@ public sealed class ChannelCondition
     public ChannelCondition WithPredicate(Func<PeerEntry, bool> predicate)
     {
         ArgumentNullException.ThrowIfNull(predicate);
-        return new ChannelCondition(_channels, _minCount, _isInverted, _predicates.Add(predicate));
+        return new ChannelCondition(_channels, _minCount, _isInverted, _predicates.Add(predicate), _subscriptions);
+    }
+
+    /// <summary>
+    /// Returns a producer's condition that counts only the members of a shared subscription. After several calls, each of the subscriptions
+    /// needs the required number of members.
+    /// </summary>
+    /// <param name="name">The name of the shared subscription.</param>
+    public ChannelCondition WithSubscription(string name)
+    {
+        ArgumentException.ThrowIfNullOrWhiteSpace(name);
+        return new ChannelCondition(_channels, _minCount, _isInverted, _predicates, _subscriptions.Remove(name).Add(name));
     }
 
     /// <summary>
     /// Returns the inverted condition, which is met while fewer channels match. Calling this method on an inverted
     /// condition leaves it inverted.
     /// </summary>
-    public ChannelCondition Not() => new(_channels, _minCount, inverted: true, _predicates);
+    public ChannelCondition Not() => new(_channels, _minCount, inverted: true, _predicates, _subscriptions);
 
     /// <summary>Returns a copy of the condition that has no history of earlier waits.</summary>
-    public ChannelCondition Clone() => new(_channels, _minCount, _isInverted, _predicates);
+    public ChannelCondition Clone() => new(_channels, _minCount, _isInverted, _predicates, _subscriptions);
 
     /// <summary>
     /// Waits until the condition is met. See the remarks on <see cref="ChannelCondition"/> for repeated waits.
@@ -153,7 +167,7 @@ public sealed class ChannelCondition
         }
     }
 
-    internal ChannelCounter CreateCounter() => new(_minCount, _isInverted, _predicates);
+    internal ChannelCounter CreateCounter() => new(_minCount, _isInverted, _predicates) { Subscriptions = _subscriptions };
 
     /// <summary>Called by the <see cref="ChannelSet"/>, under its lock, after each update of the counter.</summary>
     internal void OnChanged()

@@ -99,6 +99,9 @@ public sealed class ChannelInfo
     /// <summary>The remote node's newest known peer entry, which <c>When</c> conditions evaluate. Guarded by the channel set's lock.</summary>
     internal PeerEntry CurrentPeer { get; set; }
 
+    /// <summary>On the producer, the name of the shared subscription whose member the consumer is. Otherwise null.</summary>
+    internal string? SharedSubscription { get; set; }
+
     /// <summary>Distinguishes successive subscriptions between the same two nodes.</summary>
     internal long Generation { get; }
 

@@ -2,6 +2,7 @@ using Mosaik.Discovery;
 using Mosaik.Networking;
 using Mosaik.Primitives;
 using Mosaik.Streams.Driver;
+using Mosaik.Streams.Driver.Sharing;
 using Mosaik.Streams.Protocol;
 
 namespace Mosaik.Streams;
@@ -128,6 +129,9 @@ public sealed record ConsumerOptions<T>
 
     /// <summary>Per-connection receive hooks, which only broadcasts set.</summary>
     internal IReceiveHooks<T>? ReceiveHooks { get; init; }
+
+    /// <summary>The member of a shared subscription that gets the messages instead of the consumer's queue, if any.</summary>
+    internal MemberDriver<T>? Member { get; init; }
 
     /// <summary>Returns a copy of these options with an additional access rule that producers must satisfy.</summary>
     /// <param name="predicate">The rule, which is evaluated like <see cref="SubscribeIf"/>.</param>

@@ -20,4 +20,7 @@ public enum DatumLossCause
     /// reconnects are lost. This cause is reported only if <see cref="ConsumerOptions{T}.ReportDisconnects"/> is true.
     /// </summary>
     Disconnected = 3,
+
+    /// <summary>The handler of a shared subscription has thrown in each attempt, so the message was skipped.</summary>
+    HandlerFailed = 4,
 }

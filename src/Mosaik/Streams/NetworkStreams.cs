@@ -171,6 +171,11 @@ public sealed partial class NetworkStreams
     {
         options ??= new ConsumerOptions<T>();
         options.Validate();
+        return new Consumer<T>(AddConsumer(options));
+    }
+
+    private ConsumerDriver<T> AddConsumer<T>(ConsumerOptions<T> options)
+    {
         lock (_lock)
         {
             if (_context.IsStopping)
@@ -192,7 +197,7 @@ public sealed partial class NetworkStreams
             }
 
             _consumers.Add(driver);
-            return new Consumer<T>(driver);
+            return driver;
         }
     }
 

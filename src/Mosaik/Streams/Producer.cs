@@ -100,7 +100,8 @@ public sealed class Producer<T> : ChannelWriter<T>, IAsyncDisposable, IDisposabl
 
     /// <summary>
     /// Waits until the node of every currently subscribed consumer has acknowledged all messages queued before this
-    /// call. It does not wait for later messages, or for consumers that disconnect.
+    /// call. It does not wait for later messages, or for consumers that disconnect. It also waits until each shared subscription
+    /// has finished or given up those messages.
     /// </summary>
     /// <param name="cancellationToken">A token that cancels the wait.</param>
     public ValueTask FlushAsync(CancellationToken cancellationToken = default) => _driver.FlushAsync(cancellationToken);

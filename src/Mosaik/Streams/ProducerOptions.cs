@@ -33,7 +33,8 @@ public sealed record ProducerOptions<T>
     public long MaxBufferedBytes { get; init; } = 64L * 1024 * 1024;
 
     /// <summary>
-    /// How the producer handles a consumer that cannot keep up. The default is <see cref="LagPolicy.Disconnect"/>.
+    /// How the producer handles a consumer that cannot keep up. The default is <see cref="LagPolicy.Disconnect"/>. Writes wait for a slow
+    /// member of a shared subscription, unless the policy is <see cref="LagPolicy.Skip"/>.
     /// </summary>
     public LagPolicy Lagging { get; init; }
 
@@ -84,7 +85,7 @@ public sealed record ProducerOptions<T>
 
     /// <summary>
     /// A channel that receives the messages that had no recipient, because no consumer was subscribed or no filter
-    /// matched. The producer never waits for this channel: messages that it does not accept are discarded and counted.
+    /// matched, and the messages that a shared subscription has given up. The producer never waits for this channel: messages that it does not accept are discarded and counted.
     /// The default is null.
     /// </summary>
     public ChannelWriter<T>? UndeliveredSink { get; init; }

@@ -41,6 +41,7 @@ internal static partial class MetricsPage
         ("mosaik.streams.", "`stream`"),
         ("mosaik.streams.connections.", ""),
         ("mosaik.streams.producers.active", ""),
+        ("mosaik.streams.shared.", "`stream`, `subscription`"),
     ];
 
     public static IEnumerable<string> Generate()

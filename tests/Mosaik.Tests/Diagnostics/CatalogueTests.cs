@@ -50,6 +50,7 @@ public sealed class CatalogueTests : IDisposable
         var other = await _world.Nodes.StartAsync();
         var producer = node.Streams.Produce<string>("words");
         other.Streams.Consume<string>("words");
+        _ = other.Streams.ProcessAsync<string>("words", static (_, _) => Task.CompletedTask, new() { Name = "counters" });
         node.Streams.Consume<int>("numbers");
         var group = GroupWorld.Join(node);
         CollectionReader[] collections =

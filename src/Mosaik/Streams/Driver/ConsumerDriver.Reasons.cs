@@ -43,10 +43,14 @@ internal sealed partial class ConsumerDriver<T>
     /// <summary>Records why a subscription has failed. Null means that the subscription has connected or stopped.</summary>
     public void SetFailure(PeerId producer, string? problem, bool isNotAllowed = false)
     {
-        if (problem is null)
-            _failedProducers.TryRemove(producer, out _);
-        else
+        if (problem is not null)
+        {
             _failedProducers[producer] = (problem, isNotAllowed);
+            return;
+        }
+
+        _failedProducers.TryRemove(producer, out _);
+        Options.Member?.SetRefusal(producer, problem: null);
     }
 
     /// <summary>

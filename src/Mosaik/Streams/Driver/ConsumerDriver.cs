@@ -209,6 +209,15 @@ internal sealed partial class ConsumerDriver<T> : IConsumerWorker, IAsyncDisposa
         return new ValueTask<bool>(true);
     }
 
+    /// <summary>Counts messages that have arrived for a member of a shared subscription, which bypass the queue.</summary>
+    public void RecordShared(int count, long bytes)
+    {
+        Interlocked.Add(ref _messageCount, count);
+        Interlocked.Add(ref _bytes, bytes);
+        Context.Metrics.RecordArrived(Labels, count, bytes);
+        Context.Metrics.RecordConsumed(Labels, bytes, count);
+    }
+
     public void ReportLoss(PeerId producer, DatumLossCause cause, string message)
     {
         if (cause == DatumLossCause.Undecodable)
@@ -331,5 +340,6 @@ internal sealed partial class ConsumerDriver<T> : IConsumerWorker, IAsyncDisposa
         Queue.Complete(Context.GetFailure() is null ? null : CreateClosedException()); // a failure must not look like a normal end
         CompleteIfDrained();
         Context.Metrics.OnConsumerClosed(Labels);
+        Options.Member?.OnConsumerClosed();
     }
 }

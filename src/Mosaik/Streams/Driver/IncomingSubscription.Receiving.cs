@@ -78,13 +78,14 @@ internal sealed partial class IncomingSubscription<T>
         using var receiveCancellation = new CancellationTokenSource();
 
         // ReceiveHooks is set only if this consumer is part of a Broadcast, which sends its own messages back to the producer.
-        var backChannel = _consumer.Options.ReceiveHooks?.OnConnected(link, _sendSignal);
+        var memberLink = _consumer.Options.Member?.Open(link, _sendSignal);
+        var backChannel = memberLink ?? _consumer.Options.ReceiveHooks?.OnConnected(link, _sendSignal);
         var controlTask = _context.Scheduler.Start(() => SendControlAsync(link, backChannel, receiveCancellation.Token));
         var tooSlowWatcher = WatchForTooSlowAsync(link, channel, receiveCancellation.Token);
         _producerWatch = _context.Peers.Watch(link.Connection);
         try
         {
-            await DeliverMessagesAsync(link.Receiver, channel).ConfigureAwait(false);
+            await (memberLink is null ? DeliverMessagesAsync(link.Receiver, channel) : DeliverToMemberAsync(link.Receiver, channel, memberLink)).ConfigureAwait(false);
         }
         finally
         {

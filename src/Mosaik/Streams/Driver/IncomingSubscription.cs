@@ -4,6 +4,7 @@ using Mosaik.Networking;
 using Mosaik.Networking.Driver;
 using Mosaik.Primitives;
 using Mosaik.Streams.Protocol;
+using Mosaik.Streams.Protocol.Sharing;
 using Mosaik.Waiting;
 
 namespace Mosaik.Streams.Driver;
@@ -151,7 +152,7 @@ internal sealed partial class IncomingSubscription<T> : IAsyncDisposable
         // repeatedly appear and disappear.
         if (!_stop.IsCancellationRequested && !_needsRttCheck)
             GetOrAddChannel();
-        while (!_stop.IsCancellationRequested)
+        while (!_stop.IsCancellationRequested && _consumer.Options.Member?.IsLeaving != true)
         {
             Volatile.Write(ref _outdatedEntry, null);
             await _retrySignal.WaitAsync(TimeSpan.Zero).ConfigureAwait(false); // clear earlier triggers, which this attempt covers
@@ -211,8 +212,11 @@ internal sealed partial class IncomingSubscription<T> : IAsyncDisposable
         var logLevel = _isRepeatedFailure ? LogLevel.Debug : LogLevel.Information;
         StreamsLog.ProducerLost(_context.Logger, logLevel, _consumer.Name, ProducerId, outcome, code, nextAttempt.Delay);
         _isRepeatedFailure = true;
+        var refusal = outcome == SubscriptionEndReason.ClosedByPeer && _consumer.Options.Member is not null ? DescribeRefusal(code) : null;
+        _consumer.Options.Member?.SetRefusal(ProducerId, refusal);
         _consumer.SetFailure(ProducerId, outcome switch
         {
+            SubscriptionEndReason.ClosedByPeer when refusal is not null => $"cannot serve a shared subscription. {refusal.TrimEnd('.')}",
             SubscriptionEndReason.ClosedByPeer when _reachedLimit is not null => $"cannot serve this consumer: {code}. {_reachedLimit}",
             SubscriptionEndReason.ClosedByPeer => $"has closed the subscription: {code}",
             SubscriptionEndReason.Refused when _layoutConflict is not null => $"has an incompatible type. {_layoutConflict.TrimEnd('.')}",
@@ -342,6 +346,8 @@ internal sealed partial class IncomingSubscription<T> : IAsyncDisposable
     private byte[] PrepareHandshake()
     {
         _requestedStreamId = _consumer.GetRequestedStreamId(Volatile.Read(ref _producerEntry));
+        if (_consumer.Options.Member is { } member)
+            return new StreamHandshake(SharingRequest.GetHandshakeId(_context.NetworkId), _requestedStreamId).Encode(member.Request.Encode());
 
         // A Broadcast sends AddressingMarker instead of a filter, which lets the producer omit messages that are addressed to other nodes.
         // In simulations, EmulatesRust disables such .NET extensions.

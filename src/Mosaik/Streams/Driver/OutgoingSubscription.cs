@@ -197,21 +197,10 @@ internal sealed class OutgoingSubscription<T> : IBacklogOwner
         }
     }
 
-    /// <summary>Encodes the handshake response, a fixed marker for each supported protocol extension, and the message schema (layout).</summary>
-    private byte[] EncodeHandshakeResponse()
-    {
-        var handshake = new StreamHandshake(_producer.Context.NetworkId, _requestedStreamId);
-        if (_producer.Context.Options.EmulatesRust)
-            return handshake.Encode(); // Rust nodes have no extensions
-        var filterMarker = Backlog.FilterIndex == Backlog.NoFilter ? default : CriteriaCodec.BlockPrefix;
-        return handshake.Encode(
-            [.. filterMarker, .. StreamHandshake.BackpressureMarker, .. StreamHandshake.ProgressReportsMarker, .. _producer.LayoutBlock]);
-    }
-
     private async Task RunWriteLoopAsync(Queue<byte[]> preamble)
     {
         await _producer.WaitForOtherConsumersAsync(ConsumerId).ConfigureAwait(false);
-        var handshakeResponse = EncodeHandshakeResponse();
+        var handshakeResponse = _producer.EncodeHandshakeResponse(_requestedStreamId, isFiltered: Backlog.FilterIndex != Backlog.NoFilter);
         _preambleBytes = SharedFrame.HeaderLength + handshakeResponse.Length;
         await _link.SendRawAsync(handshakeResponse, CancellationToken.None).ConfigureAwait(false);
         while (preamble.TryDequeue(out var message))

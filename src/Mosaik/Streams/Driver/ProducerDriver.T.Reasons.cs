@@ -27,10 +27,10 @@ internal sealed partial class ProducerDriver<T>
         {
             lock (_lock)
             {
-                if (_isClosed || (_isOnline && _sendQueue.Count == 0 && _core.HasCapacity))
+                if (_isClosed || (_isOnline && _sendQueue.Count == 0 && HasCapacity))
                     return null;
                 if (_isOnline)
-                    return DescribeThrottling(DescribeBlockingConsumers());
+                    return DescribeThrottling(FindBlockingSubscription()?.DescribeBlockers() ?? DescribeBlockingConsumers());
             }
 
             return When.Online().WaitReason; // takes the channel set's lock, which must not be taken under this lock

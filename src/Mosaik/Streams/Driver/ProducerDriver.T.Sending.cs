@@ -30,7 +30,7 @@ internal sealed partial class ProducerDriver<T>
             lock (_lock)
             {
                 result = CheckAdmission(handle);
-                if (result == SendResult.Full && _sendQueue.Count == 0 && _core.IsWantedByFreeSubscription(_filters.Evaluate(message)))
+                if (result == SendResult.Full && _sendQueue.Count == 0 && HasSharedCapacity && _core.IsWantedByFreeSubscription(_filters.Evaluate(message)))
                     result = SendResult.Accepted;
                 if (result == SendResult.Full)
                     OnSenderBlocked();
@@ -135,7 +135,7 @@ internal sealed partial class ProducerDriver<T>
             SharedFrame? frame;
             lock (_lock)
             {
-                if (_sendQueue.First is not { } first || !_isOnline || !_core.HasCapacity)
+                if (_sendQueue.First is not { } first || !_isOnline || !HasCapacity)
                 {
                     // Freeing space may have stopped the timer that detects stalled consumers. Restart it for the remaining senders.
                     if (_sendQueue.Count > 0)
@@ -167,7 +167,7 @@ internal sealed partial class ProducerDriver<T>
             return SendResult.Closed;
         if (!_isOnline)
             return SendResult.Offline;
-        return _sendQueue.Count == 0 && _core.HasCapacity ? SendResult.Accepted : SendResult.Full;
+        return _sendQueue.Count == 0 && HasCapacity ? SendResult.Accepted : SendResult.Full;
     }
 
     /// <summary>
@@ -178,7 +178,7 @@ internal sealed partial class ProducerDriver<T>
     {
         // Without a frame, the send succeeds only if there are still no subscribers. The message is then marked as undelivered.
         if (frame is null)
-            return effects.IsUndelivered = _core.ActiveCount == 0;
+            return effects.IsUndelivered = !HasRecipients;
         Publish(message, frame, ref effects);
         if (effects.HasWritersToWake)
             effects.PreferInlineWrite(_context.Now); // this thread may write to the transport itself, which saves a thread switch
@@ -189,6 +189,9 @@ internal sealed partial class ProducerDriver<T>
     private void Publish(T message, SharedFrame frame, ref PublishEffects effects)
     {
         effects.IsUndelivered = _core.Publish(frame, _filters.Evaluate(message), ref effects) == 0;
+        if (_shared.Length > 0 && PublishShared(message, frame, ref effects))
+            effects.IsUndelivered = false;
+
         // Lagging subscriptions are skipped, and miss the message. UpdateDropped returns how many messages were missed since its last call.
         if (effects.SkippedCount > 0)
             foreach (var subscription in _subscriptions)
@@ -203,11 +206,18 @@ internal sealed partial class ProducerDriver<T>
             _context.Metrics.RecordDroppedByProducer(Labels, effects.SkippedCount);
         if (effects.IsUndelivered)
             OnUndelivered(message);
+        if (effects.HasAbandoned)
+            ApplySharingEffects();
     }
 
     private void OnUndelivered(T message)
     {
         _context.Metrics.RecordUndelivered(Labels);
+        WriteToSink(message);
+    }
+
+    private void WriteToSink(T message)
+    {
         if (_options.UndeliveredSink is not { } sink)
             return;
         try
@@ -223,7 +233,7 @@ internal sealed partial class ProducerDriver<T>
         }
     }
 
-    private SharedFrame? EncodeIfSubscribed(T message) => _core.ActiveCount > 0 ? Encode(message) : null;
+    private SharedFrame? EncodeIfSubscribed(T message) => HasRecipients ? Encode(message) : null;
 
     private SharedFrame Encode(T message) => _context.Frames.Encode(message, _codec, _maxMessageBytes);
 
@@ -290,6 +300,16 @@ internal sealed partial class ProducerDriver<T>
 
     /// <summary>The encoded message layout (schema) that is appended to the handshake. Empty if there is none or it is too large.</summary>
     public byte[] LayoutBlock => field ??= EncodeLayout();
+
+    /// <summary>Encodes the handshake response, a fixed marker for each supported protocol extension, and the message schema (layout).</summary>
+    public byte[] EncodeHandshakeResponse(StreamId requestedStreamId, bool isFiltered)
+    {
+        var handshake = new StreamHandshake(_context.NetworkId, requestedStreamId);
+        if (_context.Options.EmulatesRust)
+            return handshake.Encode(); // Rust nodes have no extensions
+        var filterMarker = isFiltered ? CriteriaCodec.BlockPrefix : default;
+        return handshake.Encode([.. filterMarker, .. StreamHandshake.BackpressureMarker, .. StreamHandshake.ProgressReportsMarker, .. LayoutBlock]);
+    }
 
     private byte[] EncodeLayout()
     {

@@ -5,6 +5,7 @@ using Mosaik.Discovery;
 using Mosaik.Networking;
 using Mosaik.Networking.Driver;
 using Mosaik.Primitives;
+using Mosaik.Streams.Driver.Sharing;
 using Mosaik.Streams.Protocol;
 using Mosaik.Waiting;
 
@@ -88,6 +89,8 @@ internal sealed partial class ProducerDriver<T> : ProducerDriver
                 var (messageCount, bytes, missedCount) = _closedSubscriptionTotals;
                 foreach (var subscription in _subscriptions)
                     (messageCount, bytes, missedCount) = subscription.AddToTotals(messageCount, bytes, missedCount);
+                foreach (var member in _memberLinks.Values)
+                    (messageCount, bytes) = (messageCount + member.Channel.Datums, bytes + member.Channel.Bytes);
                 return new(StreamId, DisplayedType, IsProducer: true, Channels.ConnectedCount, messageCount, bytes, missedCount)
                 {
                     IsBroadcast = _options.Framing is not null,
@@ -136,12 +139,16 @@ internal sealed partial class ProducerDriver<T> : ProducerDriver
     public override async Task ServeAsync(Link link, PeerInfo peer, StreamId requestedStreamId, Criteria criteria, bool isAddressable)
     {
         CriteriaMatcher<T>? matcher = null;
-        var refusal = _core.ActiveCount >= _options.MaxConsumers ? CloseCode.NoCapacity : CompileFilter(criteria, out matcher);
+        var refusal = ConsumerCount >= _options.MaxConsumers ? CloseCode.NoCapacity : CompileFilter(criteria, out matcher);
         if (refusal is null && _authorizationGate is not null && !_authorizationGate.TryEnter(peer))
             refusal = CloseCode.NotAllowed;
         refusal ??= await ServeAuthorizedAsync(link, peer.Entry, requestedStreamId, criteria, matcher, isAddressable).ConfigureAwait(false);
-        if (refusal is not { } code)
-            return;
+        if (refusal is { } code)
+            await RefuseAsync(link, code).ConfigureAwait(false);
+    }
+
+    private async Task RefuseAsync(Link link, CloseCode code)
+    {
         lock (_lock)
             _lastRefusal = (link.RemoteId, code);
         _participants?.OnAnswered(link.RemoteId);
@@ -179,8 +186,10 @@ internal sealed partial class ProducerDriver<T> : ProducerDriver
     public async ValueTask FlushAsync(CancellationToken cancellationToken)
     {
         List<(OutgoingSubscription<T> Subscription, Completion? Written)> waits = [];
+        List<(string Name, Completion Finished)>? sharedWaits;
         lock (_lock)
         {
+            sharedWaits = _shared.Length > 0 ? BeginSharedFlush() : null;
             foreach (var subscription in _subscriptions)
             {
                 var backlog = subscription.Backlog;
@@ -205,6 +214,9 @@ internal sealed partial class ProducerDriver<T> : ProducerDriver
         {
             watch?.Dispose();
         }
+
+        if (sharedWaits is not null)
+            await FlushSharedAsync(sharedWaits, cancellationToken).ConfigureAwait(false);
     }
 
     /// <summary>Stops accepting messages, and fails the sends that are still in the send queue.</summary>
@@ -234,7 +246,7 @@ internal sealed partial class ProducerDriver<T> : ProducerDriver
     {
         try
         {
-            await DrainAsync().ConfigureAwait(false);
+            await (_sharingLoop is null ? DrainAsync() : Task.WhenAll(DrainAsync(), DrainSharedAsync())).ConfigureAwait(false);
             stopAdvertising();
         }
         finally
@@ -405,7 +417,7 @@ internal sealed partial class ProducerDriver<T> : ProducerDriver
         lock (_lock)
         {
             // Check the state and the capacity again, this time under the lock.
-            if (_isClosed || _core.ActiveCount >= _options.MaxConsumers)
+            if (_isClosed || ConsumerCount >= _options.MaxConsumers)
             {
                 _authorizationGate?.Leave(link.RemoteId);
                 return _isClosed ? CloseCode.StreamNotFound : CloseCode.NoCapacity;
@@ -430,10 +442,13 @@ internal sealed partial class ProducerDriver<T> : ProducerDriver
     private void Revoke(PeerId peer)
     {
         OutgoingSubscription<T>[] revokedSubscriptions;
+        OutgoingMember<T>[] revokedMembers;
         lock (_lock)
-            revokedSubscriptions = [.. _subscriptions.Where(s => s.ConsumerId == peer)];
+            (revokedSubscriptions, revokedMembers) = ([.. _subscriptions.Where(s => s.ConsumerId == peer)], [.. _memberLinks.Values.Where(m => m.Member.Id == peer)]);
         foreach (var subscription in revokedSubscriptions)
             subscription.Revoke();
+        foreach (var member in revokedMembers)
+            member.Close(CloseCode.NotAllowed);
     }
 
     /// <summary>Called by the channel set, under its lock, after every change.</summary>
@@ -458,9 +473,15 @@ internal sealed partial class ProducerDriver<T> : ProducerDriver
     private void OnSenderBlocked()
     {
         if (_isOnline)
+        {
             _core.OnSenderBlocked(_context.Now);
+            FindBlockingSubscription()?.OnWriteBlocked();
+        }
         else
+        {
             _writeWatch ??= _waits.Watch(ReportWaitingWrites);
+        }
+
         if (_core.NextCheckAt is not { } checkAt || checkAt >= _nextCheckAt)
             return;
         _nextCheckAt = checkAt;

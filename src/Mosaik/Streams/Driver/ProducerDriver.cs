@@ -2,7 +2,9 @@ using Mosaik.Diagnostics;
 using Mosaik.Discovery;
 using Mosaik.Networking.Driver;
 using Mosaik.Primitives;
+using Mosaik.Streams.Driver.Sharing;
 using Mosaik.Streams.Protocol;
+using Mosaik.Streams.Protocol.Sharing;
 
 namespace Mosaik.Streams.Driver;
 
@@ -31,6 +33,9 @@ internal abstract class ProducerDriver(StreamId streamId, StreamId? alias, Type 
     /// <summary>Returns a notice if writers have been waiting for long, and otherwise null.</summary>
     public abstract Finding? Diagnose();
 
+    /// <summary>The stream's shared subscriptions, oldest first.</summary>
+    public abstract IReadOnlyList<SharedSubscriptionState> SharedSubscriptions { get; }
+
     /// <summary>Authorizes a consumer after a valid handshake, and then sends to it until either side closes.</summary>
     /// <param name="link">The link; closed when the task completes.</param>
     /// <param name="peer">The consumer's node.</param>
@@ -40,6 +45,9 @@ internal abstract class ProducerDriver(StreamId streamId, StreamId? alias, Type 
     /// Whether the consumer supports messages to selected recipients (<see cref="StreamHandshake.AddressingMarker"/>).
     /// </param>
     public abstract Task ServeAsync(Link link, PeerInfo peer, StreamId requestedStreamId, Criteria criteria, bool isAddressable);
+
+    /// <summary>Like <see cref="ServeAsync"/>, for a member of a shared subscription.</summary>
+    public abstract Task ServeMemberAsync(Link link, PeerInfo peer, StreamId requestedStreamId, SharingRequest request);
 
     /// <summary>Rejects further messages and consumers, and fails all waiting sends.</summary>
     public abstract void MarkClosed();

@@ -19,6 +19,8 @@ internal sealed class StreamMetrics
     private readonly GuardedCounter _itemsDroppedByProducer;
     private readonly GuardedCounter _itemsUndelivered;
     private readonly GuardedCounter _itemsUnsentAtClose;
+    private readonly GuardedCounter _itemsRedelivered;
+    private readonly GuardedCounter _itemsAbandoned;
     private readonly GuardedCounter _itemsConsumed;
     private readonly GuardedCounter _bytesConsumed;
     private readonly GuardedCounter _itemsDroppedByConsumer;
@@ -54,6 +56,10 @@ internal sealed class StreamMetrics
             "Messages that were not delivered to any consumer.");
         _itemsUnsentAtClose = meter.CreateCounter<long>(
             "mosaik.streams.producer.items.abandoned", null, "Messages still waiting to be sent to a consumer when the stream was closed.");
+        _itemsRedelivered = meter.CreateCounter<long>(
+            "mosaik.streams.shared.redelivered", null, "Messages of a shared subscription that were delivered again, because their member had failed.");
+        _itemsAbandoned = meter.CreateCounter<long>(
+            "mosaik.streams.shared.abandoned", null, "Messages of a shared subscription that were given up. Warning 3400 names the cause.");
         _itemsConsumed = meter.CreateCounter<long>(
             "mosaik.streams.consumer.items.received", null, "Messages read by the application.");
         _bytesConsumed = meter.CreateCounter<long>("mosaik.streams.consumer.bytes.received", "By",
@@ -134,10 +140,16 @@ internal sealed class StreamMetrics
 
     public void RecordUndecodable(in TagList labels) => _itemsUndecodable.Add(1, labels);
 
-    /// <summary>Counts a message that the application read.</summary>
-    public void RecordConsumed(in TagList labels, long bytes)
+    public void InitializeSharedSeries(in TagList labels) => GuardedCounter.Initialize(labels, _itemsRedelivered, _itemsAbandoned);
+
+    public void RecordRedelivered(in TagList labels, long items) => _itemsRedelivered.Add(items, labels);
+
+    public void RecordAbandoned(in TagList labels, long items) => _itemsAbandoned.Add(items, labels);
+
+    /// <summary>Counts messages that the application read.</summary>
+    public void RecordConsumed(in TagList labels, long bytes, long items = 1)
     {
-        _itemsConsumed.Add(1, labels);
+        _itemsConsumed.Add(items, labels);
         _bytesConsumed.Add(bytes, labels);
     }
 

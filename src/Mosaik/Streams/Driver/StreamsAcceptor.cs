@@ -3,6 +3,7 @@ using Mosaik.Networking;
 using Mosaik.Networking.Driver;
 using Mosaik.Primitives;
 using Mosaik.Streams.Protocol;
+using Mosaik.Streams.Protocol.Sharing;
 using Mosaik.Waiting;
 
 namespace Mosaik.Streams.Driver;
@@ -59,13 +60,13 @@ internal sealed class StreamsAcceptor(StreamContext context, NetworkStreams stre
     /// <summary>Validates the handshake, and then runs or refuses the subscription.</summary>
     private async Task DispatchAsync(InboundConnection inbound, Link link, ReadOnlyMemory<byte> payload)
     {
-        var refusal = CheckHandshake(payload, out var producer, out var requestedStreamId, out var criteria);
+        var refusal = CheckHandshake(payload, out var producer, out var requestedStreamId, out var criteria, out var sharing);
         if (producer is not null && context.FindPeer(inbound.RemoteId) is { } peer)
         {
             peer = new PeerInfo(peer.Entry, context.Discovery.PreviewSmoothedRtt(peer.Id, inbound.Connection.Rtt));
 
             // A broadcast listener appends this marker if it tolerates gaps in the sequence numbers.
-            var canSkipMessagesForOtherNodes = payload.Span[StreamHandshake.Size..].StartsWith(StreamHandshake.AddressingMarker);
+            var canSkipMessagesForOtherNodes = sharing is null && payload.Span[StreamHandshake.Size..].StartsWith(StreamHandshake.AddressingMarker);
             using var slot = context.Limits.TryAcquire(peer.Id, isInbound: true, isBroadcast: canSkipMessagesForOtherNodes, out var limit);
             if (slot is null)
             {
@@ -75,7 +76,10 @@ internal sealed class StreamsAcceptor(StreamContext context, NetworkStreams stre
             }
 
             context.Metrics.OnConnectionAccepted();
-            await producer.ServeAsync(link, peer, requestedStreamId, criteria, canSkipMessagesForOtherNodes).ConfigureAwait(false);
+            if (sharing is not null)
+                await producer.ServeMemberAsync(link, peer, requestedStreamId, sharing).ConfigureAwait(false);
+            else
+                await producer.ServeAsync(link, peer, requestedStreamId, criteria, canSkipMessagesForOtherNodes).ConfigureAwait(false);
         }
         else
         {
@@ -141,16 +145,19 @@ internal sealed class StreamsAcceptor(StreamContext context, NetworkStreams stre
     }
 
     private CloseCode? CheckHandshake(
-        ReadOnlyMemory<byte> payload, out ProducerDriver? producer, out StreamId requestedStreamId, out Criteria criteria)
+        ReadOnlyMemory<byte> payload, out ProducerDriver? producer, out StreamId requestedStreamId, out Criteria criteria, out SharingRequest? sharing)
     {
-        (producer, requestedStreamId) = (null, default);
+        (producer, requestedStreamId, sharing) = (null, default, null);
         criteria = Criteria.Default;
-        if (!StreamHandshake.TryDecode(payload.Span, out var handshake)
-            || !CriteriaCodec.TryDecode(payload.Span[StreamHandshake.Size..], out criteria))
+        if (!StreamHandshake.TryDecode(payload.Span, out var handshake))
+            return CloseCode.ProtocolViolation;
+        var extension = payload.Span[StreamHandshake.Size..];
+        var isMember = handshake.Network == SharingRequest.GetHandshakeId(context.NetworkId) && !context.Options.EmulatesRust;
+        if (isMember ? (sharing = SharingRequest.Decode(extension)) is null : !CriteriaCodec.TryDecode(extension, out criteria))
             return CloseCode.ProtocolViolation;
         if (context.Options.EmulatesRust)
             criteria = Criteria.Default; // like a Rust producer, ignore the consumer's filter
-        if (handshake.Network != context.NetworkId)
+        if (handshake.Network != context.NetworkId && !isMember)
             return CloseCode.DifferentNetwork;
         requestedStreamId = handshake.Stream;
         producer = streams.FindProducerForSubscription(requestedStreamId);

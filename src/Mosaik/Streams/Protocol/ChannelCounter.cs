@@ -12,27 +12,36 @@ namespace Mosaik.Streams.Protocol;
 internal sealed class ChannelCounter(int minCount, bool isInverted, ImmutableArray<Func<PeerEntry, bool>> predicates)
 {
     private readonly Dictionary<long, bool?> _resultsByChannel = []; // keyed by Generation (the channel's id); null if a predicate threw
+    private readonly Dictionary<string, int> _memberCounts = new(StringComparer.Ordinal); // only the names in Subscriptions
     private int _matchCount;
     private int _errorCount;
+
+    /// <summary>The shared subscriptions that must each have the minimum count of members. If there are none, all channels count.</summary>
+    public ImmutableArray<string> Subscriptions { get; init; } = [];
 
     /// <summary>
     /// Whether the minimum count is reached (if inverted: is not reached). False while a predicate throws for a connected channel.
     /// </summary>
-    public bool IsMet => _errorCount == 0 && _matchCount >= minCount != isInverted;
+    public bool IsMet => _errorCount == 0 && Count >= minCount != isInverted;
 
     /// <summary>The number of connected channels without which the condition cannot be met.</summary>
     public int RequiredCount => isInverted ? 0 : minCount;
 
     /// <summary>Whether fewer channels match than the minimum count.</summary>
-    public bool LacksChannels => _matchCount < minCount;
+    public bool LacksChannels => Count < minCount;
 
     /// <summary>The last exception that a user's predicate threw.</summary>
     public Exception? Error { get; private set; }
 
     /// <summary>Compares the matching channels with the minimum count, in a phrase that follows "has".</summary>
     public string Describe(string peers) =>
-        $"{_matchCount} {(predicates.IsEmpty ? "connected" : "matching")} {peers}{(_matchCount == 1 ? "" : "s")}, and the condition requires "
+        $"{Count} {(predicates.IsEmpty ? "connected" : "matching")} {(Subscriptions.IsEmpty ? peers : "member")}{(Count == 1 ? "" : "s")}"
+        + $"{(Subscriptions.IsEmpty ? "" : $" of the shared subscription {SmallestSubscription}")}, and the condition requires "
         + $"{(isInverted ? "fewer than" : "at least")} {minCount}";
+
+    private int Count => Subscriptions.IsEmpty ? _matchCount : _memberCounts.GetValueOrDefault(SmallestSubscription);
+
+    private string SmallestSubscription => Subscriptions.MinBy(name => _memberCounts.GetValueOrDefault(name))!; // the list is not empty
 
     public void OnConnected(ChannelInfo channel) => AdjustCount(channel, 1);
 
@@ -55,7 +64,7 @@ internal sealed class ChannelCounter(int minCount, bool isInverted, ImmutableArr
     {
         if (predicates.IsEmpty)
         {
-            _matchCount += delta;
+            AdjustMatches(channel, delta);
             Invariant.Holds(_matchCount >= 0);
             return;
         }
@@ -65,8 +74,15 @@ internal sealed class ChannelCounter(int minCount, bool isInverted, ImmutableArr
         if (matches is null)
             _errorCount += delta;
         else if (matches.Value)
-            _matchCount += delta;
+            AdjustMatches(channel, delta);
         Invariant.Holds(_matchCount >= 0 && _errorCount >= 0 && _matchCount + _errorCount <= _resultsByChannel.Count);
+    }
+
+    private void AdjustMatches(ChannelInfo channel, int delta)
+    {
+        _matchCount += delta;
+        if (channel.SharedSubscription is { } name && Subscriptions.Contains(name))
+            _memberCounts[name] = _memberCounts.GetValueOrDefault(name) + delta;
     }
 
     /// <summary>Returns whether all predicates match, or null if one throws.</summary>

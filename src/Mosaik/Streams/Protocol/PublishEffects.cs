@@ -23,6 +23,9 @@ internal struct PublishEffects
     /// <summary>Whether the message had no recipient.</summary>
     public bool IsUndelivered { get; set; }
 
+    /// <summary>Whether a shared subscription has given the message up.</summary>
+    public bool HasAbandoned { get; set; }
+
     public readonly bool HasWritersToWake => _firstBacklog is not null;
 
     public void AddWriterToWake(Backlog backlog)

@@ -1,0 +1,114 @@
+using System.Diagnostics;
+using Mosaik.Primitives;
+using Mosaik.Streams.Protocol;
+using Mosaik.Streams.Protocol.Sharing;
+
+namespace Mosaik.Streams.Driver.Sharing;
+
+/// <summary>A producer's core of one shared subscription, with what the driver reports about it. Guarded by the producer's lock.</summary>
+internal sealed class SharedSubscription
+{
+    private static readonly TimeSpan LogInterval = TimeSpan.FromSeconds(10);
+
+    private readonly WaitBudget _throttling = new(FanOutCore.ThrottlingReportDelay, recoveryRate: 1);
+    private readonly SortedDictionary<AbandonCause, long> _unloggedLosses = [];
+    private List<SharedMember> _blockers = []; // of the last write that had to wait
+    private bool _hasBlockedWrite; // since the last check
+    private TimeSpan? _throttledAt;
+    private TimeSpan? _abandonedAt;
+    private TimeSpan? _loggedAt;
+    private long _reportedRedeliveries;
+
+    public SharedSubscription(SharingCore core, StreamContext context, TagList streamLabels)
+    {
+        Core = core;
+        Flushes = new FlushWaiters(context.Scheduler);
+        streamLabels.Add("subscription", core.Name);
+        Labels = streamLabels;
+        context.Metrics.InitializeSharedSeries(Labels);
+    }
+
+    public SharingCore Core { get; }
+
+    public FlushWaiters Flushes { get; }
+
+    public TagList Labels { get; }
+
+    /// <summary>The time at which losses that are not logged yet are due, or null if there are none.</summary>
+    public TimeSpan? NextLogAt => _unloggedLosses.Count > 0 ? _loggedAt + LogInterval : null;
+
+    /// <summary>Completes the sentence of warning 3400.</summary>
+    public static string Describe(AbandonCause cause) => cause switch
+    {
+        AbandonCause.Skipped => "a member's handler has thrown in each attempt, or the member cannot read them. That member's log has the cause.",
+        AbandonCause.TooManyDeliveries => $"their member has failed in each of {SharingCore.MaxDeliveries} deliveries. Check whether they crash the handler.",
+        AbandonCause.NoMember => "it has had no member for StallTimeout. Start a member. To make writes wait instead, require the subscription in OnlineWhen.",
+        AbandonCause.Lagging => "their member lags, and Lagging is Skip. Raise Concurrency, or add members.",
+        AbandonCause.RuleChanged => "the filter of its new members does not select them.",
+        _ => "the producer has closed before they were finished. Their members may still handle them. Call FlushAsync first, or raise DrainTimeout.",
+    };
+
+    /// <summary>Names what keeps the subscription from accepting a message, as a noun phrase.</summary>
+    public string DescribeBlockers() => Describe([.. Core.Members.Where(Core.BlocksSenders)]);
+
+    public void OnWriteBlocked()
+    {
+        if (!_hasBlockedWrite)
+            _blockers = [.. Core.Members.Where(Core.BlocksSenders)];
+        _hasBlockedWrite = true;
+    }
+
+    /// <summary>Returns what has delayed the writes for most of the last ten seconds, or null. The driver calls it at each check.</summary>
+    public string? UpdateThrottling(TimeSpan now)
+    {
+        _throttling.Update(now, isWaiting: _hasBlockedWrite);
+        _hasBlockedWrite = false;
+        if (!(now >= _throttling.ExhaustedAt))
+            return null;
+        _throttledAt = now;
+        return Describe(_blockers);
+    }
+
+    public void CompleteFlushes() => Flushes.OnWritten(Core.FinishedPrefix);
+
+    public long TakeRedeliveredCount()
+    {
+        var count = Core.RedeliveredCount - _reportedRedeliveries;
+        _reportedRedeliveries += count;
+        return count;
+    }
+
+    public void OnAbandoned(IEnumerable<AbandonCause> causes, TimeSpan now)
+    {
+        _abandonedAt = now;
+        foreach (var cause in causes)
+            _unloggedLosses[cause] = _unloggedLosses.GetValueOrDefault(cause) + 1;
+    }
+
+    /// <summary>Returns the losses that must be logged now. Each loss is logged, but at most one batch of them per interval.</summary>
+    public List<(AbandonCause Cause, long Count)> TakeUnloggedLosses(TimeSpan now, bool isLastChance)
+    {
+        if (_unloggedLosses.Count == 0 || (now < NextLogAt && !isLastChance))
+            return [];
+        List<(AbandonCause, long)> losses = [.. _unloggedLosses.Select(static pair => (pair.Key, pair.Value))];
+        _unloggedLosses.Clear();
+        _loggedAt = now;
+        return losses;
+    }
+
+    public SharedSubscriptionState GetState(TimeSpan now)
+    {
+        var isThrottling = now - _throttledAt < TimeSpan.FromSeconds(1);
+        return new(
+            Core.Name, Core.Rule.Request.Key,
+            [.. Core.Members.Select(m => new SharedMemberState(m.Id, m.Role, m.FinishedCount, m.Count, isThrottling && _blockers.Contains(m)))],
+            Core.Count, now - Core.OldestAcceptedAt, Core.RedeliveredCount, Core.AbandonedCount, now - _abandonedAt);
+    }
+
+    private string Describe(List<SharedMember> members) => members.Count switch
+    {
+        0 => $"the shared subscription {Core.Name}, which has no active member",
+        1 => $"member {members[0].Id:N} of the shared subscription {Core.Name}",
+        _ => $"member {members[0].Id:N} and {members.Count - 1} more of the shared subscription {Core.Name}",
+    };
+}

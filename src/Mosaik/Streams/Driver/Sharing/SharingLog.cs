@@ -1,0 +1,50 @@
+using Microsoft.Extensions.Logging;
+using Mosaik.Primitives;
+
+namespace Mosaik.Streams.Driver.Sharing;
+
+/// <summary>Log messages of shared subscriptions; event ids 34xx.</summary>
+internal static partial class SharingLog
+{
+    [LoggerMessage(3400, LogLevel.Warning,
+        "Stream {Stream}: the shared subscription {Subscription} has given up {Count} messages, because {Cause} It has given up {Total} messages so far.")]
+    public static partial void MessagesAbandoned(ILogger logger, string stream, string subscription, long count, string cause, long total);
+
+    [LoggerMessage(3401, LogLevel.Warning,
+        "Stream {Stream}: member {Peer:N} of the shared subscription {Subscription} has failed or is unreachable. Its unfinished messages are delivered "
+        + "again, so some may be handled twice.")]
+    public static partial void MemberFailed(ILogger logger, string stream, PeerId peer, string subscription);
+
+    [LoggerMessage(3402, LogLevel.Warning,
+        "Stream {Stream}: the producer has been throttled by {Cause} for at least {Seconds} s, so writes are delayed and TrySend returns Full. "
+        + "Raise Concurrency, add members, or write less.")]
+    public static partial void Throttled(ILogger logger, string stream, string cause, double seconds);
+
+    [LoggerMessage(3403, LogLevel.Warning,
+        "Stream {Stream}: the shared subscription {Subscription} gets no messages from producer {Peer:N}. {Problem}")]
+    public static partial void ProducerCannotShare(ILogger logger, string stream, string subscription, PeerId peer, string problem);
+
+    [LoggerMessage(3404, LogLevel.Warning,
+        "Stream {Stream}: this member of the shared subscription {Subscription} has another key or filter than the members that producer {Peer:N} serves. "
+        + "It waits until those members have left, which is normal during a rolling update. Otherwise, give it another name.")]
+    public static partial void MemberWaits(ILogger logger, string stream, string subscription, PeerId peer);
+
+    [LoggerMessage(3405, LogLevel.Warning,
+        "Stream {Stream}: the handler of the shared subscription {Subscription} has thrown in attempt {Attempt} of {MaxAttempts}, and is retried "
+        + "({Suppressed} similar warnings suppressed).")]
+    public static partial void HandlerFailed(ILogger logger, string stream, string subscription, int attempt, int maxAttempts, int suppressed, Exception error);
+
+    [LoggerMessage(3406, LogLevel.Error,
+        "Stream {Stream}: the shared subscription {Subscription} has skipped a message from producer {Peer:N}, because its handler has thrown in all "
+        + "{Attempts} attempts ({Suppressed} similar errors suppressed). Fix the handler, or raise MaxAttempts.")]
+    public static partial void MessageSkipped(ILogger logger, string stream, string subscription, PeerId peer, int attempts, int suppressed, Exception error);
+
+    [LoggerMessage(3407, LogLevel.Warning,
+        "Stream {Stream}: this member of the shared subscription {Subscription} has stopped before it had handled {Count} messages of the disconnected "
+        + "producer {Peer:N}. They are lost unless that producer is still running.")]
+    public static partial void UnreturnedMessages(ILogger logger, string stream, string subscription, int count, PeerId peer);
+
+    [LoggerMessage(3408, LogLevel.Information,
+        "Stream {Stream}: the shared subscription {Subscription} has had no member for a long time, so the producer no longer counts the messages that it misses.")]
+    public static partial void SubscriptionForgotten(ILogger logger, string stream, string subscription);
+}

@@ -1,0 +1,231 @@
+using System.Runtime.InteropServices;
+using Mosaik.Networking.Frames;
+
+namespace Mosaik.Streams.Protocol.Sharing;
+
+/// <content>
+/// Assigns messages to members, and applies backpressure. A key's <i>owner</i> is the active member with the highest score. Its <i>holder</i> is the
+/// member that has its earlier unfinished messages. While the two differ, the key's later messages wait here, which keeps them in order.
+/// </content>
+internal sealed partial class SharingCore
+{
+    private readonly List<SharedMember> _active = [];
+    private readonly Dictionary<ulong, KeyState> _keys = []; // never enumerated
+    private readonly Queue<SharedEntry> _unassigned = new(); // no member is active, or no member has room for a message without a key
+    private int _nextTurn;
+
+    /// <summary>Returns whether the next message may be accepted now. If not, its sender must wait.</summary>
+    /// <param name="hasOrdinaryConsumers">Whether ordinary consumers set the pace of a producer that skips lagging members.</param>
+    public bool HasCapacity(bool hasOrdinaryConsumers)
+    {
+        if (limits.SkipsLagging && (hasOrdinaryConsumers || _isStalled))
+            return true;
+        if (!Rule.HasKey || _active.Count == 0)
+            return !IsFull(Count, _buffer.Bytes, Math.Max(1, _active.Count));
+        var fullCount = 0;
+        foreach (var member in CollectionsMarshal.AsSpan(_active))
+            fullCount += IsFull(member) ? 1 : 0;
+        return limits.SkipsLagging ? fullCount < _active.Count : fullCount == 0;
+    }
+
+    /// <summary>Returns whether the senders wait for this member while there is no capacity.</summary>
+    public bool BlocksSenders(SharedMember member) => member.Role == MemberRole.Active && (!Rule.HasKey || IsFull(member));
+
+    /// <summary>Accepts a message that <see cref="Rule"/> has selected. The caller keeps its reference to the frame.</summary>
+    public void Publish(SharedFrame frame, ulong key, TimeSpan now)
+    {
+        if (IsAbandoning || (limits.SkipsLagging && IsLagging(key)))
+        {
+            frame.AddReference();
+            Abandon(frame, IsAbandoning ? AbandonCause.NoMember : AbandonCause.Lagging);
+        }
+        else
+        {
+            Route(_buffer.Add(frame, key, now));
+        }
+
+        CheckInvariants();
+    }
+
+    private bool IsFull(SharedMember member) => IsFull(member.Count, member.Bytes, buffers: 1);
+
+    private bool IsFull(int count, long bytes, int buffers) => count / buffers >= limits.BufferSize || bytes / buffers >= limits.MaxBufferedBytes;
+
+    private bool IsLagging(ulong key) => Rule.HasKey && FindOwner(key) is { } owner
+        ? IsFull(owner.Count, owner.Bytes, buffers: 2)
+        : IsFull(Count, _buffer.Bytes, 2 * Math.Max(1, _active.Count));
+
+    /// <summary>Activates the members that may share now, and assigns all unsent messages again, in the order of their writes.</summary>
+    private void Rebalance()
+    {
+        if (_members.Count > 0 && _members.TrueForAll(member => !member.Rule.IsSameAs(Rule)))
+            ChangeRule(_members[0].Rule);
+        foreach (var member in _members)
+        {
+            if (member.Role == MemberRole.Waiting && member.Rule.IsSameAs(Rule))
+                SetRole(member, MemberRole.Active);
+            member.Ready.Clear();
+            (member.Count, member.Bytes, member.SentCount, member.SentBytes) = (0, 0, 0, 0);
+        }
+
+        _keys.Clear();
+        _unassigned.Clear();
+        foreach (var entry in _buffer.Enumerate().Where(static entry => entry.IsSent))
+        {
+            var member = entry.Member!; // a sent message has a member
+            Assign(entry, member);
+            (member.SentCount, member.SentBytes) = (member.SentCount + 1, member.SentBytes + entry.Frame.PayloadLength);
+            if (Rule.HasKey)
+                GetKeyState(entry.Key, holder: member).Count++;
+        }
+
+        foreach (var entry in _buffer.Enumerate().Where(static entry => !entry.IsSent))
+            Route(entry);
+        _members.ForEach(WakeIfReady);
+        CheckInvariants();
+    }
+
+    // No message is sent at this point, because all members with the previous rule are gone.
+    private void ChangeRule(SharingRule next)
+    {
+        Rule = next;
+        foreach (var entry in _buffer.Enumerate())
+        {
+            if (next.TrySelectEncoded(entry.Frame.Payload.Span, out var key))
+                entry.Key = key;
+            else
+                Abandon(_buffer.Remove(entry), AbandonCause.RuleChanged);
+        }
+    }
+
+    private void Route(SharedEntry entry)
+    {
+        entry.Member = null;
+        if (Rule.HasKey && _active.Count > 0)
+        {
+            ref var key = ref GetKeyState(entry.Key, holder: null);
+            Assign(entry, key.Owner!); // an active member exists
+            if (key.Holder == key.Owner)
+            {
+                key.Count++;
+                MakeReady(entry);
+            }
+            else
+            {
+                (key.Waiting ??= []).Add(entry);
+            }
+        }
+        else if (FindMostRoom() is { } member)
+        {
+            Assign(entry, member);
+            MakeReady(entry);
+        }
+        else
+        {
+            _unassigned.Enqueue(entry);
+        }
+    }
+
+    /// <summary>Removes an acknowledged message, releases the messages that have waited for it, and returns its frame.</summary>
+    private SharedFrame Finish(SharedMember member, SharedEntry entry)
+    {
+        var (key, bytes) = (entry.Key, entry.Frame.PayloadLength);
+        (member.Count, member.Bytes) = (member.Count - 1, member.Bytes - bytes);
+        (member.SentCount, member.SentBytes) = (member.SentCount - 1, member.SentBytes - bytes);
+        if (Rule.HasKey)
+        {
+            ReleaseKey(key);
+        }
+        else if (member.Role == MemberRole.Active && _unassigned.TryDequeue(out var next))
+        {
+            Assign(next, member);
+            MakeReady(next);
+        }
+
+        return _buffer.Remove(entry);
+    }
+
+    private void ReleaseKey(ulong hash)
+    {
+        ref var key = ref CollectionsMarshal.GetValueRefOrNullRef(_keys, hash);
+        if (--key.Count > 0)
+            return;
+        if (key.Waiting is not { } waiting)
+        {
+            _keys.Remove(hash);
+            return;
+        }
+
+        (key.Holder, key.Count, key.Waiting) = (key.Owner, waiting.Count, null);
+        waiting.ForEach(MakeReady);
+    }
+
+    private static void Assign(SharedEntry entry, SharedMember member)
+    {
+        entry.Member = member;
+        (member.Count, member.Bytes) = (member.Count + 1, member.Bytes + entry.Frame.PayloadLength);
+    }
+
+    private void MakeReady(SharedEntry entry)
+    {
+        var member = entry.Member!; // the caller has assigned the message
+        member.Ready.Enqueue(entry);
+        WakeIfReady(member);
+    }
+
+    private ref KeyState GetKeyState(ulong hash, SharedMember? holder)
+    {
+        ref var key = ref CollectionsMarshal.GetValueRefOrAddDefault(_keys, hash, out var exists);
+        if (!exists)
+        {
+            key.Owner = FindOwner(hash);
+            key.Holder = holder ?? key.Owner;
+        }
+
+        return ref key;
+    }
+
+    private SharedMember? FindOwner(ulong key)
+    {
+        (SharedMember? Member, ulong Score) best = (null, 0);
+        foreach (var member in CollectionsMarshal.AsSpan(_active))
+        {
+            var score = Rendezvous.GetScore(key, member.Hash);
+            if (best.Member is null || score > best.Score)
+                best = (member, score);
+        }
+
+        return best.Member;
+    }
+
+    /// <summary>Returns the active member with the most room in its window, or null if none has room. Equal members take turns.</summary>
+    private SharedMember? FindMostRoom()
+    {
+        (int Index, int Room) best = (0, 0);
+        for (var i = 0; i < _active.Count; i++)
+        {
+            var index = (_nextTurn + i) % _active.Count;
+            var room = _active[index].Rule.Request.Window - _active[index].Count;
+            if (room > best.Room)
+                best = (index, room);
+        }
+
+        if (best.Room == 0)
+            return null;
+        _nextTurn = best.Index + 1;
+        return _active[best.Index];
+    }
+
+    [StructLayout(LayoutKind.Auto)]
+    private struct KeyState
+    {
+        public SharedMember? Owner;
+        public SharedMember? Holder;
+
+        /// <summary>The number of unfinished messages that are sent to the holder or ready for it.</summary>
+        public int Count;
+
+        /// <summary>The messages for the owner that wait until the holder has finished.</summary>
+        public List<SharedEntry>? Waiting;
+    }
+}

@@ -1,0 +1,295 @@
+using System.Buffers;
+using System.Diagnostics;
+using Mosaik.Networking;
+using Mosaik.Networking.Frames;
+using Mosaik.Networking.Protocol;
+using Mosaik.Waiting;
+
+namespace Mosaik.Streams.Protocol.Sharing;
+
+/// <summary>The options of a producer that apply to its shared subscriptions.</summary>
+/// <param name="BufferSize">The number of unfinished messages at which a member is full.</param>
+/// <param name="MaxBufferedBytes">The number of unfinished bytes at which a member is full.</param>
+/// <param name="SkipsLagging">Whether a lagging member misses messages instead of delaying the writes.</param>
+/// <param name="StallTimeout">How long messages wait for a missing member, or null for no limit.</param>
+internal sealed record SharingLimits(int BufferSize, long MaxBufferedBytes, bool SkipsLagging, TimeSpan? StallTimeout);
+
+/// <summary>
+/// One producer's side of one shared subscription, without I/O (docs/protocol/streams.md#shared-subscriptions). It assigns each message to a member,
+/// keeps the message until that member acknowledges it, and assigns it again if the member leaves or fails.
+/// </summary>
+/// <remarks>
+/// This file has the members and the timeouts, and SharingCore.Routing.cs has the assignment. The caller serializes all calls, and empties
+/// <see cref="Effects"/> after each of them.
+/// </remarks>
+internal sealed partial class SharingCore(SharingRule rule, SharingLimits limits)
+{
+    /// <summary>A message is given up after this many of its members have failed.</summary>
+    public const int MaxDeliveries = 20;
+
+    /// <summary>
+    /// After this many deliveries, a message is sent alone. Otherwise the messages around one that crashes its members would be given up with it.
+    /// </summary>
+    public const int IsolationDeliveries = 3;
+
+    /// <summary>How long a subscription without members and messages is remembered, and counts the messages that it misses.</summary>
+    public static readonly TimeSpan RetentionTime = TimeSpan.FromHours(1);
+
+    private readonly SharedBuffer _buffer = new();
+    private readonly List<SharedMember> _members = [];
+    private TimeSpan _lastMemberLeftAt;
+    private TimeSpan? _unservedSince; // since when messages have waited for a member while the producer was online
+    private TimeSpan _lastProgressAt;
+    private bool _isStalled;
+
+    public string Name { get; } = rule.Request.Name;
+
+    /// <summary>The key and filter of the current members, or of the last ones.</summary>
+    public SharingRule Rule { get; private set; } = rule;
+
+    public SharingEffects Effects { get; } = new();
+
+    /// <summary>All members, oldest first.</summary>
+    public IReadOnlyList<SharedMember> Members => _members;
+
+    /// <summary>The number of unfinished messages.</summary>
+    public int Count => _buffer.Count;
+
+    public long AcceptedCount => _buffer.AddedCount;
+
+    /// <summary>The number of messages from the start that are all finished or given up.</summary>
+    public long FinishedPrefix => _buffer.RemovedPrefix;
+
+    public TimeSpan? OldestAcceptedAt => _buffer.Oldest?.AcceptedAt;
+
+    public long RedeliveredCount { get; private set; }
+
+    public long AbandonedCount { get; private set; }
+
+    /// <summary>Whether the subscription has lacked members for so long that each new message is given up at once.</summary>
+    public bool IsAbandoning { get; private set; }
+
+    /// <summary>The time at which the driver may forget the subscription, or null while it has members or messages.</summary>
+    public TimeSpan? ExpiresAt => _members.Count == 0 && Count == 0 ? _lastMemberLeftAt + RetentionTime : null;
+
+    /// <summary>Adds a member. An earlier link of the same node has failed, even if this node has not noticed that yet.</summary>
+    public void Add(SharedMember member)
+    {
+        if (_members.Find(other => other.Id == member.Id) is { } previous)
+            Fail(previous, SharingWire.MemberReplaced);
+        (member.Role, member.Notice) = (MemberRole.Waiting, ProducerFrame.Waiting);
+        _members.Add(member);
+        (IsAbandoning, _unservedSince) = (false, null);
+        Rebalance();
+    }
+
+    /// <summary>Removes a member whose link has closed. Its unacknowledged messages are delivered again.</summary>
+    public void OnLinkClosed(SharedMember member, TimeSpan now)
+    {
+        _lastMemberLeftAt = now;
+        if (member.Role == MemberRole.Removed)
+            return;
+        Fail(member, code: null);
+        Rebalance();
+    }
+
+    /// <summary>Handles a frame from a member. Returns false if it violates the protocol, in which case the driver must close the link.</summary>
+    public bool TryHandle(SharedMember member, ReadOnlySpan<byte> frame, TimeSpan now)
+    {
+        if (!SharingWire.TryReadSlots(frame, out var kind, out var count))
+            return false;
+        if (member.Role == MemberRole.Removed)
+            return true;
+        var isValid = kind == MemberFrame.Leaving ? TryLeave(member, frame, count) : TryAcknowledge(member, frame, count, now);
+        if (member is { Role: MemberRole.Leaving, SentCount: 0 })
+        {
+            _lastMemberLeftAt = now;
+            Remove(member, CloseCode.Success);
+            Rebalance();
+        }
+
+        CheckInvariants();
+        return isValid;
+    }
+
+    /// <summary>Writes the frames that a member may get now, and returns the number of messages and their payload bytes.</summary>
+    /// <param name="member">The member. If nothing is written, its writer sleeps until it appears in <see cref="SharingEffects.Woken"/>.</param>
+    /// <param name="output">An empty buffer for the frames.</param>
+    /// <param name="maxBytes">The size after which no further message is added.</param>
+    public (int Count, long Bytes) TakeBatch(SharedMember member, ArrayBufferWriter<byte> output, int maxBytes)
+    {
+        if (member.Notice is { } notice)
+            SharingWire.WriteNotice(output, notice);
+        member.Notice = null;
+        var (count, bytes) = (0, 0L);
+        while (output.WrittenCount < maxBytes && CanSendNext(member))
+        {
+            var entry = member.Ready.Dequeue();
+            var payload = entry.Frame.Payload.Span;
+            SharingWire.WriteMessage(output, entry.Slot, entry.Key, payload, member.Rule.Request.MaxMessageBytes);
+            member.IsIsolating = entry.DeliveryCount++ >= IsolationDeliveries;
+            entry.IsSent = true;
+            (member.SentCount, member.SentBytes) = (member.SentCount + 1, member.SentBytes + payload.Length);
+            (count, bytes) = (count + 1, bytes + payload.Length);
+        }
+
+        member.IsIdle = output.WrittenCount == 0;
+        return (count, bytes);
+    }
+
+    /// <summary>Removes failed members, and applies the stall timeout. The driver calls it regularly while messages are unfinished.</summary>
+    /// <param name="now">Monotonic time.</param>
+    /// <param name="isOnline">Whether the producer accepts writes. An offline producer keeps its messages without a time limit.</param>
+    /// <param name="getState">Asks the failure detector about a member.</param>
+    public void Check(TimeSpan now, bool isOnline, Func<SharedMember, PeerState> getState)
+    {
+        var states = _members.ConvertAll(member => (Member: member, State: getState(member)));
+
+        // If no member answers, this node may be the one that is cut off, and a silent member is the best chance for the messages.
+        var hasSuccessor = states.Exists(static item => item is { State: PeerState.Answering, Member.Role: not MemberRole.Leaving });
+        foreach (var (member, state) in states)
+        {
+            if (state == PeerState.Exited || (state == PeerState.Silent && hasSuccessor))
+                Fail(member, SharingWire.MemberReplaced);
+        }
+
+        if (_members.Count < states.Count)
+        {
+            _lastMemberLeftAt = now;
+            Rebalance();
+        }
+
+        _unservedSince = _members.Count == 0 && isOnline && Count > 0 ? _unservedSince ?? now : null;
+        if (now - _unservedSince >= limits.StallTimeout)
+        {
+            IsAbandoning = true;
+            AbandonAll(AbandonCause.NoMember);
+        }
+
+        _isStalled = now - OldestAcceptedAt >= limits.StallTimeout && now - _lastProgressAt >= limits.StallTimeout;
+    }
+
+    /// <summary>Removes all members, and gives up all unfinished messages.</summary>
+    public void Close()
+    {
+        foreach (var member in _members.ToArray())
+            Remove(member, CloseCode.GracefulShutdown);
+        AbandonAll(AbandonCause.Closed);
+    }
+
+    private static bool CanSendNext(SharedMember member) => member.Ready.TryPeek(out var next)
+        && (member.SentCount == 0 || (member.SentCount < member.Rule.Request.Window && member.SentBytes < SharingWire.WindowBytes
+            && !member.IsIsolating && next.DeliveryCount < IsolationDeliveries));
+
+    private bool TryAcknowledge(SharedMember member, ReadOnlySpan<byte> frame, int count, TimeSpan now)
+    {
+        for (var i = 0; i < count; i++)
+        {
+            var slot = SharingWire.GetSlot(frame, i);
+            if (_buffer.FindSent(member, slot & ~SharingWire.SkippedFlag) is not { } entry)
+                return false;
+            (_lastProgressAt, _isStalled) = (now, false);
+            member.FinishedCount++;
+            var message = Finish(member, entry);
+            if ((slot & SharingWire.SkippedFlag) != 0)
+                Abandon(message, AbandonCause.Skipped);
+            else
+                message.Release();
+        }
+
+        WakeIfReady(member);
+        return true;
+    }
+
+    private bool TryLeave(SharedMember member, ReadOnlySpan<byte> frame, int count)
+    {
+        HashSet<SharedEntry> kept = [];
+        for (var i = 0; i < count; i++)
+        {
+            if (_buffer.FindSent(member, SharingWire.GetSlot(frame, i)) is not { } entry)
+                return false;
+            kept.Add(entry);
+        }
+
+        foreach (var entry in _buffer.Enumerate().Where(entry => entry.IsSent && entry.Member == member && !kept.Contains(entry)))
+            (entry.IsSent, entry.DeliveryCount) = (false, entry.DeliveryCount - 1);
+        SetRole(member, MemberRole.Leaving);
+        Rebalance();
+        return true;
+    }
+
+    /// <summary>Removes a member, and takes back its sent messages. <see cref="Rebalance"/> must follow.</summary>
+    private void Fail(SharedMember member, CloseCode? code)
+    {
+        Remove(member, code);
+        foreach (var entry in _buffer.Enumerate().Where(entry => entry.IsSent && entry.Member == member))
+        {
+            entry.IsSent = false;
+            if (entry.DeliveryCount >= MaxDeliveries)
+                Abandon(_buffer.Remove(entry), AbandonCause.TooManyDeliveries);
+            else
+                RedeliveredCount++;
+        }
+    }
+
+    private void Remove(SharedMember member, CloseCode? code)
+    {
+        SetRole(member, MemberRole.Removed);
+        _members.Remove(member);
+        member.Ready.Clear();
+        if (code is { } reason)
+            Effects.Closed.Add((member, reason));
+    }
+
+    private void SetRole(SharedMember member, MemberRole role)
+    {
+        // A key returns to a member only if another member stops being active, so only this change outdates the others' state.
+        if (member.Role == MemberRole.Active)
+        {
+            _active.Remove(member);
+            foreach (var other in _active)
+                other.Notice = ProducerFrame.NewGeneration;
+        }
+
+        (member.Role, member.Notice) = (role, role == MemberRole.Active ? ProducerFrame.NewGeneration : null);
+        if (role == MemberRole.Active)
+            _active.Add(member);
+    }
+
+    private void AbandonAll(AbandonCause cause)
+    {
+        while (_buffer.Oldest is { } entry)
+            Abandon(_buffer.Remove(entry), cause);
+        Rebalance();
+    }
+
+    private void Abandon(SharedFrame frame, AbandonCause cause)
+    {
+        AbandonedCount++;
+        Effects.Abandoned.Add((frame, cause));
+    }
+
+    private void WakeIfReady(SharedMember member)
+    {
+        if (!member.IsIdle || (member.Notice is null && !CanSendNext(member)))
+            return;
+        member.IsIdle = false;
+        Effects.Woken.Add(member);
+    }
+
+    [Conditional("CHECKED")]
+    private void CheckInvariants()
+    {
+        Invariant.Holds(_keys.Count <= Count, "only the keys of unfinished messages take memory");
+        Invariant.Holds(!IsAbandoning || (_members.Count == 0 && Count == 0));
+        var assignedCount = 0;
+        foreach (var member in _members)
+        {
+            assignedCount += member.Count;
+            Invariant.Holds(member.SentCount <= member.Rule.Request.Window && member.SentCount + member.Ready.Count <= member.Count);
+            Invariant.Holds(member.Role == MemberRole.Active || member.Count == member.SentCount, "only an active member gets new messages");
+        }
+
+        Invariant.Holds(assignedCount + _unassigned.Count == Count, "each message has one place");
+    }
+}

@@ -1,0 +1,109 @@
+using System.Buffers;
+using System.Buffers.Binary;
+using Mosaik.Networking;
+using Mosaik.Networking.Frames;
+
+namespace Mosaik.Streams.Protocol.Sharing;
+
+/// <summary>The first byte of a frame from a producer to a member.</summary>
+internal enum ProducerFrame : byte
+{
+    /// <summary>A slot, a key's hash and a message.</summary>
+    Message = 0,
+
+    /// <summary>A slot, a key's hash and the size of a message that exceeds the member's limit.</summary>
+    TooLarge = 1,
+
+    /// <summary>The keys of the following messages may have been on another member.</summary>
+    NewGeneration = 2,
+
+    /// <summary>The member gets no messages until the members with another key or filter have left.</summary>
+    Waiting = 3,
+}
+
+/// <summary>The first byte of a frame from a member to a producer. A list of slots follows.</summary>
+internal enum MemberFrame : byte
+{
+    /// <summary>The messages are finished, or skipped if the slot has <see cref="SharingWire.SkippedFlag"/>.</summary>
+    Acknowledgement = 0,
+
+    /// <summary>The member is leaving. It keeps the listed messages, and returns all others.</summary>
+    Leaving = 1,
+}
+
+/// <summary>
+/// The frames of a shared subscription after the handshake (docs/protocol/streams.md#shared-subscriptions). A <i>slot</i> identifies an unfinished
+/// message, and is reused after the message has been acknowledged.
+/// </summary>
+internal static class SharingWire
+{
+    /// <summary>The kind, the slot and the key's hash.</summary>
+    public const int MessageHeaderBytes = 1 + sizeof(uint) + sizeof(ulong);
+
+    public const int MaxSlotsPerFrame = 1024;
+    public const int MaxMemberFrameBytes = 1 + (MaxSlotsPerFrame * sizeof(uint));
+    public const uint SkippedFlag = 0x8000_0000;
+
+    /// <summary>A producer sends a message only while the link's unacknowledged messages have fewer bytes.</summary>
+    public const long WindowBytes = 64L * 1024 * 1024;
+
+    /// <summary>The producer has given the member's messages to other members, because the member was silent or has connected again.</summary>
+    public static readonly CloseCode MemberReplaced = new(10408);
+
+    /// <summary>The producer cannot read the key's property from its messages.</summary>
+    public static readonly CloseCode UnknownKey = new(10422);
+
+    /// <summary>Whether a producer that closes a link with this code delivers the link's unacknowledged messages again.</summary>
+    public static bool IsRedelivering(CloseCode? code) =>
+        code == MemberReplaced || code == CloseCode.NotAllowed || code == CloseCode.ProtocolViolation || code == CloseCode.Success;
+
+    public static void WriteNotice(IBufferWriter<byte> output, ProducerFrame kind) => output.Write<byte>([0, 0, 0, 1, (byte)kind]);
+
+    public static void WriteMessage(IBufferWriter<byte> output, int slot, ulong key, ReadOnlySpan<byte> payload, int maxBytes)
+    {
+        var isTooLarge = payload.Length > maxBytes;
+        var length = MessageHeaderBytes + (isTooLarge ? sizeof(uint) : payload.Length);
+        var frame = output.GetSpan(SharedFrame.HeaderLength + length);
+        BinaryPrimitives.WriteInt32BigEndian(frame, length);
+        frame = frame[SharedFrame.HeaderLength..];
+        frame[0] = (byte)(isTooLarge ? ProducerFrame.TooLarge : ProducerFrame.Message);
+        BinaryPrimitives.WriteInt32LittleEndian(frame[1..], slot);
+        BinaryPrimitives.WriteUInt64LittleEndian(frame[(1 + sizeof(uint))..], key);
+        if (isTooLarge)
+            BinaryPrimitives.WriteInt32LittleEndian(frame[MessageHeaderBytes..], payload.Length);
+        else
+            payload.CopyTo(frame[MessageHeaderBytes..]);
+        output.Advance(SharedFrame.HeaderLength + length);
+    }
+
+    /// <summary>Reads the header of a producer's frame. The body of a message follows at <see cref="MessageHeaderBytes"/>.</summary>
+    public static bool TryReadHeader(ReadOnlySpan<byte> frame, out ProducerFrame kind, out uint slot, out ulong key)
+    {
+        (kind, slot, key) = (frame.IsEmpty ? default : (ProducerFrame)frame[0], 0, 0);
+        if (kind is ProducerFrame.NewGeneration or ProducerFrame.Waiting)
+            return frame.Length == 1;
+        if (kind == ProducerFrame.Message ? frame.Length < MessageHeaderBytes : kind != ProducerFrame.TooLarge || frame.Length != MessageHeaderBytes + sizeof(uint))
+            return false;
+        slot = BinaryPrimitives.ReadUInt32LittleEndian(frame[1..]);
+        key = BinaryPrimitives.ReadUInt64LittleEndian(frame[(1 + sizeof(uint))..]);
+        return slot < SkippedFlag;
+    }
+
+    public static byte[] EncodeSlots(MemberFrame kind, ReadOnlySpan<uint> slots)
+    {
+        var frame = new byte[1 + (slots.Length * sizeof(uint))];
+        frame[0] = (byte)kind;
+        for (var i = 0; i < slots.Length; i++)
+            BinaryPrimitives.WriteUInt32LittleEndian(frame.AsSpan(1 + (i * sizeof(uint))), slots[i]);
+        return frame;
+    }
+
+    /// <summary>Validates a member's frame, and counts its slots.</summary>
+    public static bool TryReadSlots(ReadOnlySpan<byte> frame, out MemberFrame kind, out int count)
+    {
+        (kind, count) = (frame.IsEmpty ? default : (MemberFrame)frame[0], frame.Length / sizeof(uint));
+        return frame.Length % sizeof(uint) == 1 && count <= MaxSlotsPerFrame && kind <= MemberFrame.Leaving;
+    }
+
+    public static uint GetSlot(ReadOnlySpan<byte> frame, int index) => BinaryPrimitives.ReadUInt32LittleEndian(frame[(1 + (index * sizeof(uint)))..]);
+}

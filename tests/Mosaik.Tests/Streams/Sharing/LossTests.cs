@@ -1,0 +1,181 @@
+using Mosaik.Streams;
+using Mosaik.Streams.Protocol.Sharing;
+using static Mosaik.Tests.Streams.Sharing.SharingWorld;
+
+namespace Mosaik.Tests.Streams.Sharing;
+
+/// <summary>A shared subscription applies backpressure, and reports each message that it gives up.</summary>
+public sealed class LossTests : IDisposable
+{
+    private readonly SharingWorld _world = new();
+
+    public void Dispose() => _world.Dispose();
+
+    [Theory]
+    [InlineData(LagPolicy.Disconnect), InlineData(LagPolicy.SlowProducer)]
+    public void A_slow_member_keeps_its_keys_and_no_fast_consumer_releases_the_writer(LagPolicy policy) => _world.Run(async () =>
+    {
+        await _world.ProduceAsync(new() { BufferSize = 10, Lagging = policy });
+        await _world.JoinAsync();
+        var slow = await _world.JoinAsync(work: (r, _) => _world.DelayAsync(r.Number < 100 ? 7 : 0));
+        var filter = Criteria.Default.WhereAtLeast((Reading r) => r.Number, 0);
+        await slow.Node.Streams.Consume(Readings, new ConsumerOptions<Reading> { Criteria = filter }).When.Subscribed();
+        var writes = _world.WriteAndFlushAsync(500);
+        await _world.DelayAsync(15);
+
+        var name = $"member {slow.Node.Local.Id:N} of the shared subscription alerts";
+        Assert.Contains(name, _world.Producer.WaitReason, StringComparison.Ordinal);
+        Assert.Contains(name, _world.SingleLine(3402), StringComparison.Ordinal);
+        Assert.Equal(SendResult.Full, _world.Producer.TrySend(new Reading(0, 0)));
+        var state = Assert.Single(_world.Gateway.Streams.GetSharedSubscriptions(Readings));
+        Assert.Equal(slow.Node.Local.Id, Assert.Single(state.Members, static member => member.BlocksWriters).Id);
+        Assert.InRange(state.OldestAge.GetValueOrDefault().TotalSeconds, 14, 15);
+        await writes;
+        _world.AssertAllInOrder(allowsRepeats: false);
+    });
+
+    [Fact]
+    public void With_the_policy_Skip_a_lagging_member_misses_messages() => _world.Run(async () =>
+    {
+        await _world.ProduceAsync(new() { BufferSize = 10, Lagging = LagPolicy.Skip });
+        var fast = await _world.JoinAsync();
+        await _world.JoinAsync(work: (_, _) => _world.DelayAsync(1));
+        var startedAt = _world.Now;
+        await _world.WriteAsync(600);
+        Assert.True(_world.Now - startedAt < TimeSpan.FromSeconds(1));
+        await _world.Producer.FlushAsync();
+        Assert.Equal(20, _world.Handled.Count(h => h.Member != fast));
+        Assert.Equal(600, _world.Handled.Count + _world.Sink.Reader.Count);
+    });
+
+    [Fact]
+    public void A_throwing_handler_is_retried_in_place_and_then_skipped() => _world.Run(async () =>
+    {
+        await _world.ProduceAsync();
+        List<DatumLoss> losses = [];
+        List<int> attempts = [];
+        await _world.JoinAsync(Keyed with { Consumer = new() { OnLoss = losses.Add } }, (reading, _) =>
+        {
+            attempts.Add(reading.Number);
+            return reading.Number == 1 || attempts.Count < 3 ? throw new InvalidOperationException("broken") : Task.CompletedTask;
+        });
+        for (var i = 0; i < 3; i++)
+            await _world.Producer.WriteAsync(new Reading(7, i));
+        await _world.Producer.FlushAsync();
+
+        Assert.Equal([0, 0, 0, 1, 1, 1, 1, 1, 2], attempts);
+        Assert.Equal(DatumLossCause.HandlerFailed, Assert.Single(losses).Cause);
+        Assert.True(_world.Sink.Reader.TryRead(out var skipped) && skipped == new Reading(7, 1));
+        Assert.Contains("all 5 attempts", _world.SingleLine(3406), StringComparison.Ordinal);
+    });
+
+    [Fact]
+    public void A_message_that_crashes_each_member_is_given_up_alone() => _world.Run(async () =>
+    {
+        await _world.ProduceAsync();
+        var crashes = 0;
+        for (var start = 0; start <= SharingCore.MaxDeliveries; start++)
+        {
+            var node = await _world.StartNodeAsync();
+            await _world.JoinAsync(node: node, work: (reading, _) =>
+            {
+                if (reading.Number != 3)
+                    return Task.CompletedTask;
+                crashes++;
+                _world.World.Kill(node);
+                return _world.DelayAsync(10_000);
+            });
+            await _world.WriteAsync(start == 0 ? 200 : 0);
+            await _world.DelayAsync(3);
+        }
+
+        await _world.Producer.FlushAsync();
+        Assert.Equal(SharingCore.MaxDeliveries, crashes);
+        Assert.True(_world.Sink.Reader.TryRead(out var poison) && poison.Number == 3);
+        Assert.Equal(199, _world.Handled.DistinctBy(static h => h.Message.Value.Number).Count());
+    });
+
+    [Theory]
+    [InlineData(false), InlineData(true)]
+    public void An_offline_producer_keeps_its_messages_without_members(bool hasDashboard) => _world.Run(async () =>
+    {
+        await _world.ProduceAsync(new() { OnlineWhen = hasDashboard ? static c => c.WithSubscription("alerts") : null });
+        var member = await _world.JoinAsync();
+        if (hasDashboard)
+            await (await _world.StartNodeAsync()).Streams.Consume<Reading>(Readings).When.Subscribed();
+        _world.World.Kill(member.Node);
+        await _world.WriteAsync(50);
+        await _world.DelayAsync(120);
+        var writes = _world.WriteAndFlushAsync(50);
+        await _world.DelayAsync(20);
+        Assert.Contains(hasDashboard ? "0 connected members of the shared subscription alerts" : "0 connected consumers", _world.Producer.WaitReason, StringComparison.Ordinal);
+        await _world.JoinAsync();
+        await writes;
+        _world.AssertAllInOrder(allowsRepeats: false);
+    });
+
+    [Fact]
+    public void Beside_other_consumers_messages_wait_for_a_member_only_until_the_stall_timeout() => _world.Run(async () =>
+    {
+        await _world.ProduceAsync();
+        await (await _world.StartNodeAsync()).Streams.Consume<Reading>(Readings).When.Subscribed();
+        await (await _world.JoinAsync()).LeaveAsync();
+        await _world.WriteAsync(10);
+        await _world.DelayAsync(3);
+        await (await _world.JoinAsync()).LeaveAsync();
+        _world.AssertAllInOrder(allowsRepeats: false);
+
+        await _world.WriteAndFlushAsync(10);
+        Assert.Equal(10, _world.Sink.Reader.Count);
+        await _world.WriteAsync(5);
+        Assert.Equal(15, _world.Sink.Reader.Count);
+        await _world.DelayAsync(11);
+        Assert.Collection(
+            _world.Log.Lines.Where(static line => line.Id == 3400),
+            static line => Assert.Contains("given up 10 messages, because it has had no member", line.Text, StringComparison.Ordinal),
+            static line => Assert.Contains("given up 5 messages", line.Text, StringComparison.Ordinal));
+
+        await _world.DelayAsync(SharingCore.RetentionTime.TotalSeconds);
+        Assert.Empty(_world.Gateway.Streams.GetSharedSubscriptions(Readings));
+    });
+
+    [Theory]
+    [InlineData(60, 0), InlineData(2.5, 8)]
+    public void Disposing_a_producer_waits_for_the_handlers_until_its_drain_timeout(double drainSeconds, int unconfirmedCount) => _world.Run(async () =>
+    {
+        await _world.ProduceAsync(new() { DrainTimeout = TimeSpan.FromSeconds(drainSeconds) });
+        await _world.JoinAsync(work: (_, _) => _world.DelayAsync(1));
+        await _world.WriteAsync(10);
+        await _world.Producer.DisposeAsync();
+        Assert.Equal((10 - unconfirmedCount, unconfirmedCount), (_world.Handled.Count, _world.Sink.Reader.Count));
+        Assert.Equal(unconfirmedCount > 0, _world.Log.Lines.Exists(static line => line.Id == 3400));
+
+        await _world.DelayAsync(10); // no other member can get the messages, so this one continues
+        Assert.Equal(10, _world.Handled.Count);
+    });
+
+    [Fact]
+    public void A_message_that_a_member_cannot_take_is_reported_on_both_nodes() => _world.Run(async () =>
+    {
+        await _world.ProduceAsync();
+        List<DatumLoss> losses = [];
+        await _world.JoinAsync(Keyed with { Consumer = new() { MaxDatumBytes = 2, OnLoss = losses.Add } });
+        await _world.Producer.WriteAsync(new Reading(1, 1_000_000));
+        await _world.Producer.WriteAsync(new Reading(1, 1));
+        await _world.Producer.FlushAsync();
+        Assert.Equal((DatumLossCause.TooLarge, 1, 1), (Assert.Single(losses).Cause, _world.Handled.Count, _world.Sink.Reader.Count));
+    });
+
+    [Fact]
+    public void A_producer_holds_one_buffer_per_member_for_any_number_of_keys() => _world.Run(async () =>
+    {
+        await _world.ProduceAsync(new() { BufferSize = 50 });
+        await _world.JoinAsync(work: (_, _) => _world.DelayAsync(0.001));
+        await _world.JoinAsync();
+        for (var i = 0; i < 5000; i++)
+        {
+            await _world.Producer.WriteAsync(new Reading(i, i));
+            Assert.InRange(_world.Gateway.Streams.GetSharedSubscriptions(Readings)[0].UnfinishedCount, 1, 100); // an invariant bounds the keys by this count
+        }
+    });
+}
