@@ -73,7 +73,8 @@ internal static class NetworkStatusCommand
         var lines = context.IsJsonOutput
             ? [OverviewJson.Format(overview, isHealthOnly: true, clusterId)]
             : HealthText.RenderLines(ToolConfiguration.AddAdvice(context.ParseResult, overview), width: int.MaxValue, isCompact: false)
-                .Concat(FaultTolerance.Describe(overview)).Concat(FormatCapacity(overview)).Concat(HealthText.DescribeVersions(overview));
+                .Concat(FaultTolerance.Describe(overview)).Concat(FormatCapacity(overview)).Concat(HealthText.DescribeSharedSubscriptions(overview))
+                .Concat(HealthText.DescribeVersions(overview));
         foreach (var line in lines)
             await context.ParseResult.InvocationConfiguration.Output.WriteLineAsync(line);
         if (clusterId is not null && !context.IsJsonOutput)

@@ -1,3 +1,4 @@
+using Mosaik.Hosting.Settings;
 using Mosaik.Monitoring.Protocol.Analysis;
 using Mosaik.Monitoring.Protocol.Details;
 using Mosaik.Monitoring.Protocol.Presentation;
@@ -39,6 +40,13 @@ internal static class HealthText
         [var nodes] => [$"The version of Mosaik is {nodes.Key}."],
         var versions => [$"The versions of Mosaik differ: {string.Join("; ", versions.Select(static nodes => $"{nodes.Key} on {Phrases.FormatList(nodes)}"))}."],
     };
+
+    /// <summary>Returns a sentence for each shared subscription.</summary>
+    public static IEnumerable<string> DescribeSharedSubscriptions(NetworkOverview overview) =>
+        from stream in overview.Streams
+        from shared in stream.SharedSubscriptions
+        select $"The members of the shared subscription '{shared.Name}' of '{stream.Name}' are: {shared.DescribeMembers(overview.GetNodeName)}. "
+            + (shared.UnfinishedCount == 0 ? "All messages are finished." : $"The oldest unfinished message has waited for {DurationText.Format(shared.OldestAge)}.");
 
     public static string FormatIndentedName(SchemaObject item) => item.IsIndex ? $"    {item.Index}" : $"  {item.Table}";
 

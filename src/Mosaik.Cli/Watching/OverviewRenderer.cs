@@ -38,6 +38,7 @@ internal static class OverviewRenderer
             ("COLLECTIONS", BuildCollectionTable(overview, screen)),
             ("GROUPS", BuildGroupTable(overview, screen)),
             ("STREAMS", BuildStreamTable(overview, screen)),
+            ("SHARED SUBSCRIPTIONS", BuildSubscriptionTable(overview, screen)),
             ("FUNCTIONS", BuildFunctionTable(overview, screen)),
         ];
         sections = [.. sections.Where(static s => s.Table.RowCount > 0)];
@@ -137,6 +138,26 @@ internal static class OverviewRenderer
                 HealthText.GetSeverityMarker(overview.Health.GetLevel(stream.Id)) + stream.Name, stream.Type,
                 FormatCell(stream.Producers.Count), FormatCell(stream.ConsumerCount), FormatCell(stream.SendRate), FormatCell(stream.ReadRate),
                 FormatCell(stream.BytesPerSecond), FormatCell(stream.MissedCount), slowestText, stream.Id.ToString("S"));
+        }
+
+        return table;
+    }
+
+    private static TextTable BuildSubscriptionTable(NetworkOverview overview, ScreenState screen)
+    {
+        var table = new TextTable(("NAME", 0), ("STREAM", 1), ("UNFINISHED", 3), ("OLDEST", 0), ("REDELIVERED", 4), ("ABANDONED", 2), ("MEMBERS", 0));
+        foreach (var stream in overview.Streams)
+        {
+            foreach (var shared in stream.SharedSubscriptions)
+            {
+                string[] row =
+                [
+                    shared.Name, stream.Name, FormatCell(shared.UnfinishedCount), FormatCell(shared.UnfinishedCount > 0 ? shared.OldestAge : (TimeSpan?)null),
+                    FormatCell(shared.RedeliveredCount), FormatCell(shared.AbandonedCount), shared.DescribeMembers(overview.GetNodeName),
+                ];
+                if (screen.Matches(row))
+                    table.Add(row);
+            }
         }
 
         return table;

@@ -21,7 +21,22 @@ function renderStreams() {
   return [
     cluster.streams.length > 0 && renderChart('Messages per second', [{ label: 'All streams', tone: 'accent', values: getSeries('items') }], SAMPLE_INTERVAL_MS),
     renderCard('Producers and consumers', formatPlural(rows.length, 'stream'), renderTable({ id: 'stream-list', rows, columns, details, empty: 'No node produces a stream.' })),
+    renderSharedSubscriptions(rows.flatMap(stream => stream.shared)),
   ];
+}
+
+function renderSharedSubscriptions(rows) {
+  const describeShare = ({ role, share }) => role !== 'active' ? ` (${role})` : isKnown(share) && ` ${Math.round(share)}%`;
+  const renderMembers = row => row.members.length ? row.members.map((member, index) => [index > 0 && ', ', renderNodeLink(member.node), describeShare(member)]) : 'none';
+  const columns = [
+    { title: 'Subscription', cell: row => [row.name, h('small', row.stream)], sort: row => row.name },
+    { title: 'Members and their shares', cell: renderMembers, sort: row => row.members.length },
+    createNumberColumn('Unfinished', 'unfinished', formatRounded),
+    createNumberColumn('Oldest', 'oldest', formatDuration),
+    createNumberColumn('Redelivered', 'redelivered', formatRounded),
+    createNumberColumn('Abandoned', 'abandoned', formatRounded),
+  ];
+  return rows.length > 0 && renderCard('Shared subscriptions', formatPlural(rows.length, 'subscription'), renderTable({ id: 'subscription-list', rows, columns }));
 }
 
 function renderNodeLinks(nodes) {

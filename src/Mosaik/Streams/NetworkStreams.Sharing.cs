@@ -1,6 +1,8 @@
+using Mosaik.Diagnostics;
 using Mosaik.Networking;
 using Mosaik.Primitives;
 using Mosaik.Streams.Driver.Sharing;
+using Mosaik.Streams.Protocol.Sharing;
 
 namespace Mosaik.Streams;
 
@@ -74,15 +76,20 @@ public sealed partial class NetworkStreams
             return [.. _members];
     }
 
-    /// <summary>Returns the shared subscriptions of a stream that this node produces.</summary>
-    internal IReadOnlyList<SharedSubscriptionState> GetSharedSubscriptions(StreamId stream)
+    /// <summary>Returns the shared subscriptions of the streams that this node produces.</summary>
+    internal List<SharedSubscriptionState> GetSharedSubscriptions()
     {
         lock (_lock)
-            return _producers.GetValueOrDefault(stream)?.SharedSubscriptions ?? [];
+            return [.. _producers.Values.SelectMany(static producer => producer.SharedSubscriptions).OrderBy(static subscription => subscription.Stream)];
     }
 
     /// <summary>Lets all members finish their running handlers and return their other messages, before the node closes its links.</summary>
     internal async ValueTask StopMembersAsync() => await Task.WhenAll(GetMembers().Select(static member => member.LeaveAsync())).ConfigureAwait(false);
+
+    private IEnumerable<Finding> DiagnoseSharing() => GetSharedSubscriptions().SelectMany(SharingHealth.Diagnose).Concat(
+        from member in GetMembers()
+        from refusal in member.RefusingProducers.Take(1)
+        select SharingHealth.CreateRefusal(member.Stream, member.Name, refusal.Producer, refusal.Problem));
 
     private void RemoveMember(IMemberDriver member)
     {

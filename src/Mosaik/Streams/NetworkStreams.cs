@@ -286,7 +286,7 @@ public sealed partial class NetworkStreams
         }
     }
 
-    /// <summary>Returns the notices about blocked streams.</summary>
+    /// <summary>Returns the findings about blocked streams and shared subscriptions.</summary>
     internal IEnumerable<Finding> ReadFindings()
     {
         ProducerDriver[] producers;
@@ -296,7 +296,8 @@ public sealed partial class NetworkStreams
         if (producers.Length + consumers.Length == 0)
             return [];
         return producers.OrderBy(static producer => producer.StreamId).Select(static producer => producer.Diagnose())
-            .Concat(consumers.Select(static consumer => consumer.Diagnose())).OfType<Finding>().Take(StreamHealth.MaxFindings);
+            .Concat(consumers.Select(static consumer => consumer.Diagnose())).OfType<Finding>()
+            .Concat(DiagnoseSharing()).OrderByDescending(static finding => finding.Level).Take(StreamHealth.MaxFindings);
     }
 
     internal IReadOnlyList<ConsumerLag> GetConsumerLags(StreamId stream)

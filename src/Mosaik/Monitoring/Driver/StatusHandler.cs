@@ -93,7 +93,7 @@ internal sealed class StatusHandler(NetworkId network, StatusSource source, Link
         var bytes = StatusCodec.Encode(report);
         if (bytes.Length > WireProtocol.Status.MaxInboundPayload && report.Details is { } fullDetails)
         {
-            report = report with { Details = fullDetails with { Calls = [], Tables = [] } };
+            report = report with { Details = fullDetails with { Calls = [], Tables = [], SharedSubscriptions = [] } };
             bytes = StatusCodec.Encode(report);
         }
 

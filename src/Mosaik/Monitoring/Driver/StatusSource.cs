@@ -90,6 +90,7 @@ internal sealed class StatusSource(
                 Calls = FunctionDetails.ListActivity(functions),
                 Tables = [.. ReadTableActivity()],
                 Databases = [.. ReadDatabases()],
+                SharedSubscriptions = streams.GetSharedSubscriptions(),
                 Host = groups.Context.Host is { } host ? new NodeHost(host, groups.Context.IsHostConfigured) : null,
                 Tags = [.. discovery.Driver.Local.Entry.Tags.Select(static tag => (tag, Name: tag.Name ?? "")).Where(static tag => tag.Name.Length > 0)],
                 Streams = [.. report.Streams.Take(StatusCodec.MaxListLength).Select(GetDetails)],

@@ -43,7 +43,7 @@ internal sealed partial class ProducerDriver<T>
         get
         {
             lock (_lock)
-                return [.. _shared.Select(subscription => subscription.GetState(_context.Now))];
+                return [.. _shared.Select(subscription => subscription.GetState(StreamId, _context.Now))];
         }
     }
 
@@ -251,7 +251,10 @@ internal sealed partial class ProducerDriver<T>
         lock (_lock)
             losses = subscription.TakeUnloggedLosses(_context.Now, isLastChance);
         foreach (var (cause, count) in losses)
-            SharingLog.MessagesAbandoned(_context.Logger, Name, subscription.Core.Name, count, SharedSubscription.Describe(cause), subscription.Core.AbandonedCount);
+        {
+            var (reason, fix) = SharingHealth.Describe(cause);
+            SharingLog.MessagesAbandoned(_context.Logger, Name, subscription.Core.Name, count, reason, fix);
+        }
     }
 
     /// <summary>Decodes the message again, because the application may have changed or reused the object that it has written.</summary>

@@ -2,7 +2,6 @@ using Mosaik.Diagnostics;
 using Mosaik.Discovery;
 using Mosaik.Networking.Driver;
 using Mosaik.Primitives;
-using Mosaik.Streams.Driver.Sharing;
 using Mosaik.Streams.Protocol;
 using Mosaik.Streams.Protocol.Sharing;
 

@@ -27,9 +27,9 @@ public sealed class LossTests : IDisposable
         Assert.Contains(name, _world.Producer.WaitReason, StringComparison.Ordinal);
         Assert.Contains(name, _world.SingleLine(3402), StringComparison.Ordinal);
         Assert.Equal(SendResult.Full, _world.Producer.TrySend(new Reading(0, 0)));
-        var state = Assert.Single(_world.Gateway.Streams.GetSharedSubscriptions(Readings));
-        Assert.Equal(slow.Node.Local.Id, Assert.Single(state.Members, static member => member.BlocksWriters).Id);
-        Assert.InRange(state.OldestAge.GetValueOrDefault().TotalSeconds, 14, 15);
+        var state = Assert.Single(_world.Gateway.Streams.GetSharedSubscriptions());
+        Assert.Equal(name, state.Blocker);
+        Assert.InRange(state.OldestAge.TotalSeconds, 14, 15);
         await writes;
         _world.AssertAllInOrder(allowsRepeats: false);
     });
@@ -136,7 +136,7 @@ public sealed class LossTests : IDisposable
             static line => Assert.Contains("given up 5 messages", line.Text, StringComparison.Ordinal));
 
         await _world.DelayAsync(SharingCore.RetentionTime.TotalSeconds);
-        Assert.Empty(_world.Gateway.Streams.GetSharedSubscriptions(Readings));
+        Assert.Empty(_world.Gateway.Streams.GetSharedSubscriptions());
     });
 
     [Theory]
@@ -175,7 +175,7 @@ public sealed class LossTests : IDisposable
         for (var i = 0; i < 5000; i++)
         {
             await _world.Producer.WriteAsync(new Reading(i, i));
-            Assert.InRange(_world.Gateway.Streams.GetSharedSubscriptions(Readings)[0].UnfinishedCount, 1, 100); // an invariant bounds the keys by this count
+            Assert.InRange(_world.Gateway.Streams.GetSharedSubscriptions()[0].UnfinishedCount, 1, 100); // an invariant bounds the keys by this count
         }
     });
 }

@@ -116,7 +116,7 @@ public sealed class MembershipTests : IDisposable
         Assert.InRange((_world.Now - failedAt).TotalSeconds, 0.2, seconds);
         _world.AssertAllInOrder(allowsRepeats: true);
         Assert.Contains("delivered again", _world.SingleLine(3401), StringComparison.Ordinal);
-        Assert.True(_world.Gateway.Streams.GetSharedSubscriptions(Readings)[0].RedeliveredCount > 100);
+        Assert.True(_world.Gateway.Streams.GetSharedSubscriptions()[0].RedeliveredCount > 100);
     });
 
     [Fact]

@@ -91,7 +91,9 @@ internal sealed partial class HealthAnalyzer
         return streams.Count == 0
             ? ""
             : $"{Phrases.Pluralize(nodes.Count, "It", "They")} consumed {Phrases.FormatQuotedList(streams.Select(static stream => stream.Name))}, "
-                + $"and {Phrases.Pluralize(nodes.Count, "misses", "miss")} the messages that are sent now.";
+                + (streams.Exists(static stream => stream.SharedSubscriptions.Count > 0)
+                    ? "where a shared subscription gives the messages to its other members, and an ordinary consumer misses them."
+                    : $"and {Phrases.Pluralize(nodes.Count, "misses", "miss")} the messages that are sent now.");
     }
 
     private void FindUndecodableMessages()

@@ -90,6 +90,7 @@ internal static class DetailsCodec
         }
 
         ActivityCodec.Write(ref writer, details);
+        SharingCodec.Write(ref writer, details.SharedSubscriptions);
     }
 
     public static NodeFigures Read(ref PostcardReader reader, NodeFigures report) => report with
@@ -122,6 +123,7 @@ internal static class DetailsCodec
         Host = reader.TryReadSectionTag(HostTag) ? new NodeHost(reader.ReadText(), reader.ReadBool()) : null,
         Calls = reader.TryReadSectionTag(ActivityCodec.CallsTag) ? reader.ReadList(FunctionDetails.MaxCount, ActivityCodec.ReadCalls) : [],
         Tables = reader.TryReadSectionTag(ActivityCodec.TablesTag) ? reader.ReadList(MaxListLength, ActivityCodec.ReadTables) : [],
+        SharedSubscriptions = SharingCodec.Read(ref reader),
     };
 
     private static void Write(ref PostcardWriter writer, StreamDetails stream)

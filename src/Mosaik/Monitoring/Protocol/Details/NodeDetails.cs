@@ -5,6 +5,7 @@ using Mosaik.Jobs;
 using Mosaik.Monitoring.Protocol.Operations;
 using Mosaik.Primitives;
 using Mosaik.Quotas.Protocol;
+using Mosaik.Streams.Protocol.Sharing;
 using Mosaik.Tables.Protocol;
 
 namespace Mosaik.Monitoring.Protocol.Details;
@@ -68,6 +69,9 @@ internal sealed record NodeDetails
 
     /// <summary>The node's work queues, except those with a secret.</summary>
     public IReadOnlyList<(GroupId Id, WorkQueueStatistics Statistics)> Queues { get; init; } = [];
+
+    /// <summary>The shared subscriptions of the streams that the node produces.</summary>
+    public IReadOnlyList<SharedSubscriptionState> SharedSubscriptions { get; init; } = [];
 }
 
 /// <summary>The details of a stream's producer or consumers on one node.</summary>

@@ -127,7 +127,15 @@ internal sealed class DashboardFeed(IReadOnlyList<(string Key, double?[] Values)
         .Add("name", stream.Name).Add("type", stream.Type).Add("trouble", NullIfZero((int)health.GetLevel(stream.Id)))
         .Add("rate", Round(stream.Rate)).Add("bytes", Round(stream.BytesPerSecond)).Add("missed", Round(stream.MissedCount))
         .AddJson("producers", JsonTree.EncodeArray(stream.Producers.Select(node => nodeKeys[node])))
-        .Add("consumers", JsonTree.FromItems(stream.Consumers.Where(c => nodeKeys.ContainsKey(c.Node)), c => nodeKeys[c.Node], ToJson));
+        .Add("consumers", JsonTree.FromItems(stream.Consumers.Where(c => nodeKeys.ContainsKey(c.Node)), c => nodeKeys[c.Node], ToJson))
+        .Add("shared", JsonTree.FromItems(stream.SharedSubscriptions, static s => $"s{s.Name}", s => ToJson(s, nodeKeys)));
+
+    private static JsonTree ToJson(SubscriptionView subscription, Dictionary<PeerId, string> nodeKeys) => new JsonTree()
+        .Add("name", subscription.Name).Add("unfinished", Round(subscription.UnfinishedCount)).Add("oldest", Round(NullIfZero(subscription.OldestAge.TotalMilliseconds)))
+        .Add("redelivered", subscription.RedeliveredCount).Add("abandoned", subscription.AbandonedCount)
+        .Add("members", JsonTree.FromItems(
+            subscription.Members.Where(m => nodeKeys.ContainsKey(m.Node)), m => nodeKeys[m.Node],
+            static m => new JsonTree().Add("role", m.RoleName).Add("share", Round(m.Share * 100))));
 
     private static JsonTree ToJson(FunctionView function, Dictionary<PeerId, string> nodeKeys) => ToJson(function.Activity)
         .Add("name", function.Name).Add("running", function.Running).Add("capacity", NullIfZero(function.Capacity)).Add("waiting", function.Waiting)

@@ -150,7 +150,17 @@ internal static class OverviewJson
         ("bytesPerSecond", Round(stream.BytesPerSecond)),
         ("missed", stream.MissedCount),
         ("readers", stream.Consumers.Select(ToJson)),
+        ("sharedSubscriptions", stream.SharedSubscriptions.Count == 0 ? null : stream.SharedSubscriptions.Select(ToJson)),
     ];
+
+    private static Properties ToJson(SubscriptionView subscription) =>
+    [
+        ("name", subscription.Name), ("unfinished", subscription.UnfinishedCount), ("oldestMs", Round(subscription.OldestAge.TotalMilliseconds)),
+        ("redelivered", subscription.RedeliveredCount), ("abandoned", subscription.AbandonedCount), ("members", subscription.Members.Select(ToJson)),
+    ];
+
+    private static Properties ToJson(SubscriptionMemberView member) =>
+        [("node", member.Node), ("role", member.RoleName), ("share", Round(member.Share)), ("unfinished", member.UnfinishedCount)];
 
     private static Properties ToJson(ConsumerView consumer) =>
         [("node", consumer.Node), ("stream.readPerSecond", Round(consumer.ReadRate)), ("stream.lag", consumer.QueuedCount), ("missed", consumer.MissedCount)];

@@ -175,6 +175,8 @@ internal sealed record StreamView(StreamId Id, string Name)
 
     public IReadOnlyList<ConsumerView> Consumers { get; init; } = [];
 
+    public IReadOnlyList<SubscriptionView> SharedSubscriptions { get; init; } = [];
+
     /// <summary>The unresponsive nodes that consumed the stream.</summary>
     public IReadOnlyList<PeerId> LostConsumers { get; init; } = [];
 

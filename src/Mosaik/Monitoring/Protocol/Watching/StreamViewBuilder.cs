@@ -1,6 +1,7 @@
 using Mosaik.Monitoring.Protocol.Details;
 using Mosaik.Primitives;
 using Mosaik.Streams.Protocol;
+using Mosaik.Streams.Protocol.Sharing;
 
 namespace Mosaik.Monitoring.Protocol.Watching;
 
@@ -42,8 +43,8 @@ internal static class StreamViewBuilder
         var lags = lagReports.ToLookup(static report => report.Lag.Peer);
         var consumerIds = readRates.Keys.Union(lags.Select(static reports => reports.Key)).Order();
 
-        // A producer counts each message once per connected consumer.
-        var publishRate = SumKnownRates(producers.Select(static producer => producer.MessageRate / Math.Max(1, producer.Status.Connected)));
+        // A producer counts each message once per connected consumer, but only once for all members of a shared subscription.
+        var publishRate = SumKnownRates(producers.Select(static producer => producer.MessageRate / Math.Max(1, producer.CopyCount)));
 
         // A producer has one subscription for each consumer, but consumers may select different producers.
         var connectedNodeCount = consumers.Count(static consumer => consumer.Status.Connected > 0);
@@ -52,6 +53,7 @@ internal static class StreamViewBuilder
             Type = type,
             Producers = [.. nodes.Where(node => node.Entry.Streams.Contains(id)).Select(static node => node.Id)],
             Consumers = [.. consumerIds.Select(peer => BuildConsumerView(peer, readRates.GetValueOrDefault(peer), [.. lags[peer]], builder))],
+            SharedSubscriptions = SubscriptionView.Merge(producers.SelectMany(static producer => producer.SharedSubscriptions)),
             LostConsumers = [.. lostNodes.Where(node => lags.Contains(node.Id) || HasConsumed(node, id)).Select(static node => node.Id)],
             ConsumerCount = producers.Select(static producer => producer.Status.Connected).Append(connectedNodeCount).Max(),
             Rate = readRates.Values.Append(publishRate).Max(), // a read rate can be higher, because some producers may not report
@@ -95,6 +97,11 @@ internal static class StreamViewBuilder
 
     private sealed record StreamParticipant(ObservedNode Node, StatusSample Sample, StreamFigures Status)
     {
+        public IEnumerable<SharedSubscriptionState> SharedSubscriptions =>
+            Sample.Report.Details?.SharedSubscriptions.Where(subscription => subscription.Stream == Status.Id) ?? [];
+
+        public long CopyCount => Status.Connected - SharedSubscriptions.Sum(static subscription => Math.Max(0, subscription.Members.Count - 1));
+
         public double? MessageRate => GetRate(static status => status.Datums);
 
         public double? GetRate(Func<StreamFigures, long> counter) =>

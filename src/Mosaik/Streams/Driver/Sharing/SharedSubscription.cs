@@ -15,7 +15,7 @@ internal sealed class SharedSubscription
     private List<SharedMember> _blockers = []; // of the last write that had to wait
     private bool _hasBlockedWrite; // since the last check
     private TimeSpan? _throttledAt;
-    private TimeSpan? _abandonedAt;
+    private (AbandonCause Cause, TimeSpan At)? _lastLoss;
     private TimeSpan? _loggedAt;
     private long _reportedRedeliveries;
 
@@ -36,17 +36,6 @@ internal sealed class SharedSubscription
 
     /// <summary>The time at which losses that are not logged yet are due, or null if there are none.</summary>
     public TimeSpan? NextLogAt => _unloggedLosses.Count > 0 ? _loggedAt + LogInterval : null;
-
-    /// <summary>Completes the sentence of warning 3400.</summary>
-    public static string Describe(AbandonCause cause) => cause switch
-    {
-        AbandonCause.Skipped => "a member's handler has thrown in each attempt, or the member cannot read them. That member's log has the cause.",
-        AbandonCause.TooManyDeliveries => $"their member has failed in each of {SharingCore.MaxDeliveries} deliveries. Check whether they crash the handler.",
-        AbandonCause.NoMember => "it has had no member for StallTimeout. Start a member. To make writes wait instead, require the subscription in OnlineWhen.",
-        AbandonCause.Lagging => "their member lags, and Lagging is Skip. Raise Concurrency, or add members.",
-        AbandonCause.RuleChanged => "the filter of its new members does not select them.",
-        _ => "the producer has closed before they were finished. Their members may still handle them. Call FlushAsync first, or raise DrainTimeout.",
-    };
 
     /// <summary>Names what keeps the subscription from accepting a message, as a noun phrase.</summary>
     public string DescribeBlockers() => Describe([.. Core.Members.Where(Core.BlocksSenders)]);
@@ -80,9 +69,8 @@ internal sealed class SharedSubscription
 
     public void OnAbandoned(IEnumerable<AbandonCause> causes, TimeSpan now)
     {
-        _abandonedAt = now;
         foreach (var cause in causes)
-            _unloggedLosses[cause] = _unloggedLosses.GetValueOrDefault(cause) + 1;
+            (_lastLoss, _unloggedLosses[cause]) = ((cause, now), _unloggedLosses.GetValueOrDefault(cause) + 1);
     }
 
     /// <summary>Returns the losses that must be logged now. Each loss is logged, but at most one batch of them per interval.</summary>
@@ -96,14 +84,13 @@ internal sealed class SharedSubscription
         return losses;
     }
 
-    public SharedSubscriptionState GetState(TimeSpan now)
+    public SharedSubscriptionState GetState(StreamId stream, TimeSpan now) => new(
+        stream, Core.Name, [.. Core.Members.Select(static member => new SharedMemberState(member.Id, member.Role, member.FinishedCount, member.Count))],
+        Core.Count, (now - Core.OldestAcceptedAt).GetValueOrDefault(), Core.RedeliveredCount, Core.AbandonedCount)
     {
-        var isThrottling = now - _throttledAt < TimeSpan.FromSeconds(1);
-        return new(
-            Core.Name, Core.Rule.Request.Key,
-            [.. Core.Members.Select(m => new SharedMemberState(m.Id, m.Role, m.FinishedCount, m.Count, isThrottling && _blockers.Contains(m)))],
-            Core.Count, now - Core.OldestAcceptedAt, Core.RedeliveredCount, Core.AbandonedCount, now - _abandonedAt);
-    }
+        LastLoss = _lastLoss is var (cause, at) ? (cause, now - at) : null,
+        Blocker = now - _throttledAt < TimeSpan.FromSeconds(1) ? Describe(_blockers) : null,
+    };
 
     private string Describe(List<SharedMember> members) => members.Count switch
     {

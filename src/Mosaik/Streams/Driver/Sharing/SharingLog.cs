@@ -7,8 +7,8 @@ namespace Mosaik.Streams.Driver.Sharing;
 internal static partial class SharingLog
 {
     [LoggerMessage(3400, LogLevel.Warning,
-        "Stream {Stream}: the shared subscription {Subscription} has given up {Count} messages, because {Cause} It has given up {Total} messages so far.")]
-    public static partial void MessagesAbandoned(ILogger logger, string stream, string subscription, long count, string cause, long total);
+        "Stream {Stream}: the shared subscription {Subscription} has given up {Count} messages, because {Reason}. {Fix}")]
+    public static partial void MessagesAbandoned(ILogger logger, string stream, string subscription, long count, string reason, string fix);
 
     [LoggerMessage(3401, LogLevel.Warning,
         "Stream {Stream}: member {Peer:N} of the shared subscription {Subscription} has failed or is unreachable. Its unfinished messages are delivered "

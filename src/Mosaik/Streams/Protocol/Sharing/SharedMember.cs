@@ -2,7 +2,7 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Streams.Protocol.Sharing;
 
-/// <summary>What a member currently does for one producer.</summary>
+/// <summary>What a member currently does for one producer. Status reports contain the numeric values.</summary>
 internal enum MemberRole
 {
     /// <summary>The member has another key or filter than the current members.</summary>
@@ -44,7 +44,7 @@ internal sealed class SharedMember(PeerId id, SharingRule rule)
     /// <summary>The payload bytes of the messages in <see cref="SentCount"/>.</summary>
     public long SentBytes { get; set; }
 
-    /// <summary>The messages that the member has acknowledged.</summary>
+    /// <summary>The messages that the member has acknowledged since the members last changed, which shows its share.</summary>
     public long FinishedCount { get; set; }
 
     /// <summary>The frame that precedes the next message, if any.</summary>

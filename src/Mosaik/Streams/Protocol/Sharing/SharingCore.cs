@@ -251,6 +251,7 @@ internal sealed partial class SharingCore(SharingRule rule, SharingLimits limits
                 other.Notice = ProducerFrame.NewGeneration;
         }
 
+        _members.ForEach(static other => other.FinishedCount = 0);
         (member.Role, member.Notice) = (role, role == MemberRole.Active ? ProducerFrame.NewGeneration : null);
         if (role == MemberRole.Active)
             _active.Add(member);

@@ -1,0 +1,68 @@
+using Mosaik.Diagnostics;
+using Mosaik.Primitives;
+
+namespace Mosaik.Streams.Protocol.Sharing;
+
+/// <summary>The findings about shared subscriptions. A loss degrades the status, whereas a delay is a notice.</summary>
+internal static class SharingHealth
+{
+    /// <summary>How long a loss stays in the status. A burst is usually over before anyone asks.</summary>
+    private static readonly TimeSpan LossWindow = TimeSpan.FromMinutes(1);
+
+    /// <summary>A member that restarts at once causes no finding.</summary>
+    private static readonly TimeSpan VacancyDelay = TimeSpan.FromSeconds(2);
+
+    /// <summary>Returns a clause that follows "because", and a sentence with the remedy.</summary>
+    public static (string Reason, string Fix) Describe(AbandonCause cause) => cause switch
+    {
+        AbandonCause.Skipped => ("a member's handler has thrown in each attempt, or the member cannot read them", "Look for the cause in the members' logs."),
+        AbandonCause.TooManyDeliveries => ($"their member has failed in each of {SharingCore.MaxDeliveries} deliveries", "Check whether they crash the handler."),
+        AbandonCause.NoMember => ("it has had no member for StallTimeout", "Start a member. To make writes wait instead, require the subscription in OnlineWhen."),
+        AbandonCause.Lagging => ("their member lags, and Lagging is Skip", "Raise Concurrency, or add members."),
+        AbandonCause.RuleChanged => ("the filter of its new members does not select them", "Flush the producers before the filter changes."),
+        _ => ("the producer has closed before they were finished", "Their members may still handle them. Call FlushAsync first, or raise DrainTimeout."),
+    };
+
+    public static IEnumerable<Finding> Diagnose(SharedSubscriptionState state)
+    {
+        var subject = DescribeSubscription(state.Stream, state.Name);
+        var recentLoss = state.LastLoss is var (cause, age) && age < LossWindow ? cause : default(AbandonCause?);
+        var isDropping = state.Members.Count == 0 && recentLoss == AbandonCause.NoMember;
+        if (isDropping || (state.Members.Count == 0 && state.OldestAge >= VacancyDelay))
+        {
+            yield return new Finding(
+                "subscription-without-members", isDropping ? FindingLevel.Degraded : FindingLevel.Notice, $"The {subject} has no members.",
+                $"Its last member has stopped or failed. {state.UnfinishedCount} messages wait, and {state.AbandonedCount} were given up.",
+                isDropping ? "The producer stays online for other consumers, and gives the subscription's messages up." : "Nobody handles its messages.",
+                "Start a member. If the subscription is no longer needed, restart the producers, or wait for an hour.");
+        }
+        else if (recentLoss is { } loss)
+        {
+            yield return new Finding(
+                "subscription-abandoned", FindingLevel.Degraded, $"The {subject} has recently given up messages.",
+                $"It has given up {state.AbandonedCount} messages in total, the latest ones because {Describe(loss).Reason}.",
+                "Those messages are not delivered again. The producer's UndeliveredSink gets them, if it has one.", Describe(loss).Fix);
+        }
+
+        if (state is { Blocker: { } blocker, Members.Count: > 0 })
+        {
+            yield return new Finding(
+                "subscription-blocks-writers", FindingLevel.Notice, $"A slow member of the {subject} blocks the writers.", $"The producer is throttled by {blocker}.",
+                "Writes are delayed for all consumers, and TrySend returns Full.", "Check whether that member's handler hangs. Otherwise, raise Concurrency or add members.");
+        }
+
+        if (state.Members.FirstOrDefault(static member => member.Role == MemberRole.Waiting) is { } waiting)
+        {
+            yield return new Finding(
+                "subscription-member-waits", FindingLevel.Notice, $"A member of the {subject} has another key or filter than the others.",
+                $"The key or filter of member {waiting.Id:N} differs, which is normal during a rolling update.",
+                "That member gets no messages until the others have left.", "Finish the rolling update, or give the member another subscription name.");
+        }
+    }
+
+    public static Finding CreateRefusal(StreamId stream, string name, PeerId producer, string problem) => new(
+        "producer-cannot-share", FindingLevel.Degraded, $"A producer cannot serve the {DescribeSubscription(stream, name)}.",
+        $"Producer {producer:N} refuses the members.", "The subscription gets none of that producer's messages.", problem);
+
+    private static string DescribeSubscription(StreamId stream, string name) => $"shared subscription '{name}' of '{stream.Name ?? stream.ToString("S", null)}'";
+}
