@@ -72,7 +72,7 @@ internal sealed class MemberCore<T>(bool hasKey, int concurrency, int window, lo
     {
         var link = item.Link;
         if (link.IsDiscarding)
-            return true; // the producer takes it back with the report that this member is leaving
+            return true; // the report that this member is leaving returns it
         if (link.UnfinishedCount + link.Acknowledgements.Count >= window || link.UnfinishedBytes >= SharingWire.WindowBytes)
             return false;
         if (outcome is { } known)

@@ -218,7 +218,7 @@ internal sealed partial class SharingCore(SharingRule rule, SharingLimits limits
         return true;
     }
 
-    /// <summary>Removes a member, and takes back its sent messages. <see cref="Rebalance"/> must follow.</summary>
+    /// <summary>Removes a member, and marks its messages as unsent. <see cref="Rebalance"/> must follow.</summary>
     private void Fail(SharedMember member, CloseCode? code)
     {
         Remove(member, code);
