@@ -1,6 +1,7 @@
 // A program of a user that is published as a native one: what is found by reflection alone is missing there, and shows only when
-// the program runs. Streams of nested types, criteria over an enum, a group whose commands are classes of one family, a typed state,
-// a JSON map, functions and a database.
+// the program runs. Streams of nested types, criteria over an enum, a shared subscription with a key, a group whose commands are classes
+// of one family, a typed state, a JSON map, functions and a database.
+using System.Collections.Concurrent;
 using System.Diagnostics;
 using System.Net;
 using System.Runtime.CompilerServices;
@@ -27,6 +28,7 @@ await orders.WriteAsync(new Order(1, OrderKind.Sell, "not wanted", [], null, [])
 await orders.WriteAsync(new Order(2, OrderKind.Buy, "ä€😀", [new("x", 3), new("y", -4)], DateTimeOffset.UnixEpoch, new() { ["k"] = [1, 2] }));
 var order = await bought.ReadAsync();
 var isOrderRight = order is { Id: 2, Name: "ä€😀", Lines: [_, { Count: -4 }], At: not null } && order.More["k"] is [1, 2];
+var isSharingRight = await IsSharedByKeyAsync();
 
 await using var group = shop.Groups.Join(GroupKey.Generate(), new SumMachine());
 await group.When.Online();
@@ -57,7 +59,34 @@ Array.ForEach(indexFaults, static index => Console.WriteLine($"wrong answer from
 
 Console.WriteLine($"{(RuntimeFeature.IsDynamicCodeSupported ? "with the runtime" : "native")}: received {order}, the sum is {sum}");
 Console.WriteLine($"the first node ran {started.TotalMilliseconds:F0} ms after the start of the process");
-return isOrderRight && isBasketRight && isLineRight && areRowsRight && areCallsRight && indexFaults is [] && sum == 80 ? 0 : 1;
+return isOrderRight && isSharingRight && isBasketRight && isLineRight && areRowsRight && areCallsRight && indexFaults is [] && sum == 80 ? 0 : 1;
+
+// A key that cannot be read or encoded would send all orders to one member, so both members must get some.
+async Task<bool> IsSharedByKeyAsync()
+{
+    using var stop = new CancellationTokenSource();
+    var handled = new ConcurrentQueue<(Network Member, Order Order)>();
+    await using var shared = shop.Streams.Produce<Order>("shared");
+    var members = Task.WhenAll(ProcessAsync(shop), ProcessAsync(store));
+    await shared.When.Subscribed().AtLeast(2);
+    for (var id = 0; id < 200; id++)
+        await shared.WriteAsync(new Order(id, OrderKind.Buy, $"customer {id % 50}", [], null, []));
+    await shared.FlushAsync();
+    await stop.CancelAsync();
+    await members;
+    return handled.Count == 200 && handled.DistinctBy(static item => item.Member).Count() == 2
+        && handled.DistinctBy(static item => (item.Member, item.Order.Name)).Count() == 50;
+
+    Task ProcessAsync(Network member) => member.Streams.ProcessAsync<Order>(
+        "shared",
+        (message, _) =>
+        {
+            handled.Enqueue((member, message.Value));
+            return Task.CompletedTask;
+        },
+        new() { Name = "packers", Key = o => o.Name },
+        stop.Token);
+}
 
 async Task<bool> IsCalledAsync<T>(DatumFormat format, T value)
 {
