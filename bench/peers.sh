@@ -114,7 +114,7 @@ start() {
     fetch "$peer" || return 0
     export LD_LIBRARY_PATH="$PWD/$dir/usr/lib/$(uname -m)-linux-gnu"
     case $peer in
-        nats) setsid "$(program_of nats)" -a 127.0.0.1 -p $nats_port >"$dir/nats.log" 2>&1 </dev/null & ;;
+        nats) setsid "$(program_of nats)" -a 127.0.0.1 -p $nats_port -js -sd "$dir/nats-data" >"$dir/nats.log" 2>&1 </dev/null & ;;
         redis) setsid "$(program_of redis)" --bind 127.0.0.1 --port $redis_port --save "" --appendonly no >"$dir/redis.log" 2>&1 </dev/null & ;;
         redis?) setsid "$(program_of redis)" --bind 127.0.0.1 --port "701${peer#redis}" --save "" --appendonly no --dir "$dir" --dbfilename "$peer.rdb" \
             --repl-diskless-sync-delay 0 $([ "$peer" = redis1 ] || echo --replicaof 127.0.0.1 7011) >"$dir/$peer.log" 2>&1 </dev/null & ;;

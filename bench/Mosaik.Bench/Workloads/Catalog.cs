@@ -9,6 +9,7 @@ using Mosaik.Bench.Workloads.Groups;
 using Mosaik.Bench.Workloads.Jobs;
 using Mosaik.Bench.Workloads.Micro;
 using Mosaik.Bench.Workloads.Restarts;
+using Mosaik.Bench.Workloads.Sharing;
 using Mosaik.Bench.Workloads.Streams;
 using Mosaik.Bench.Workloads.Tables;
 using Mosaik.Bench.Workloads.Tpcc;
@@ -26,7 +27,7 @@ internal static class Catalog
 
     public static IReadOnlyList<Workload> All { get; } =
     [
-        X1(), Q1(), Q2(), .. ColdStartWorkloads.All, .. StreamWorkloads.All, .. GroupWorkloads.All, .. CollectionWorkloads.All,
+        X1(), Q1(), Q2(), .. ColdStartWorkloads.All, .. StreamWorkloads.All, .. SharingWorkloads.All, .. GroupWorkloads.All, .. CollectionWorkloads.All,
         .. DiskWorkloads.All, .. TableWorkloads.All, .. WebWorkloads.All,
         .. JobWorkloads.All, ApplicationWorkload.Create(), .. RealWorldWorkloads.Create(), TpccWorkload.Create(), TpccWorkload.CreateWithFourWarehouses(),
         RestartWorkload.Create(),
@@ -98,7 +99,7 @@ internal static class Catalog
         "quic-source" => new QuicSource(),
         "quic-echo-server" => new QuicEchoServer(),
         "quic-echo-clients" => new QuicEchoClients(),
-        _ => ColdStartWorkloads.CreateRole(name) ?? StreamWorkloads.CreateRole(name) ?? GroupWorkloads.CreateRole(name)
+        _ => ColdStartWorkloads.CreateRole(name) ?? StreamWorkloads.CreateRole(name) ?? SharingWorkloads.CreateRole(name) ?? GroupWorkloads.CreateRole(name)
             ?? CollectionWorkloads.CreateRole(name) ?? PeerList.CreateRole(name) ?? DiskWorkloads.CreateRole(name) ?? TableWorkloads.CreateRole(name)
             ?? throw new ArgumentOutOfRangeException(nameof(name), name, "unknown role"),
     };
