@@ -97,7 +97,7 @@ internal sealed partial class ProducerDriver<T>
         lock (_lock)
         {
             hasFailed = reason == SharingWire.MemberReplaced || (member.Member.Role != MemberRole.Removed && member.Member.SentCount > 0);
-            core.OnLinkClosed(member.Member, _context.Now);
+            core.OnLinkClosed(member.Member, reason, _context.Now);
             _memberLinks.Remove(member.Member);
             _closedSubscriptionTotals.Messages += member.Channel.Datums;
             _closedSubscriptionTotals.Bytes += member.Channel.Bytes;
@@ -120,7 +120,8 @@ internal sealed partial class ProducerDriver<T>
             var subscription = Array.Find(_shared, other => other.Core.Name == rule.Request.Name);
             if (subscription is null && _shared.Length >= MaxSharedSubscriptions && _shared.MinBy(static other => other.Core.ExpiresAt) is { Core.ExpiresAt: not null } unused)
                 Forget(unused);
-            var isFull = ConsumerCount >= _options.MaxConsumers || (subscription is null && _shared.Length >= MaxSharedSubscriptions);
+            var replacesLink = subscription?.Core.Members.Any(other => other.Id == member.Member.Id) == true;
+            var isFull = (ConsumerCount >= _options.MaxConsumers && !replacesLink) || (subscription is null && _shared.Length >= MaxSharedSubscriptions);
             refusal = _isClosed ? CloseCode.StreamNotFound : isFull ? CloseCode.NoCapacity : null;
             if (refusal is not null)
                 return null;
@@ -234,15 +235,17 @@ internal sealed partial class ProducerDriver<T>
             frame.Release();
         }
 
+        bool isLogScheduled;
         lock (_lock)
         {
-            if (subscription.NextLogAt is null)
-                _sharingSignal?.Set(); // the loop logs the losses that are not due yet
+            isLogScheduled = subscription.NextLogAt is not null;
             subscription.OnAbandoned(abandoned.Select(static item => item.Cause), _context.Now);
             subscription.CompleteFlushes(); // after the sink has its messages
         }
 
         LogAbandoned(subscription, isLastChance: false);
+        if (!isLogScheduled)
+            _sharingSignal?.Set(); // the loop logs what the interval holds back, and sleeps while no message is unfinished
     }
 
     private void LogAbandoned(SharedSubscription subscription, bool isLastChance)

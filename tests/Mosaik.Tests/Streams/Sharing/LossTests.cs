@@ -95,6 +95,24 @@ public sealed class LossTests : IDisposable
         Assert.Equal(199, _world.Handled.DistinctBy(static h => h.Message.Value.Number).Count());
     });
 
+    [Fact]
+    public void A_member_with_an_incompatible_type_does_not_use_up_the_deliveries() => _world.Run(async () =>
+    {
+        await _world.ProduceAsync();
+        var member = await _world.JoinAsync();
+        _world.World.Kill(member.Node);
+        await _world.WriteAsync(5);
+        var node = await _world.StartNodeAsync();
+        using var stop = new CancellationTokenSource();
+        var incompatible = node.Streams.ProcessAsync<TextReading>(
+            Readings, static (_, _) => Task.CompletedTask, new() { Name = "alerts", Key = static r => r.Device }, stop.Token);
+        await _world.DelayAsync(1800);
+        stop.Cancel();
+        await incompatible;
+        await _world.JoinAsync();
+        _world.AssertAllInOrder(allowsRepeats: false);
+    });
+
     [Theory]
     [InlineData(false), InlineData(true)]
     public void An_offline_producer_keeps_its_messages_without_members(bool hasDashboard) => _world.Run(async () =>

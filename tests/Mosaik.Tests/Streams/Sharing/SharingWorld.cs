@@ -8,6 +8,8 @@ namespace Mosaik.Tests.Streams.Sharing;
 
 public sealed record Reading(int Device, int Number);
 
+public sealed record TextReading(string Device, string Number);
+
 /// <summary>One producer and its members in virtual time, with a record of every handler that has returned.</summary>
 internal sealed class SharingWorld : IDisposable
 {

@@ -84,11 +84,13 @@ internal sealed partial class SharingCore(SharingRule rule, SharingLimits limits
     }
 
     /// <summary>Removes a member whose link has closed. Its unacknowledged messages are delivered again.</summary>
-    public void OnLinkClosed(SharedMember member, TimeSpan now)
+    public void OnLinkClosed(SharedMember member, CloseCode reason, TimeSpan now)
     {
         _lastMemberLeftAt = now;
         if (member.Role == MemberRole.Removed)
             return;
+        if (reason == CloseCode.NotAllowed) // an access rule or an incompatible type is no sign that a message crashes its members
+            Return(member, kept: []);
         Fail(member, code: null);
         Rebalance();
     }
@@ -211,11 +213,17 @@ internal sealed partial class SharingCore(SharingRule rule, SharingLimits limits
             kept.Add(entry);
         }
 
-        foreach (var entry in _buffer.Enumerate().Where(entry => entry.IsSent && entry.Member == member && !kept.Contains(entry)))
-            (entry.IsSent, entry.DeliveryCount) = (false, entry.DeliveryCount - 1);
+        Return(member, kept);
         SetRole(member, MemberRole.Leaving);
         Rebalance();
         return true;
+    }
+
+    /// <summary>Marks a member's messages as unsent, without counting their delivery.</summary>
+    private void Return(SharedMember member, HashSet<SharedEntry> kept)
+    {
+        foreach (var entry in _buffer.Enumerate().Where(entry => entry.IsSent && entry.Member == member && !kept.Contains(entry)))
+            (entry.IsSent, entry.DeliveryCount) = (false, entry.DeliveryCount - 1);
     }
 
     /// <summary>Removes a member, and marks its messages as unsent. <see cref="Rebalance"/> must follow.</summary>
