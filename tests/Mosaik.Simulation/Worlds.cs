@@ -25,6 +25,7 @@ using Mosaik.Simulation.Raft;
 using Mosaik.Simulation.Raft.Selection;
 using Mosaik.Simulation.Scripts;
 using Mosaik.Simulation.Streams;
+using Mosaik.Simulation.Streams.Sharing;
 using Mosaik.Simulation.Tables;
 
 namespace Mosaik.Simulation;
@@ -52,7 +53,7 @@ internal static class Worlds
         IsolationScenarios.World, RedoDamageScenarios.World, JobReleaseScenarios.World,
         SelectionWorldKind.Choices, SelectionWorldKind.SilentVoter, SelectionWorldKind.CutOffVoter, SelectionWorldKind.PartlyConnectedVoter,
         new GroupMigrationsWorldKind(), new BestProducersWorldKind(), GroupScripts.Compaction, GroupScripts.SlowBond, StreamScripts.Stall,
-        new ConvergenceWorld.Kind(), RaftWorldKind.Feed, new FirstMessageWorld.Kind(),
+        new ConvergenceWorld.Kind(), RaftWorldKind.Feed, new FirstMessageWorld.Kind(), new SharingWorldKind(),
         new SparseWorld(new ConvergenceWorld.Kind()), new SparseWorld(new DisastersWorldKind()), new SparseWorld(new DeploymentsWorldKind()),
         .. VariantWorld.Of(
             new DiscoveryWorldKind(null, isMixed: true), new StreamsWorldKind(isMixed: true), new GroupsWorldKind(isMixed: true),

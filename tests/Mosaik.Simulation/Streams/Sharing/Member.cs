@@ -1,0 +1,144 @@
+using Mosaik.Simulation.Deployments;
+using Mosaik.Streams;
+using Mosaik.Testing;
+
+namespace Mosaik.Simulation.Streams.Sharing;
+
+/// <summary>One call of <c>ProcessAsync</c>. Its handler takes a random time, throws for some messages, and reports to the oracles.</summary>
+internal sealed class Member : IDisposable
+{
+    public const int MaxAttempts = 3;
+    private static readonly TimeSpan DrainTimeout = TimeSpan.FromSeconds(2);
+
+    private readonly SharingWorld _world;
+    private readonly Subscription _subscription;
+    private readonly SimulationRandom _random;
+    private readonly int _concurrency;
+    private readonly CancellationTokenSource _stop = new();
+    private readonly List<Message> _running = [];
+    private readonly Dictionary<(Message Message, long Generation), int> _failedAttempts = []; // of the messages that wait for a retry
+    private TimeSpan? _stoppedAt;
+
+    public Member(SharingWorld world, Subscription subscription, Host host, SimulationRandom random)
+    {
+        (_world, _subscription, Host, Rule, _random) = (world, subscription, host, subscription.Rules[^1], random);
+        _concurrency = random.Pick(1, 2, 8);
+        var options = Rule.ApplyTo(new()
+        {
+            Name = subscription.Name,
+            Concurrency = _concurrency,
+            MaxAttempts = MaxAttempts,
+            RetryDelay = TimeSpan.FromMilliseconds(30),
+            Consumer = new() { QueueSize = subscription.QueueSize, OnLoss = OnLoss },
+        });
+        Completion = world.Spawn($"{this} has failed", async () =>
+        {
+            await host.Node.Streams.ProcessAsync(SharingWorld.Stream, HandleAsync, options, _stop.Token);
+            if (!host.IsDead && (_stoppedAt is null || _running.Count > 0 || UnreportedSkipCount != 0))
+                world.Fail("SS-4", $"{this} has completed with {_running.Count} running handlers and {UnreportedSkipCount} unreported messages; stopped at: {_stoppedAt}");
+        });
+    }
+
+    public Host Host { get; }
+
+    public Rule Rule { get; }
+
+    public Subscription Subscription => _subscription;
+
+    public Task Completion { get; }
+
+    public bool IsIdle => Host.IsDead || Completion.IsCompleted || _running.Count + _failedAttempts.Count == 0;
+
+    /// <summary>The number of skipped messages for which the library has not called <c>OnLoss</c> yet.</summary>
+    public int UnreportedSkipCount { get; private set; }
+
+    /// <summary>Records that the member or its node has been asked to stop.</summary>
+    public void OnStopping() => _stoppedAt ??= _world.Now;
+
+    public void Stop()
+    {
+        OnStopping();
+        _stop.Cancel();
+    }
+
+    public void Dispose() => _stop.Dispose();
+
+    public override string ToString() => $"the member of {_subscription.Name} on {Host}";
+
+    private void OnLoss(DatumLoss loss)
+    {
+        if (loss.Cause == DatumLossCause.HandlerFailed)
+            UnreportedSkipCount--;
+        else if (loss.Cause != DatumLossCause.Disconnected)
+            _world.Fail("SS-7", $"{this} reports an unexpected loss: {loss.Message}");
+    }
+
+    private async Task HandleAsync(StreamMessage<Reading> received, CancellationToken cancellationToken)
+    {
+        if (Host.IsDead)
+            return;
+        var message = _world.Sources[received.Value.Source].Messages[received.Value.Number];
+        var copy = message.Copies[_subscription.Index];
+        _world.Record(Host.Index, _subscription.Name, (received.Value.Source * 1_000_000) + received.Value.Number);
+        if (received.Value != message.Reading || received.ProducerId != message.Source.Host.Id)
+            _world.Fail("SS-1", $"{this} gets {received} instead of {message}");
+        if (!_failedAttempts.Remove((message, received.Generation), out var failedAttempts))
+            _subscription.CheckStart(this, message, received.Generation);
+        CheckConcurrency(message);
+        _running.Add(message);
+        copy.RunningCount++;
+        try
+        {
+            await Host.DelayAsync(PickDuration(), cancellationToken);
+            cancellationToken.ThrowIfCancellationRequested();
+        }
+        catch (OperationCanceledException) when (!Host.IsDead && !(_world.Now - _stoppedAt >= DrainTimeout))
+        {
+            _world.Fail("SS-4", $"{this} cancels {message} before the drain timeout");
+            throw;
+        }
+        finally
+        {
+            _running.Remove(message);
+            copy.RunningCount--;
+        }
+
+        if (Host.IsDead)
+            return;
+        if (!message.IsPoison && message.FailuresLeft-- <= 0)
+        {
+            copy.FinishedBy.Add(this);
+            return;
+        }
+
+        if (failedAttempts + 1 < MaxAttempts)
+            _failedAttempts[(message, received.Generation)] = failedAttempts + 1;
+        else
+            (copy.IsSkipped, UnreportedSkipCount) = (true, UnreportedSkipCount + 1);
+        _world.Faults.Count(FaultKind.BrokenMachine);
+        throw new HandlerException();
+    }
+
+    private void CheckConcurrency(Message message)
+    {
+        if (_running.Count >= _concurrency)
+            _world.Fail("SS-3", $"{this} runs more than {_concurrency} handlers");
+
+        // A message that waits for its retry still occupies its key.
+        var busy = _running.Concat(_failedAttempts.Keys.Select(static item => item.Message));
+        if (Rule.KeyOf(message.Reading) is { } key && busy.Any(other => Rule.KeyOf(other.Reading) == key))
+            _world.Fail("SS-3", $"{this} starts {message} while it handles another message of {key}");
+    }
+
+    // The longest duration exceeds the drain timeout.
+    private TimeSpan PickDuration() => _random.NextDouble() switch
+    {
+        < 0.4 => TimeSpan.Zero,
+        < 0.94 => _random.Milliseconds(1, 30),
+        < 0.995 => _random.Milliseconds(50, 300),
+        _ => _random.Milliseconds(1000, 3000),
+    };
+
+    /// <summary>The exception of a handler that is meant to fail.</summary>
+    internal sealed class HandlerException() : Exception("The handler has failed on purpose.");
+}
