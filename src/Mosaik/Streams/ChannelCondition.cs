@@ -101,7 +101,7 @@ public sealed class ChannelCondition
     public ChannelCondition WithSubscription(string name)
     {
         ArgumentException.ThrowIfNullOrWhiteSpace(name);
-        return new ChannelCondition(_channels, _minCount, _isInverted, _predicates, _subscriptions.Remove(name).Add(name));
+        return new ChannelCondition(_channels, _minCount, _isInverted, _predicates, _subscriptions.Add(name));
     }
 
     /// <summary>

@@ -1,6 +1,5 @@
 using Mosaik.Discovery.Driver;
 using Mosaik.Primitives;
-using Mosaik.Waiting;
 
 namespace Mosaik.Streams.Driver;
 

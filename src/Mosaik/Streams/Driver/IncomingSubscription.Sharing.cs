@@ -2,7 +2,6 @@ using System.Buffers.Binary;
 using Mosaik.Networking;
 using Mosaik.Networking.Driver;
 using Mosaik.Networking.Protocol;
-using Mosaik.Primitives;
 using Mosaik.Streams.Driver.Sharing;
 using Mosaik.Streams.Protocol.Sharing;
 

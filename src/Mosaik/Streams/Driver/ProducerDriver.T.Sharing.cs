@@ -72,10 +72,10 @@ internal sealed partial class ProducerDriver<T>
         await RefuseAsync(link, refusal.GetValueOrDefault()).ConfigureAwait(false);
     }
 
-    internal (int Count, long Bytes) TakeBatch(SharingCore core, SharedMember member, ArrayBufferWriter<byte> output, int maxBytes)
+    internal (int Count, long Bytes) TakeBatch(SharedMember member, ArrayBufferWriter<byte> output, int maxBytes)
     {
         lock (_lock)
-            return core.TakeBatch(member, output, maxBytes);
+            return SharingCore.TakeBatch(member, output, maxBytes);
     }
 
     /// <summary>Handles a member's acknowledgements. Returns false if the frame violates the protocol.</summary>

@@ -81,7 +81,7 @@ internal sealed class ChannelCounter(int minCount, bool isInverted, ImmutableArr
     private void AdjustMatches(ChannelInfo channel, int delta)
     {
         _matchCount += delta;
-        if (channel.SharedSubscription is { } name && Subscriptions.Contains(name))
+        if (channel.SharedSubscription is { } name && Subscriptions.Contains(name, StringComparer.Ordinal))
             _memberCounts[name] = _memberCounts.GetValueOrDefault(name) + delta;
     }
 

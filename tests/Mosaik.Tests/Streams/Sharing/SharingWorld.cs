@@ -1,5 +1,4 @@
 using System.Threading.Channels;
-using Mosaik.Networking;
 using Mosaik.Streams;
 using Mosaik.Testing;
 using Mosaik.Tests.Networking;

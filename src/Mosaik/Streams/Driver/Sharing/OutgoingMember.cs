@@ -51,7 +51,7 @@ internal sealed class OutgoingMember<T>
         var reader = _producer.Context.Scheduler.Start(() => RunUntilClosedAsync(() => ReadAsync(core)));
         try
         {
-            await RunUntilClosedAsync(() => WriteAsync(core, handshakeResponse)).ConfigureAwait(false);
+            await RunUntilClosedAsync(() => WriteAsync(handshakeResponse)).ConfigureAwait(false);
         }
         finally
         {
@@ -92,7 +92,7 @@ internal sealed class OutgoingMember<T>
         }
     }
 
-    private async Task WriteAsync(SharingCore core, byte[] handshakeResponse)
+    private async Task WriteAsync(byte[] handshakeResponse)
     {
         await _producer.WaitForOtherConsumersAsync(Member.Id).ConfigureAwait(false);
         await _link.SendRawAsync(handshakeResponse, CancellationToken.None).ConfigureAwait(false);
@@ -101,7 +101,7 @@ internal sealed class OutgoingMember<T>
         var batch = new ArrayBufferWriter<byte>();
         while (Volatile.Read(ref _isClosing) == 0)
         {
-            var (count, bytes) = _producer.TakeBatch(core, Member, batch, MaxBatchBytes);
+            var (count, bytes) = _producer.TakeBatch(Member, batch, MaxBatchBytes);
             if (batch.WrittenCount == 0)
             {
                 await _wake.WaitAsync().ConfigureAwait(false);

@@ -118,7 +118,7 @@ internal sealed partial class SharingCore(SharingRule rule, SharingLimits limits
     /// <param name="member">The member. If nothing is written, its writer sleeps until it appears in <see cref="SharingEffects.Woken"/>.</param>
     /// <param name="output">An empty buffer for the frames.</param>
     /// <param name="maxBytes">The size after which no further message is added.</param>
-    public (int Count, long Bytes) TakeBatch(SharedMember member, ArrayBufferWriter<byte> output, int maxBytes)
+    public static (int Count, long Bytes) TakeBatch(SharedMember member, ArrayBufferWriter<byte> output, int maxBytes)
     {
         if (member.Notice is { } notice)
             SharingWire.WriteNotice(output, notice);
