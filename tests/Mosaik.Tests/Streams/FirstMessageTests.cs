@@ -169,6 +169,45 @@ public sealed class FirstMessageTests : IDisposable
         Assert.Equal(3, core.CountExpected(Stream, listed));
     }
 
+    [Theory]
+    [InlineData(0), InlineData(100)]
+    public void Replacing_a_selective_consumer_leaves_the_entry_unchanged(int pauseMs) => _world.Run(async () =>
+    {
+        var (sensor, node) = (await StartAsync(), await StartAsync());
+        sensor.Streams.Produce<int>(Stream);
+        var options = new ConsumerOptions<int> { SubscribeIf = static _ => false };
+        var consumer = node.Streams.Consume(Stream, options);
+        await SettleAsync();
+        var entry = node.Discovery.Driver.Local.Entry;
+        await consumer.DisposeAsync();
+        await _world.DelayAsync(TimeSpan.FromMilliseconds(pauseMs));
+        Assert.True(entry.ContentEquals(node.Discovery.Driver.Local.Entry));
+        consumer = node.Streams.Consume(Stream, options);
+        await SettleAsync();
+        Assert.True(entry.ContentEquals(node.Discovery.Driver.Local.Entry));
+        await consumer.DisposeAsync();
+        await SettleAsync();
+        Assert.False(entry.ContentEquals(node.Discovery.Driver.Local.Entry));
+    });
+
+    [Fact]
+    public void Consumers_of_other_streams_do_not_renew_the_wait_for_a_rejecting_consumer() => _world.Run(async () =>
+    {
+        var (sensor, willing, odd) = (await StartAsync(), await StartAsync(), await StartAsync());
+        var options = new ConsumerOptions<int> { SubscribeIf = static _ => false };
+        willing.Streams.Consume<int>(Stream);
+        odd.Streams.Consume(Stream, options);
+        for (var round = 0; round < 4; round++)
+        {
+            odd.Streams.Consume($"prices {round}", round % 2 == 0 ? options : null);
+            await SettleAsync();
+            var startedAt = _world.Time.GetTimestamp();
+            await using var producer = sensor.Streams.Produce<int>(Stream);
+            await producer.WriteAsync(21);
+            Assert.Equal(round == 0, _world.Time.GetElapsedTime(startedAt) > MaxWait / 2);
+        }
+    });
+
     [Fact]
     public void A_list_counts_each_consumer_and_is_bounded()
     {

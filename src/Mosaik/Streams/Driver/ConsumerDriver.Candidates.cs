@@ -148,7 +148,7 @@ internal sealed partial class ConsumerDriver<T>
 
             // A current producer learns of a changed result from the subscription, but the node of a withdrawn producer would not.
             if (_hasRejectedWithdrawnProducer && IsAdvertised)
-                Context.Consumers.OnRulesChanged();
+                Context.Consumers.OnRulesChanged(StreamId);
             _hasRejectedWithdrawnProducer = false;
         }
 

@@ -330,6 +330,8 @@ internal sealed partial class ConsumerDriver<T> : IConsumerWorker, IAsyncDisposa
     {
         _isClosed = true;
         Context.IgnoredLocalStreams.TryRemove(this, out _);
+        if (IsAdvertised && _hasRejectedWithdrawnProducer) // a successor may accept that producer
+            Context.Consumers.OnRulesChanged(StreamId);
         if (IsAdvertised)
             Context.Consumers.Remove(StreamId, isSelective: !Rules.IsEmpty, Options.IncludeOwnNode);
         Channels.Close(CloseCode.Cancelled, CreateClosedException);

@@ -27,6 +27,31 @@ internal static class ConsumerList
     /// <summary>Returns the id under which a selective consumer is listed. Producers of earlier releases do not wait for that id.</summary>
     public static StreamId GetSelectiveId(StreamId stream) => StreamId.FromRaw([.. stream.AsSpan().ToArray().Select(static value => (byte)~value)]);
 
+    /// <summary>Returns the item that changes when a stream's selective consumers may accept other producers.</summary>
+    public static StreamId GetRevisionItem(StreamId stream, byte revision)
+    {
+        var item = stream.AsSpan().ToArray();
+        (item[0], item[PrefixBytes - 1]) = ((byte)~item[0], revision);
+        return StreamId.FromRaw(item);
+    }
+
+    /// <summary>Returns the revisions that a list has for these streams.</summary>
+    public static List<byte> FindRevisions(ReadOnlySpan<byte> list, StreamId[] streams)
+    {
+        List<byte> revisions = [];
+        foreach (var stream in streams)
+        {
+            var item = GetRevisionItem(stream, revision: 0);
+            for (var rest = list; rest.Length >= PrefixBytes; rest = rest[PrefixBytes..])
+            {
+                if (rest.StartsWith(item.AsSpan()[..(PrefixBytes - 1)]))
+                    revisions.Add(rest[PrefixBytes - 1]);
+            }
+        }
+
+        return revisions;
+    }
+
     /// <summary>Returns how many listed consumers read a stream. A malformed list has none.</summary>
     public static int Count(ReadOnlySpan<byte> list, StreamId stream)
     {
