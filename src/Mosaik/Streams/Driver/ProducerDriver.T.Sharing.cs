@@ -97,7 +97,7 @@ internal sealed partial class ProducerDriver<T>
         lock (_lock)
         {
             hasFailed = reason == SharingWire.MemberReplaced || (member.Member.Role != MemberRole.Removed && member.Member.SentCount > 0);
-            core.OnLinkClosed(member.Member, reason, _context.Now);
+            core.OnLinkClosed(member.Member, reason, _isOnline, _context.Now);
             _memberLinks.Remove(member.Member);
             _closedSubscriptionTotals.Messages += member.Channel.Datums;
             _closedSubscriptionTotals.Bytes += member.Channel.Bytes;

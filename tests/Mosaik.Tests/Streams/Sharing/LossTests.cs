@@ -113,6 +113,22 @@ public sealed class LossTests : IDisposable
         _world.AssertAllInOrder(allowsRepeats: false);
     });
 
+    [Fact]
+    public void A_member_with_an_incompatible_type_never_blocks_the_other_consumers() => _world.Run(async () =>
+    {
+        await _world.ProduceAsync(new() { BufferSize = 20 });
+        var node = await _world.StartNodeAsync();
+        await node.Streams.Consume(Readings, new ConsumerOptions<Reading> { QueueFullMode = QueueFullMode.DropOldest }).When.Subscribed();
+        _ = node.Streams.ProcessAsync<TextReading>(Readings, static (_, _) => Task.CompletedTask, new() { Name = "alerts" });
+        for (var i = 0; i < 600; i++)
+        {
+            await _world.DelayAsync(0.1);
+            Assert.Equal(SendResult.Accepted, _world.Producer.TrySend(new Reading(0, i)));
+        }
+
+        Assert.Contains(_world.Log.Lines, static line => line.Id == 3400);
+    });
+
     [Theory]
     [InlineData(false), InlineData(true)]
     public void An_offline_producer_keeps_its_messages_without_members(bool hasDashboard) => _world.Run(async () =>

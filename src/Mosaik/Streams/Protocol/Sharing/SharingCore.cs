@@ -41,6 +41,7 @@ internal sealed partial class SharingCore(SharingRule rule, SharingLimits limits
     private TimeSpan? _unservedSince; // since when messages have waited for a member while the producer was online
     private TimeSpan _lastProgressAt;
     private bool _isStalled;
+    private bool _isUnproven = true; // no member has finished a message since the subscription was new or abandoning
 
     public string Name { get; } = rule.Request.Name;
 
@@ -84,7 +85,7 @@ internal sealed partial class SharingCore(SharingRule rule, SharingLimits limits
     }
 
     /// <summary>Removes a member whose link has closed. Its unacknowledged messages are delivered again.</summary>
-    public void OnLinkClosed(SharedMember member, CloseCode reason, TimeSpan now)
+    public void OnLinkClosed(SharedMember member, CloseCode reason, bool isOnline, TimeSpan now)
     {
         _lastMemberLeftAt = now;
         if (member.Role == MemberRole.Removed)
@@ -92,7 +93,12 @@ internal sealed partial class SharingCore(SharingRule rule, SharingLimits limits
         if (reason == CloseCode.NotAllowed) // an access rule or an incompatible type is no sign that a message crashes its members
             Return(member, kept: []);
         Fail(member, code: null);
-        Rebalance();
+
+        // Such a member keeps retrying, and each attempt would otherwise block the other consumers for the stall timeout.
+        if (reason == CloseCode.NotAllowed && _isUnproven && isOnline && _members.Count == 0)
+            StartAbandoning();
+        else
+            Rebalance();
     }
 
     /// <summary>Handles a frame from a member. Returns false if it violates the protocol, in which case the driver must close the link.</summary>
@@ -163,11 +169,7 @@ internal sealed partial class SharingCore(SharingRule rule, SharingLimits limits
 
         _unservedSince = _members.Count == 0 && isOnline && Count > 0 ? _unservedSince ?? now : null;
         if (now - _unservedSince >= limits.StallTimeout)
-        {
-            IsAbandoning = true;
-            AbandonAll(AbandonCause.NoMember);
-        }
-
+            StartAbandoning();
         _isStalled = now - OldestAcceptedAt >= limits.StallTimeout && now - _lastProgressAt >= limits.StallTimeout;
     }
 
@@ -190,7 +192,7 @@ internal sealed partial class SharingCore(SharingRule rule, SharingLimits limits
             var slot = SharingWire.GetSlot(frame, i);
             if (_buffer.FindSent(member, slot & ~SharingWire.SkippedFlag) is not { } entry)
                 return false;
-            (_lastProgressAt, _isStalled) = (now, false);
+            (_lastProgressAt, _isStalled, _isUnproven) = (now, false, false);
             member.FinishedCount++;
             var message = Finish(member, entry);
             if ((slot & SharingWire.SkippedFlag) != 0)
@@ -263,6 +265,12 @@ internal sealed partial class SharingCore(SharingRule rule, SharingLimits limits
         (member.Role, member.Notice) = (role, role == MemberRole.Active ? ProducerFrame.NewGeneration : null);
         if (role == MemberRole.Active)
             _active.Add(member);
+    }
+
+    private void StartAbandoning()
+    {
+        (IsAbandoning, _isUnproven) = (true, true);
+        AbandonAll(AbandonCause.NoMember);
     }
 
     private void AbandonAll(AbandonCause cause)

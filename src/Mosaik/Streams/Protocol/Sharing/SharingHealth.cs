@@ -34,7 +34,7 @@ internal static class SharingHealth
                 "subscription-without-members", isDropping ? FindingLevel.Degraded : FindingLevel.Notice, $"The {subject} has no members.",
                 $"Its last member has stopped or failed. {state.UnfinishedCount} messages wait, and {state.AbandonedCount} were given up.",
                 isDropping ? "The producer stays online for other consumers, and gives the subscription's messages up." : "Nobody handles its messages.",
-                "Start a member. If the subscription is no longer needed, restart the producers, or wait for an hour.");
+                "Start a member. If the subscription is no longer needed, restart the producers.");
         }
         else if (recentLoss is { } loss)
         {
