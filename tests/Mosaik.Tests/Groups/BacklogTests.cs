@@ -46,6 +46,24 @@ public sealed class BacklogTests : IDisposable
         Assert.False(leadership.IsCancellationRequested);
     });
 
+    [Theory, InlineData(true), InlineData(false)]
+    public void Slow_followers_slow_the_leader_down(bool hasQuorum) => _world.Run(async () =>
+    {
+        var groups = await StartAsync(hasQuorum);
+        var leadership = groups[0].LeadershipToken;
+        var writers = Task.WhenAll(Enumerable.Range(0, 20).Select(async _ =>
+        {
+            for (var i = 0; i < 100; i++)
+                await groups[0].ExecuteAsync(Planner.SlowsFollowers);
+        }));
+        await _world.DelayAsync(10);
+
+        var query = groups[1].QueryAsync(0).AsTask();
+        await _world.UntilAsync(() => query.IsCompleted, 2, "a follower answers a weak query");
+        await writers;
+        Assert.False(leadership.IsCancellationRequested);
+    });
+
     [Fact]
     public void A_query_never_sees_a_part_of_a_batch() => _world.Run(async () =>
     {
@@ -174,7 +192,7 @@ public sealed class BacklogTests : IDisposable
 
     private sealed class Planner(NodeProcessor processor) : IStateMachine<int, int, int, int>
     {
-        public const int BlocksLeader = -1;
+        public const int BlocksLeader = -1, SlowsFollowers = -2;
 
         private int _count;
 
@@ -186,6 +204,8 @@ public sealed class BacklogTests : IDisposable
         {
             if (command > 0 || (command == BlocksLeader && IsLeader()))
                 processor.Compute(TimeSpan.FromMilliseconds(command > 0 ? command : 10_000));
+            if (command == SlowsFollowers)
+                processor.Compute(TimeSpan.FromMilliseconds(IsLeader() ? 2 : 15));
             return ++_count;
         }
 

@@ -55,6 +55,12 @@ internal sealed class AcceptedLeader(GroupMember member, Term term)
     /// <summary>The complete response to send once its entries are durable. So far, only the durable prefix has been acknowledged.</summary>
     public Response? DeferredResponse { get; set; }
 
+    /// <summary>Whether <see cref="DeferredResponse"/> also waits for the state machine's backlog.</summary>
+    public bool IsHoldingBack { get; set; }
+
+    /// <summary>The index of the last response that was sent, or null if that response acknowledged nothing.</summary>
+    public ulong? LastAcknowledgedIndex => _lastSentResponse.Response is { Destination: not null, Vote: Vote.Granted } last ? last.Index : null;
+
     /// <summary>Whether the leader has asked for a response since the last one. It can also mark a message as needing none.</summary>
     public bool LeaderAwaitsResponse { get; set; }
 

@@ -1,3 +1,5 @@
+using Mosaik.Groups.Protocol.Raft.Messages;
+
 namespace Mosaik.Groups.Protocol.Raft;
 
 // The driver's view of the backlog: the commits and queries for which the state machine had no time in earlier steps (RaftLog.Backlog.cs).
@@ -27,5 +29,21 @@ internal sealed partial class RaftCore
         BeginInput(now, effects);
         _log.FinishBacklog();
         EndInput();
+    }
+
+    /// <summary>Whether this follower applies its commits too slowly to acknowledge further entries.</summary>
+    private bool MustHoldBack => BacklogSince is { } since && _step.Now - since >= _settings.BaseElectionTimeout / 10 && KnownCommit != Committed;
+
+    /// <summary>
+    /// Repeats the last acknowledged index while the backlog is old, as a follower with a slow disk does. Otherwise a fast leader would leave its
+    /// quorum ever further behind, and a failover would wait for that whole backlog.
+    /// </summary>
+    private LogIndex LimitToBacklog(AcceptedLeader leader, AcceptedLeader.Response response, LogIndex index)
+    {
+        leader.IsHoldingBack = response.Vote == Vote.Granted && MustHoldBack && leader.LastAcknowledgedIndex < index.Value;
+        if (!leader.IsHoldingBack)
+            return index;
+        leader.DeferredResponse = response;
+        return new LogIndex(leader.LastAcknowledgedIndex.GetValueOrDefault());
     }
 }

@@ -297,6 +297,8 @@ internal sealed partial class RaftCore
     // leader.
     private void FlushResponse()
     {
+        if (_acceptedLeader is { IsHoldingBack: true, IsLogVerified: true } held && !MustHoldBack)
+            held.RequeueDeferredResponse();
         if (_acceptedLeader is not { PendingResponse: { } response } leader)
             return;
         leader.OnResponseSent();
@@ -304,7 +306,7 @@ internal sealed partial class RaftCore
         {
             SnapshotBytes = response.Destination.SupportsExtensions ? leader.CatchUp?.SnapshotBytes : null,
         };
-        var index = LimitToDurable(leader, response);
+        var index = LimitToBacklog(leader, response, LimitToDurable(leader, response));
 
         // A repeated acknowledgement may be dropped. It is still sent well within the election timeout, so that a slow fsync does not look
         // like a failure.
