@@ -239,7 +239,7 @@ internal sealed class RoundTripVerifier
         if (value is IEnumerator or IQueryable)
             return null;
         if (AreEqualLists<int>(value, copy) || AreEqualLists<long>(value, copy) || AreEqualLists<float>(value, copy)
-            || AreEqualLists<double>(value, copy) || AreEqualLists<string>(value, copy))
+            || AreEqualLists<double>(value, copy) || AreEqualLists<string>(value, copy) || AreEqualLists<byte>(value, copy))
             return null;
         var elementContract = contract?.GetElementContract();
 
