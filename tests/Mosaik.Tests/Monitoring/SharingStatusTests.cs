@@ -33,6 +33,7 @@ public sealed class SharingStatusTests : IDisposable
         using var json = JsonDocument.Parse(OverviewJson.Format(_shop.Overview));
         var listed = json.RootElement.GetProperty("streams")[0].GetProperty("sharedSubscriptions")[0];
         Assert.Equal((1, 2), (listed.GetProperty("unfinished").GetInt32(), listed.GetProperty("members").GetArrayLength()));
+        Assert.Equal(["subscription-lagging"], await ReadCodesAsync(20));
     });
 
     [Theory]

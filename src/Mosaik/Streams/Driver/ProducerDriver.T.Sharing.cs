@@ -283,7 +283,15 @@ internal sealed partial class ProducerDriver<T>
             string? blocker = null;
             TimeSpan? wakeAt;
             foreach (var subscription in _shared)
+            {
                 LogAbandoned(subscription, isLastChance: subscription.Core.ExpiresAt <= _context.Now);
+                if (((SharingRule<T>)subscription.Core.Rule).KeyError is { } error && !subscription.HasLoggedKeyError)
+                {
+                    subscription.HasLoggedKeyError = true;
+                    SharingLog.KeyFailed(_context.Logger, Name, subscription.Core.Name, error);
+                }
+            }
+
             lock (_lock)
             {
                 if (_isSharingClosed)

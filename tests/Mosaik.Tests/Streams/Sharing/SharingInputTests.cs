@@ -74,6 +74,33 @@ public sealed class SharingInputTests : IDisposable
     });
 
     [Fact]
+    public void A_key_that_is_renamed_and_made_nullable_keeps_its_name_and_hash()
+    {
+        Assert.Equal("Device", KeySelector<RenamedReading>.GetWireName("Sensor"));
+        Assert.Equal(KeySelector<Reading>.TryCreate("Device")?.GetHash(new Reading(7, 1)), KeySelector<RenamedReading>.TryCreate("Device")?.GetHash(new RenamedReading(7)));
+    }
+
+    [Fact]
+    public void A_key_that_cannot_be_encoded_is_logged_once_and_its_messages_are_delivered()
+    {
+        using var world = new SharingWorld();
+        world.Run(async () =>
+        {
+            var node = await world.StartNodeAsync();
+            var producer = node.Streams.Produce(Stream, new ProducerOptions<Broken>());
+            _ = node.Streams.ProcessAsync<Broken>(Stream, static (_, _) => Task.CompletedTask, new() { Name = "alerts", Key = static b => b.Room });
+            for (var i = 0; i < 3; i++)
+            {
+                await producer.WriteAsync(new Broken(i));
+                await producer.FlushAsync();
+                await world.DelayAsync(1);
+            }
+
+            Assert.Contains("cannot be read", world.SingleLine(3409), StringComparison.Ordinal);
+        });
+    }
+
+    [Fact]
     public void A_null_key_has_a_member_too() => Assert.Equal(0UL, KeySelector<Hidden>.TryCreate("Room")?.GetHash(new Hidden(null)));
 
     [Theory]
@@ -142,6 +169,13 @@ public sealed class SharingInputTests : IDisposable
     });
 
     private byte[] Handshake(byte[] request) => RawPeer.Frame(new StreamHandshake(SharingRequest.GetHandshakeId(_world.Id), Stream).Encode(request));
+
+    public sealed record RenamedReading([FormerName("Device")] int? Sensor);
+
+    public sealed record Broken(int Number)
+    {
+        public string Room => throw new InvalidOperationException($"Reading {Number} has no room.");
+    }
 
     public sealed record Hidden(string? Room)
     {

@@ -38,8 +38,8 @@ internal sealed class MemberDriver<T> : IMemberDriver
     {
         (_context, Stream, _options, _handler, _unregister) = (context, stream, options, handler, unregister);
         Request = new SharingRequest(
-            options.Name, options.GetKeyName(), options.Consumer.QueueSize, options.Consumer.MaxDatumBytes ?? context.Options.MaxDatumBytes,
-            options.Consumer.Criteria);
+            options.Name, options.GetKeyName() is { } key ? KeySelector<T>.GetWireName(key) : null, options.Consumer.QueueSize,
+            options.Consumer.MaxDatumBytes ?? context.Options.MaxDatumBytes, options.Consumer.Criteria);
 
         // The application's state can outlive this member, so its generations must differ from those of an earlier member.
         _core = new MemberCore<T>(Request.Key is not null, options.Concurrency, Request.Window, firstGeneration: (long)(context.Random.NextUInt64() >> 2));

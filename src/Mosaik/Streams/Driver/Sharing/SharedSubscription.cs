@@ -34,6 +34,8 @@ internal sealed class SharedSubscription
 
     public TagList Labels { get; }
 
+    public bool HasLoggedKeyError { get; set; }
+
     /// <summary>The time at which losses that are not logged yet are due, or null if there are none.</summary>
     public TimeSpan? NextLogAt => _unloggedLosses.Count > 0 ? _loggedAt + LogInterval : null;
 
@@ -89,6 +91,7 @@ internal sealed class SharedSubscription
         Core.Count, (now - Core.OldestAcceptedAt).GetValueOrDefault(), Core.RedeliveredCount, Core.AbandonedCount)
     {
         LastLoss = _lastLoss is var (cause, at) ? (cause, now - at) : null,
+        OldestMember = Core.OldestMember?.Id,
         Blocker = now - _throttledAt < TimeSpan.FromSeconds(1) ? Describe(_blockers) : null,
     };
 

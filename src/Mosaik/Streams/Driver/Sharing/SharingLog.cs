@@ -47,4 +47,9 @@ internal static partial class SharingLog
     [LoggerMessage(3408, LogLevel.Information,
         "Stream {Stream}: the shared subscription {Subscription} has had no member for a long time, so the producer no longer counts the messages that it misses.")]
     public static partial void SubscriptionForgotten(ILogger logger, string stream, string subscription);
+
+    [LoggerMessage(3409, LogLevel.Warning,
+        "Stream {Stream}: the key of the shared subscription {Subscription} cannot be read or encoded for some messages, so they all go to one member. "
+        + "Choose a key whose parts are never null, and whose getter does not throw.")]
+    public static partial void KeyFailed(ILogger logger, string stream, string subscription, Exception error);
 }

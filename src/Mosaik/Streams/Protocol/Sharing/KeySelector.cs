@@ -1,5 +1,7 @@
+using System.Reflection;
 using System.Text;
 using Mosaik.Postcard;
+using Mosaik.Primitives;
 using PolyType;
 using PolyType.Abstractions;
 
@@ -17,9 +19,9 @@ internal abstract class KeySelector<T>
         {
             if (member.Length == 0)
                 return new Typed<T>(static (ref T message) => message, PostcardSerializer.Default.GetConverter<T>());
-            var shape = PostcardSerializer.ShapeOf<T>();
-            var properties = ((shape as IUnionTypeShape)?.BaseType ?? (ITypeShape)shape) as IObjectTypeShape;
-            return properties?.Properties.FirstOrDefault(p => p.HasGetter && p.Name == member)?.Accept(new Compiler()) as KeySelector<T>;
+            var properties = ListProperties();
+            var property = properties.Find(p => p.WireName == member).Shape ?? properties.Find(p => p.Shape.Name == member).Shape;
+            return property?.Accept(new Compiler()) as KeySelector<T>;
         }
         catch (NotSupportedException)
         {
@@ -27,16 +29,37 @@ internal abstract class KeySelector<T>
         }
     }
 
+    /// <summary>Returns the name under which producers of all releases know a property for which <see cref="TryCreate"/> has succeeded.</summary>
+    public static string GetWireName(string member) => member.Length == 0 ? "" : ListProperties().Find(p => p.Shape.Name == member).WireName ?? member;
+
     /// <summary>Explains a failure of <see cref="TryCreate"/>, in a phrase that follows "Key".</summary>
     public static string DescribeUnsupported(string member) =>
         $"must be a public field or property of {typeof(T).GetDisplayName()} that postcard can serialize, but is {(member.Length == 0 ? "the message" : member)}. "
         + "With Native AOT, the message type also needs [GenerateShape]";
 
+    /// <summary>The latest exception from reading or encoding a key.</summary>
+    public Exception? Error { get; private set; }
+
     /// <summary>Returns the key's hash. Null, and a key that cannot be read or encoded, have the hash 0.</summary>
     public abstract ulong GetHash(T message);
 
+    private static List<(IPropertyShape Shape, string WireName)> ListProperties()
+    {
+        var shape = PostcardSerializer.ShapeOf<T>();
+        if (((shape as IUnionTypeShape)?.BaseType ?? (ITypeShape)shape) is not IObjectTypeShape type)
+            return [];
+        return [.. type.Properties.Where(static p => p.HasGetter).Select(p => (p, FindFormerName(p.AttributeProvider)
+            ?? FindFormerName(type.Constructor?.Parameters.FirstOrDefault(parameter => parameter.Name == p.Name)?.AttributeProvider) ?? p.Name))];
+
+        static string? FindFormerName(ICustomAttributeProvider? attributes) =>
+            attributes?.GetCustomAttributes(typeof(FormerNameAttribute), inherit: true) is [FormerNameAttribute former, ..] ? former.Name : null;
+    }
+
     private sealed class Typed<TKey>(Getter<T, TKey> getter, PostcardConverter<TKey> converter) : KeySelector<T>
     {
+        // A release may make the key nullable, and its producers must still choose the same members.
+        private readonly int _optionTagBytes = Nullable.GetUnderlyingType(typeof(TKey)) is null ? 0 : 1;
+
         public override ulong GetHash(T message)
         {
             var writer = new PostcardWriter(stackalloc byte[128]);
@@ -46,11 +69,12 @@ internal abstract class KeySelector<T>
                 if (key is null)
                     return 0;
                 converter.Write(ref writer, in key);
-                return Rendezvous.HashKey(writer.Written);
+                return Rendezvous.HashKey(writer.Written[_optionTagBytes..]);
             }
             catch (Exception error) when (error is not OutOfMemoryException)
             {
-                return 0; // a getter is user code, and a member's key must not make the write fail; the message is still delivered
+                Error = error; // a member's key must not make the write fail, so the message is still delivered
+                return 0;
             }
             finally
             {

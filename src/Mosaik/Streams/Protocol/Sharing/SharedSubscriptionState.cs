@@ -16,6 +16,9 @@ internal sealed record SharedSubscriptionState(
     /// <summary>The cause of the latest loss, and the time since then. Only the producer's own node knows it.</summary>
     public (AbandonCause Cause, TimeSpan Age)? LastLoss { get; init; }
 
+    /// <summary>The member that has the oldest unfinished message. Only the producer's own node knows it.</summary>
+    public PeerId? OldestMember { get; init; }
+
     /// <summary>What has delayed the writes for most of the last 10 s, as a noun phrase. Only the producer's own node knows it.</summary>
     public string? Blocker { get; init; }
 }

@@ -63,6 +63,8 @@ internal sealed partial class SharingCore(SharingRule rule, SharingLimits limits
 
     public TimeSpan? OldestAcceptedAt => _buffer.Oldest?.AcceptedAt;
 
+    public SharedMember? OldestMember => _buffer.Oldest?.Member;
+
     public long RedeliveredCount { get; private set; }
 
     public long AbandonedCount { get; private set; }

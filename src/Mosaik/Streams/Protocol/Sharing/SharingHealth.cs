@@ -9,6 +9,8 @@ internal static class SharingHealth
     /// <summary>How long a loss stays in the status. A burst is usually over before anyone asks.</summary>
     private static readonly TimeSpan LossWindow = TimeSpan.FromMinutes(1);
 
+    private static readonly TimeSpan MaxAge = TimeSpan.FromSeconds(30);
+
     /// <summary>A member that restarts at once causes no finding.</summary>
     private static readonly TimeSpan VacancyDelay = TimeSpan.FromSeconds(2);
 
@@ -50,8 +52,14 @@ internal static class SharingHealth
                 "subscription-blocks-writers", FindingLevel.Notice, $"A slow member of the {subject} blocks the writers.", $"The producer is throttled by {blocker}.",
                 "Writes are delayed for all consumers, and TrySend returns Full.", "Check whether that member's handler hangs. Otherwise, raise Concurrency or add members.");
         }
+        else if (state.OldestAge >= MaxAge && state.OldestMember is { } member)
+        {
+            yield return new Finding(
+                "subscription-lagging", FindingLevel.Notice, $"The {subject} is behind.", $"Member {member:N} has not finished a message of more than 30 s ago.",
+                "Its later messages wait. Writes wait too once its buffer is full.", "Check whether that member's handler hangs. Otherwise, raise Concurrency or add members.");
+        }
 
-        if (state.Members.FirstOrDefault(static member => member.Role == MemberRole.Waiting) is { } waiting)
+        if (state.Members.FirstOrDefault(static other => other.Role == MemberRole.Waiting) is { } waiting)
         {
             yield return new Finding(
                 "subscription-member-waits", FindingLevel.Notice, $"A member of the {subject} has another key or filter than the others.",

@@ -18,6 +18,8 @@ internal abstract class SharingRule(SharingRequest request)
 /// <inheritdoc/>
 internal sealed class SharingRule<T>(SharingRequest request, KeySelector<T>? selector, CriteriaMatcher<T>? matcher, IDatumCodec<T> codec) : SharingRule(request)
 {
+    public Exception? KeyError => selector?.Error;
+
     public bool TrySelect(T message, out ulong key)
     {
         var isSelected = matcher is null || matcher.Matches(message);
