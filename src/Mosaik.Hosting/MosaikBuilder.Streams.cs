@@ -66,7 +66,9 @@ public sealed partial class MosaikBuilder
         if (services.Any(service => !service.IsKeyedService && identity.Equals(service.ImplementationInstance)))
             throw new InvalidOperationException($"The shared subscription \"{options.Name}\" already has a handler in this application. Give each handler its own name.");
         services.AddSingleton(identity);
-        services.TryAddSingleton<THandler>();
+
+        // The container would validate a registered class as a singleton, even if the application later registers it as scoped.
+        services.TryAddSingleton(static provider => ActivatorUtilities.CreateInstance<THandler>(provider));
         services.AddSingleton<IHostedService>(provider => new StreamHandlerService<T, THandler>(provider, node, options)
         {
             IsSingleton = services.Last(static service => !service.IsKeyedService && service.ServiceType == typeof(THandler)).Lifetime == ServiceLifetime.Singleton,

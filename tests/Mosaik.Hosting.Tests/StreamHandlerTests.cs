@@ -1,5 +1,6 @@
 using System.Threading.Channels;
 using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Extensions.DependencyInjection.Extensions;
 using Microsoft.Extensions.Hosting;
 using Mosaik.Networking;
 using Mosaik.Streams;
@@ -50,6 +51,18 @@ public sealed class StreamHandlerTests
 
         Assert.Equal(1, returned.Reading.Number);
         Assert.NotSame(running.Handler, returned.Handler);
+    }
+
+    [Fact]
+    public void A_later_scoped_registration_passes_the_validation_of_scopes()
+    {
+        var services = new ServiceCollection().AddScoped(_ => _calls);
+        services.AddMosaik("plant").AddStreamHandler<Reading, Handler>("readings", static o => o with { Name = "alerts" });
+        services.AddScoped<Handler>();
+        var handlers = new ServiceCollection().Add(services.Where(static service => service.ServiceType == typeof(Handler) || service.ServiceType == typeof(Channel<Call>)));
+        using var provider = handlers.BuildServiceProvider(new ServiceProviderOptions { ValidateOnBuild = true, ValidateScopes = true });
+        using var scope = provider.CreateScope();
+        Assert.NotNull(scope.ServiceProvider.GetService<Handler>());
     }
 
     [Fact]
