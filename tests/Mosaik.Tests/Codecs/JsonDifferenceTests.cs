@@ -43,6 +43,16 @@ public sealed class JsonDifferenceTests
         Check<OldOrder, DemandingOrder>(new(1), "OldOrder without Note", isUnreadable: true);
     }
 
+    [Theory]
+    [InlineData(null, null), InlineData(0, "PagedQuery.Skip"), InlineData(7, "PagedQuery.Skip")]
+    public void A_query_with_a_nullable_zero_differs_from_one_without_the_property(int? skip, string? name)
+    {
+        var reader = Describe<OldOrder>();
+        var claim = new LayoutClaim(reader.Data, LocalProgress.None, 1) { JsonQuerySchema = JsonLayout.ExtractSchema(reader.JsonQuery) };
+        var json = LimitedBuffer.Encode(GetCodec<PagedQuery>(), new PagedQuery(1, skip), int.MaxValue);
+        Assert.Equal(name is null ? null : new(name, IsUnreadable: false), Describe<PagedQuery>().FindJsonQueryDifference(claim)!.FindUnknownPart(json));
+    }
+
     [Fact]
     public void Finding_the_defaults_runs_no_computed_property()
     {
@@ -133,6 +143,8 @@ public sealed class JsonDifferenceTests
 
         public int Count => ++Computations + (Limit / Step);
     }
+
+    private sealed record PagedQuery(int Amount, int? Skip = null);
 
     private sealed record OldOrder(int Amount, OldOrder? Next = null);
 

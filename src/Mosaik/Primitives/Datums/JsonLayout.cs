@@ -94,11 +94,11 @@ internal sealed class JsonLayout(bool recordsDefaults)
     /// Returns the layout of a group's commands, with a <see cref="JsonDefaultTable"/> and a <see cref="JsonHistory"/>. That history lists the
     /// schema without defaults, by which every version of this library recognizes a release.
     /// </summary>
-    public static Layout? CreateForCommands(JsonTypeInfo type, int maxBytes)
+    public static Layout? CreateForCommands(JsonTypeInfo type, int maxBytes, bool distinguishesNull = false)
     {
         var layout = Extend(keyLayout: null, type, maxBytes);
         return layout is not null && ExtractSchema(layout) is { } schema
-            ? new JsonHistory([schema], schema).AddTo(JsonDefaultTable.AddTo(layout, type, maxBytes), maxBytes)
+            ? new JsonHistory([schema], schema).AddTo(JsonDefaultTable.AddTo(layout, type, maxBytes, distinguishesNull), maxBytes)
             : layout;
     }
 

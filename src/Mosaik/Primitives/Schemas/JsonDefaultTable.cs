@@ -25,9 +25,12 @@ internal sealed class JsonDefaultTable(Layout layout)
         (layout.FindRole(RoleName) is { } role ? layout.Nodes[role.Type].Members : []).ToLookup(static entry => entry.Tag, static entry => entry.Default);
 
     /// <summary>Adds the defaults other than null, 0 and false to a type's layout, unless the result would be too large.</summary>
-    public static Layout AddTo(Layout layout, JsonTypeInfo type, int maxBytes)
+    /// <remarks>With <paramref name="distinguishesNull"/>, it also adds those of nullable value types, for which 0 and false differ from null.</remarks>
+    public static Layout AddTo(Layout layout, JsonTypeInfo type, int maxBytes, bool distinguishesNull = false)
     {
         var entries = Entries.GetValue(type, static root => [.. root.GetReachableContracts().SelectMany(FindEntries).DistinctBy(static entry => entry.Tag)]);
+        if (!distinguishesNull)
+            entries = Array.FindAll(entries, static entry => !IsZero(JsonElement.Parse(entry.Default)));
         if (entries.Length == 0)
             return layout;
 
@@ -65,7 +68,7 @@ internal sealed class JsonDefaultTable(Layout layout)
         var defaults = new JsonDefaults(type);
         foreach (var property in type.Properties.Where(type.IsDeserialized))
         {
-            if (defaults.FindValue(property) is not { } json || IsZero(JsonElement.Parse(json)))
+            if (defaults.FindValue(property) is not { } json || (IsZero(JsonElement.Parse(json)) && Nullable.GetUnderlyingType(property.PropertyType) is null))
                 continue;
             var tag = GetTag(LayoutBuilder.GetTypeName(type.Type), property.Name);
             yield return new(FormattableString.Invariant($"{tag:x}"), LayoutMember.NoType, tag) { Default = Encoding.UTF8.GetBytes(json) };

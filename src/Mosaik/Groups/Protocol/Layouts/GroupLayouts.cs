@@ -50,7 +50,7 @@ internal sealed record GroupLayouts(Layout Data)
     public static GroupLayouts? Create<TCommand, TQuery, TResult>(IDatumCodec<TCommand> commands, IDatumCodec<TQuery> queries, IDatumCodec<TResult> results)
     {
         var jsonQuery = queries is RoundTripVerifyingCodec<TQuery> { Inner: JsonDatumCodec<TQuery> jsonQueries }
-            ? JsonLayout.CreateForCommands(jsonQueries.ReadContract, MaxBytes)
+            ? JsonLayout.CreateForCommands(jsonQueries.ReadContract, MaxBytes, distinguishesNull: true)
             : null;
         if (commands is RoundTripVerifyingCodec<TCommand> { Inner: JsonDatumCodec<TCommand> json })
             return CreateForJson(json.ReadContract, jsonQuery);
