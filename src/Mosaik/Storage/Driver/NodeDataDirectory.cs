@@ -144,7 +144,8 @@ internal sealed class NodeDataDirectory(
                 var names = string.Join(", ", soleCopies.Take(3).Select(static name => $"'{SettingText.Visible(name)}'")) + (soleCopies.Count > 3 ? " and others" : "");
                 throw new StorageException(disk.Path, StorageProblem.Damaged, damage,
                     $"No other voter has the data of {names}, so this node cannot copy it. Either restore a backup into an empty data directory, or "
-                    + "accept the loss of the last seconds before the crash: keep a copy of the directory, rename its file 'node.unfenced' to 'node', and restart.");
+                    + "accept the loss of the last seconds before the crash: keep a copy of the directory, rename its file 'node.unfenced' to 'node', and restart. "
+                    + "The node then copies all other groups from their voters.");
             }
 
             StorageLog.RedoLogLost(logger, disk.Path);
