@@ -73,7 +73,7 @@ function resolveReferences(status) {
     groups: toRows(status.groups).map(group => ({ ...group, leader: nodes[group.leader], members: toParticipants(group.members), children: toSchemaRows(group) })),
     domains: toRows(status.domains ?? {}).map(row => ({ ...row, voters: row.voters.map(key => nodes[key]) })),
     streams: toRows(status.streams).map(stream => ({ ...stream, producers: stream.producers.map(key => nodes[key]), consumers: toParticipants(stream.consumers),
-      shared: toRows(stream.shared ?? {}).map(row => ({ ...row, key: stream.key + row.key, stream: stream.name, members: toParticipants(row.members ?? {}) })) })),
+      shared: toRows(stream.shared ?? {}) })),
     functions: toRows(status.functions ?? {}).map(row => ({
       ...row, handlers: toParticipants(row.handlers), callers: toParticipants(row.callers), avoided: sum(Object.values(row.handlers), handler => !!handler.avoided),
       slow: sum(Object.values(row.handlers), handler => !!handler.isSlow && !handler.avoided),

@@ -26,11 +26,9 @@ function renderStreams() {
 }
 
 function renderSharedSubscriptions(rows) {
-  const describeShare = ({ role, share }) => role !== 'active' ? ` (${role})` : isKnown(share) && ` ${Math.round(share)}%`;
-  const renderMembers = row => row.members.length ? row.members.map((member, index) => [index > 0 && ', ', renderNodeLink(member.node), describeShare(member)]) : 'none';
   const columns = [
     { title: 'Subscription', cell: row => [row.name, h('small', row.stream)], sort: row => row.name },
-    { title: 'Members and their shares', cell: renderMembers, sort: row => row.members.length },
+    { title: 'Members and their shares', cell: row => row.members },
     createNumberColumn('Unfinished', 'unfinished', formatRounded),
     createNumberColumn('Oldest', 'oldest', formatDuration),
     createNumberColumn('Redelivered', 'redelivered', formatRounded),

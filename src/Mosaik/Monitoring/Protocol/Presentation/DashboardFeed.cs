@@ -123,19 +123,17 @@ internal sealed class DashboardFeed(IReadOnlyList<(string Key, double?[] Values)
         .Add("running", group.Running).Add("dead", group.DeadLetters).Add("oldest", Round(NullIfZero(group.OldestAge.TotalMilliseconds)))
         .Add("enqueued", Round(group.EnqueuedPerSecond)).Add("completed", Round(group.CompletedPerSecond)).Add("failed", Round(group.FailedPerSecond));
 
-    private static JsonTree ToJson(StreamView stream, HealthAssessment health, Dictionary<PeerId, string> nodeKeys) => new JsonTree()
+    private static JsonTree ToJson(StreamView stream, NetworkOverview overview, HealthAssessment health, Dictionary<PeerId, string> nodeKeys) => new JsonTree()
         .Add("name", stream.Name).Add("type", stream.Type).Add("trouble", NullIfZero((int)health.GetLevel(stream.Id)))
         .Add("rate", Round(stream.Rate)).Add("bytes", Round(stream.BytesPerSecond)).Add("missed", Round(stream.MissedCount))
         .AddJson("producers", JsonTree.EncodeArray(stream.Producers.Select(node => nodeKeys[node])))
         .Add("consumers", JsonTree.FromItems(stream.Consumers.Where(c => nodeKeys.ContainsKey(c.Node)), c => nodeKeys[c.Node], ToJson))
-        .Add("shared", JsonTree.FromItems(stream.SharedSubscriptions, static s => $"s{s.Name}", s => ToJson(s, nodeKeys)));
+        .Add("shared", JsonTree.FromItems(stream.SharedSubscriptions, s => $"{stream.Id:S}/{s.Name}", s => ToJson(s, stream, overview)));
 
-    private static JsonTree ToJson(SubscriptionView subscription, Dictionary<PeerId, string> nodeKeys) => new JsonTree()
+    private static JsonTree ToJson(SubscriptionView subscription, StreamView stream, NetworkOverview overview) => new JsonTree()
         .Add("name", subscription.Name).Add("unfinished", Round(subscription.UnfinishedCount)).Add("oldest", Round(NullIfZero(subscription.OldestAge.TotalMilliseconds)))
         .Add("redelivered", subscription.RedeliveredCount).Add("abandoned", subscription.AbandonedCount)
-        .Add("members", JsonTree.FromItems(
-            subscription.Members.Where(m => nodeKeys.ContainsKey(m.Node)), m => nodeKeys[m.Node],
-            static m => new JsonTree().Add("role", m.RoleName).Add("share", Round(m.Share * 100))));
+        .Add("stream", stream.Name).Add("members", subscription.DescribeMembers(overview.GetNodeName));
 
     private static JsonTree ToJson(FunctionView function, Dictionary<PeerId, string> nodeKeys) => ToJson(function.Activity)
         .Add("name", function.Name).Add("running", function.Running).Add("capacity", NullIfZero(function.Capacity)).Add("waiting", function.Waiting)
@@ -222,7 +220,7 @@ internal sealed class DashboardFeed(IReadOnlyList<(string Key, double?[] Values)
             .Add("nodes", JsonTree.FromItems(overview.Nodes, node => nodeKeys[node.Id], node => ToJson(node, health)))
             .Add("paths", JsonTree.FromItems(pathsBySource, paths => nodeKeys[paths.Key], paths => ToJson(paths, nodeKeys)))
             .Add("groups", JsonTree.FromItems(overview.Groups, static group => $"{group.Id:S}", group => ToJson(group, health, nodeKeys)))
-            .Add("streams", JsonTree.FromItems(overview.Streams, static stream => $"{stream.Id:S}", stream => ToJson(stream, health, nodeKeys)))
+            .Add("streams", JsonTree.FromItems(overview.Streams, static stream => $"{stream.Id:S}", stream => ToJson(stream, overview, health, nodeKeys)))
             .Add("functions", JsonTree.FromItems(overview.Functions, static function => $"{function.Id:S}", function => ToJson(function, nodeKeys)))
             .Add("domains", JsonTree.FromItems(FailureDomain.List(overview), static domain => $"{domain.Kind} {domain.Name}", domain => ToJson(domain, nodeKeys)))
             .Add("jobs", JsonTree.FromItems(jobRows, static row => row.Key, static row => row.Json))
