@@ -217,7 +217,7 @@ internal sealed partial class ProducerDriver<T>
             }
 
             if (redeliveredCount > 0)
-                _context.Metrics.RecordRedelivered(subscription.Labels, redeliveredCount);
+                subscription.Counters.Redelivered.Add(redeliveredCount, subscription.Labels);
             foreach (var (link, code) in closed)
                 link?.Close(code);
             if (abandoned.Length > 0)
@@ -227,7 +227,7 @@ internal sealed partial class ProducerDriver<T>
 
     private void ReportAbandoned(SharedSubscription subscription, (SharedFrame Frame, AbandonCause Cause)[] abandoned)
     {
-        _context.Metrics.RecordAbandoned(subscription.Labels, abandoned.Length);
+        subscription.Counters.Abandoned.Add(abandoned.Length, subscription.Labels);
         foreach (var (frame, _) in abandoned)
         {
             if (_options.UndeliveredSink is not null)

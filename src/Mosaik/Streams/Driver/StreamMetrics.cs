@@ -19,8 +19,6 @@ internal sealed class StreamMetrics
     private readonly GuardedCounter _itemsDroppedByProducer;
     private readonly GuardedCounter _itemsUndelivered;
     private readonly GuardedCounter _itemsUnsentAtClose;
-    private readonly GuardedCounter _itemsRedelivered;
-    private readonly GuardedCounter _itemsAbandoned;
     private readonly GuardedCounter _itemsConsumed;
     private readonly GuardedCounter _bytesConsumed;
     private readonly GuardedCounter _itemsDroppedByConsumer;
@@ -29,6 +27,7 @@ internal sealed class StreamMetrics
     private readonly GuardedCounter _bytesTotal;
     private readonly GuardedGauge _consumersConnected;
     private readonly GuardedGauge _producersConnected;
+    private readonly Meter _meter;
     private readonly Lock _lock = new();
     private readonly Dictionary<StreamId, long> _consumerCounts = [];
     private readonly Dictionary<StreamId, long> _producerCounts = [];
@@ -37,6 +36,7 @@ internal sealed class StreamMetrics
 
     public StreamMetrics(Meter meter, NetworkId network)
     {
+        _meter = meter;
         _networkLabel = network.ToString("S", null);
         _networkLabels = new TagList { { "network", _networkLabel } };
         _producersActive = meter.CreateUpDownCounter<long>("mosaik.streams.producers.active", null, "Streams that this node produces.");
@@ -56,10 +56,6 @@ internal sealed class StreamMetrics
             "Messages that were not delivered to any consumer.");
         _itemsUnsentAtClose = meter.CreateCounter<long>(
             "mosaik.streams.producer.items.abandoned", null, "Messages still waiting to be sent to a consumer when the stream was closed.");
-        _itemsRedelivered = meter.CreateCounter<long>(
-            "mosaik.streams.shared.redelivered", null, "Messages of a shared subscription that were delivered again, because their member had failed.");
-        _itemsAbandoned = meter.CreateCounter<long>(
-            "mosaik.streams.shared.abandoned", null, "Messages of a shared subscription that were given up. Warning 3400 names the cause.");
         _itemsConsumed = meter.CreateCounter<long>(
             "mosaik.streams.consumer.items.received", null, "Messages read by the application.");
         _bytesConsumed = meter.CreateCounter<long>("mosaik.streams.consumer.bytes.received", "By",
@@ -140,11 +136,16 @@ internal sealed class StreamMetrics
 
     public void RecordUndecodable(in TagList labels) => _itemsUndecodable.Add(1, labels);
 
-    public void InitializeSharedSeries(in TagList labels) => GuardedCounter.Initialize(labels, _itemsRedelivered, _itemsAbandoned);
-
-    public void RecordRedelivered(in TagList labels, long items) => _itemsRedelivered.Add(items, labels);
-
-    public void RecordAbandoned(in TagList labels, long items) => _itemsAbandoned.Add(items, labels);
+    /// <summary>Returns the counters of a shared subscription. They exist only from the first subscription, because each counter starts with a series.</summary>
+    public (GuardedCounter Redelivered, GuardedCounter Abandoned) CreateSharedCounters(in TagList labels)
+    {
+        GuardedCounter redelivered = _meter.CreateCounter<long>(
+            "mosaik.streams.shared.redelivered", null, "Messages of a shared subscription that were delivered again, because their member had failed.");
+        GuardedCounter abandoned = _meter.CreateCounter<long>(
+            "mosaik.streams.shared.abandoned", null, "Messages of a shared subscription that were given up. Warning 3400 names the cause.");
+        GuardedCounter.Initialize(labels, redelivered, abandoned);
+        return (redelivered, abandoned);
+    }
 
     /// <summary>Counts messages that the application read.</summary>
     public void RecordConsumed(in TagList labels, long bytes, long items = 1)

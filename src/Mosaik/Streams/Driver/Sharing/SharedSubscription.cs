@@ -1,4 +1,5 @@
 using System.Diagnostics;
+using Mosaik.Diagnostics;
 using Mosaik.Primitives;
 using Mosaik.Streams.Protocol;
 using Mosaik.Streams.Protocol.Sharing;
@@ -25,7 +26,7 @@ internal sealed class SharedSubscription
         Flushes = new FlushWaiters(context.Scheduler);
         streamLabels.Add("subscription", core.Name);
         Labels = streamLabels;
-        context.Metrics.InitializeSharedSeries(Labels);
+        Counters = context.Metrics.CreateSharedCounters(Labels);
     }
 
     public SharingCore Core { get; }
@@ -33,6 +34,8 @@ internal sealed class SharedSubscription
     public FlushWaiters Flushes { get; }
 
     public TagList Labels { get; }
+
+    public (GuardedCounter Redelivered, GuardedCounter Abandoned) Counters { get; }
 
     public bool HasLoggedKeyError { get; set; }
 
