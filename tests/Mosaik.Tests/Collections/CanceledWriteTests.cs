@@ -7,6 +7,7 @@ using Mosaik.Functions;
 using Mosaik.Groups;
 using Mosaik.Jobs;
 using Mosaik.Primitives;
+using Mosaik.Streams;
 using Mosaik.Tests.Groups;
 
 namespace Mosaik.Tests.Collections;
@@ -101,6 +102,7 @@ public sealed class CanceledWriteTests : IDisposable
             .Where(static method => Array.Exists(method.GetParameters(), static parameter => parameter.ParameterType == typeof(CancellationToken)))
             .Where(static method => method.Name == "GetOrAddAsync" || !Array.Exists(ReadPrefixes, prefix => method.Name.StartsWith(prefix, StringComparison.Ordinal)))
             .Where(static method => method.DeclaringType != typeof(NetworkDiscovery) || !DiscoveryConnections.Contains(method.Name))
+            .Where(static method => method.DeclaringType != typeof(NetworkStreams) || method.Name != "ProcessAsync") // It only receives.
             .OrderBy(static method => $"{method.DeclaringType} {method}", StringComparer.Ordinal),
     ];
 
