@@ -140,18 +140,25 @@ internal static class RollbackScenarios
         var cluster = await world.DeployAsync();
         var point = await WritePointAsync(world, cluster);
         var (leader, client, report) = Connect(cluster);
-        var download = new TaskCompletionSource();
-        world.Store.BeforeRead = name => !leader.Status.IsLeader && name.Contains("/state/", StringComparison.Ordinal) ? download.Task : Task.CompletedTask;
+        var isHeld = true;
+        world.Store.BeforeRead = name => !leader.Status.IsLeader && name.Contains("/state/", StringComparison.Ordinal) ? HoldAsync() : Task.CompletedTask;
         var request = client.RestoreAsync(report, point.Time, default);
         await world.PassAsync(10);
         var state = await world.WriteAsync(cluster.FindAll(pod => pod != leader));
-        download.SetResult();
+        isHeld = false;
         world.Require(await request is null, Exact, "the request is refused");
         await world.EventuallyAsync(() => cluster.TrueForAll(pod => pod.Status.History?.Supersedes(report.HistoryId) == true), Exact, "all pods have the new history");
         await world.ExpectReadyAsync(cluster);
         var undoTime = await client.GetUndoTimeAsync(MemberReports.Create(leader.Driver), default);
         await WritePointAsync(world, cluster);
         await RollBackAsync(world, cluster, new Point(state, undoTime.GetValueOrDefault()));
+
+        // Each read has its own task, because the runtime resumes all but the first awaiter of a shared task on the thread pool.
+        async Task HoldAsync()
+        {
+            while (isHeld)
+                await world.PassAsync(0.01);
+        }
     }
 
     private static async Task<Point> WritePointAsync(BackupWorld world, List<BackupPod> cluster)
