@@ -10,7 +10,7 @@ if [ -z "${MOSAIK_BUILT-}" ]; then
         dotnet pack src/$library -c Release -p:ReadyToRunPlatforms="$rid" -o artifacts/bench-packages -v q
         images+=("artifacts/obj/$library/release/ReadyToRun/$rid/$library.dll")
     done
-    for project in ${MOSAIK_BENCH_PROJECTS:-Mosaik.Bench Mosaik.Bench.Web}; do
+    for project in ${MOSAIK_BENCH_PROJECTS:-Mosaik.Bench Mosaik.Bench.Probe Mosaik.Bench.Web}; do
         dotnet publish bench/$project -c Release -p:PublishReadyToRun=true --no-self-contained -o artifacts/bin/$project/deployed -v q
         cp "${images[@]}" artifacts/bin/$project/deployed
     done

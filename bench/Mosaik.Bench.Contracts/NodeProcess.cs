@@ -42,15 +42,21 @@ public sealed partial class NodeProcess : INode
     /// <summary>Starts a role that another project in <c>bench</c> implements.</summary>
     public static NodeProcess LaunchProject(string project, string role, params ReadOnlySpan<(string Name, string Value)> environment)
     {
-        var directory = new DirectoryInfo(AppContext.BaseDirectory);
-        var program = Path.Combine(directory.FullName, "..", "..", project, directory.Name, project);
-        var info = File.Exists(program + ".dll") ? new ProcessStartInfo("dotnet", [program + ".dll", "node", role])
-            : File.Exists(program) ? new ProcessStartInfo(program, ["node", role])
-            : throw new FileNotFoundException($"Build bench/{project} in the same configuration first.", program);
+        var info = DescribeProject(project, "node", role);
         info.RedirectStandardInput = info.RedirectStandardOutput = true;
         foreach (var (name, value) in environment)
             info.Environment[name] = value;
-        return new NodeProcess(Process.Start(info) ?? throw new InvalidOperationException($"Cannot start {program}."), core: null);
+        return new NodeProcess(Process.Start(info) ?? throw new InvalidOperationException($"Cannot start {project}."), core: null);
+    }
+
+    /// <summary>Returns the command line of another project in <c>bench</c>, as built in this program's configuration.</summary>
+    public static ProcessStartInfo DescribeProject(string project, params string[] arguments)
+    {
+        var directory = new DirectoryInfo(AppContext.BaseDirectory);
+        var program = Path.Combine(directory.FullName, "..", "..", project, directory.Name, project);
+        return File.Exists(program + ".dll") ? new ProcessStartInfo("dotnet", [program + ".dll", .. arguments])
+            : File.Exists(program) ? new ProcessStartInfo(program, arguments)
+            : throw new FileNotFoundException($"Build bench/{project} in the same configuration first.", program);
     }
 
     public async Task<NodeReady> StartAsync(NodeStart start)

@@ -9,6 +9,7 @@ using Mosaik.Bench.Workloads.Groups;
 using Mosaik.Bench.Workloads.Jobs;
 using Mosaik.Bench.Workloads.Micro;
 using Mosaik.Bench.Workloads.Restarts;
+using Mosaik.Bench.Workloads.Rust;
 using Mosaik.Bench.Workloads.Sharing;
 using Mosaik.Bench.Workloads.Streams;
 using Mosaik.Bench.Workloads.Tables;
@@ -30,7 +31,7 @@ internal static class Catalog
         X1(), Q1(), Q2(), .. ColdStartWorkloads.All, .. StreamWorkloads.All, .. SharingWorkloads.All, .. GroupWorkloads.All, .. CollectionWorkloads.All,
         .. DiskWorkloads.All, .. TableWorkloads.All, .. WebWorkloads.All,
         .. JobWorkloads.All, ApplicationWorkload.Create(), .. RealWorldWorkloads.Create(), TpccWorkload.Create(), TpccWorkload.CreateWithFourWarehouses(),
-        RestartWorkload.Create(),
+        RestartWorkload.Create(), RustWorkload.Create(),
     ];
 
     private static Workload X1() => new(

@@ -14,14 +14,8 @@ internal static class WebWorkloads
         new("U1", "function calls between two processes: an echo of 64 bytes", "rate", ["callers=64", "callers=1"], 2, [Placement.Free])
         {
             Ours = static variant => new EchoSide("mosaik", CountOf(variant)),
-            Peers = static variant => [() => new EchoSide("grpc", CountOf(variant)), () => new RustEchoSide(CountOf(variant))],
-            Targets = static (variant, peer) => (CountOf(variant), peer) switch
-            {
-                (64, "grpc") => new Target(1, 3),
-                (1, "grpc") => new Target(1, 1.5),
-                (64, _) => new Target(50, 300),
-                _ => null,
-            },
+            Peers = static variant => [() => new EchoSide("grpc", CountOf(variant))],
+            Targets = static (variant, _) => new Target(1, CountOf(variant) == 64 ? 3 : 1.5),
         },
     ];
 
