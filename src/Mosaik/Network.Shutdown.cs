@@ -15,6 +15,18 @@ public sealed partial class Network
     private const double DepartureFraction = 0.8; // drain the queues, and notify the peers
     private const double DisposalFraction = 0.95; // dispose the subsystems; the rest of the time is for the transport
 
+    // The part of a host's time that is reserved for leaving after a final snapshot. It is the second half of the default ShutdownTimeout.
+    private static readonly TimeSpan TimeAfterFinalSnapshots = TimeSpan.FromSeconds(2.5);
+
+    private (TimeSpan Deadline, bool MayBorrow)? _hostTimeout;
+
+    /// <summary>Limits final snapshots to the time that a host has left. With <paramref name="mayBorrow"/>, they may use all of it.</summary>
+    internal void SetHostTimeout(TimeSpan timeLeft, bool mayBorrow)
+    {
+        lock (_lock)
+            _hostTimeout ??= _groups is { } groups ? (groups.Context.Now + timeLeft, mayBorrow) : null;
+    }
+
     /// <summary>Hands over the votes, and stays for up to <see cref="NetworkOptions.QuorumHoldTime"/> while a quorum needs them.</summary>
     /// <param name="timeout">The time for the final writes, and for waiting for a standby.</param>
     /// <param name="mayHold">Whether the application has started. A release that fails must not delay its own rollback.</param>
@@ -74,6 +86,7 @@ public sealed partial class Network
             await HoldQuorumAsync(TimeSpan.Zero).ConfigureAwait(false);
 
         var startedAt = _options.TimeProvider.GetTimestamp();
+        var (borrowableTime, borrowedTime) = (SetFinalSnapshotDeadline(), TimeSpan.Zero);
         if (isGraceful && _streams is { } streams && streams.MustLinger())
         {
             // Receivers of a broadcast connect to the sender. Before refusing new connections, give receivers that are still connecting
@@ -89,7 +102,6 @@ public sealed partial class Network
         {
             Local.IsGracefulShutdown = true;
             Local.BeginLeaving(); // the node rejects new API calls from now on
-            using var departureDeadline = CreatePhaseDeadline(DepartureFraction, _abort.Token);
 
             // Discovery leaves last: peers disconnect on its leave notification, so the other subsystems must drain first. Part of the remaining
             // time is reserved for sending the notification, but draining gets at least half.
@@ -97,8 +109,10 @@ public sealed partial class Network
             var remainingTime = GetTimeUntil(DepartureFraction);
             var notificationTime = discovery.Length == 0 ? TimeSpan.Zero : _options.Discovery.GracefulDepartureWindow;
             var drainTimeout = notificationTime < remainingTime / 2 ? remainingTime - notificationTime : remainingTime / 2;
-            using (var drainDeadline = new Deadline(_options.TimeProvider, drainTimeout, "Draining", cancellationToken: departureDeadline.Token))
+            using (var drainDeadline = new Deadline(_options.TimeProvider, drainTimeout, "Draining", cancellationToken: _abort.Token))
                 await LeaveAsync(_subsystems.Except(discovery), drainDeadline.Token).ConfigureAwait(false);
+            borrowedTime = await WaitForFinalSnapshotsAsync(borrowableTime).ConfigureAwait(false);
+            using var departureDeadline = CreatePhaseDeadline(DepartureFraction, _abort.Token);
             await LeaveAsync(discovery, departureDeadline.Token).ConfigureAwait(false);
         }
 
@@ -128,7 +142,7 @@ public sealed partial class Network
         else
             _completion.TrySetException(cause);
 
-        TimeSpan GetTimeUntil(double fraction) => (_options.ShutdownTimeout * fraction) - _options.TimeProvider.GetElapsedTime(startedAt);
+        TimeSpan GetTimeUntil(double fraction) => (_options.ShutdownTimeout * fraction) + borrowedTime - _options.TimeProvider.GetElapsedTime(startedAt);
 
         Deadline CreatePhaseDeadline(double fraction, CancellationToken token) =>
             new(_options.TimeProvider, GetTimeUntil(fraction), "Leaving", cancellationToken: token);
@@ -138,6 +152,33 @@ public sealed partial class Network
             Local.Terminate(cause);
             return default;
         }
+    }
+
+    /// <summary>Returns by how much the final snapshots may extend <see cref="NetworkOptions.ShutdownTimeout"/>.</summary>
+    private TimeSpan SetFinalSnapshotDeadline()
+    {
+        if (_groups is not { Context: var context } groups)
+            return TimeSpan.Zero;
+        var (now, time) = (context.Now, context.VoteHandoverTimeout);
+        if (_hostTimeout is var (hostDeadline, mayBorrow))
+        {
+            var hostTime = hostDeadline - now - TimeAfterFinalSnapshots;
+            time = mayBorrow && groups.Drivers.Any(static driver => driver.NeedsFinalSnapshot) ? hostTime : TimeMath.Min(time, hostTime);
+        }
+
+        context.FinalSnapshotDeadline = now + time;
+        return time - context.VoteHandoverTimeout;
+    }
+
+    /// <summary>Waits beyond the drain's deadline until the groups have left, and returns how long that took.</summary>
+    private async ValueTask<TimeSpan> WaitForFinalSnapshotsAsync(TimeSpan timeout)
+    {
+        if (timeout <= TimeSpan.Zero || _groups is not { } groups)
+            return TimeSpan.Zero;
+        var startedAt = groups.Context.Now;
+        using var deadline = new Deadline(_options.TimeProvider, timeout, "Saving snapshots", cancellationToken: _abort.Token);
+        await WaitOrAbandonAsync(RunStep("groups", () => groups.StopAsync(isGraceful: true)), deadline.Token).ConfigureAwait(false);
+        return groups.Context.Now - startedAt;
     }
 
     private ValueTask LeaveAsync(IEnumerable<ISubsystem> subsystems, CancellationToken cancellationToken) =>

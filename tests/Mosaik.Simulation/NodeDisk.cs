@@ -33,6 +33,9 @@ internal sealed class NodeDisk(NodeWorld world, int node, int slowestFlush = 40)
     /// <summary>No operation starts until this event has completed.</summary>
     public Completion? StalledUntil { get; set; }
 
+    /// <summary>The time that each operation takes instead of a random one, or null.</summary>
+    public TimeSpan? Latency { get; set; }
+
     /// <summary>Whether the groups use the redo log as soon as their writes overlap. It applies from the next start.</summary>
     public bool SharesFlushes { get; set; }
 
@@ -86,5 +89,5 @@ internal sealed class NodeDisk(NodeWorld world, int node, int slowestFlush = 40)
 
     private Task WaitAsync(TimeProvider clock) => world.IsQuiet || _isDying
         ? Task.CompletedTask
-        : Task.Delay(TimeSpan.FromMilliseconds(1 + _random.NextBelow(slowestFlush)), clock);
+        : Task.Delay(Latency ?? TimeSpan.FromMilliseconds(1 + _random.NextBelow(slowestFlush)), clock);
 }

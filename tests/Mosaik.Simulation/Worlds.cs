@@ -46,7 +46,7 @@ internal static class Worlds
         BarrierScenarios.World, RestorePlanScenarios.World, RestoreCrossingScenarios.World, RestoreCommitScenarios.World, RestoreRolloutScenarios.World,
         RestoreGuardScenarios.World, OutageFailoverScenario.World,
         new DatabaseWorld.Kind(), new DatabaseNodesWorld.Kind(), new DatabaseNodesWorld.RollbacksKind(), new DatabaseNodesWorld.TurnsKind(),
-        new ApplicationWorldKind(hasDatabase: true),
+        new DatabaseNodesWorld.StopsKind(), new ApplicationWorldKind(hasDatabase: true),
         new ApplicationWorldKind(), new FunctionsWorld.Kind(), new LoadWorld.Kind(),
         FaultyStoreScenario.World, RestoreScenarios.World, RollbackScenarios.World, BackupIncidentScenarios.World,
         LevelScenarios.World, HistoryScenarios.World, ClusterIdScenarios.World, EvidenceScenarios.World, StartOrderScenarios.World,

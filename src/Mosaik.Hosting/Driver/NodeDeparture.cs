@@ -93,6 +93,6 @@ internal sealed class NodeDeparture(IServiceProvider provider, NodeStarter start
         if (_deadlineCancellation.IsCancellationRequested)
             return;
         HostingLog.LeavingBeforeServicesStopped(_logger, DurationText.Format(_shutdownTimeout));
-        await starter.LeaveAsync(CancellationToken.None).ConfigureAwait(false);
+        await starter.LeaveAsync(CancellationToken.None, handoverTimeout: TimeSpan.Zero).ConfigureAwait(false);
     }
 }

@@ -76,8 +76,8 @@ internal sealed class NodeStarter(IServiceProvider provider, NodeRegistration re
     /// <summary>Makes the node leave its network, if it was started. This method is idempotent.</summary>
     /// <param name="abortToken">Aborts the graceful shutdown.</param>
     /// <param name="handoverTimeout">
-    /// The time left of the host's shutdown timeout, which the node may spend on transferring its voter roles to other members. Ignored if
-    /// the node's own <c>ShutdownTimeout</c> is configured.
+    /// The time left of the host's shutdown timeout, which the node may spend on transferring its voter roles to other members, and on
+    /// final snapshots. If the node's own <c>ShutdownTimeout</c> is configured, this time only limits those snapshots.
     /// </param>
     public async Task LeaveAsync(CancellationToken abortToken, TimeSpan? handoverTimeout = null)
     {
@@ -100,6 +100,8 @@ internal sealed class NodeStarter(IServiceProvider provider, NodeRegistration re
                 network.Abort();
         }).ConfigureAwait(false);
         var hasDefaultTimeout = Settings.ShutdownTimeout is null && Options?.ShutdownTimeout == new NetworkOptions().ShutdownTimeout;
+        if (handoverTimeout is { } timeLeft)
+            network.SetHostTimeout(timeLeft, mayBorrow: hasDefaultTimeout);
         if (holdsQuorum)
             await network.HoldQuorumAsync(hasDefaultTimeout ? handoverTimeout.GetValueOrDefault() : default, mayHold: !IsHostStarting).ConfigureAwait(false);
         else if (handoverTimeout > TimeSpan.Zero && hasDefaultTimeout)

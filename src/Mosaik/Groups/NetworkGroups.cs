@@ -204,7 +204,7 @@ public sealed partial class NetworkGroups
             Context.Definitions.Stop();
             foreach (var instance in _groups.Values.ToArray())
                 RemoveUnderLock(instance, isGraceful);
-            leaveTasks = [.. _leaveTasks];
+            leaveTasks = [.. _leaveTasks, Task.CompletedTask]; // gives each caller a separate task, as GroupShutdown.BeginLeaving does
         }
 
         await Task.WhenAll(leaveTasks).ConfigureAwait(false);

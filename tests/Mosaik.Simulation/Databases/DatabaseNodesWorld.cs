@@ -26,15 +26,17 @@ internal sealed partial class DatabaseNodesWorld : NodeWorld
     private bool _hasVolumes;
     private int _starts;
 
-    private DatabaseNodesWorld(ulong seed, RunOptions options, bool rollsBack = false, bool takesTurns = false)
+    private DatabaseNodesWorld(ulong seed, RunOptions options, bool rollsBack = false, bool takesTurns = false, bool stops = false)
         : base(seed, options)
     {
         Func<Task>[] scripts = [RefuseWritesAsync, RaceAsync, RollOutAsync, FillQuotaAsync, RestoreBeforeTableAsync, RestoreWithinCopyAsync, DisturbNeighborAsync];
         (_script, _random) = (rollsBack ? RollBackAsync : scripts[seed % (ulong)scripts.Length], RandomOf("script"));
         if (takesTurns)
             _script = TakeTurnsAsync;
+        if (stops)
+            _script = InterruptStopsAsync;
         _store = new(Time, RandomOf("store")) { MaxLatencyMs = 5 };
-        _replicas = takesTurns || _random.OneIn(4) ? 3 : 1;
+        _replicas = takesTurns || _random.OneIn(stops ? 2 : 4) ? 3 : 1;
         Transports.Links.Default = Links(TimeSpan.FromMilliseconds(_random.Pick(2, 10)), 0);
     }
 

@@ -65,6 +65,8 @@ internal sealed class GroupBackup : IGroupBackup
 
     public bool IsStopping { get; set; }
 
+    public bool IsFailing => (_uploader ?? _previousUploader)?.Error is not null || _audit?.BehindSince is not null;
+
     public bool MayStartEmpty => Restore.MayStartEmpty;
 
     public UniqueId? RestoreSource { get => NodeBackup.RestoreSource ?? field; set; }

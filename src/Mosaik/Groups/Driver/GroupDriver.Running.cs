@@ -63,6 +63,7 @@ internal sealed partial class GroupDriver
             {
                 await _localMember.CloseAsync(cause: null).ConfigureAwait(false); // the previous member, if there is one
                 _context.Loading.OnOpening();
+                _needsFinalSnapshot = false;
                 var (settings, openedJournal) = await _localMember.StartAsync(_components).ConfigureAwait(false);
                 StartMember(settings, openedJournal);
                 await RunStepsAsync().ConfigureAwait(false);

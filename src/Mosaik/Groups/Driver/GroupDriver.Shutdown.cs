@@ -12,7 +12,7 @@ namespace Mosaik.Groups.Driver;
 // 1. Drain: reject new calls, and let the calls in flight complete.
 // 2. Hand over the vote: wait until a standby (a member that could vote, but is not in the voter set) has replaced this voter.
 //    If the whole node stops and has a QuorumHoldTime, a voter that the quorum needs stays beyond this phase's timeout.
-// 3. Transfer leadership.
+// 3. Transfer leadership. A member with a large state and a long log then saves a snapshot.
 // 4. Depart: notify the other members, and close the bonds (connections) to them.
 // The group's event loop then stops. Last, Terminate completes all remaining waits with an exception. Terminate also runs after a failure.
 internal sealed partial class GroupDriver
@@ -65,12 +65,15 @@ internal sealed partial class GroupDriver
 
     private async Task LeaveAsync(bool isGraceful)
     {
+        var startedAt = _context.Now;
         if (isGraceful)
             await HandOverVoteAsync(_context.NodeContext.VoteHandoverTimeout).ConfigureAwait(false);
         CallQueue.Close(outcome => CreateTerminatedException(cause: null, outcome));
         if (isGraceful)
         {
             await TransferLeadershipAsync().ConfigureAwait(false);
+            var node = _context.NodeContext;
+            await SaveFinalSnapshotAsync(node.FinalSnapshotDeadline ?? startedAt + node.VoteHandoverTimeout).ConfigureAwait(false);
             using var deadline = new Deadline(_context.TimeProvider, DepartureTimeout, "Leaving a group");
             var departureTask = Task.CompletedTask;
             await _loop.RunAsync(() => departureTask = _bonds.DepartAsync(deadline.Token)).ConfigureAwait(false);
@@ -264,6 +267,7 @@ internal sealed partial class GroupDriver
         var error = CreateTerminatedException(cause);
         _effects.Current.Clear();
         _calls.FailAll(outcome => CreateTerminatedException(cause, outcome));
+        _finalSnapshotEnd?.TrySetResult();
         _context.ApplyWatchdog.Dispose();
         QuotaPort.Close();
         Traces.Flush();

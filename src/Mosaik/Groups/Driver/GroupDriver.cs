@@ -227,7 +227,8 @@ internal sealed partial class GroupDriver : IBondObserver
 
         // 3. Start the disk writes. Only Persist can delay the effects.
         Journal?.RecordVoters(_core.VoterRecords);
-        Journal?.Persist(_effects.Current.Write);
+        Journal?.Persist(_effects.Current.Write, AllowsEarlySnapshots);
+        UpdateFinalSnapshot();
         UpdateQuota();
         SuspendOrRetireIfNeeded();
         _isAwaitingFsync = Journal is { MustSync: true };

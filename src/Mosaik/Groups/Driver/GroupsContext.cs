@@ -76,6 +76,9 @@ internal sealed class GroupsContext(NetworkDiscovery discovery, ILogger logger) 
     /// <summary>How long a leaving voter waits for a standby member to replace it.</summary>
     public TimeSpan VoteHandoverTimeout { get; init; }
 
+    /// <summary>The time by which leaving groups abandon their final snapshots, or null until the node stops.</summary>
+    public TimeSpan? FinalSnapshotDeadline { get; set; }
+
     /// <summary>The digest of <c>RestoreFrom</c> that other members are told, or null.</summary>
     public UniqueId? RestoreSource => Options.SharesRestoreSource ? BackupPort?.RestoreSource : null;
 

@@ -313,4 +313,13 @@ internal static partial class GroupsLog
 
     [LoggerMessage(9443, LogLevel.Information, "Group {Group:N}: this node has replaced its state with the state of {Source:N}, as an operator requested.")]
     public static partial void StateRepaired(ILogger logger, GroupId group, PeerId source);
+
+    [LoggerMessage(9477, LogLevel.Information,
+        "Group {Group:N}: this member saves a snapshot before it leaves, so that it restarts faster. It waits for at most {Time}.")]
+    public static partial void SavesFinalSnapshot(ILogger logger, GroupId group, TimeSpan time);
+
+    [LoggerMessage(9478, LogLevel.Information,
+        "Group {Group:N}: this member leaves before its snapshot is complete. No data is lost, but the next start replays the log. "
+        + "For faster restarts, raise ShutdownTimeout.")]
+    public static partial void FinalSnapshotAbandoned(ILogger logger, GroupId group);
 }

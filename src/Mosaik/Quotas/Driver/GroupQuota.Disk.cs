@@ -13,6 +13,8 @@ internal sealed partial class GroupQuota
     public bool IsDiskFullAlone =>
         IsStoredOnDisk && !_isLearner && QuotaRules.GetRoomToLeaveBehind(Budget.Disk) is { } room && HasQuorumWithMoreDisk(room);
 
+    public bool HasRoomForSnapshots => Budget.UnusedDiskBytes > 2 * Budget.Snapshots.Bytes;
+
     private bool HasQuorumWithMoreDisk(long freeBytes)
     {
         var count = _isDurableVoter && Budget.Disk.FreeBytes > freeBytes ? 1 : 0;

@@ -55,6 +55,9 @@ internal sealed class NodeBudget : INodeQuotas
 
     public bool MeasuresDisk => !_diskSetting.IsOff;
 
+    /// <summary>The part of the disk quota that no file occupied at the last measurement.</summary>
+    public long UnusedDiskBytes => Volatile.Read(ref _diskLimit) - Volatile.Read(ref _fileBytes);
+
     /// <summary>The nominal memory quota. The effective limit is lower when the application's own allocations use much of the heap.</summary>
     public long MemoryQuota { get; }
 

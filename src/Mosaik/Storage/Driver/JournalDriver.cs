@@ -60,6 +60,8 @@ internal sealed class JournalDriver(GroupContext context, NodeDataDirectory data
 
     public bool IsSavingSnapshot => _coreAndWriter?.Core.IsSavingSnapshot == true;
 
+    public bool ShouldDelayStop => Outage is null && !context.Statistics.IsFlushStalled && Core.ShouldDelayStop;
+
     /// <summary>Set if the stored log has lost a split-brain conflict. Its files are then renamed, and an empty journal is opened.</summary>
     public HistoryDiscard? DiscardedHistory { get; init; }
 
@@ -80,7 +82,7 @@ internal sealed class JournalDriver(GroupContext context, NodeDataDirectory data
         {
             if (IsDiskFull)
                 return jobs.IsIdle ? _retryTimer.Deadline : TimeSpan.MaxValue;
-            var next = Core.IsWriting ? _pendingFlush.PollAt : Core.NextDeadline;
+            var next = Core.IsWriting ? _pendingFlush.PollAt : TimeMath.Min(Core.NextDeadline, Core.EarlySnapshotDeadline);
             return _groupFileRecorder?.NextDeadline is { } retryAt && retryAt < next ? retryAt : next;
         }
     }
@@ -158,8 +160,9 @@ internal sealed class JournalDriver(GroupContext context, NodeDataDirectory data
         return null;
     }
 
-    public void Persist(WriteRequest? request)
+    public void Persist(WriteRequest? request, bool allowsEarlySnapshots)
     {
+        Core.AllowsEarlySnapshots = allowsEarlySnapshots;
         if (request is not null)
             Core.Accept(request);
         if (IsDiskFull)
@@ -200,7 +203,7 @@ internal sealed class JournalDriver(GroupContext context, NodeDataDirectory data
             return true;
         Core.BeginShutdown();
         Advance();
-        Persist(request: null);
+        Persist(request: null, allowsEarlySnapshots: false);
         if (IsDiskFull)
             return true;
 
@@ -212,6 +215,8 @@ internal sealed class JournalDriver(GroupContext context, NodeDataDirectory data
     public void RequestCompaction() => _coreAndWriter?.Core.RequestCompaction();
 
     public void RequestSnapshot() => _coreAndWriter?.Core.RequestSnapshot();
+
+    public void RequestFinalSnapshot() => Core.RequestFinalSnapshot();
 
     public StorageException ToStorageException(IOException error) => dataDirectory.ToStorageException(Path, error);
 

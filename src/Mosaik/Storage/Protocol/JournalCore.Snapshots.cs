@@ -24,7 +24,7 @@ internal sealed partial class JournalCore
     private LogCursor _lastSnapshotCursor;
     private (LogCursor At, int Checkpoints) _requestedCompaction; // where RequestCompaction was last called, and the checkpoints left
     private SnapshotOutcome _lastCheckpoint = SnapshotOutcome.Saved;
-    private TimeSpan _snapshotRetryAt;
+    private TimeSpan _snapshotRetryAt, _lastPlannedAt;
     private Exception? _snapshotError;
 
     // The size of all entries that were read or appended.
@@ -40,6 +40,9 @@ internal sealed partial class JournalCore
         _pendingLog.DependsOnUnsavedSnapshot
         && _snapshotStore is not { NeedsOldLog: true } // the old log must stay until its writes from a network partition have been merged
         && !_appliedPosition.IsUnloaded; // a state machine that has discarded its data to free memory has nothing to save
+
+    private bool CanSaveSnapshot => !_isClosing && _lastPlannedAt >= _snapshotRetryAt && !_pendingLog.DependsOnUnsavedSnapshot
+        && _appliedPosition is { IsConsistent: true, IsUnloaded: false, Cursor.Index.IsZero: false }; // there is a valid state to save
 
     /// <summary>The size of the log at which a snapshot is due.</summary>
     /// <remarks>
@@ -120,7 +123,7 @@ internal sealed partial class JournalCore
 
         // Do not start a snapshot during a write. The write may be a checkpoint, which still needs the temporary snapshot file.
         var isBusy = IsSavingSnapshot || _isWriting || _isDeleting;
-        if (!isBusy && IsSnapshotDue(now))
+        if (!isBusy && IsSnapshotDue())
             _snapshotSaver = BeginSnapshot();
         else if (!isBusy && !_pendingLog.DependsOnUnsavedSnapshot && _incomingSnapshot is { } incoming && incoming.BacklogBytes > _limits.MinIncomingBytes)
             _snapshotSaver = new SnapshotSaver(incoming.Point, incoming, CreateSuffix());
@@ -130,15 +133,12 @@ internal sealed partial class JournalCore
             Jobs.Enqueue(job);
     }
 
-    private bool IsSnapshotDue(TimeSpan now)
+    private bool IsSnapshotDue()
     {
         if (_pendingLog.DependsOnUnsavedSnapshot)
             return IsRequiredSnapshotDue;
-        if (_isClosing || now < _snapshotRetryAt)
-            return false;
-        if (!_appliedPosition.IsConsistent || _appliedPosition.IsUnloaded || _appliedPosition.Cursor.Index.IsZero)
-            return false; // there is no valid state to save
-        return _requestedCompaction.Checkpoints > 0 || (_usage.LogBytes >= CompactionThreshold && _appliedPosition.Cursor != _lastSnapshotCursor);
+        var isCompactionDue = _usage.LogBytes >= CompactionThreshold && _appliedPosition.Cursor != _lastSnapshotCursor;
+        return CanSaveSnapshot && (_requestedCompaction.Checkpoints > 0 || isCompactionDue || IsEarlySnapshotDue);
     }
 
     // Only Majority mode writes synchronously. In that mode, each entry also starts with a tag that gives its kind.
@@ -146,6 +146,8 @@ internal sealed partial class JournalCore
 
     private SnapshotSaver BeginSnapshot()
     {
+        _nextEarlySnapshotAt = _lastPlannedAt + _limits.EarlySnapshotInterval; // also if this snapshot fails
+        _hasStartedFinalSnapshot = _isStopping;
         var suffix = CreateSuffix();
         FillSuffix(suffix, _appliedPosition);
         return _snapshotStore is null // if the state machine has no snapshots, the log entries themselves are saved as the snapshot
@@ -179,6 +181,7 @@ internal sealed partial class JournalCore
             changes.AddMetadata(_latestHardState, previous: _startedHardState);
         _snapshotSaver = null;
         _lastSnapshotCursor = saver.Point.Cursor;
+        _savedEntryBytes = _entryBytes - saver.Suffix.EntryBytes;
         _lastCheckpoint = SnapshotOutcome.Pending;
         if (_requestedCompaction.Checkpoints > 0)
             _requestedCompaction.Checkpoints--;

@@ -141,6 +141,8 @@ internal sealed partial class JournalCore
     /// <exception cref="IOException">A snapshot that the log depends on could not be saved.</exception>
     public void Plan(TimeSpan now)
     {
+        _lastPlannedAt = now;
+        _nextEarlySnapshotAt ??= now + _limits.EarlySnapshotInterval;
         if (_setAside is { } setAside)
         {
             if (!_isWriting && !_isDeleting && !_isPreallocating)
@@ -227,6 +229,7 @@ internal sealed partial class JournalCore
         _startedHardState = _durableHardState = journal.HardState;
         _usage = journal.Usage;
         _entryBytes = journal.Restored.EntryBytes;
+        _savedEntryBytes = 0;
         _lastSnapshotCursor = journal.Restored.Snapshot?.Header.Cursor ?? default;
     }
 

@@ -8,6 +8,9 @@ internal sealed record JournalLimits
     /// <summary>The minimum log growth that triggers a snapshot. The log must also have grown by the size of the last snapshot.</summary>
     public long SnapshotAfterBytes { get; init; } = 16 << 20;
 
+    /// <summary>The minimum time from the start of the journal or of a snapshot until a snapshot that only shortens the next start.</summary>
+    public TimeSpan EarlySnapshotInterval { get; init; } = TimeSpan.FromMinutes(5);
+
     /// <summary>The size above which a peer's snapshot is saved during its transfer.</summary>
     public long MinIncomingBytes => SnapshotAfterBytes / 16;
 

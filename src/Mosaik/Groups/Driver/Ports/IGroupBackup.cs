@@ -13,6 +13,9 @@ internal interface IGroupBackup : IAsyncDisposable
     /// <summary>Whether a graceful stop has begun. All replicas may be stopping, so this node cannot leave its writes to the next leader.</summary>
     bool IsStopping { get; set; }
 
+    /// <summary>Whether this member knows that uploads fail. The next leader then needs the log to close the gap in the backup.</summary>
+    bool IsFailing { get; }
+
     /// <summary>Whether the latest lookup has found that the group may start empty.</summary>
     bool MayStartEmpty { get; }
 
@@ -56,6 +59,9 @@ internal interface IGroupBackup : IAsyncDisposable
 
     /// <summary>Starts or closes the uploader. Runs in each event loop iteration, after the history has been updated.</summary>
     void EndStep(RaftCore raft, HistoryGate gate);
+
+    /// <summary>Uploads the buffered writes without waiting for the backup interval.</summary>
+    void SkipInterval();
 
     /// <summary>Waits until the store has all writes that this member committed as a leader. The member must no longer accept writes.</summary>
     Task FlushAsync();

@@ -12,6 +12,9 @@ internal interface IGroupQuota
     /// <summary>Whether this node's disk has no room for writes, while a quorum of other voters has. Thread-safe.</summary>
     bool IsDiskFullAlone { get; }
 
+    /// <summary>Whether all groups could save a snapshot now, and still leave ample disk space for their logs.</summary>
+    bool HasRoomForSnapshots { get; }
+
     /// <summary>
     /// Records the current sizes at the end of each loop iteration. A write reserves space in the budget while it is in flight. This method
     /// runs before completed writes release that space, so their data is counted at all times.

@@ -25,6 +25,9 @@ internal interface IJournal
 
     bool IsSavingSnapshot { get; }
 
+    /// <summary>Whether a graceful stop should wait for a snapshot, which shortens the next start.</summary>
+    bool ShouldDelayStop { get; }
+
     /// <summary>The result of the first attempt after <see cref="RequestSnapshot"/>.</summary>
     SnapshotOutcome RequestedSnapshot { get; }
 
@@ -58,7 +61,7 @@ internal interface IJournal
 
     /// <summary>Passes Raft's write request to the journal, and starts the due jobs. Called after each step has processed its inputs.</summary>
     /// <exception cref="StorageException">The disk has failed.</exception>
-    void Persist(WriteRequest? request);
+    void Persist(WriteRequest? request, bool allowsEarlySnapshots);
 
     /// <summary>Stores the voters' names and zones if they have changed.</summary>
     void RecordVoters(IReadOnlyList<VoterRecord> voters);
@@ -71,6 +74,9 @@ internal interface IJournal
 
     /// <summary>Asks for snapshots until no file has an earlier state than the current one.</summary>
     void RequestSnapshot();
+
+    /// <summary>Asks for the snapshot for which <see cref="ShouldDelayStop"/> waits. <see cref="TryDrain"/> abandons it.</summary>
+    void RequestFinalSnapshot();
 
     StorageException ToStorageException(IOException error);
 

@@ -17,6 +17,9 @@ internal sealed partial class RaftCore
     /// <summary>Whether a leadership transfer is in progress. The driver delays new calls until this is false.</summary>
     public bool ShouldPauseCalls => _callsAcrossLeaderTransfer.Term is not null || AwaitsSuccessor;
 
+    /// <summary>Whether this node leads, and another member could take over.</summary>
+    public bool HasSuccessor => _leadership is { HasSuccessor: true };
+
     /// <summary>Whether the log stores a target size, as after a resize or a feature level activation. Earlier releases cannot read it.</summary>
     public bool IsResized => _log.Configs.Current?.TargetSize is not null;
 

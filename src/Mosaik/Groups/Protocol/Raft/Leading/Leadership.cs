@@ -76,6 +76,8 @@ internal sealed class Leadership
 
     public bool IsTransferring => _isTransferringLeadership;
 
+    public bool HasSuccessor => _bonds.Any(_progress.CanBeSuccessor);
+
     /// <summary>The voter set, or null while it is changing, a member is leaving, or a migration has sealed the group.</summary>
     public VoterSet? SettledVoters => _log.Configs is { IsSealed: false, Current: { } voterSet } && voterSet.Count == _settings.GetTargetSize(voterSet)
         && IsConfigCommitted && _progress.IncludesLeader && !IsTransferOrReleasePending && _departure.Phase == DeparturePhase.None ? voterSet : null;
@@ -297,7 +299,7 @@ internal sealed class Leadership
     public bool BeginTransfer(PeerId? preferredSuccessor, TimeSpan? deadline)
     {
         (_preferredSuccessor, _transferDeadline) = (preferredSuccessor, deadline);
-        _isTransferringLeadership |= _bonds.Any(_progress.CanBeSuccessor);
+        _isTransferringLeadership |= HasSuccessor;
         return _isTransferringLeadership;
     }
 
