@@ -1,5 +1,6 @@
 using Mosaik.Collections.Protocol;
 using Mosaik.Primitives;
+using Mosaik.Waiting;
 
 namespace Mosaik.Tables.Protocol;
 
@@ -17,6 +18,7 @@ internal sealed partial class SchedulerCore
     {
         if (head.Queue is not { Count: > 1 } queue)
             return null;
+        Invariant.Holds(queue.First == head.Node && !queue.HasChain, "only the head starts a chain, and a queue has one chain at a time");
         if (TransactionChain.Start(state, queue.Key, proposal, maxBytes) is not { } chain)
         {
             // The next transaction uses the turn. Only a deferred head keeps the turn, because later calls must not overtake that head.
@@ -49,6 +51,7 @@ internal sealed partial class SchedulerCore
             if (candidate is { Obstacle: not null, IsDeferred: false } && round.Obstacles.Count > MaxExcessRefusals + round.Members.Count)
                 continue; // each transaction may have its own obstacle, such as a range that starts at its own time
 
+            Invariant.Holds(candidate.Phase == TransactionPhase.Waiting, "a transaction never runs both alone and in a chain");
             candidate.Phase = TransactionPhase.Chained;
             round.Members.Add(candidate);
             return candidate;
@@ -61,6 +64,7 @@ internal sealed partial class SchedulerCore
     public void Offer(Round round, Proposal? proposal, TimeSpan now)
     {
         var (chain, candidate) = (round.Chain, round.Members[^1]);
+        Invariant.Holds(candidate.Phase == TransactionPhase.Chained && round.Members.Count <= TransactionChain.MaxTransactions);
         var mustYield = proposal is not null && round.Queue == _turnQueue
             && _starving.FindPause(chain.Pending.CommittedState, proposal, GetPriority(round.Members[0]), now) is not null;
         var hasJoined = chain.TryAdd(mustYield ? null : proposal);
@@ -83,6 +87,7 @@ internal sealed partial class SchedulerCore
     /// <summary>Unblocks the queue. The first members have their outcomes, and the other members run again.</summary>
     public void EndRound(Round round, int settledCount)
     {
+        Invariant.Holds(round.Queue.HasChain && settledCount <= round.Members.Count, "a round ends once, and settles only its members");
         for (var i = 1; i < round.Members.Count; i++)
         {
             round.Members[i].Phase = i < settledCount ? TransactionPhase.Settled : TransactionPhase.Waiting;

@@ -34,6 +34,7 @@ internal sealed partial class SchedulerCore
         transaction.Conflicts = 1; // it is submitted like a retry, ahead of the writes that wait for it
         _deferredCount++;
         _deferral ??= new(TimeSpan.MaxValue);
+        CheckInvariants(transaction);
     }
 
     /// <summary>Returns the marker that follows the commit of a queue's head in the same batch.</summary>

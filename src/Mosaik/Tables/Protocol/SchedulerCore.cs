@@ -1,3 +1,4 @@
+using System.Diagnostics;
 using System.Reflection;
 using Mosaik.Collections.Protocol;
 using Mosaik.Tables.Protocol.Databases;
@@ -33,6 +34,7 @@ internal sealed partial class SchedulerCore(ulong ownSession, bool isDatabase)
         if (transaction.Pause is { IsFinished: false } pause && pause.Until > now)
             return pause.Until;
         ChooseQueue(transaction);
+        CheckInvariants(transaction);
         TimeSpan? until = null;
         if (transaction.Queue is { } queue && (queue.HasChain || queue.First != transaction.Node))
             until = TimeSpan.MaxValue;
@@ -48,6 +50,8 @@ internal sealed partial class SchedulerCore(ulong ownSession, bool isDatabase)
     /// <summary>Returns true if an attempt proceeds to its commit or read barrier. Otherwise the transaction polls for another attempt.</summary>
     public bool OnAttempt(ScheduledTransaction transaction, TableState state, Proposal proposal, bool hasThrown, TimeSpan now)
     {
+        Invariant.Holds(transaction.Phase is TransactionPhase.Running or TransactionPhase.Probing, "only a transaction that Poll has released makes an attempt");
+        CheckInvariants(transaction);
         if (proposal.Writes.Length == 0)
         {
             if (!hasThrown || (transaction.Queue == _turnQueue && _turnQueue.Count == 1)) // an exception among writers does not make deferral useless
@@ -86,6 +90,7 @@ internal sealed partial class SchedulerCore(ulong ownSession, bool isDatabase)
         transaction.Phase = TransactionPhase.Waiting;
         if (transaction.Queue == _turnQueue && proposal.Conditions.Length > 0 && !NeedsTurn(transaction, proposal))
             Leave(transaction);
+        CheckInvariants(transaction);
     }
 
     /// <summary>Removes a transaction from its queue, if any. The driver calls this method when a transaction has finished in any way.</summary>
@@ -99,6 +104,7 @@ internal sealed partial class SchedulerCore(ulong ownSession, bool isDatabase)
         transaction.Queue = null;
         if (wasHead)
             Advance(queue);
+        CheckInvariants(transaction);
     }
 
     /// <summary>Returns the pause that a plain write or a first attempt must await before it is sent, or null.</summary>
@@ -176,6 +182,7 @@ internal sealed partial class SchedulerCore(ulong ownSession, bool isDatabase)
     private void Join(ScheduledTransaction transaction, TransactionQueue queue)
     {
         Leave(transaction);
+        Invariant.Holds(transaction.Node.List is null, "a transaction is in at most one queue");
         queue.AddLast(transaction.Node);
         transaction.Queue = queue;
     }
@@ -197,5 +204,18 @@ internal sealed partial class SchedulerCore(ulong ownSession, bool isDatabase)
         pause.IsFinished = true;
         Woken.AddRange(pause.Transactions);
         ResumesWrites |= pause.HoldsWrites;
+    }
+
+    // Each check takes constant time, because a queue can hold thousands of transactions.
+    [Conditional("CHECKED")]
+    private void CheckInvariants(ScheduledTransaction transaction)
+    {
+        Invariant.Holds(!transaction.IsDeferred || transaction.Queue == _turnQueue, "a deferred transaction waits in the turn queue");
+        Invariant.Holds((_deferredCount > 0) == (_deferral is not null) && _deferredCount <= _turnQueue.Count, "writes pause exactly while a transaction is deferred");
+        if (transaction.Queue is not { } queue)
+            return;
+        Invariant.Holds(transaction.Node.List == queue, "a transaction is in at most one queue");
+        Invariant.Holds(queue == _turnQueue || _keyQueues.GetValueOrDefault(queue.Key) == queue, "a key has one queue, which later transactions find");
+        Invariant.Holds(transaction.Phase != TransactionPhase.Running || queue.First == transaction.Node, "only the head of a queue runs");
     }
 }
