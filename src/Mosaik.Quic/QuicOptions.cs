@@ -1,3 +1,4 @@
+using System.ComponentModel;
 using System.Net;
 using System.Text;
 using Microsoft.Extensions.Logging;
@@ -241,12 +242,14 @@ public sealed record QuicOptions
     /// With a single-threaded scheduler, a virtual <see cref="TimeProvider"/> and an in-memory
     /// <see cref="SocketFactory"/>, the endpoint is deterministic.
     /// </summary>
+    [EditorBrowsable(EditorBrowsableState.Never)]
     public TaskScheduler Scheduler { get; init; } = TaskScheduler.Default;
 
     /// <summary>
     /// The source of randomness for keys, connection ids and skipped packet numbers. The default is
     /// <see cref="RandomSource.Cryptographic"/>.
     /// </summary>
+    [EditorBrowsable(EditorBrowsableState.Never)]
     public RandomSource Random { get; init; } = RandomSource.Cryptographic;
 
     /// <summary>The factory for the endpoint's loggers. Null (the default) disables logging.</summary>
@@ -257,6 +260,7 @@ public sealed record QuicOptions
     /// (see <see cref="KeyLog"/>). Null (the default) uses the operating system's UDP sockets. Tests can supply an
     /// in-memory network.
     /// </summary>
+    [EditorBrowsable(EditorBrowsableState.Never)]
     public Func<IPEndPoint, IDatagramSocket>? SocketFactory { get; init; }
 
     /// <summary>The TLS cipher suites as IANA codes, in order of preference. For tests.</summary>

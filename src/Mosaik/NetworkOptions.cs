@@ -229,12 +229,14 @@ public sealed partial record NetworkOptions
     /// The scheduler on which all of the node's work runs. The default is the thread pool. With a single-threaded
     /// scheduler, a virtual clock and an in-memory network, the node is deterministic (see <c>Mosaik.Testing</c>).
     /// </summary>
+    [EditorBrowsable(EditorBrowsableState.Never)]
     public TaskScheduler Scheduler { get; init; } = TaskScheduler.Default;
 
     /// <summary>
     /// The node's random number generator. Outside of tests it must be cryptographically secure. The default is
     /// <see cref="RandomSource.Cryptographic"/>.
     /// </summary>
+    [EditorBrowsable(EditorBrowsableState.Never)]
     public RandomSource Random { get; init; } = RandomSource.Cryptographic;
 
     /// <summary>
@@ -308,6 +310,7 @@ public sealed partial record NetworkOptions
     /// <summary>
     /// A function that opens datagram sockets. Null (the default) uses the operating system's UDP sockets.
     /// </summary>
+    [EditorBrowsable(EditorBrowsableState.Never)]
     public Func<IPEndPoint, IDatagramSocket>? SocketFactory { get; init; }
 
     /// <summary>Replaces the WebSocket connections to relays, for tests with in-memory relays.</summary>
@@ -340,6 +343,7 @@ public sealed partial record NetworkOptions
     /// <summary>
     /// A function that creates the node's transport. Null (the default) uses QUIC (<see cref="QuicTransport"/>).
     /// </summary>
+    [EditorBrowsable(EditorBrowsableState.Never)]
     public Func<TransportOptions, ITransport>? TransportFactory { get; init; }
 
     /// <summary>

@@ -4,3 +4,6 @@ apiRules:
     uidRegex: ^(PolyType|System\.(Object|ValueType|Enum|Exception))\.
 - exclude:
     uidRegex: \{Clone\}\$$
+# IntelliSense hides the extension points, but an implementer needs their comments.
+- include:
+    uidRegex: ^Mosaik\.Networking\.Transport\.

@@ -1,8 +1,9 @@
+using System.ComponentModel;
 using System.Reflection;
 
 namespace Mosaik.Architecture.Tests.Reference;
 
-/// <summary>Generates docs/reference/api.md: every public type with the first sentence of its summary.</summary>
+/// <summary>Generates docs/reference/api.md: every public type that IntelliSense shows, with the first sentence of its summary.</summary>
 internal static class ApiPage
 {
     /// <summary>The assemblies of all projects in <c>src</c> whose code runs in an application or the CLI.</summary>
@@ -17,9 +18,11 @@ internal static class ApiPage
     public static IEnumerable<Type> Types => Assemblies.SelectMany(static assembly => assembly.GetExportedTypes()).Where(static type => !type.IsNested)
         .OrderBy(static type => type.Namespace, StringComparer.Ordinal).ThenBy(static type => type.Name, StringComparer.Ordinal);
 
+    public static bool IsHidden(MemberInfo member) => member.GetCustomAttribute<EditorBrowsableAttribute>()?.State == EditorBrowsableState.Never;
+
     public static IEnumerable<string> Generate()
     {
-        foreach (var types in Types.GroupBy(static type => type.Namespace))
+        foreach (var types in Types.Where(static type => !IsHidden(type)).GroupBy(static type => type.Namespace))
         {
             yield return $"\n## {types.Key}";
             yield return Markdown.FormatHeader("Type", "Assembly", "Summary");

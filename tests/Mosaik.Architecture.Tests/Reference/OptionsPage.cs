@@ -1,36 +1,46 @@
 using System.Collections;
-using System.ComponentModel;
 using System.Globalization;
 using System.Reflection;
 using Mosaik.Primitives;
 
 namespace Mosaik.Architecture.Tests.Reference;
 
-/// <summary>Generates docs/reference/options.md from the code: every option with its default, and every exception.</summary>
+/// <summary>
+/// Generates docs/reference/options.md, docs/reference/tuning.md and docs/reference/extension-points.md from the code: every option with
+/// its default, and every exception.
+/// </summary>
 internal static class OptionsPage
 {
     private const BindingFlags Declared = BindingFlags.Public | BindingFlags.Instance | BindingFlags.DeclaredOnly;
+    private const string Common = "options.md", Tuning = "tuning.md", ExtensionPoints = "extension-points.md";
+
+    /// <summary>The options that replace a part of the platform. IntelliSense hides them, so only their own page lists them.</summary>
+    private static readonly string[] Seams = ["Scheduler", "Random", "SocketFactory", "TransportFactory"];
+
+    public static IEnumerable<string> GenerateTuning() => DescribeTypes(Tuning);
+
+    public static IEnumerable<string> GenerateExtensionPoints()
+    {
+        yield return "\n## Options that replace a part of the platform";
+        yield return Markdown.FormatHeader("Option", "Type", "Description");
+        foreach (var type in Options())
+        {
+            foreach (var property in type.GetProperties(Declared).Where(static p => ApiPage.IsHidden(p) && Seams.Contains(p.Name)).OrderBy(static p => p.MetadataToken))
+                yield return Markdown.FormatRow($"`{NameOf(type)}.{property.Name}`", $"`{NameOf(property.PropertyType)}`", XmlDocumentation.Describe(property));
+        }
+
+        yield return "\n## Types of a transport";
+        yield return Markdown.FormatHeader("Type", "Summary");
+        foreach (var type in ApiPage.Types.Where(IsTransportType))
+            yield return Markdown.FormatRow($"`{NameOf(type)}`", XmlDocumentation.Describe(type));
+        foreach (var line in DescribeTypes(ExtensionPoints))
+            yield return line;
+    }
 
     public static IEnumerable<string> Generate()
     {
-        foreach (var type in Options())
-        {
-            yield return "";
-            yield return $"## {NameOf(type)}";
-            yield return "";
-            yield return XmlDocumentation.Describe(type)
-                + (type.BaseType is { BaseType: not null, Name: var parent } ? $" It also has all [{parent}](#{parent.ToLowerInvariant()})." : "");
-            yield return "";
-            yield return "| Option | Type | Default | Description |";
-            yield return "|---|---|---|---|";
-            var defaults = Activator.CreateInstance(type.IsGenericType ? type.MakeGenericType(typeof(int)) : type)!; // never null for a class
-            foreach (var property in type.GetProperties(Declared).Where(IsListed).OrderBy(static p => p.MetadataToken))
-            {
-                var value = defaults.GetType().GetProperty(property.Name, Declared)!.GetValue(defaults); // the closed generic type has the same properties
-                yield return $"| `{property.Name}` | `{NameOf(property.PropertyType)}` | {DefaultOf(value)} | {XmlDocumentation.Describe(property)} |";
-            }
-        }
-
+        foreach (var line in DescribeTypes(Common))
+            yield return line;
         yield return "";
         yield return "## Errors";
         yield return "";
@@ -46,15 +56,45 @@ internal static class OptionsPage
             yield return $"| `{type.Name}` | {XmlDocumentation.Describe(type)} |";
     }
 
-    /// <summary>A former name that forwards to a renamed option is hidden, here as in IntelliSense.</summary>
-    private static bool IsListed(PropertyInfo property) =>
-        property.SetMethod is { IsPublic: true } && property.GetCustomAttribute<EditorBrowsableAttribute>()?.State != EditorBrowsableState.Never;
+    private static IEnumerable<string> DescribeTypes(string page)
+    {
+        foreach (var type in Options().Where(type => PageOf(type) == page))
+        {
+            yield return "";
+            yield return $"## {NameOf(type)}";
+            yield return "";
+            yield return XmlDocumentation.Describe(type)
+                + (type.BaseType is { BaseType: not null } parent ? $" It also has all [{parent.Name}]({LinkTo(parent, page)})." : "");
+            yield return "";
+            yield return "| Option | Type | Default | Description |";
+            yield return "|---|---|---|---|";
+            var defaults = Activator.CreateInstance(type.IsGenericType ? type.MakeGenericType(typeof(int)) : type)!; // never null for a class
+            foreach (var property in type.GetProperties(Declared).Where(IsListed).OrderBy(static p => p.MetadataToken))
+            {
+                var value = defaults.GetType().GetProperty(property.Name, Declared)!.GetValue(defaults); // the closed generic type has the same properties
+                yield return $"| `{property.Name}` | `{NameOf(property.PropertyType)}` | {DefaultOf(value, page)} | {XmlDocumentation.Describe(property)} |";
+            }
+        }
+    }
+
+    private static bool IsTransportType(Type type) => type.Namespace == "Mosaik.Networking.Transport";
+
+    private static string PageOf(Type type) => type.Name switch
+    {
+        "QuicOptions" or "GossipOptions" or "SnapshotSyncOptions" => Tuning,
+        _ => IsTransportType(type) ? ExtensionPoints : Common,
+    };
+
+    private static string LinkTo(Type type, string page) => $"{(PageOf(type) == page ? "" : PageOf(type))}#{NameOf(type).ToLowerInvariant()}";
+
+    /// <summary>A seam, and a former name that forwards to a renamed option, are hidden here as in IntelliSense.</summary>
+    private static bool IsListed(PropertyInfo property) => property.SetMethod is { IsPublic: true } && !ApiPage.IsHidden(property);
 
     /// <summary>Returns the option types that applications construct.</summary>
     private static IEnumerable<Type> Options() => ApiPage.Types
         .Where(static t => t.Name.Split('`')[0].EndsWith("Options", StringComparison.Ordinal) && t.GetConstructor([]) is not null);
 
-    private static string DefaultOf(object? value) => value switch
+    private static string DefaultOf(object? value, string page) => value switch
     {
         null or "" => "–",
         true => "`true`",
@@ -67,7 +107,7 @@ internal static class OptionsPage
         IConvertible and not Enum => string.Create(CultureInfo.InvariantCulture, $"{value}"),
         Enum => $"`{value}`",
         IEnumerable items when !items.Cast<object>().Any() => "none",
-        _ when value.GetType().Name.EndsWith("Options", StringComparison.Ordinal) => $"[its defaults](#{NameOf(value.GetType()).ToLowerInvariant()})",
+        _ when value.GetType().Name.EndsWith("Options", StringComparison.Ordinal) => $"[its defaults]({LinkTo(value.GetType(), page)})",
         _ => "see description",
     };
 

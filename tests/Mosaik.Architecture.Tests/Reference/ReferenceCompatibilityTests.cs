@@ -11,10 +11,12 @@ public sealed class ReferenceCompatibilityTests
         ["cli"] = CliPage.Generate,
         ["collections"] = CollectionsPage.Generate,
         ["configuration"] = ConfigurationPage.Generate,
+        ["extension-points"] = OptionsPage.GenerateExtensionPoints,
         ["findings"] = FindingsPage.Generate,
         ["log-events"] = LogEventsPage.Generate,
         ["metrics"] = MetricsPage.Generate,
         ["options"] = OptionsPage.Generate,
+        ["tuning"] = OptionsPage.GenerateTuning,
     };
 
     public static TheoryData<string> Pages => [.. Generators.Keys];

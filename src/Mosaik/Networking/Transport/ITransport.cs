@@ -1,3 +1,4 @@
+using System.ComponentModel;
 using System.Net;
 using Mosaik.Primitives;
 
@@ -11,6 +12,7 @@ namespace Mosaik.Networking.Transport;
 /// Implementations are thread-safe, and return a connection only after mutual authentication. Continuations run on the
 /// scheduler in <see cref="TransportOptions"/>. Disposal closes all connections with code 0 and an empty reason.
 /// </remarks>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public interface ITransport : IAsyncDisposable
 {
     /// <summary>The id with which this transport authenticates to peers.</summary>

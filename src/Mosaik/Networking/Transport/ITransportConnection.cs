@@ -1,3 +1,4 @@
+using System.ComponentModel;
 using System.Net;
 using Mosaik.Primitives;
 
@@ -8,6 +9,7 @@ namespace Mosaik.Networking.Transport;
 /// Implementations are thread-safe. After the connection has closed, data that had already arrived can still be read.
 /// All other operations throw a <see cref="TransportException"/> that contains <see cref="CloseInfo"/>.
 /// </remarks>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public interface ITransportConnection
 {
     /// <summary>A number that identifies the connection uniquely within the process.</summary>

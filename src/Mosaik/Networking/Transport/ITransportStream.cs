@@ -1,8 +1,11 @@
+using System.ComponentModel;
+
 namespace Mosaik.Networking.Transport;
 
 /// <summary>
 /// An ordered stream of bytes in one or both directions. It supports one reader and one writer at a time.
 /// </summary>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public interface ITransportStream
 {
     /// <summary>The number of the stream within its connection.</summary>

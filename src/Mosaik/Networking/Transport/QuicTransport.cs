@@ -1,3 +1,4 @@
+using System.ComponentModel;
 using System.Net;
 using System.Net.Sockets;
 using Mosaik.Networking.Driver;
@@ -13,6 +14,7 @@ namespace Mosaik.Networking.Transport;
 /// A peer can be reached directly or through a relay server; a node's home relay is the relay at which peers reach it. Connecting races
 /// all known paths. Each outbound connection then migrates to the best path, while NAT traversal tries to open direct paths.
 /// </remarks>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public sealed partial class QuicTransport : ITransport
 {
     private const int MaxDirectAddresses = 32;

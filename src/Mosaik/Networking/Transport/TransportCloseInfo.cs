@@ -1,3 +1,5 @@
+using System.ComponentModel;
+
 namespace Mosaik.Networking.Transport;
 
 /// <summary>Describes why a connection was closed, and by which side.</summary>
@@ -6,6 +8,7 @@ namespace Mosaik.Networking.Transport;
 /// <param name="Code">The application code, or the transport's own code for
 /// <see cref="TransportCloseKind.Protocol"/>.</param>
 /// <param name="Reason">A human-readable reason, which may be empty.</param>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public sealed record TransportCloseInfo(TransportCloseKind Kind, bool IsRemote, CloseCode Code, string Reason)
 {
     /// <summary>

@@ -1,6 +1,9 @@
+using System.ComponentModel;
+
 namespace Mosaik.Networking.Transport;
 
 /// <summary>Specifies how a connection was closed.</summary>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public enum TransportCloseKind
 {
     /// <summary>One side closed the connection with an application code.</summary>

@@ -1,6 +1,9 @@
+using System.ComponentModel;
+
 namespace Mosaik.Networking.Transport;
 
 /// <summary>The cause of a <see cref="TransportException"/>.</summary>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public enum TransportErrorKind
 {
     /// <summary>The connection was closed or lost.</summary>

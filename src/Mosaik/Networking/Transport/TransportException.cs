@@ -1,8 +1,10 @@
+using System.ComponentModel;
 using Mosaik.Primitives;
 
 namespace Mosaik.Networking.Transport;
 
 /// <summary>A connection or stream of the transport failed.</summary>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public sealed class TransportException : MosaikException
 {
     /// <summary>Creates the exception.</summary>

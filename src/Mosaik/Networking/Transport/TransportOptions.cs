@@ -1,3 +1,4 @@
+using System.ComponentModel;
 using System.Net;
 using Microsoft.Extensions.Logging;
 using Mosaik.Networking.Transport.Relay;
@@ -7,6 +8,7 @@ using Mosaik.Quic;
 namespace Mosaik.Networking.Transport;
 
 /// <summary>The options that a node passes to its transport. Most are copied from <see cref="NetworkOptions"/>.</summary>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public sealed record TransportOptions
 {
     /// <summary>The identity key with which the transport authenticates to peers.</summary>
