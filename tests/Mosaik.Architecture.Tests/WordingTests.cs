@@ -139,7 +139,7 @@ public sealed partial class WordingTests
     [GeneratedRegex(@"\s+")]
     private static partial Regex Space();
 
-    [GeneratedRegex(@"^(?:[A-Z]+|docs/.+|(?:bench|tests|(?:src|samples)/[^/]+)/README)\.md$")]
+    [GeneratedRegex(@"^(?:[A-Z]+|docs/.+|(?:bench|tests|tests/Mosaik\.Simulation|(?:src|samples)/[^/]+)/README)\.md$")]
     private static partial Regex UserFacing();
 
     [GeneratedRegex("""`[^`]*`|"[^"]*"|\]\([^)]*\)|<a id[^>]*>|docs/\S+""")]

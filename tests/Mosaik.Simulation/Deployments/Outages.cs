@@ -2,7 +2,7 @@ using Mosaik.Quic;
 
 namespace Mosaik.Simulation.Deployments;
 
-/// <summary>Crashes and partitions, one at a time, within the limits of what Raft can promise (tests/README.md).</summary>
+/// <summary>Crashes and partitions, one at a time, within the limits of what Raft can promise (tests/Mosaik.Simulation/README.md).</summary>
 internal sealed class Outages(DeploymentsWorld world)
 {
     private readonly RandomSource _random = world.RandomOf("outages");
