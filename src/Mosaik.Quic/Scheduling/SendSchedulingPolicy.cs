@@ -8,7 +8,7 @@ namespace Mosaik.Quic.Scheduling;
 /// turn.</para>
 /// <para>A <em>pending reader</em> is an application read that has completed but whose continuation has not run yet. Most readers write a
 /// response. While many readers are pending, even isolated writes are therefore held back, and sent with the last reader's write.</para>
-/// <para>This class has no clock or threads of its own. See docs/internals/architecture.md#send-scheduling.</para>
+/// <para>This class has no clock or threads of its own. See docs/protocol/quic.md#send-scheduling.</para>
 /// </remarks>
 internal sealed class SendSchedulingPolicy
 {
