@@ -7,17 +7,17 @@ using Microsoft.CodeAnalysis;
 
 namespace Mosaik.Architecture.Tests;
 
-/// <content>Runs the README's program as real processes.</content>
+/// <content>Runs the web services of the README and the quick start as real processes.</content>
 public sealed partial class SnippetTests
 {
-    [Fact]
-    public async Task The_readme_program_runs_without_settings_and_with_those_of_the_template()
+    [Theory, InlineData("README.md", false), InlineData("docs/start/quick-start.md", true)]
+    public async Task The_web_service_runs_without_settings_and_with_those_of_the_template(string page, bool hasOrders)
     {
         var template = Repository.PathOf("src", "Mosaik.Templates", "templates", "mosaik-service");
         var compose = await File.ReadAllTextAsync(Path.Combine(template, "compose.yaml"));
         var chart = await File.ReadAllTextAsync(Path.Combine(template, "chart", "templates", "statefulset.yaml"));
         using var program = new ReadmeProgram();
-        Assert.True(CreateCompilation([Snippets(Repository.PathOf("README.md")).Last().Code]).Emit(ReadmeProgram.Assembly).Success);
+        Assert.True(CreateCompilation([Snippets(Repository.PathOf(page)).Last().Code]).Emit(ReadmeProgram.Assembly).Success);
 
         var alone = await program.StartAsync(new() { ["ASPNETCORE_ENVIRONMENT"] = "Development", ["KUBERNETES_SERVICE_HOST"] = "" });
         await program.RestockAsync(alone, alone);
@@ -42,6 +42,8 @@ public sealed partial class SnippetTests
         foreach (var probe in pods.SelectMany(pod => RecipeProbe().Matches(chart).Select(match => pod + match.Groups["path"].Value)))
             await program.WaitForAsync(probe, "Healthy");
         await program.RestockAsync(pods[0], pods[2]);
+        if (!hasOrders)
+            return;
 
         var order = $"orders/{Guid.NewGuid()}?item=apple";
         Assert.Equal(["already ordered", "already ordered", "ordered"], (await Task.WhenAll(pods.Select(pod => program.PutAsync($"{pod}/{order}")))).Order());
@@ -98,7 +100,7 @@ public sealed partial class SnippetTests
             return url.Task.WaitAsync(BusyMachine.Timeout);
         }
 
-        /// <summary>Enqueues a job on one replica, and waits until another replica sees the row that the job writes.</summary>
+        /// <summary>Restocks an item on one replica, directly or through a job, and waits until another replica sees the row.</summary>
         public async Task RestockAsync(string writer, string reader)
         {
             using var response = await _http.PostAsync(new Uri($"{writer}/restock/apple"), null);

@@ -41,8 +41,8 @@ internal sealed partial class TutorialRunner : IAsyncDisposable
                 }
                 else if (lines[i] == "```sh")
                 {
-                    // These commands need a cluster. They are the README's, whose chart eng/scenarios/kubernetes installs.
-                    Assert.Contains(string.Join('\n', lines[first..end]), await File.ReadAllTextAsync(Repository.PathOf("README.md")), StringComparison.Ordinal);
+                    // These commands need a cluster. CitationTests compares them with the guide whose chart eng/scenarios/kubernetes installs.
+                    Assert.Equal("shop.md", Path.GetFileName(page));
                 }
                 else if (caption.Split('`') is ["The template's ", var created, ":"])
                 {

@@ -11,10 +11,11 @@ public sealed class TutorialTests
 {
     private const string Project = "../house", Service = "../shop";
 
+    private static readonly string Readme = Repository.PathOf("README.md"), QuickStart = Repository.PathOf("docs", "start", "quick-start.md");
     private static readonly Lazy<Task> Templates = new(InstallTemplatesAsync);
 
     private static string[] ServiceCommands =>
-        File.ReadAllText(Repository.PathOf("README.md")).Split("## A web service")[1].Split("```sh\n")[1].Split("\n```")[0].Split('\n');
+        File.ReadAllText(Readme).Split("```sh\n")[2].Split("\n```")[0].Split('\n');
 
     [Theory(Explicit = true), InlineData("shop.md"), InlineData("order-book.md"), InlineData("bootstrap-node.md"), InlineData("group-chat.md")]
     public async Task Every_step_shows_what_the_page_says(string page)
@@ -28,17 +29,34 @@ public sealed class TutorialTests
     public async Task The_sensor_of_the_readme_prints_only_its_reading()
     {
         await using var reader = new TutorialRunner();
-        var run = await CreateProjectAsync(reader, "## Two processes");
-        await using Terminal display = new(run), sensor = new($"{run} -- sensor");
+        var run = await CreateProjectAsync(reader, Readme, "## A stream");
+        await using Terminal display = new(run), sensor = new($"{run} -- sensor kitchen");
         Assert.Equal(["Reading { Room = kitchen, Celsius = 21 }"], await display.WaitForExitAsync());
         Assert.Empty(await sensor.WaitForExitAsync());
     }
 
     [Fact(Explicit = true)]
-    public async Task The_counter_of_the_readme_continues_after_a_process_is_killed()
+    public async Task A_worker_of_the_readme_takes_over_the_room_of_a_killed_worker()
     {
         await using var reader = new TutorialRunner();
-        var run = await CreateProjectAsync(reader, "## A state machine");
+        var run = await CreateProjectAsync(reader, Readme, "## A stream");
+        await using (var first = new Terminal($"{run} -- worker"))
+            await ReportAsync(first);
+        await using var second = new Terminal($"{run} -- worker");
+        await ReportAsync(second);
+
+        async Task ReportAsync(Terminal worker)
+        {
+            await reader.RunToEndAsync($"{run} -- sensor kitchen");
+            await worker.ExpectAsync(new("^Reading { Room = kitchen, Celsius = 21 }$", RegexOptions.None, BusyMachine.Timeout));
+        }
+    }
+
+    [Fact(Explicit = true)]
+    public async Task The_counter_of_the_quick_start_continues_after_a_process_is_killed()
+    {
+        await using var reader = new TutorialRunner();
+        var run = await CreateProjectAsync(reader, QuickStart, "## A state machine");
         await using Terminal second = new(run), third = new(run);
         await using (var first = new Terminal(run))
         {
@@ -79,20 +97,21 @@ public sealed class TutorialTests
             Assert.Equal((HttpStatusCode.OK, "2"), await SendAsync(HttpMethod.Get, $"{url}/stock/apple")); // the other table has not changed
         });
 
-        var section = (await File.ReadAllTextAsync(Repository.PathOf("README.md"))).Split("## A web service")[1];
-        var fix = section.Split("With `")[1].Split('`')[0];
+        var fix = (await File.ReadAllTextAsync(Repository.PathOf("docs", "start", "shop.md"))).Split("Declare the property as `")[1].Split('`')[0];
         await File.WriteAllTextAsync(database, (await File.ReadAllTextAsync(database)).Replace("string Product", fix, StringComparison.Ordinal));
         await RunAsync("Healthy", async url => Assert.Equal((HttpStatusCode.OK, "1"), await SendAsync(HttpMethod.Post, $"{url}/orders/apple")));
 
-        var program = section.Split("```csharp")[1].Split("```")[0];
-        await File.WriteAllTextAsync(Repository.PathOf(Service, "Program.cs"), program);
-        await reader.RunToEndAsync($"dotnet build {Service} -warnaserror");
-        Directory.Delete(Repository.PathOf(Service, ".mosaik"), recursive: true);
-        await RunAsync("Healthy", async url =>
+        foreach (var page in new[] { Readme, QuickStart })
         {
-            Assert.Equal(HttpStatusCode.OK, (await SendAsync(HttpMethod.Post, $"{url}/restock/apple")).Status);
-            await BusyMachine.UntilAsync(async () => (await SendAsync(HttpMethod.Get, $"{url}/stock/apple")).Text == "100", "the job has run");
-        });
+            await File.WriteAllTextAsync(Repository.PathOf(Service, "Program.cs"), await ReadProgramAsync(page, "## A web service"));
+            await reader.RunToEndAsync($"dotnet build {Service} -warnaserror");
+            Directory.Delete(Repository.PathOf(Service, ".mosaik"), recursive: true);
+            await RunAsync("Healthy", async url =>
+            {
+                Assert.Equal(HttpStatusCode.OK, (await SendAsync(HttpMethod.Post, $"{url}/restock/apple")).Status);
+                await BusyMachine.UntilAsync(async () => (await SendAsync(HttpMethod.Get, $"{url}/stock/apple")).Text == "100", "the item is in stock");
+            });
+        }
 
         async Task RunAsync(string readiness, Func<string, Task> use)
         {
@@ -120,14 +139,16 @@ public sealed class TutorialTests
             await reader.RunToEndAsync(command);
     }
 
-    /// <returns>The command that runs the README's first program after the heading.</returns>
-    private static async Task<string> CreateProjectAsync(TutorialRunner reader, string heading)
+    /// <returns>The command that runs the page's first program after the heading.</returns>
+    private static async Task<string> CreateProjectAsync(TutorialRunner reader, string page, string heading)
     {
-        var readme = await File.ReadAllTextAsync(Repository.PathOf("README.md"));
         await reader.RunToEndAsync($"dotnet new console -o {Project}");
         await reader.RunToEndAsync($"dotnet add {Project} reference src/Mosaik");
-        await File.WriteAllTextAsync(Repository.PathOf(Project, "Program.cs"), readme.Split(heading)[1].Split("```csharp")[1].Split("```")[0]);
+        await File.WriteAllTextAsync(Repository.PathOf(Project, "Program.cs"), await ReadProgramAsync(page, heading));
         await reader.RunToEndAsync($"dotnet build {Project}");
         return $"dotnet run --project {Project} --no-build";
     }
+
+    private static async Task<string> ReadProgramAsync(string page, string heading) =>
+        (await File.ReadAllTextAsync(page)).Split(heading)[1].Split("```csharp")[1].Split("```")[0];
 }
