@@ -8,7 +8,7 @@ public sealed partial record NetworkOptions
 
     /// <summary>
     /// Which suspected mistakes the node refuses. With 0 (the default), the node refuses only proven mistakes, and warns about the others.
-    /// With 1, 2 or 3, it also refuses the suspected mistakes that docs/compatibility.md#strictness-levels lists. A level never changes its meaning,
+    /// With 1, 2 or 3, it also refuses the suspected mistakes that docs/guides/strictness.md lists. A level never changes its meaning,
     /// so a later version adds its refusals to a higher level. New applications should set the highest level.
     /// A production node with the safe defaults reports the notice <c>strictness-unset</c> until you set this property, if only to 0.
     /// </summary>

@@ -32,7 +32,7 @@ internal sealed class NodeSettings(SettingsSection section)
     public Allowances Allow { get; } = section.GetList(nameof(Allow), ReadAllowance).Aggregate(Allowances.None, static (all, next) => all | next);
 
     /// <summary>
-    /// <c>1</c>, <c>2</c> or <c>3</c> makes the node refuse suspected mistakes, about which it otherwise warns. See docs/compatibility.md#strictness-levels. Default: <c>0</c>,
+    /// <c>1</c>, <c>2</c> or <c>3</c> makes the node refuse suspected mistakes, about which it otherwise warns. See docs/guides/strictness.md. Default: <c>0</c>,
     /// or for a keyed node the level of the default node.
     /// </summary>
     public int? StrictnessLevel { get; } = section.GetValue(nameof(StrictnessLevel), ReadStrictnessLevel, null);

@@ -2,7 +2,7 @@ namespace Mosaik.Diagnostics;
 
 /// <summary>
 /// The former names of renamed metrics and JSON fields. Each value is published under both names, so that existing dashboards and scripts
-/// keep working (docs/compatibility.md#former-names).
+/// keep working (docs/reference/former-names.md).
 /// </summary>
 internal static class FormerNames
 {

@@ -76,7 +76,7 @@ public sealed class CatalogueTests : IDisposable
 
         var listed = MetricTable.Read();
         Assert.True(listed.Remove("mosaik.signalr.unconfirmed")); // another package records it, which HubFailureTests checks
-        var renamed = Regex.Matches(File.ReadAllText(Repository.PathOf("docs", "compatibility.md")), @"\| `(mosaik\.\S+)` \| `(mosaik\.\S+)` \|");
+        var renamed = Regex.Matches(File.ReadAllText(Repository.PathOf("docs", "reference", "former-names.md")), @"\| `(mosaik\.\S+)` \| `(mosaik\.\S+)` \|");
         Assert.NotEmpty(renamed);
         foreach (var (current, former) in renamed.Select(static m => (m.Groups[1].Value, m.Groups[2].Value)))
         {
