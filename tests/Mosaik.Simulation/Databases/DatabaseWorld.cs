@@ -222,7 +222,7 @@ internal sealed partial class DatabaseWorld
         if (_random.OneIn(2))
         {
             _loop.Faults.Count(FaultKind.Restart);
-            _follower = Load(_leader.Save());
+            _follower = Load(_leader.Save(), _term % 2 == 0 ? _leader.SaveIndexKeys() : null); // a restart has the keys, and a transfer lacks them
             Note(Situation.SnapshotDuringBuild, _leader.Tables.Any(HasPartialIndex));
         }
 
@@ -255,10 +255,12 @@ internal sealed partial class DatabaseWorld
         }
     }
 
-    private TableCore Load(IEnumerable<ReadOnlyMemory<byte>> chunks)
+    private TableCore Load(IEnumerable<ReadOnlyMemory<byte>> chunks, IEnumerable<ReadOnlyMemory<byte>>? indexKeys = null)
     {
         var core = new TableCore(_limits, isDatabase: true);
-        core.Load(new(chunks));
+        var load = core.BeginLoad(new LoadPipeline());
+        load.UseIndexKeys!(indexKeys ?? []);
+        load.Consume(new(chunks));
         return core;
     }
 

@@ -41,7 +41,11 @@ public sealed class BulkLoadTests
         Assert.True(state.FindIndex(Unfinished.Id) is { IsComplete: false, EntryCount: > 0, DuplicateCount: > 0 });
         Assert.All(_written.Tables, static table => Assert.True(table is { TombstoneCount: > 0, OwnedCount: > 0, HasSuspendedRows: true, NextExpiry: < long.MaxValue }));
 
-        TableCore[] loaded = [.. CreatePipelines().Select(pipeline => Load(_written.Save(), pipeline))];
+        TableCore[] loaded =
+        [
+            .. CreatePipelines().Select(pipeline => Load(_written.Save(), pipeline)),
+            .. CreatePipelines().Select(pipeline => Load(_written.Save(), pipeline, _written.SaveIndexKeys())),
+        ];
         AssertEqual(loaded);
 
         // The expiration order, the owners and the shapes of the trees show only in later commands.
@@ -107,10 +111,12 @@ public sealed class BulkLoadTests
 
     private static IndexMember Member(IndexType type, params string[] path) => new(type, [.. path.Select(static name => new IndexStep(Encoding.UTF8.GetBytes(name), []))]);
 
-    private static TableCore Load(IEnumerable<ReadOnlyMemory<byte>> chunks, LoadPipeline pipeline)
+    private static TableCore Load(IEnumerable<ReadOnlyMemory<byte>> chunks, LoadPipeline pipeline, IEnumerable<ReadOnlyMemory<byte>>? indexKeys = null)
     {
         var core = new TableCore(Limits, isDatabase: true);
-        core.Load(new(chunks), pipeline);
+        var load = core.BeginLoad(pipeline);
+        load.UseIndexKeys!(indexKeys ?? []);
+        load.Consume(new(chunks));
         return core;
     }
 

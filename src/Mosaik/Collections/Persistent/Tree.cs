@@ -84,6 +84,20 @@ internal readonly struct Tree<T>(TreeNode root)
 
     public TreeRange<T> GetEnumerator() => GetRange(0, Count);
 
+    /// <summary>Enumerates the items without unpacking any leaf. An item may be a temporary copy, so the caller must not depend on its identity.</summary>
+    public IEnumerable<T> Peek()
+    {
+        var items = new object?[TreeNode.Capacity];
+        for (var start = 0; start < Count;)
+        {
+            var slotIndex = start;
+            var leaf = FindLeaf(ref slotIndex);
+            leaf.CopyItemsTo(items);
+            for (; slotIndex < leaf.Length; slotIndex++, start++)
+                yield return Unsafe.As<T>(items[slotIndex])!; // the leaf has filled every used slot
+        }
+    }
+
     /// <summary>Returns the leaf that contains an item, and makes <paramref name="index"/> relative to that leaf.</summary>
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
     internal TreeNode FindLeaf(ref int index)

@@ -59,10 +59,11 @@ internal sealed partial class TreeEditor<T>(Func<T, int>? getWeight = null)
     }
 
     /// <summary>
-    /// Returns a builder of a tree for <see cref="Reset"/>, which this editor can modify in place. Its nodes are three quarters full, as after
-    /// random inserts, because the first inserts would split every full node on their path.
+    /// Returns a builder of a tree for <see cref="Reset"/>, which this editor can modify in place. By default, its nodes are three quarters
+    /// full, as after random inserts, because the first inserts would split every full node on their path.
     /// </summary>
-    public TreeBuilder<T> CreateBuilder() => new(_owner, TreeNode.Capacity * 3 / 4);
+    public TreeBuilder<T> CreateBuilder(Func<ReadOnlySpan<object?>, IPackedItems?>? pack = null, int nodeLength = TreeNode.Capacity * 3 / 4) =>
+        new(_owner, nodeLength) { Pack = pack };
 
     public void Clear() => Reset(default);
 

@@ -47,8 +47,8 @@ internal class TreeNode(object? owner)
     public object this[int slotIndex] => _slots[slotIndex] ?? EnsureUnpacked()._slots[slotIndex]!; // unpacking fills every used slot
 
     /// <summary>
-    /// Sums a weight, such as the size in bytes, over the items in this subtree. A leaf's packed items are passed to
-    /// <paramref name="getWeight"/> as a single object, so they are not unpacked.
+    /// Sums a weight, such as the size in bytes, over the items in this subtree. Packed items that are a <typeparamref name="T"/> themselves are
+    /// passed to <paramref name="getWeight"/> as a single object, so they are not unpacked.
     /// </summary>
     public long ComputeWeight<T>(Func<T, int> getWeight)
     {
@@ -56,7 +56,7 @@ internal class TreeNode(object? owner)
         long sum = packedItems is T items ? getWeight(items) : 0;
         for (var slotIndex = 0; slotIndex < Length; slotIndex++)
         {
-            var isSlotPacked = packedItems is not null && (packedItems.SlotMask & (1 << slotIndex)) != 0;
+            var isSlotPacked = packedItems is T && (packedItems.SlotMask & (1 << slotIndex)) != 0;
             if (!isSlotPacked)
                 sum += this is InnerNode inner ? inner.GetChild(slotIndex).ComputeWeight(getWeight) : getWeight((T)this[slotIndex]);
         }
@@ -93,6 +93,22 @@ internal class TreeNode(object? owner)
 
     /// <summary>Supplies serialized items for the slots that were appended as null. Call it before the leaf is visible to readers.</summary>
     public void SetPackedItems(IPackedItems items) => (_owner, _isPacked) = (items, true);
+
+    /// <summary>Replaces items with their serialized form. Call it before the leaf is visible to readers.</summary>
+    public void Pack(IPackedItems items)
+    {
+        for (var remainingMask = items.SlotMask; remainingMask != 0; remainingMask &= remainingMask - 1)
+            _slots[int.TrailingZeroCount(remainingMask)] = null;
+        SetPackedItems(items);
+    }
+
+    /// <summary>Copies the items of a leaf. A packed leaf stays packed, so its items may be temporary objects.</summary>
+    public void CopyItemsTo(Span<object?> items)
+    {
+        var packedItems = PackedItems; // read first: if it is null, the slots are filled
+        ((ReadOnlySpan<object?>)_slots).CopyTo(items);
+        packedItems?.Unpack(items);
+    }
 
     public void Insert(int slotIndex, ulong rank, object content)
     {
@@ -161,7 +177,7 @@ internal class TreeNode(object? owner)
         return this;
     }
 
-    // Several readers may run this concurrently. That is safe, because they all store the same references, and _isPacked is cleared only
+    // Several readers may run this concurrently. That is safe, because they all leave the same references, and _isPacked is cleared only
     // after the slots are filled.
     private void Unpack()
     {
@@ -186,6 +202,6 @@ internal interface IPackedItems
     /// <summary>A bit mask of the leaf's slots that hold packed items.</summary>
     int SlotMask { get; }
 
-    /// <summary>Stores the item objects in their slots. This method is thread-safe, and every call stores the same instances.</summary>
+    /// <summary>Stores the item objects in their slots. Concurrent calls for one leaf must leave each slot with one instance forever.</summary>
     void Unpack(Span<object?> slots);
 }

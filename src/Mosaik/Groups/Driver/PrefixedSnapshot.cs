@@ -26,7 +26,7 @@ internal sealed class PrefixedSnapshot(ISnapshotable machine, string description
     public SnapshotLoad BeginLoad()
     {
         var (inner, prefix) = (((IIncrementalLoader)machine).BeginLoad(), default(ReadOnlyMemory<byte>?));
-        return new(Add, Complete);
+        return inner with { Add = Add, Complete = Complete };
 
         void Add(ReadOnlyMemory<byte> chunk)
         {

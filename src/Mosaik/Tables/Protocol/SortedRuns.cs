@@ -1,6 +1,8 @@
 using System.Runtime.CompilerServices;
 using System.Runtime.InteropServices;
 using Mosaik.Collections.Protocol;
+using Mosaik.Postcard;
+using Mosaik.Tables.Protocol.Databases;
 
 namespace Mosaik.Tables.Protocol;
 
@@ -10,18 +12,21 @@ internal readonly record struct RankedItem(ulong Rank, StoredItem Item);
 
 /// <summary>The merge sort of a bulk load. Each job sorts its own items into a run, and the runs are merged while the tree is built.</summary>
 /// <remarks>
-/// A run needs 16 bytes per item, which is less than the item's share of the tree. The merge releases each block of a run as it reaches the
-/// next one, so the runs and the growing tree together need at most one block per run more than the complete tree.
+/// A run consists of blocks. A block of rows needs 16 bytes per row, and a block of index entries holds their encodings, so that their objects die
+/// young. The merge releases each block as it reaches the next one, so the runs and the growing tree together need at most one block per run more
+/// than the complete tree.
 /// </remarks>
 internal sealed class SortedRuns
 {
-    private const int BlockLength = 256;
+    private const int BlockLength = 32;
 
-    private readonly List<Queue<RankedItem[]>> _runs = [];
+    private static readonly RowFinder NoRows = new(); // the merged entries are only packed again
+
+    private readonly List<Queue<Block>> _runs = [];
 
     public int Count { get; private set; }
 
-    public void Add(Queue<RankedItem[]> run)
+    public void Add(Queue<Block> run)
     {
         Count += run.Sum(static block => block.Length);
         if (run.Count > 0)
@@ -32,7 +37,7 @@ internal sealed class SortedRuns
     [MethodImpl(MethodImplOptions.AggressiveOptimization)]
     public void Merge(Action<ulong, StoredItem> add)
     {
-        var (blocks, positions) = (_runs.ConvertAll(static run => run.Dequeue()).ToArray(), new int[_runs.Count]);
+        var (blocks, positions) = (_runs.ConvertAll(static run => run.Dequeue().Read()).ToArray(), new int[_runs.Count]);
         var heads = Array.ConvertAll(blocks, static block => block[0]);
 
         // A binary heap of the runs, ordered by their next items. A sorted array is a valid heap.
@@ -43,7 +48,7 @@ internal sealed class SortedRuns
             var run = heap[0];
             add(heads[run].Rank, heads[run].Item);
             if (++positions[run] == blocks[run].Length)
-                (blocks[run], positions[run]) = (_runs[run].TryDequeue(out var block) ? block : [], 0);
+                (blocks[run], positions[run]) = (_runs[run].TryDequeue(out var block) ? block.Read() : [], 0);
             if (blocks[run].Length == 0)
                 run = heap[--count];
             else
@@ -65,6 +70,24 @@ internal sealed class SortedRuns
     private static int Compare(in RankedItem left, in RankedItem right) =>
         left.Rank == right.Rank ? StoredItem.CompareKeys(left.Item, right.Item) : left.Rank < right.Rank ? -1 : 1;
 
+    /// <summary>Consecutive items of a run.</summary>
+    internal sealed class Block(int length, RankedItem[]? rows, byte[]? encodedEntries)
+    {
+        public int Length => length;
+
+        [MethodImpl(MethodImplOptions.AggressiveOptimization)]
+        public RankedItem[] Read()
+        {
+            if (rows is not null)
+                return rows;
+            var items = new RankedItem[length];
+            var reader = new PostcardReader(encodedEntries);
+            for (var i = 0; i < items.Length && IndexEntry.Read(ref reader, NoRows) is { } entry; i++)
+                items[i] = new(RowProbe.FromSortKey(entry.KeyBytes).Rank, entry);
+            return items;
+        }
+    }
+
     /// <summary>Collects the items of one job.</summary>
     internal sealed class RunBuilder
     {
@@ -78,7 +101,7 @@ internal sealed class SortedRuns
         }
 
         [MethodImpl(MethodImplOptions.AggressiveOptimization)]
-        public Queue<RankedItem[]> Sort()
+        public Queue<Block> Sort()
         {
             // Sorting numbers is several times faster than sorting references, and touches no item.
             var ranks = CollectionsMarshal.AsSpan(_ranks);
@@ -93,13 +116,21 @@ internal sealed class SortedRuns
                     order.AsSpan(start..end).Sort(compareKeys);
             }
 
-            var run = new Queue<RankedItem[]>();
+            var run = new Queue<Block>();
+            var entries = new object?[BlockLength];
             for (var start = 0; start < order.Length; start += BlockLength)
             {
-                var block = new RankedItem[Math.Min(BlockLength, order.Length - start)];
-                for (var i = 0; i < block.Length; i++)
-                    block[i] = new(ranks[start + i], _items[order[start + i]]);
-                run.Enqueue(block);
+                var length = Math.Min(BlockLength, order.Length - start);
+                var rows = _items[0] is IndexEntry ? null : new RankedItem[length];
+                for (var i = 0; i < length; i++)
+                {
+                    if (rows is null)
+                        entries[i] = _items[order[start + i]];
+                    else
+                        rows[i] = new(ranks[start + i], _items[order[start + i]]);
+                }
+
+                run.Enqueue(new(length, rows, rows is null ? PackedEntries.Encode(entries.AsSpan(0, length)) : null));
             }
 
             return run;

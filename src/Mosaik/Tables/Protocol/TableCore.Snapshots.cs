@@ -45,8 +45,9 @@ internal sealed partial class TableCore
     public SnapshotLoad BeginLoad(LoadPipeline pipeline)
     {
         var input = new StrongBox<ReadOnlyMemory<byte>?>();
-        var steps = ReadSnapshot(input, pipeline).GetEnumerator();
-        return new(Add: chunk => Advance(chunk), Complete: () => Advance(chunk: null));
+        IEnumerable<ReadOnlyMemory<byte>> indexKeys = [];
+        var steps = ReadSnapshot(input, pipeline, () => indexKeys).GetEnumerator();
+        return new(Add: chunk => Advance(chunk), Complete: () => Advance(chunk: null)) { UseIndexKeys = keys => indexKeys = keys };
 
         void Advance(ReadOnlyMemory<byte>? chunk)
         {
@@ -101,7 +102,7 @@ internal sealed partial class TableCore
     }
 
     // A coroutine: each yield waits for the next chunk in the input, which is null at the end of the snapshot.
-    private IEnumerable<Unit> ReadSnapshot(StrongBox<ReadOnlyMemory<byte>?> input, LoadPipeline pipeline)
+    private IEnumerable<Unit> ReadSnapshot(StrongBox<ReadOnlyMemory<byte>?> input, LoadPipeline pipeline, Func<IEnumerable<ReadOnlyMemory<byte>>> getIndexKeys)
     {
         while (!Sessions.LoadChunk(input.Value ?? throw SessionTable.CreateTruncationError()))
             yield return default;
@@ -129,6 +130,7 @@ internal sealed partial class TableCore
             }
 
             LoadCatalog(catalog, definitions);
+            LoadIndexKeys(getIndexKeys(), pipeline);
             contents = Array.ConvertAll(definitions, static definition => (definition.Horizon, definition.Items));
         }
 
@@ -179,13 +181,14 @@ internal sealed partial class TableCore
     }
 
     // Writes the format of SavedRows directly. A SavedRow would copy each row once more, and the garbage would delay writes.
-    private static byte[] EncodeChunk(List<TableItem> rows)
+    private static ReadOnlyMemory<byte> EncodeChunk(List<StoredItem> rows)
     {
         var writer = new PostcardWriter([]);
         Span<byte> buffer = stackalloc byte[StoredItem.BufferBytes];
         writer.WriteUInt32((uint)rows.Count);
-        foreach (var row in rows)
+        foreach (var item in rows)
         {
+            var row = (TableItem)item;
             writer.WriteBytes(row.KeyBytes);
             writer.WriteBytes(row.GetBytes(buffer));
             writer.WriteUInt64(row.Revision);
@@ -197,21 +200,24 @@ internal sealed partial class TableCore
         return writer.ToArrayAndDispose();
     }
 
-    private static IEnumerable<ReadOnlyMemory<byte>> EncodeChunks(Tree<StoredItem> items)
+    private static IEnumerable<ReadOnlyMemory<byte>> EncodeChunks(Tree<StoredItem> items) =>
+        SplitIntoChunks(items, static row => ((TableItem)row).Size + Proposal.OverheadBytes).Select(EncodeChunk);
+
+    // Each result is valid until the next one. Packed leaves stay packed.
+    private static IEnumerable<List<StoredItem>> SplitIntoChunks(Tree<StoredItem> items, Func<StoredItem, int> getSize)
     {
-        var rows = new List<TableItem>();
+        var chunk = new List<StoredItem>();
         var bytes = 0;
         var remainingCount = items.Count;
-        foreach (var item in items)
+        foreach (var item in items.Peek())
         {
-            var row = (TableItem)item;
-            rows.Add(row);
-            bytes += row.Size + Proposal.OverheadBytes;
+            chunk.Add(item);
+            bytes += getSize(item);
             remainingCount--;
             if (remainingCount > 0 && bytes < ChunkBytes)
                 continue;
-            yield return EncodeChunk(rows);
-            rows.Clear();
+            yield return chunk;
+            chunk.Clear();
             bytes = 0;
         }
     }

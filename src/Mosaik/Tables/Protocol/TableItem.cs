@@ -35,10 +35,10 @@ internal abstract class TableItem(ulong revision) : StoredItem, IByteSource
     public abstract override ReadOnlySpan<byte> KeyBytes { get; }
 
     /// <summary>The dictionary with which the value is compressed, or null.</summary>
-    protected virtual CompressionDictionary? Dictionary => null;
+    public virtual CompressionDictionary? Dictionary => null;
 
     /// <summary>The content, in which the value may be compressed. The value's prefix is always its uncompressed length.</summary>
-    protected abstract ReadOnlySpan<byte> StoredContent { get; }
+    public abstract ReadOnlySpan<byte> StoredContent { get; }
 
     public static TableItem Create(SavedRow row) =>
         Create(row.SortKey, row.Content, row.Revision, (row.ExpiresAt, row.Owner, row.Kind), dictionary: null, maxCodes: 0);
@@ -101,7 +101,7 @@ internal abstract class TableItem(ulong revision) : StoredItem, IByteSource
     public TableItem ToTombstone(TableChangeKind kind, ulong revision) =>
         CreateFromStored(KeyBytes, EncodeContent(key: GetPart(0), value: []), dictionary: null, revision, (0, 0, kind));
 
-    private static TableItem CreateFromStored(
+    public static TableItem CreateFromStored(
         ReadOnlySpan<byte> sortKey, ReadOnlySpan<byte> content, CompressionDictionary? dictionary, ulong revision, (long, ulong, TableChangeKind) metadata) =>
         (metadata is (0, 0, TableChangeKind.Set) ? InlineRow.TryCreate(sortKey, content, dictionary, revision) : null)
         ?? ArrayRow.Create(ArrayRow.Concatenate(sortKey, content), dictionary, revision, metadata);

@@ -1,5 +1,7 @@
 using System.Runtime.CompilerServices;
 using Mosaik.Collections;
+using Mosaik.Collections.Persistent;
+using Mosaik.Collections.Protocol;
 using Mosaik.Postcard;
 using Mosaik.Primitives;
 using Mosaik.Tables.Protocol.Databases;
@@ -8,7 +10,8 @@ namespace Mosaik.Tables.Protocol;
 
 /// <summary>
 /// Bulk-loads an empty table from the chunks of a snapshot, which lists the rows in key order. Jobs decode batches of chunks, and sort the
-/// entries of each index. The rows are appended as the batches finish, and the indexes are built from the bottom at the end.
+/// entries of each index. The rows are appended as the batches finish, and the indexes are built from the bottom at the end. Both
+/// trees pack their leaves, so the objects of most rows and entries die young.
 /// </summary>
 /// <remarks>
 /// <para>The table's indexes must not change during the load. After an exception, the table must be discarded.</para>
@@ -19,11 +22,15 @@ internal sealed class TableLoader(TableRows table, ulong maxRevision, LoadPipeli
     private const int MinItemsForHelper = 1000;
     private const int MaxBatchItems = 7000; // keeps the arrays of a job off the large object heap
 
-    private readonly SortedRuns[] _runs = [.. Enumerable.Range(0, table.Indexes.Length + table.RankedIndexes.Length).Select(static _ => new SortedRuns())];
+    private readonly SecondaryIndex[] _indexes = Array.FindAll(table.Indexes, NeedsScan);
+    private readonly SortedRuns[] _runs = [.. Enumerable.Range(0, table.Indexes.Count(NeedsScan) + table.RankedIndexes.Length).Select(static _ => new SortedRuns())];
+    private readonly TreeBuilder<StoredItem> _rows = table.CreateBuilder();
     private readonly List<TableItem> _tombstones = [];
     private List<ReadOnlyMemory<byte>> _chunks = [];
     private TableItem? _lastRow;
     private int _batchBytes, _batchItemCount;
+    private long _totalSize;
+    private ulong _lastWriteRevision, _maxRowRevision;
 
     /// <summary>The number of rows and tombstones in the chunks so far.</summary>
     public long ItemCount { get; private set; }
@@ -51,12 +58,13 @@ internal sealed class TableLoader(TableRows table, ulong maxRevision, LoadPipeli
         pipeline.Add(() => DecodeBatch(chunks, count, dictionary), Append, isWorthHelper: count >= MinItemsForHelper || chunks.Count > 1);
     }
 
-    /// <summary>Starts a job for each index. All batches must have finished.</summary>
+    /// <summary>Gives the table its rows, and starts a job for each index. All batches must have finished.</summary>
     public void StartIndexes()
     {
+        table.Load(_rows.Build(), _totalSize, _lastWriteRevision, _maxRowRevision);
         foreach (var (position, runs) in _runs.Index())
         {
-            Action<SortedRuns> load = position < table.Indexes.Length ? table.Indexes[position].Load : table.RankedIndexes[position - table.Indexes.Length].Load;
+            Action<SortedRuns> load = position < _indexes.Length ? _indexes[position].Load : table.RankedIndexes[position - _indexes.Length].Load;
             pipeline.Add(() => Build(load, runs), static loaded => loaded.OnChanged?.Invoke(), isWorthHelper: runs.Count >= MinItemsForHelper);
         }
 
@@ -67,9 +75,10 @@ internal sealed class TableLoader(TableRows table, ulong maxRevision, LoadPipeli
         }
     }
 
-    /// <summary>Stores the tombstones, of which a table has few. All jobs must have finished.</summary>
+    /// <summary>Completes the indexes, and stores the tombstones, of which a table has few. All jobs must have finished.</summary>
     public void Complete()
     {
+        Array.ForEach(table.Indexes, static index => index.CompleteLoad());
         foreach (var tombstone in _tombstones)
         {
             TableCore.Require(table.Find(tombstone.KeyBytes) is null);
@@ -77,11 +86,13 @@ internal sealed class TableLoader(TableRows table, ulong maxRevision, LoadPipeli
         }
     }
 
+    private static bool NeedsScan(SecondaryIndex index) => index.Current.Count == 0; // the other indexes have loaded their saved keys
+
     // Reads the format of SavedRows directly, because a SavedRow would copy each row once more.
     [MethodImpl(MethodImplOptions.AggressiveOptimization)]
     private Batch DecodeBatch(List<ReadOnlyMemory<byte>> chunks, int itemCount, CompressionDictionary? dictionary)
     {
-        var (indexes, rankedIndexes) = (table.Indexes, table.RankedIndexes);
+        var (indexes, rankedIndexes) = (_indexes, table.RankedIndexes);
         var scanner = new RowScanner(Array.ConvertAll(indexes, static index => index.Definition));
         var entries = Array.ConvertAll(_runs, static _ => new SortedRuns.RunBuilder());
         var items = new List<TableItem>();
@@ -141,12 +152,15 @@ internal sealed class TableLoader(TableRows table, ulong maxRevision, LoadPipeli
             }
 
             TableCore.Require(_lastRow is null || _lastRow.KeyBytes.SequenceCompareTo(item.KeyBytes) < 0);
-            table.Append(_lastRow = item);
+            _rows.Add(RowProbe.FromSortKey(item.KeyBytes).Rank, _lastRow = item);
+            _totalSize += item.Size;
+            _lastWriteRevision = Math.Max(_lastWriteRevision, item.Owner == 0 ? item.Revision : 0);
+            _maxRowRevision = Math.Max(_maxRowRevision, item.Revision);
         }
 
         foreach (var (runs, run) in _runs.Zip(batch.Runs))
             runs.Add(run);
     }
 
-    private sealed record Batch(List<TableItem> Items, Queue<RankedItem[]>[] Runs);
+    private sealed record Batch(List<TableItem> Items, Queue<SortedRuns.Block>[] Runs);
 }

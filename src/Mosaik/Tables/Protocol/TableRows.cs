@@ -18,6 +18,7 @@ internal sealed partial class TableRows(TableLimits limits)
     public const int RowsPerCode = 8; // a small table does not save enough to pay for a large dictionary
     private const int IndexOverhead = 54; // an entry in a secondary index
     private const int LookupOverhead = 96; // an entry in a dictionary
+    private const int MaxReplacedBytes = 1 << 20; // the old rows that a RowFinder may keep alive while no state is published
 
     private readonly RowIndex _rows = RowIndex.CreateKeyIndex();
     // Each lambda returns the rank by which the index orders a row, or null to omit the row.
@@ -26,7 +27,7 @@ internal sealed partial class TableRows(TableLimits limits)
     private readonly Dictionary<byte[], TableItem> _tombstones = new(EncodedKeyComparer.Instance);
     private readonly RowIndex _tombstonesByAge = new(static row => row.Revision);
     private readonly RowIndex _suspendedRows = new(GetOwner);
-    private long _tombstoneBytes;
+    private long _tombstoneBytes, _replacedBytes;
 
     /// <summary>The table's id in a database, or 0 for a standalone table.</summary>
     public ulong Id { get; init; }
@@ -139,14 +140,14 @@ internal sealed partial class TableRows(TableLimits limits)
         OnChanged?.Invoke();
     }
 
-    /// <summary>Adds a row after all other rows, without indexing it. The <see cref="TableLoader"/> then fills the indexes.</summary>
-    public void Append(TableItem row)
+    /// <summary>Returns a builder of the rows for <see cref="Load"/>, which packs them into full leaves.</summary>
+    public TreeBuilder<StoredItem> CreateBuilder() => _rows.Tree.CreateBuilder(PackedRows.Pack, TreeNode.Capacity);
+
+    /// <summary>Fills the empty table, without indexing the rows. The <see cref="TableLoader"/> then fills the indexes.</summary>
+    public void Load(Tree<StoredItem> rows, long totalSize, ulong lastWriteRevision, ulong maxRowRevision)
     {
-        LastWriteRevision = Math.Max(LastWriteRevision, row.Owner == 0 ? row.Revision : 0);
-        MaxRowRevision = Math.Max(MaxRowRevision, row.Revision);
-        if (Count == 0)
-            _rows.Tree.Weight = 0; // sums the sizes as the rows arrive, which saves a pass over all rows
-        _rows.Tree.Add(RowProbe.FromSortKey(row.KeyBytes).Rank, row);
+        _rows.Tree.Reset(rows);
+        (_rows.Tree.Weight, LastWriteRevision, MaxRowRevision) = (totalSize, lastWriteRevision, maxRowRevision);
     }
 
     /// <summary>Replaces the row or the tombstone of a key in all indexes. Returns the previous row, if the key had one.</summary>
@@ -164,6 +165,11 @@ internal sealed partial class TableRows(TableLimits limits)
             _byExpiry.Remove(oldRow);
             _byOwner.Remove(oldRow);
             ExpiredRowCount += row.Kind == TableChangeKind.Expired ? 1 : 0;
+            if (Indexes.Length > 0 && (_replacedBytes += oldRow.Size + RowOverhead) > MaxReplacedBytes)
+            {
+                _replacedBytes = 0;
+                Array.ForEach(Indexes, static index => index.FollowRows());
+            }
         }
         else if (TombstonesBySpan.TryGetValue(row.KeyBytes, out var tombstone))
         {

@@ -1,8 +1,10 @@
 using System.Buffers.Binary;
 using System.Runtime.CompilerServices;
 using System.Runtime.InteropServices;
+using Mosaik.Collections.Persistent;
 using Mosaik.Collections.Protocol;
 using Mosaik.Postcard;
+using Mosaik.Primitives;
 
 namespace Mosaik.Tables.Protocol.Databases;
 
@@ -11,16 +13,20 @@ namespace Mosaik.Tables.Protocol.Databases;
 /// A short key is stored inside the entry, which saves an array of at least 32 bytes and a cache miss in each comparison. The data consists of the
 /// index key's length (two bytes), a byte with the key's kind and the length of the padding, the <see cref="KeyBytes"/>, and the padding.
 /// </remarks>
-internal abstract class IndexEntry(TableItem row) : StoredItem
+/// <param name="rowOrFinder">The row, or the <see cref="RowFinder"/> of an entry that was loaded without its row.</param>
+internal abstract class IndexEntry(object rowOrFinder) : StoredItem
 {
     /// <summary>The size in bytes of an entry without its key: the object, and its share of the tree nodes.</summary>
     public const int Overhead = 72;
 
     private const int HeaderBytes = 3, KindShift = 6, PaddingMask = (1 << KindShift) - 1, MaxInlineBytes = 64, ArrayOverhead = 36;
 
-    public TableItem Row => row;
+    private object _rowOrFinder = rowOrFinder;
 
-    public sealed override ReadOnlySpan<byte> Bytes => row.Bytes;
+    /// <exception cref="InvalidOperationException">The table lacks the row.</exception>
+    public TableItem Row => _rowOrFinder is var known and not RowFinder ? Unsafe.As<TableItem>(known) : FindRow();
+
+    public sealed override ReadOnlySpan<byte> Bytes => Row.Bytes;
 
     public abstract override ReadOnlySpan<byte> KeyBytes { get; }
 
@@ -52,8 +58,25 @@ internal abstract class IndexEntry(TableItem row) : StoredItem
     {
         var writer = new PostcardWriter(stackalloc byte[128]);
         var kind = definition.WriteKey(row.KeyBytes, json, locations, ref writer, out _);
-        var key = writer.Written;
-        var length = HeaderBytes + key.Length + row.KeyBytes.Length;
+        var entry = Create(writer.Written, row.KeyBytes, kind, row);
+        writer.Dispose();
+        return entry;
+    }
+
+    /// <summary>Reads the format of <see cref="Write"/>. Returns null if it is malformed.</summary>
+    [MethodImpl(MethodImplOptions.AggressiveOptimization)]
+    public static IndexEntry? Read(ref PostcardReader reader, RowFinder rows)
+    {
+        var kind = (IndexKeyKind)reader.ReadUInt32((uint)IndexKeyKind.Invalid);
+        var key = reader.ReadBytes(ushort.MaxValue);
+        var rowKey = reader.ReadBytes(TableLimits.MaxSortKeyBytes);
+        return reader.IsValid() ? Create(key, rowKey, kind, rows) : null;
+    }
+
+    [MethodImpl(MethodImplOptions.AggressiveOptimization)]
+    private static IndexEntry Create(ReadOnlySpan<byte> key, ReadOnlySpan<byte> rowKey, IndexKeyKind kind, object row)
+    {
+        var length = HeaderBytes + key.Length + rowKey.Length;
         IndexEntry entry = length switch
         {
             <= 16 => new InlineEntry<InlineArray2<ulong>>(row),
@@ -67,8 +90,7 @@ internal abstract class IndexEntry(TableItem row) : StoredItem
         BinaryPrimitives.WriteUInt16LittleEndian(data, checked((ushort)key.Length));
         data[2] = (byte)(((int)kind << KindShift) | (data.Length - length));
         key.CopyTo(data[HeaderBytes..]);
-        row.KeyBytes.CopyTo(data[(HeaderBytes + key.Length)..]);
-        writer.Dispose();
+        rowKey.CopyTo(data[(HeaderBytes + key.Length)..]);
         return entry;
     }
 
@@ -83,9 +105,41 @@ internal abstract class IndexEntry(TableItem row) : StoredItem
         return Overhead + length switch { <= 16 => 16, <= 24 => 24, <= 32 => 32, <= 48 => 48, <= MaxInlineBytes => MaxInlineBytes, _ => ArrayOverhead + length };
     }
 
-    public sealed override ReadOnlySpan<byte> GetPart(int index, Span<byte> buffer = default) => row.GetPart(index, buffer);
+    public sealed override ReadOnlySpan<byte> GetPart(int index, Span<byte> buffer = default) => Row.GetPart(index, buffer);
 
-    private sealed class InlineEntry<TBuffer>(TableItem row) : IndexEntry(row)
+    /// <summary>Writes the key's kind, the index key and the row's sort key.</summary>
+    [MethodImpl(MethodImplOptions.AggressiveOptimization)]
+    public void Write(ref PostcardWriter writer)
+    {
+        var data = Data;
+        var keyEnd = HeaderBytes + BinaryPrimitives.ReadUInt16LittleEndian(data);
+        writer.WriteByte((byte)(data[2] >> KindShift));
+        writer.WriteBytes(data[HeaderBytes..keyEnd]);
+        writer.WriteBytes(data[keyEnd..^(data[2] & PaddingMask)]);
+    }
+
+    /// <summary>Gives the entry its row, or another finder that has the row, unless it has its row already.</summary>
+    public void Bind(object row)
+    {
+        if (_rowOrFinder is RowFinder finder)
+            SharedSlot.TryReplace(ref _rowOrFinder, finder, row); // a reader may have found the row meanwhile
+    }
+
+    // If the finder's state has changed the row, the writer has bound the entry before. The exchange then fails, and the result is dropped.
+    private TableItem FindRow()
+    {
+        object known;
+        while ((known = _rowOrFinder) is RowFinder finder)
+        {
+            var row = finder.Find(RowKey);
+            if (SharedSlot.TryReplace(ref _rowOrFinder, known, row ?? known) && row is null)
+                throw new InvalidOperationException("An index has an entry without a row. Delete the group's file keys.tmp, and restart this node to rebuild the index.");
+        }
+
+        return (TableItem)known;
+    }
+
+    private sealed class InlineEntry<TBuffer>(object row) : IndexEntry(row)
         where TBuffer : unmanaged
     {
         private TBuffer _buffer;
@@ -95,7 +149,7 @@ internal abstract class IndexEntry(TableItem row) : StoredItem
         protected override Span<byte> Data => MemoryMarshal.AsBytes(new Span<TBuffer>(ref _buffer));
     }
 
-    private sealed class ArrayEntry(TableItem row, byte[] data) : IndexEntry(row)
+    private sealed class ArrayEntry(object row, byte[] data) : IndexEntry(row)
     {
         public override ReadOnlySpan<byte> KeyBytes => data.AsSpan(HeaderBytes);
 

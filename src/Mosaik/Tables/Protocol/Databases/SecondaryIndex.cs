@@ -1,5 +1,7 @@
+using System.Runtime.CompilerServices;
 using Mosaik.Collections.Persistent;
 using Mosaik.Collections.Protocol;
+using Mosaik.Postcard;
 
 namespace Mosaik.Tables.Protocol.Databases;
 
@@ -18,6 +20,7 @@ internal sealed class SecondaryIndex(IndexDefinition definition, TableRows table
     private int _invalidCount;
     private int _duplicateCount; // the entries that have the key of their predecessor; counted only until the index is enforced
     private IndexState? _frozen;
+    private RowFinder? _finder; // null unless entries were loaded
 
     public IndexDefinition Definition => definition;
 
@@ -40,8 +43,15 @@ internal sealed class SecondaryIndex(IndexDefinition definition, TableRows table
         : _entryBytes + ((table.Count - _entries.Count) * (_entries.Count == 0 ? IndexEntry.Overhead : _entryBytes / _entries.Count));
 
     // Freezing an incomplete tree would double the build time, because the next step would copy a leaf for nearly every entry that it adds.
-    public IndexState Freeze() => _frozen ??= new(
-        definition, Cursor is null ? _entries.Freeze() : default, _entries.Count, Cursor is null, IsEnforced, _duplicateCount, _invalidCount, HeapBytes);
+    public IndexState Freeze()
+    {
+        FollowRows();
+        return _frozen ??= new(
+            definition, Cursor is null ? _entries.Freeze() : default, _entries.Count, Cursor is null, IsEnforced, _duplicateCount, _invalidCount, HeapBytes);
+    }
+
+    /// <summary>Lets loaded entries find their rows in the table's current state. The index must have followed every change of the table.</summary>
+    public void FollowRows() => _finder?.Follow(table.Freeze());
 
     /// <summary>Returns the first row that has an index key, or null.</summary>
     public TableItem? FindHolder(ReadOnlySpan<byte> key) => FindEntry(_entries.FindPosition(RowProbe.FromSortKey(key)), key)?.Row;
@@ -49,10 +59,10 @@ internal sealed class SecondaryIndex(IndexDefinition definition, TableRows table
     /// <summary>Whether the build has reached a row.</summary>
     public bool Covers(TableItem row) => !(Cursor is not null && row.KeyBytes.SequenceCompareTo(Cursor) >= 0);
 
-    /// <summary>Fills the empty index with the entries of a snapshot's rows.</summary>
+    /// <summary>Fills the empty index with the entries of a snapshot's rows. <see cref="CompleteLoad"/> must follow.</summary>
     public void Load(SortedRuns runs)
     {
-        var builder = _entries.CreateBuilder();
+        var builder = CreateBuilder(new RowFinder());
         IndexEntry? previous = null;
         runs.Merge((rank, item) =>
         {
@@ -62,13 +72,54 @@ internal sealed class SecondaryIndex(IndexDefinition definition, TableRows table
         _entries.Reset(builder.Build());
     }
 
+    /// <summary>Fills the empty index with saved entries, unless they are malformed or out of order. <see cref="CompleteLoad"/> must follow.</summary>
+    [MethodImpl(MethodImplOptions.AggressiveOptimization)]
+    public bool TryLoad(Queue<ReadOnlyMemory<byte>> chunks)
+    {
+        var finder = new RowFinder();
+        var builder = CreateBuilder(finder);
+        IndexEntry? previous = null;
+        while (chunks.TryDequeue(out var chunk))
+        {
+            for (var reader = new PostcardReader(chunk.Span); !reader.IsAtEnd;)
+            {
+                if (IndexEntry.Read(ref reader, finder) is not { } entry || (previous is not null && StoredItem.CompareKeys(previous, entry) >= 0))
+                {
+                    Clear();
+                    return false;
+                }
+
+                builder.Add(RowProbe.FromSortKey(entry.KeyBytes).Rank, entry);
+                CountAppended(entry, ref previous);
+            }
+        }
+
+        _entries.Reset(builder.Build());
+        return true;
+    }
+
+    /// <summary>Connects the loaded entries with the loaded rows. The index is rebuilt if saved entries do not match the number of rows.</summary>
+    public void CompleteLoad()
+    {
+        if (Cursor is null && _entries.Count != table.Count)
+        {
+            Clear();
+            Cursor = [];
+            Build(table.Count);
+        }
+
+        if (_entries.Count == 0)
+            _finder = null;
+        FollowRows();
+    }
+
     /// <summary>Follows the change of a row. Null means that the row does not exist.</summary>
     public void Update(TableItem? oldRow, TableItem? newRow)
     {
         if ((oldRow ?? newRow) is not { } row || !Covers(row))
             return;
         _frozen = null;
-        var hasSameKey = newRow is not null && !Add(newRow);
+        var hasSameKey = newRow is not null && !Add(newRow, oldRow);
         if (oldRow is not null && !hasSameKey)
             Remove(oldRow);
     }
@@ -103,12 +154,18 @@ internal sealed class SecondaryIndex(IndexDefinition definition, TableRows table
         {
             foreach (var row in rows)
                 Update((TableItem)row, newRow: null);
+            FollowRows();
             return;
         }
 
         var entries = table.Count == 0 ? default : _entries.Current;
         ReadOnlySpan<byte> first = rows[0].KeyBytes, last = rows[rows.Count - 1].KeyBytes;
+        var hasLoadedEntries = _finder is not null && entries.Count > 0;
         Clear();
+
+        // The removed entries keep the old finder, which no longer follows the table. That saves a search for each of their rows.
+        _finder = hasLoadedEntries ? new() : null;
+        FollowRows();
         IndexEntry? previous = null;
         var batch = new List<IndexEntry>(CopyBatchSize);
         for (var start = 0; start < entries.Count; start += CopyBatchSize)
@@ -122,6 +179,8 @@ internal sealed class SecondaryIndex(IndexDefinition definition, TableRows table
                 var rowKey = entry.RowKey;
                 if (rowKey.SequenceCompareTo(first) >= 0 && rowKey.SequenceCompareTo(last) <= 0)
                     continue;
+                if (_finder is not null)
+                    entry.Bind(_finder);
                 _entries.Add(RowProbe.FromSortKey(entry.KeyBytes).Rank, entry);
                 CountAppended(entry, ref previous);
             }
@@ -131,15 +190,25 @@ internal sealed class SecondaryIndex(IndexDefinition definition, TableRows table
     public void Clear()
     {
         _entries.Clear();
-        (_entryBytes, _invalidCount, _duplicateCount, _frozen) = (0, 0, 0, null);
+        (_entryBytes, _invalidCount, _duplicateCount, _frozen, _finder) = (0, 0, 0, null, null);
+    }
+
+    private TreeBuilder<StoredItem> CreateBuilder(RowFinder finder)
+    {
+        _finder = finder;
+        return _entries.CreateBuilder(leaf => new PackedEntries(PackedEntries.Encode(leaf), leaf.Length, finder));
     }
 
     /// <summary>Returns false if the row's entry has replaced an entry with the same key.</summary>
-    private bool Add(TableItem row)
+    private bool Add(TableItem row, TableItem? oldRow = null)
     {
         var entry = IndexEntry.Create(definition, row);
-        if (_entries.Upsert(RowProbe.FromSortKey(entry.KeyBytes), entry) is not null)
+        if (_entries.Upsert(RowProbe.FromSortKey(entry.KeyBytes), entry) is IndexEntry oldEntry)
+        {
+            oldEntry.Bind(oldRow ?? row);
             return false;
+        }
+
         Count(entry, 1, IsDuplicate(entry));
         return true;
     }
@@ -147,8 +216,9 @@ internal sealed class SecondaryIndex(IndexDefinition definition, TableRows table
     private void Remove(TableItem row)
     {
         var entry = IndexEntry.Create(definition, row);
-        if (!_entries.TryFind(RowProbe.FromSortKey(entry.KeyBytes), out var path, out _))
+        if (!_entries.TryFind(RowProbe.FromSortKey(entry.KeyBytes), out var path, out var oldEntry) || oldEntry is not IndexEntry removedEntry)
             throw new InvalidOperationException($"The index {definition.Name} lacks the entry of a row. Restart this node to rebuild the index.");
+        removedEntry.Bind(row);
         Count(entry, -1, IsDuplicate(entry));
         _entries.Remove(path);
     }
