@@ -105,7 +105,7 @@ internal class StateMachineAdapter<TCommand, TQuery, TResult> : IRaftMachine
                 return WithGroupState(_applicationSnapshots ?? (ISnapshotable)Machine);
             },
             context)
-        { LoadsIncrementally = Machine is IIncrementalLoader };
+        { LoadsIncrementally = Machine is IIncrementalLoader, IndexedState = Machine as IIndexedState };
     }
 
     /// <summary>Wraps a state machine so that its snapshots start with the replicated clock and the deduplication ids.</summary>

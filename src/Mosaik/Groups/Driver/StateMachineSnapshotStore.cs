@@ -8,9 +8,16 @@ internal sealed class StateMachineSnapshotStore(Func<ISnapshotable> machine, Gro
     /// <summary>Whether the state machine is an <see cref="IIncrementalLoader"/>.</summary>
     public bool LoadsIncrementally { get; init; }
 
+    /// <summary>The state machine, if it has indexes.</summary>
+    public IIndexedState? IndexedState { get; init; }
+
+    public bool HasIndexKeys => IndexedState is { HasIndexKeys: true };
+
     public SnapshotLoad? BeginLoad() => LoadsIncrementally ? ((IIncrementalLoader)machine()).BeginLoad() : null;
 
-    public ISnapshotReader Save() => new SnapshotReader(machine(), context);
+    public ISnapshotReader Save() => new SnapshotReader(machine().Save, context);
+
+    public ISnapshotReader? SaveIndexKeys() => IndexedState is { HasIndexKeys: true } state ? new SnapshotReader(state.SaveIndexKeys, context) : null;
 
     public void Load(IReadOnlyList<ReadOnlyMemory<byte>> chunks) => machine().Load(chunks);
 
@@ -22,12 +29,12 @@ internal sealed class StateMachineSnapshotStore(Func<ISnapshotable> machine, Gro
         private readonly GroupContext _context;
         private readonly IEnumerator<ReadOnlyMemory<byte>>? _chunks;
 
-        public SnapshotReader(ISnapshotable machine, GroupContext context)
+        public SnapshotReader(Func<IEnumerable<ReadOnlyMemory<byte>>> save, GroupContext context)
         {
             _context = context;
             try
             {
-                _chunks = machine.Save().GetEnumerator();
+                _chunks = save().GetEnumerator();
             }
             catch (Exception error) when (error is not OutOfMemoryException)
             {

@@ -126,6 +126,8 @@ internal sealed class JournalDriver(GroupContext context, NodeDataDirectory data
             StorageLog.Restored(context.Logger, _groupId, opened.Log.Last, opened.HardState.CommitIndex, opened.HardState.Term);
         foreach (var name in opened.Files.CorruptedSnapshots)
             StorageLog.SnapshotSkipped(context.Logger, _groupId, name, Path);
+        if (opened.Files.IndexKeyProblem is { } problem)
+            StorageLog.IndexKeysSkipped(context.Logger, _groupId, Path, problem);
 
         // The incarnation is a random id of this member's state, and a new one tells peers that the state was lost. A durable member fsyncs
         // before it acknowledges, so it reuses the stored id. Other members delay fsyncs, and may have forgotten a term that they led.
@@ -244,6 +246,8 @@ internal sealed class JournalDriver(GroupContext context, NodeDataDirectory data
             _coreAndWriter?.Core.AbandonSnapshot();
             _coreAndWriter?.Writer.Dispose();
             _openResult?.Files.Dispose();
+            if (cause is not null && _coreAndWriter is { Writer: var writer })
+                await DeleteIndexKeysAsync(writer).ConfigureAwait(false);
 
             // The Flusher is active while the node's groups share fsyncs through one redo log. StopSharing applies that log to the groups'
             // own files and deletes it, so that the closed directory is complete without it.
@@ -259,6 +263,19 @@ internal sealed class JournalDriver(GroupContext context, NodeDataDirectory data
         finally
         {
             _directoryReservation.Release();
+        }
+    }
+
+    // A wrong index may have stopped the group, so the next start must rebuild the indexes from the rows.
+    private async Task DeleteIndexKeysAsync(JournalWriter writer)
+    {
+        try
+        {
+            await dataDirectory.Workers.RunAsync(writer.DeleteIndexKeys).ConfigureAwait(false);
+        }
+        catch (Exception error) when (error is IOException or UnauthorizedAccessException)
+        {
+            StorageLog.IndexKeysNotSaved(context.Logger, error, _groupId, Path);
         }
     }
 
@@ -340,6 +357,8 @@ internal sealed class JournalDriver(GroupContext context, NodeDataDirectory data
                 continue;
             _runningJobs.RemoveAt(i);
             durableIndex = Core.Complete(job, diskJob.Error, CoreAndWriter.Writer.Usage) ?? durableIndex;
+            if (job is JournalJob.WriteChunks && CoreAndWriter.Writer.TakeIndexKeyError() is { } keyError)
+                StorageLog.IndexKeysNotSaved(context.Logger, keyError, _groupId, Path);
             if (job is not JournalJob.SetAside { Lost.Count: var lostCount })
                 continue;
             if (CoreAndWriter.Writer.LastSetAsideSuffix is { } suffix)
@@ -393,6 +412,7 @@ internal sealed class JournalDriver(GroupContext context, NodeDataDirectory data
         // beforehand, because it may have filled the disk.
         var disk = dataDirectory.GroupsDirectory.OpenDirectory($"{_groupId}");
         disk.Delete(SnapshotWriter.TempFileName);
+        IndexKeyFile.DeleteAll(disk);
         dataDirectory.Flusher.Detach(_groupId);
         JournalFiles.PreallocateSegment(disk, dataDirectory.Limits.Segments.MinBytes);
         var directory = _groupDirectory!; // Open has set it

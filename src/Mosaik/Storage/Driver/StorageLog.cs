@@ -22,6 +22,14 @@ internal static partial class StorageLog
         "data is lost. Check the disk.")]
     public static partial void SnapshotSkipped(ILogger logger, GroupId group, string file, string folder);
 
+    [LoggerMessage(4251, LogLevel.Information,
+        "Group {Group:N}: the file of index keys in '{Folder}' {Problem}, and was deleted. The indexes are rebuilt from the rows, so this start is slower.")]
+    public static partial void IndexKeysSkipped(ILogger logger, GroupId group, string folder, string problem);
+
+    [LoggerMessage(4252, LogLevel.Warning,
+        "Group {Group:N}: could not update the file of index keys in '{Folder}'. No data is lost, but the next start may be slower. Check the disk.")]
+    public static partial void IndexKeysNotSaved(ILogger logger, Exception error, GroupId group, string folder);
+
     [LoggerMessage(4103, LogLevel.Warning,
         "Group {Group:N}: could not save a snapshot in '{Folder}'. The log on disk keeps growing until a retry "
         + "succeeds.", EventName = "StateNotSaved")]

@@ -26,6 +26,7 @@ internal sealed partial class JournalCore
     private SnapshotOutcome _lastCheckpoint = SnapshotOutcome.Saved;
     private TimeSpan _snapshotRetryAt, _lastPlannedAt;
     private Exception? _snapshotError;
+    private bool _hasSnapshotFailed;
 
     // The size of all entries that were read or appended.
     private long _entryBytes;
@@ -114,7 +115,7 @@ internal sealed partial class JournalCore
                 // Failing to save a required snapshot is a disk error, unless the log has since dropped entries that the snapshot covers.
                 if (_pendingLog.DependsOnUnsavedSnapshot && !abandonedSaver.CoversRemovedEntries)
                     ExceptionDispatchInfo.Throw(error);
-                _snapshotError = error;
+                (_snapshotError, _hasSnapshotFailed) = (error, true);
                 _snapshotRetryAt = now + _limits.SnapshotRetryDelay;
             }
 
@@ -126,7 +127,7 @@ internal sealed partial class JournalCore
         if (!isBusy && IsSnapshotDue())
             _snapshotSaver = BeginSnapshot();
         else if (!isBusy && !_pendingLog.DependsOnUnsavedSnapshot && _incomingSnapshot is { } incoming && incoming.BacklogBytes > _limits.MinIncomingBytes)
-            _snapshotSaver = new SnapshotSaver(incoming.Point, incoming, CreateSuffix());
+            (_snapshotSaver, _lacksIndexKeys) = (new SnapshotSaver(incoming.Point, incoming, CreateSuffix()), true);
         if (_isClosing && !_pendingLog.DependsOnUnsavedSnapshot)
             _snapshotSaver?.Abandon();
         if (_snapshotSaver?.TakeNextJob() is { } job)
@@ -150,9 +151,13 @@ internal sealed partial class JournalCore
         _hasStartedFinalSnapshot = _isStopping;
         var suffix = CreateSuffix();
         FillSuffix(suffix, _appliedPosition);
+
+        // Index keys must not delay a snapshot that writes wait for, or take the space of a snapshot that has failed before.
+        var indexKeys = _pendingLog.DependsOnUnsavedSnapshot || _hasSnapshotFailed ? null : _snapshotStore?.SaveIndexKeys();
+        (_lacksIndexKeys, _hasSnapshotFailed) = (indexKeys is null && !_hasSnapshotFailed, false);
         return _snapshotStore is null // if the state machine has no snapshots, the log entries themselves are saved as the snapshot
             ? new SnapshotSaver(_appliedPosition with { Configuration = null }, new EntrySnapshot(_log, _appliedPosition.Cursor.Index), suffix)
-            : new SnapshotSaver(_appliedPosition, _snapshotStore.Save(), suffix);
+            : new SnapshotSaver(_appliedPosition, _snapshotStore.Save(), suffix, indexKeys);
     }
 
     private void FillSuffix(JournalBatch suffix, SnapshotPoint point)

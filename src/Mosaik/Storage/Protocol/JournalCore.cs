@@ -229,7 +229,7 @@ internal sealed partial class JournalCore
         _startedHardState = _durableHardState = journal.HardState;
         _usage = journal.Usage;
         _entryBytes = journal.Restored.EntryBytes;
-        _savedEntryBytes = 0;
+        (_savedEntryBytes, _lacksIndexKeys) = (0, journal.Files.IndexKeys is null);
         _lastSnapshotCursor = journal.Restored.Snapshot?.Header.Cursor ?? default;
     }
 

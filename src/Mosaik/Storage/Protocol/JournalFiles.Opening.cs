@@ -52,7 +52,8 @@ internal sealed partial class JournalFiles
         var segments = ReadHeaders();
         CheckLegacySegmentLength(segments); // replay cannot detect a truncated last segment if an earlier release wrote its header
         var restored = ReplayFromNewestSnapshot(segments, log, out var unusableSnapshots) ?? ReplayAll(segments, log);
-        foreach (var name in _disk.ListFiles().Where(n => n.EndsWith(TempExtension, StringComparison.Ordinal)))
+        (IndexKeys, IndexKeyProblem) = (IndexKeyFile.Open(_disk, restored.Snapshot, out var problem), problem);
+        foreach (var name in _disk.ListFiles().Where(n => n.EndsWith(TempExtension, StringComparison.Ordinal) && (IndexKeys is null || n != IndexKeyFile.FileName)))
             _disk.Delete(name);
 
         // Delete unusable snapshots. A snapshot is named after the number of the batch that follows it. If that batch was never written, an

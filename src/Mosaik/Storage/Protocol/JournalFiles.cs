@@ -65,6 +65,12 @@ internal sealed partial class JournalFiles : IDisposable
     /// <summary>The corrupted snapshots that replay has skipped in favor of older files.</summary>
     public List<string> CorruptedSnapshots { get; } = [];
 
+    /// <summary>The verified index keys of the snapshot from which replay has started, or null. They are read on each enumeration.</summary>
+    public IEnumerable<ReadOnlyMemory<byte>>? IndexKeys { get; private set; }
+
+    /// <summary>Why replay has deleted the file of index keys, or null.</summary>
+    public string? IndexKeyProblem { get; private set; }
+
     /// <summary>The name of the current segment, and the index of its first unused block.</summary>
     public (string Name, int Block) EndPosition => (FormatFileName(_segment.Number, SegmentExtension), (int)(_position / JournalBlock.Size));
 

@@ -42,8 +42,12 @@ internal abstract record JournalJob
     public abstract record Snapshot : JournalJob;
 
     /// <summary>Appends chunks to the snapshot file, and fsyncs the file after the last chunk.</summary>
-    public sealed record WriteChunks(IReadOnlyList<ArraySegment<byte>> Chunks, bool IsLast) : Snapshot;
+    public sealed record WriteChunks(IReadOnlyList<ArraySegment<byte>> Chunks, bool IsLast) : Snapshot
+    {
+        /// <summary>Chunks for the snapshot's <see cref="IndexKeyFile"/>.</summary>
+        public IReadOnlyList<ArraySegment<byte>> IndexKeys { get; init; } = [];
+    }
 
-    /// <summary>Deletes an unfinished snapshot.</summary>
-    public sealed record Discard : Snapshot;
+    /// <summary>Deletes an unfinished snapshot. After an error, it also deletes all index keys, because the next attempt may need their space.</summary>
+    public sealed record Discard(bool IsAfterError) : Snapshot;
 }

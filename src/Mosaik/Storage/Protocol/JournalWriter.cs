@@ -12,6 +12,7 @@ namespace Mosaik.Storage.Protocol;
 internal sealed class JournalWriter(OpenedJournal journal) : IDisposable
 {
     private readonly JournalFiles _files = journal.Files;
+    private readonly IndexKeyFile _indexKeys = new(journal.Files.Disk);
     private SnapshotWriter? _snapshotWriter;
     private List<string> _obsoleteFiles = []; // the files older than the previous snapshot, which is kept as a fallback
 
@@ -53,12 +54,17 @@ internal sealed class JournalWriter(OpenedJournal journal) : IDisposable
                     _snapshotWriter.Write(chunk);
                 if (write.IsLast)
                     _snapshotWriter.Complete();
+                _indexKeys.Write(write.IndexKeys, write.IsLast ? _snapshotWriter.Digest : null);
                 break;
-            case JournalJob.Discard: // abandons an unfinished snapshot
+            case JournalJob.Discard discard: // abandons an unfinished snapshot
                 CloseSnapshot();
+                _indexKeys.Discard();
                 _files.Disk.Delete(SnapshotWriter.TempFileName);
+                if (discard.IsAfterError)
+                    DeleteIndexKeys();
                 break;
             case JournalJob.DeleteObsolete:
+                _indexKeys.Publish();
                 _obsoleteFiles.ForEach(_files.Disk.Delete);
                 break;
             default:
@@ -76,10 +82,16 @@ internal sealed class JournalWriter(OpenedJournal journal) : IDisposable
     /// <inheritdoc cref="JournalFiles.Flush"/>
     public void Flush() => _files.Flush();
 
+    /// <inheritdoc cref="IndexKeyFile.TakeError"/>
+    public Exception? TakeIndexKeyError() => _indexKeys.TakeError();
+
+    public void DeleteIndexKeys() => IndexKeyFile.DeleteAll(_files.Disk);
+
     /// <summary>Closes the files. No job may be running.</summary>
     public void Dispose()
     {
         CloseSnapshot();
+        _indexKeys.Dispose();
         _files.Dispose();
     }
 

@@ -31,7 +31,7 @@ internal sealed record OpenedJournal(JournalFiles Files, ILogStore Log, Restored
         if (snapshotStore is null)
             throw new InvalidDataException(
                 "The directory contains a snapshot, but this state machine cannot load snapshots.");
-        snapshotStore.Restore(snapshot.StateMachineChunks.Select(Report), snapshot.Header.Cursor);
+        snapshotStore.Restore(snapshot.StateMachineChunks.Select(Report), snapshot.Header.Cursor, Files.IndexKeys ?? []);
 
         ReadOnlyMemory<byte> Report(ReadOnlyMemory<byte> chunk)
         {

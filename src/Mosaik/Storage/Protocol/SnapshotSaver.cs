@@ -10,14 +10,16 @@ namespace Mosaik.Storage.Protocol;
 /// creates one disk job at a time. It also collects the suffix: the log entries that follow the snapshot. The journal (write-ahead log)
 /// will continue from the snapshot in a new segment file, which must start with those entries.
 /// </summary>
-internal sealed class SnapshotSaver(SnapshotPoint point, ISnapshotReader reader, JournalBatch suffix)
+internal sealed class SnapshotSaver(SnapshotPoint point, ISnapshotReader reader, JournalBatch suffix, ISnapshotReader? indexKeys = null)
 {
     private const int BytesPerJob = 1 << 20;
     private const int IncomingBytesPerJob = 8 << 20; // received chunks are in memory already, and cost the event loop no time
     private const int MaxChunksPerJob = 1024;
+    private const int KeyBytesPerJob = BytesPerJob / 4; // index entries are small, and each costs the event loop as much time as a row
 
     private readonly Stack<byte[]> _rentedBuffers = new();
     private ISnapshotReader? _reader = reader;
+    private ISnapshotReader? _keyReader = indexKeys;
     private JournalJob.Snapshot? _lastJob;
     private bool _isJobRunning;
     private bool _isAbandoned;
@@ -66,7 +68,7 @@ internal sealed class SnapshotSaver(SnapshotPoint point, ISnapshotReader reader,
         if (_isJobRunning || IsComplete || IsAbandonedAndDeleted || Incoming is { IsWaiting: true })
             return null;
         _lastJob = _isAbandoned ? null : CreateWriteJob();
-        _lastJob ??= new JournalJob.Discard(); // the snapshot was abandoned, either earlier or by a failure in CreateWriteJob
+        _lastJob ??= new JournalJob.Discard(IsAfterError: Error is not null); // the snapshot was abandoned, either earlier or by a failure in CreateWriteJob
         _isJobRunning = true;
         return _lastJob;
     }
@@ -86,7 +88,8 @@ internal sealed class SnapshotSaver(SnapshotPoint point, ISnapshotReader reader,
         // The file's first chunk is the Raft configuration entry, if the group has one.
         List<ArraySegment<byte>> chunks = _lastJob is null && point.Configuration is { } voterSet ? [voterSet.Entry.Encode().ToArray()] : [];
         var (bytes, maxBytes) = (0, _reader is IncomingSnapshot ? IncomingBytesPerJob : BytesPerJob);
-        while (_reader is not null && Incoming is not { IsWaiting: true } && bytes < maxBytes && chunks.Count < MaxChunksPerJob)
+        var keys = ReadIndexKeys();
+        while (_reader is not null && _keyReader is null && Incoming is not { IsWaiting: true } && bytes < maxBytes && chunks.Count < MaxChunksPerJob)
         {
             var result = _reader.ReadNext(out var chunk);
             if (result == SnapshotReadResult.Failed)
@@ -100,7 +103,26 @@ internal sealed class SnapshotSaver(SnapshotPoint point, ISnapshotReader reader,
             bytes += chunk.Length;
         }
 
-        return _isAbandoned ? null : new JournalJob.WriteChunks(chunks, IsLast: _reader is null);
+        return _isAbandoned ? null : new JournalJob.WriteChunks(chunks, IsLast: _reader is null) { IndexKeys = keys };
+    }
+
+    // The keys come first, because their frozen trees keep replaced index entries alive until they have been read.
+    private List<ArraySegment<byte>> ReadIndexKeys()
+    {
+        List<ArraySegment<byte>> chunks = [];
+        for (var bytes = 0; _keyReader is not null && bytes < KeyBytesPerJob;)
+        {
+            var result = _keyReader.ReadNext(out var chunk);
+            if (result == SnapshotReadResult.Failed)
+                Fail(new InvalidOperationException("The state machine failed to save its index keys."));
+            else if (result == SnapshotReadResult.End)
+                DisposeKeyReader();
+            else
+                chunks.Add(Copy(chunk.Span));
+            bytes += chunk.Length;
+        }
+
+        return chunks;
     }
 
     private ArraySegment<byte> Copy(ReadOnlySpan<byte> chunk)
@@ -123,5 +145,12 @@ internal sealed class SnapshotSaver(SnapshotPoint point, ISnapshotReader reader,
     {
         _reader?.Dispose();
         _reader = null;
+        DisposeKeyReader();
+    }
+
+    private void DisposeKeyReader()
+    {
+        _keyReader?.Dispose();
+        _keyReader = null;
     }
 }

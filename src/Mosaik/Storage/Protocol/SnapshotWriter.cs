@@ -8,7 +8,7 @@ namespace Mosaik.Storage.Protocol;
 /// Writes a snapshot, chunk by chunk, to a temporary file that replay ignores. The snapshot takes effect only when
 /// <see cref="JournalFiles.WriteCheckpoint"/> publishes it.
 /// </summary>
-internal sealed class SnapshotWriter(IDisk disk) : IDisposable
+internal sealed class SnapshotWriter(IDisk disk, string name) : IDisposable
 {
     /// <summary>The size of each chunk's prefix, which consists of its length and its checksum.</summary>
     public const int ChunkPrefixBytes = sizeof(uint) + sizeof(ulong);
@@ -22,21 +22,38 @@ internal sealed class SnapshotWriter(IDisk disk) : IDisposable
     // Large snapshots are fsynced incrementally, because a single large fsync would keep the disk busy and delay the log's fsyncs.
     private const int MaxUnflushedBytes = 8 << 20;
 
-    private readonly IDiskFile _file = disk.CreateFile(TempFileName);
+    private readonly IDiskFile _file = disk.CreateFile(name);
     private readonly byte[] _buffer = new byte[BufferLength];
     private long _position = JournalBlock.Size; // the first block is reserved for the header
     private long _flushedPosition;
     private int _bufferedBytes;
     private ulong _chunkCount;
 
+    public SnapshotWriter(IDisk disk)
+        : this(disk, TempFileName)
+    {
+    }
+
     public static string TempFileName => "state.tmp";
 
     /// <summary>The size of the file so far, including buffered bytes.</summary>
     public long Length => _position + _bufferedBytes;
 
+    /// <summary>A hash of all chunks so far, in their order.</summary>
+    public ulong Digest { get; private set; }
+
+    public static ulong ExtendDigest(ulong digest, ulong chunkChecksum)
+    {
+        Span<byte> bytes = stackalloc byte[sizeof(ulong)];
+        BinaryPrimitives.WriteUInt64LittleEndian(bytes, chunkChecksum);
+        return XxHash3.HashToUInt64(bytes, seed: (long)digest);
+    }
+
     public void Write(ReadOnlySpan<byte> chunk)
     {
-        WritePrefix((uint)chunk.Length, XxHash3.HashToUInt64(chunk));
+        var checksum = XxHash3.HashToUInt64(chunk);
+        Digest = ExtendDigest(Digest, checksum);
+        WritePrefix((uint)chunk.Length, checksum);
         Append(chunk);
         _chunkCount++;
         if (_position - _flushedPosition < MaxUnflushedBytes)

@@ -16,6 +16,9 @@ internal sealed class StoredSnapshot(IDisk disk, string name, SnapshotHeader hea
 
     public long TotalBytes => _chunkRanges.Sum(static range => (long)range.Length);
 
+    /// <inheritdoc cref="SnapshotWriter.Digest"/>
+    public ulong Digest => _chunkRanges.Aggregate(0UL, static (digest, range) => SnapshotWriter.ExtendDigest(digest, range.Checksum));
+
     /// <summary>Reads the chunks one at a time, each into a new array.</summary>
     /// <exception cref="IOException">The file has changed, or cannot be read.</exception>
     public IEnumerable<ReadOnlyMemory<byte>> Chunks

@@ -17,7 +17,7 @@ namespace Mosaik.Tables.Driver;
 /// </summary>
 [WireName("mosaik::collections::Table")]
 internal sealed class TableMachine(UniqueId signature, TableDriver driver)
-    : ICustomStateMachine, ISnapshotable, IIncrementalLoader, IResettable, IFeatureLevels<byte[]>, IDataOwner
+    : ICustomStateMachine, ISnapshotable, IIncrementalLoader, IIndexedState, IResettable, IFeatureLevels<byte[]>, IDataOwner
 {
     public UniqueId Signature => signature; // a fingerprint of the table's definition
 
@@ -116,6 +116,10 @@ internal sealed class TableMachine(UniqueId signature, TableDriver driver)
     };
 
     public IEnumerable<ReadOnlyMemory<byte>> Save() => driver.ReadLocked(static core => core.Save());
+
+    public bool HasIndexKeys => driver.ReadLocked(static core => core.HasIndexKeys);
+
+    public IEnumerable<ReadOnlyMemory<byte>> SaveIndexKeys() => driver.ReadLocked(static core => core.SaveIndexKeys());
 
     public void Load(IReadOnlyList<ReadOnlyMemory<byte>> pieces) => Consume(new(pieces));
 

@@ -12,7 +12,9 @@ internal interface IStateStore : ISnapshotStore
     /// <summary>Starts to load a snapshot chunk by chunk. Returns null if the state machine needs all chunks at once.</summary>
     SnapshotLoad? BeginLoad() => null;
 
-    void ISnapshotStore.Restore(IEnumerable<ReadOnlyMemory<byte>> chunks, LogCursor cursor)
+    void ISnapshotStore.Restore(IEnumerable<ReadOnlyMemory<byte>> chunks, LogCursor cursor) => Restore(chunks, cursor, indexKeys: []);
+
+    void ISnapshotStore.Restore(IEnumerable<ReadOnlyMemory<byte>> chunks, LogCursor cursor, IEnumerable<ReadOnlyMemory<byte>> indexKeys)
     {
         if (BeginLoad() is not { } load)
         {
@@ -20,6 +22,7 @@ internal interface IStateStore : ISnapshotStore
             return;
         }
 
+        load.UseIndexKeys?.Invoke(indexKeys);
         foreach (var chunk in chunks)
             load.Add(chunk);
         load.Complete();
