@@ -3,6 +3,7 @@ using System.Text.Json.Serialization;
 using Mosaik.Jobs;
 using Mosaik.Primitives;
 
+var refusedStart = new RefusedStart(); // until the service has started, an error exits with code 78
 var builder = WebApplication.CreateBuilder(args);
 builder.Configuration.AddCommandLine(args, new Dictionary<string, string> { ["--data"] = "Mosaik:DataDirectory" });
 builder.Configuration["Mosaik:StrictnessLevel"] ??= "3"; // also if the settings file is missing
@@ -14,6 +15,7 @@ builder.AddMosaikCluster(builder.Environment.ApplicationName)
     .AddWorkQueue<Shipment>("shipments").AddWorker<Shipper>();
 
 var app = builder.Build();
+app.Lifetime.ApplicationStarted.Register(refusedStart.Dispose);
 app.UseStorefront();
 app.MapMosaikHealthChecks(); // /live and /ready
 if (app.Environment.IsDevelopment())

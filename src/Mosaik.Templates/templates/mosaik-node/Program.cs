@@ -7,7 +7,7 @@ using Mosaik;
 using Mosaik.Primitives;
 
 var number = args.FirstOrDefault();
-await using var network = await Network.StartAsync(number is null ? "MosaikNode1-single" : "MosaikNode1", NetworkOptions.SafeDefaults with
+await using var network = await StartOrExitAsync(number is null ? "MosaikNode1-single" : "MosaikNode1", NetworkOptions.SafeDefaults with
 {
     Reach = number is null ? Reach.Configured : Reach.ThisMachine, // on several hosts, set Key, Peers and BindAddresses instead
     Replicas = number is null ? 1 : 3, // the number of voters
@@ -25,6 +25,21 @@ await network.RunAsync(async stop =>
     await foreach (var update in visits.WatchAsync(stop))
         Console.WriteLine($"{update.Snapshot.Count} visits, last from {update.Snapshot.Values.MaxBy(visit => visit.At)}");
 });
+
+// An unhandled exception would abort the process, so a refused start would look like a crash.
+static async Task<Network> StartOrExitAsync(string name, NetworkOptions options)
+{
+    try
+    {
+        return await Network.StartAsync(name, options);
+    }
+    catch (MosaikException error)
+    {
+        Console.Error.WriteLine($"The node cannot start. {error.Message}");
+        Environment.Exit(78); // EX_CONFIG in sysexits.h
+        throw;
+    }
+}
 
 internal sealed record Visit(string Machine, DateTimeOffset At);
 

@@ -13,6 +13,7 @@ x-network: &network
 
 x-container: &container
   build: { context: ., additional_contexts: { feed: "${MOSAIK_FEED:-~/feed}" } }
+  init: true # Linux ignores the abort signal of PID 1, so a crashed .NET process could keep running
   read_only: true
   tmpfs: [ /tmp ]
   cap_drop: [ ALL ]
