@@ -27,6 +27,15 @@ restoreFrom: ""
 # A service account whose cloud identity may use the backup.
 serviceAccountName: ""
 
+# These four values apply to the replicas and to the CLI's pod.
+podLabels: {} # such as { azure.workload.identity/use: "true" }
+podAnnotations: {}
+nodeSelector: {}
+tolerations: []
+
+# The address on which Mosaik and its metrics listen: "0.0.0.0", or "::" if the pods have IPv6 addresses instead.
+listenAddress: "0.0.0.0"
+
 # Each pod serves Prometheus metrics on port 9464. These objects need the Prometheus Operator.
 metrics:
   podMonitor: false

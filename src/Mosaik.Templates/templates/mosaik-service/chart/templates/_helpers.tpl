@@ -1,3 +1,5 @@
+{{/* "helm upgrade --reuse-values" omits the values that the installed chart did not have, so each newer value needs a default in the templates. */}}
+
 {{/* The pod fields that the replicas and the CLI share. They meet the "restricted" Pod Security Standard. */}}
 {{- define "pod" -}}
 securityContext: { runAsNonRoot: true, runAsUser: 1654, fsGroup: 1654, fsGroupChangePolicy: OnRootMismatch, seccompProfile: { type: RuntimeDefault } }
@@ -5,6 +7,13 @@ serviceAccountName: {{ .Values.serviceAccountName | default "default" | quote }}
 automountServiceAccountToken: false
 enableServiceLinks: false
 imagePullSecrets: {{ toJson .Values.imagePullSecrets }}
+{{- with .Values.nodeSelector }}
+nodeSelector: {{ toJson . }}
+{{- end }}
+{{- with .Values.tolerations }}
+tolerations: {{ toJson . }}
+{{- end }}
+shareProcessNamespace: true # Linux ignores the abort signal of PID 1, so a crashed .NET process could keep running
 volumes: [ { name: tmp, emptyDir: {} } ]
 {{- end }}
 

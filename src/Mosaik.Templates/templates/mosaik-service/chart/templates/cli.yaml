@@ -11,6 +11,9 @@ spec:
       backoffLimit: 0
       ttlSecondsAfterFinished: 0
       template:
+        metadata:
+          labels: {{ .Values.podLabels | default dict | toJson }}
+          annotations: {{ .Values.podAnnotations | default dict | toJson }}
         spec:
           {{- include "pod" . | nindent 10 }}
           restartPolicy: Never

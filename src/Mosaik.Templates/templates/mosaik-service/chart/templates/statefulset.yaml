@@ -1,6 +1,7 @@
 {{- if and (gt (int .Values.replicas) 0) (lt (int .Values.replicas) (int .Values.voters)) }}
 {{- fail "replicas must be 0, or at least the number of voters" }}
 {{- end }}
+{{- $address := eq (.Values.listenAddress | default "") "::" | ternary "[::]" "0.0.0.0" }}
 apiVersion: apps/v1
 kind: StatefulSet
 metadata: { name: {{ quote .Release.Name }} }
@@ -11,17 +12,21 @@ spec:
   selector: { matchLabels: { app: {{ quote .Release.Name }} } }
   template:
     metadata:
-      labels: { app: {{ quote .Release.Name }} }
-      annotations: { prometheus.io/scrape: "true", prometheus.io/port: "9464" }
+      labels: {{ merge (dict "app" .Release.Name) (.Values.podLabels | default dict) | toJson }}
+      annotations: {{ mergeOverwrite (dict "prometheus.io/scrape" "true" "prometheus.io/port" "9464") (.Values.podAnnotations | default dict) | toJson }}
     spec:
       {{- include "pod" . | nindent 6 }}
       terminationGracePeriodSeconds: {{ add .Values.quorumHoldSeconds 45 }} # also the preStop sleep, 30 s for the host, and a margin
+      # Both rules are preferences, because a pod cannot move to an empty worker that its volume does not reach.
+      # The rule for workers is no spread constraint, because the scheduler ignores all preferred constraints on workers without a zone label.
+      affinity:
+        podAntiAffinity:
+          preferredDuringSchedulingIgnoredDuringExecution:
+            - weight: 100
+              podAffinityTerm:
+                topologyKey: kubernetes.io/hostname
+                labelSelector: { matchLabels: { app: {{ quote .Release.Name }} } }
       topologySpreadConstraints:
-        - maxSkew: 1
-          topologyKey: kubernetes.io/hostname
-          whenUnsatisfiable: DoNotSchedule
-          nodeTaintsPolicy: Honor # ignore workers that cannot run the pod, such as the control plane
-          labelSelector: { matchLabels: { app: {{ quote .Release.Name }} } }
         - maxSkew: 1
           topologyKey: topology.kubernetes.io/zone
           whenUnsatisfiable: ScheduleAnyway
@@ -29,13 +34,13 @@ spec:
       containers:
         - name: service
           {{- include "container" . | nindent 10 }}
-            - { name: Mosaik__Listen, value: "0.0.0.0:7001" }
+            - { name: Mosaik__Listen, value: "{{ $address }}:7001" }
             - { name: Mosaik__Replicas, value: "{{ int .Values.voters }}" }
             - { name: Mosaik__DataDirectory, value: /data/mosaik }
             - { name: Mosaik__QuorumHoldTime, value: "{{ int .Values.quorumHoldSeconds }}s" }
             # The setting WaitForPeers, in a form that an image with an older Mosaik ignores instead of rejecting it.
             - { name: MOSAIK_WAIT_FOR_PEERS, value: "true" }
-            - { name: Mosaik__PrometheusEndpoint, value: "0.0.0.0:9464" }
+            - { name: Mosaik__PrometheusEndpoint, value: "{{ $address }}:9464" }
             - { name: Mosaik__Host, valueFrom: { fieldRef: { fieldPath: spec.nodeName } } }
             - { name: Mosaik__Zone, valueFrom: { fieldRef: { fieldPath: "metadata.labels['topology.kubernetes.io/zone']" } } }
             {{- with .Values.restoreFrom }}
@@ -53,8 +58,9 @@ spec:
           # Kubernetes sends SIGTERM while it is still removing the pod from the Service. The sleep keeps the server accepting requests until then.
           lifecycle: { preStop: { sleep: { seconds: 5 } } }
           # The web server opens its port only after all hosted services have started, which the liveness probe would not wait for.
-          startupProbe: { httpGet: { path: /live, port: http }, periodSeconds: 2, failureThreshold: 150 }
-          livenessProbe: { httpGet: { path: /live, port: http }, timeoutSeconds: 5, failureThreshold: 6 }
+          # Without their own grace period, the probes would kill a hung process only after the pod's, which includes the quorum hold.
+          startupProbe: { httpGet: { path: /live, port: http }, periodSeconds: 2, failureThreshold: 150, terminationGracePeriodSeconds: 45 }
+          livenessProbe: { httpGet: { path: /live, port: http }, timeoutSeconds: 5, failureThreshold: 6, terminationGracePeriodSeconds: 45 }
           readinessProbe: { httpGet: { path: /ready, port: http }, timeoutSeconds: 2, periodSeconds: 2, failureThreshold: 10 }
   volumeClaimTemplates:
     - metadata: { name: data }
