@@ -1,7 +1,7 @@
 """A real Kubernetes control plane, with stand-ins for the kubelet, the cluster DNS and a zonal disk provisioner.
 
 A pod is a process in its own network, PID and mount namespaces, with a new address for each incarnation. It gets its variables, volumes, user,
-probes, preStop hook, grace period and restarts. A memory limit becomes the .NET heap limit. Only the first container runs.
+probes, preStop hook, grace periods and restarts. A memory limit becomes the .NET heap limit. Only the first container runs.
 Use this module only in private network, mount and PID namespaces (see eng/scenarios/kubernetes). Everything ends with them.
 """
 import base64, contextlib, http.client, itertools, json, os, re, signal, socket, ssl, struct, subprocess, threading, time, traceback
@@ -104,6 +104,10 @@ def to_bytes(quantity):
     return int(number) * {"": 1, "M": 10**6, "G": 10**9, "Mi": 2**20, "Gi": 2**30}[unit]
 
 
+def find_child(pid):
+    return int(subprocess.getoutput(f"ps -o pid= --ppid {pid}"))
+
+
 class Pod:
     def __init__(self, manifest):
         self.metadata, self.spec, self.container = manifest["metadata"], manifest["spec"], manifest["spec"]["containers"][0]
@@ -113,6 +117,7 @@ class Pod:
         self.link, self.address = f"pod{number}", f"10.77.{number // 250}.{number % 250 + 2}"
         self.log = WORK / f"logs/{self.namespace}.{self.name}.{number}.log"
         self.deleted, self.process, self.ready, self.gone, self.restarts, self.stop_seconds = threading.Event(), None, False, False, 0, None
+        self.exit_code, self.frozen_process = None, None
 
     def run(self):
         link = self.link
@@ -127,6 +132,7 @@ class Pod:
                 self.deleted.wait(5)
                 continue
             self.run_container()
+            self.exit_code = self.process.returncode
             if not self.deleted.is_set():
                 self.report("Running", {"waiting": {"reason": "CrashLoopBackOff"}})
                 self.deleted.wait(self.restarts and min(300, 5 * 2**self.restarts))
@@ -150,21 +156,21 @@ class Pod:
                 if started == (kind == "startupProbe") or time.monotonic() < due[kind]:
                     continue
                 due[kind] = time.monotonic() + probe["periodSeconds"]
-                passed = self.perform(probe, probe["timeoutSeconds"] * PROBE_SLOWDOWN)
+                passed = self.perform(probe, probe["timeoutSeconds"] * (1 if self.process is self.frozen_process else PROBE_SLOWDOWN))
                 failures[kind] = 0 if passed else failures[kind] + 1
                 started, failed = started or passed, failures[kind] >= probe["failureThreshold"]
                 if kind == "readinessProbe":
                     ready = passed or (ready and not failed)
                 elif failed:
-                    return self.stop()
+                    return self.stop(probe)
             if self.ready != (started and ready):
                 self.report("Running", running, started and ready)
         self.stop()
 
-    def stop(self):
+    def stop(self, failed_probe=None):
         if self.process.poll() is not None:
             return
-        began, grace = time.monotonic(), self.spec["terminationGracePeriodSeconds"]
+        began, grace = time.monotonic(), (self.spec | (failed_probe or {}))["terminationGracePeriodSeconds"]
         if hook := self.container.get("lifecycle", {}).get("preStop"):
             self.perform(hook, grace)
             if self.deleted.is_set():  # on a busy machine, the controllers can need more time than the hook allows them
@@ -179,7 +185,13 @@ class Pod:
     def signal(self, number):
         if self.process and self.process.poll() is None:
             with contextlib.suppress(OSError, ValueError):
-                os.kill(int(subprocess.getoutput(f"ps -o pid= --ppid {self.process.pid}")), number)
+                first = find_child(self.process.pid)  # PID 1 of the pod, whose death kills all its processes
+                os.kill(find_child(first) if self.spec.get("shareProcessNamespace") and number != signal.SIGKILL else first, number)
+
+    def freeze(self):
+        """Makes the process hang, so that it answers neither probes nor SIGTERM."""
+        self.signal(signal.SIGSTOP)
+        self.frozen_process = self.process
 
     def perform(self, action, timeout):
         """Runs a probe or a hook."""
@@ -200,7 +212,8 @@ class Pod:
         image = images[self.container["image"]]
         user = self.security.get("runAsUser", image["user"])
         shared = ["/usr", "/bin", "/lib", "/lib64", "/sys", os.environ["DOTNET_ROOT"]]
-        words = f"nsenter --net=/run/netns/{self.link} bwrap --new-session --unshare-pid --as-pid-1 --unshare-uts --hostname {self.name} --proc /proc --dev /dev"
+        words = f"nsenter --net=/run/netns/{self.link} bwrap --new-session --unshare-pid --unshare-uts --hostname {self.name} --proc /proc --dev /dev"
+        words += " --as-pid-1" * (not self.spec.get("shareProcessNamespace"))  # otherwise, bubblewrap stands in for the pause container
         words += "".join(f" --ro-bind-try {path} {path}" for path in shared)
         words += f" --perms 1777 --dir /tmp --ro-bind {WORK / self.link} /etc --chdir {self.container.get('workingDir', image['directory'])}"
         words += "".join(f" --ro-bind {image['root']}{path} {path}" for path in image["copied"])
@@ -254,9 +267,9 @@ class Pod:
         self.ready = ready
 
 
-def add_node(name, zone, labels):
-    room = {"cpu": "8", "memory": "16Gi", "pods": "50"}
-    labels = labels | {"kubernetes.io/hostname": name, "topology.kubernetes.io/zone": zone}
+def add_node(name, zone, labels, cores=8):
+    room = {"cpu": str(cores), "memory": f"{2 * cores}Gi", "pods": "50"}
+    labels = labels | {"kubernetes.io/hostname": name} | ({"topology.kubernetes.io/zone": zone} if zone else {})
     ready = dict(type="Ready", status="True", lastHeartbeatTime=now(), lastTransitionTime=now())
     api("POST", "/api/v1/nodes", {"metadata": {"name": name, "labels": labels}, "status": dict(capacity=room, allocatable=room, conditions=[ready])})
     live_nodes.add(name)
@@ -277,9 +290,11 @@ def send_heartbeats():
 
 def provision_volumes():
     for claim in api("GET", "/api/v1/persistentvolumeclaims?resourceVersion=0")["items"]:
-        metadata, key = claim["metadata"], "topology.kubernetes.io/zone"
+        metadata = claim["metadata"]
         if "volumeName" not in claim["spec"] and (node := metadata.get("annotations", {}).get("volume.kubernetes.io/selected-node")):
-            zone = {"key": key, "operator": "In", "values": [api("GET", f"/api/v1/nodes/{node}")["metadata"]["labels"][key]]}
+            labels = api("GET", f"/api/v1/nodes/{node}")["metadata"]["labels"]
+            key = next(key for key in ("topology.kubernetes.io/zone", "kubernetes.io/hostname") if key in labels)  # without zones, a disk is local
+            zone = {"key": key, "operator": "In", "values": [labels[key]]}
             api("POST", "/api/v1/persistentvolumes", {"metadata": {"name": f"pv-{metadata['uid']}"}, "spec": dict(
                 capacity=claim["spec"]["resources"]["requests"], accessModes=claim["spec"]["accessModes"], storageClassName="zonal",
                 claimRef={field: metadata[field] for field in ("namespace", "name", "uid")}, local={"path": "/unused"},

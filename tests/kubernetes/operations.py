@@ -1,11 +1,12 @@
 """operations.py [OPERATION]...: installs the template's chart, and operates it under checked writes. See eng/scenarios/kubernetes.
 
-Most of an operation's time is spent waiting, so two teams work at once, each in its own namespace. Named operations run in one namespace.
+Most of an operation's time is spent waiting, so three teams work at once, each in its own namespace. Named operations run in one namespace,
+after "install" unless the first one is "install_earlier_chart".
 """
-import json, os, re, subprocess, sys, time, traceback
+import collections, json, os, re, subprocess, sys, time, traceback
 import kube
 from kube import GATEWAY, HANG_SECONDS, WORK, request, until
-from team import Team, create_bucket, require, start_store
+from team import CHART, EARLIER_CHART, Team, create_bucket, require, start_store
 
 OUTSIDER = "10.77.255.1"  # a client that does not come through the ingress
 HOST_SHUTDOWN_SECONDS = 30
@@ -14,6 +15,8 @@ results = []
 
 def install(team):
     """The manual's commands give a monitored cluster with a backup, and end with its cluster id."""
+    for zone in "abc":
+        team.add_worker(zone, zone)
     team.create_namespace()
     team.deploy()
     team.settle()
@@ -96,7 +99,7 @@ def cli(team):
     pod = team.pod(0)
     dashboard = subprocess.Popen(pod.sandbox(["mosaik", "ui", "--port", "8081"]), stdin=subprocess.DEVNULL, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
     require(until(lambda: "shop-2" in pod.exec(["curl", "-s", "http://localhost:8081/state.json"])[1]), "the dashboard does not show the replicas")
-    os.kill(int(subprocess.getoutput(f"ps -o pid= --ppid {dashboard.pid}")), 9)
+    os.kill(kube.find_child(dashboard.pid), 9)
     team.run("kubectl create job shop-cli --from=cronjob/shop-cli")
     team.run(f"kubectl wait job/shop-cli --for=jsonpath={{.status.ready}}=1 --timeout {HANG_SECONDS}s")
     separate, key = team.pods(("job-name", "shop-cli"))[0], list(team.acknowledged)[0]
@@ -183,19 +186,117 @@ def restore_by_upgrade(team):
     team.settle()
 
 
-UNPLANNED = dead_worker, scaling_to_zero, restore_by_install, restore_by_upgrade  # these interrupt the service, so writes may fail
+def install_earlier_chart(team):
+    """The chart of the latest release runs three replicas on two workers."""
+    for zone in "ab":
+        team.add_worker(zone, zone)
+    team.create_namespace()
+    team.chart = EARLIER_CHART
+    team.deploy()
+    team.settle()
+    team.start_writing()
+
+
+def change_release(team, command, is_current):
+    """Runs a Helm command that must replace every pod, and keep the StatefulSet and the volumes."""
+    def identify():
+        return {item["metadata"]["uid"] for item in team.get("statefulset,pvc")["items"]}
+    kept, pods = identify(), team.pods()
+    team.run(f"{command} --wait --timeout {HANG_SECONDS}s")
+    team.settle()
+    require(identify() == kept and all(pod.gone for pod in pods), "the release did not replace exactly the pods")
+    require(all(("affinity" in pod.spec) == is_current for pod in team.pods()), "the pods are from the wrong chart")
+
+
+def upgrade_chart(team):
+    """The team's unchanged values work with today's chart, and the release can be rolled back."""
+    change_release(team, f"helm upgrade shop {CHART} -f {team.name}.yaml", is_current=True)
+    change_release(team, "helm rollback shop", is_current=False)
+
+
+def added_worker(team):
+    """A new worker blocks the earlier chart's pods until it is cordoned. It does not block the upgrade, in which the new values are absent."""
+    team.add_worker("c", "c")
+    crowded = collections.Counter(pod.node for pod in team.pods()).most_common(1)[0][0]
+    name = next(pod.name for pod in team.pods() if pod.node == crowded)
+    team.run(f"kubectl delete pod {name}")
+    require(until(lambda: "topology spread constraints" in team.run("kubectl get pods -o jsonpath={..message}")), "the earlier chart was not blocked")
+    team.run(f"kubectl cordon {team.name}-c")
+    team.settle()
+    team.run(f"kubectl uncordon {team.name}-c")
+    team.chart = CHART
+    change_release(team, f"helm upgrade shop {CHART} --reuse-values", is_current=True)
+
+
+def pod_values(team):
+    """The values for pods reach the replicas and the CLI. The IPv6 socket also serves the IPv4 peers here."""
+    labels, annotations = {"azure.workload.identity/use": "true"}, {"prometheus.io/scrape": "false"}
+    selector, toleration = {"pool": "shop"}, dict(key="dedicated", operator="Exists", effect="NoSchedule")
+    team.run(f"kubectl label nodes -l team={team.name} pool=shop")
+    team.run(f"kubectl taint nodes -l team={team.name} dedicated:NoSchedule")
+    team.deploy(podLabels=labels, podAnnotations=annotations, nodeSelector=selector, tolerations=[toleration], listenAddress="::")
+    team.settle()
+    team.run("kubectl create job shop-cli --from=cronjob/shop-cli")
+    separate = require(until(lambda: team.pods(("job-name", "shop-cli"))), "the CLI's pod got no worker")
+    for pod in team.pods() + separate:
+        for wanted, found in (labels, pod.metadata["labels"]), (annotations, pod.metadata["annotations"]), (selector, pod.spec["nodeSelector"]):
+            require(wanted.items() <= found.items(), f"{pod.name} lacks {wanted}")
+    team.run("kubectl delete job shop-cli")
+    sockets = team.pod(0).exec(["cat", "/proc/net/udp6", "/proc/net/tcp6"])[1]
+    require(all(f"{0:032}:{port:04X}" in sockets for port in (7001, 9464)), f"the replica does not listen on IPv6: {sockets}")
+
+
+def hung_replica(team):
+    """The liveness probe kills a process that ignores SIGTERM, without waiting for the quorum hold."""
+    pod = team.pod(1)
+    restarts = pod.restarts
+    pod.freeze()
+    require(until(lambda: pod.restarts > restarts), "the hung replica was not restarted")
+    probe = pod.container["livenessProbe"]
+    seconds = probe["periodSeconds"] * probe["failureThreshold"] + pod.stop_seconds
+    require(pod.exit_code == 137 and seconds < 180, f"the hung replica exited with {pod.exit_code} after {seconds:.0f} s")
+    team.settle()
+
+
+def refused_start(team):
+    """A replica with an invalid setting says so and exits with 78. The rollout stops at that pod."""
+    team.deploy("--set clusterId=mistyped")
+    require(until(lambda: (pod := team.pod(2)) and pod.exit_code == 78), "the replica did not exit with 78")
+    require(re.search("The service cannot start. .*ClusterId", team.pod(2).log.read_text()), "the replica did not name the setting")
+    team.deploy()
+    team.settle()
+
+
+def placement(team):
+    """Pods spread over workers and zones, although the scheduler prefers large workers. Other teams place these pods, whose image does not exist."""
+    layouts = {  # the zones of the workers, of which the first two are large, and the expected pods per zone
+        "no-zones": ([None] * 3, {None: 3}), "one-zone": ("aaa", {"a": 3}), "two-zones": ("aab", {"a": 2, "b": 1}), "three-zones": ("aabc", dict.fromkeys("abc", 1))}
+    for name, (zones, expected) in layouts.items():
+        other = Team(f"{team.name}-{name}")
+        for number, zone in enumerate(zones):
+            other.add_worker(number, zone, cores=64 if number < 2 else 1)
+        other.create_namespace()
+        other.deploy("", image="shop:missing")
+        require(until(lambda: len(other.pods()) == 3), f"{name}: the pods got no workers")
+        workers = [int(pod.node[-1]) for pod in other.pods()]
+        require(len(set(workers)) == 3 and collections.Counter(zones[n] for n in workers) == expected, f"{name}: the pods are on the workers {workers}")
+        other.run("helm uninstall shop")
+
+
+UNPLANNED = dead_worker, hung_replica, scaling_to_zero, restore_by_install, restore_by_upgrade  # these interrupt the service, so writes may fail
 PLANS = {
-    "releases": [upgrade, upgrade_while_down, crashing_release, cli, scaling_to_zero, restore_by_install],
-    "workers": [drains, scaling, dead_worker, key_rotation, restore_by_upgrade],
+    "releases": [install, upgrade, upgrade_while_down, crashing_release, cli, scaling_to_zero, restore_by_install],
+    "workers": [install, placement, drains, scaling, dead_worker, key_rotation, restore_by_upgrade],
+    "charts": [install_earlier_chart, upgrade_chart, added_worker, pod_values, refused_start, hung_replica],
 }
 
 
 def work(name, plan):
     team = Team(name)
-    for operation in install, *plan:
+    for operation in plan:
         began = time.monotonic()
         try:
-            if operation != install:
+            if operation != plan[0]:
                 team.start_writing()
             operation(team)
             text = team.check_writes(may_fail=operation in UNPLANNED)
@@ -230,10 +331,11 @@ def main():
     for kind in "PodMonitor", "PrometheusRule":
         define_resource(kind)
     create_bucket()
-    plans = {"chosen": [globals()[name] for name in sys.argv[1:]]} if sys.argv[1:] else PLANS
+    chosen = [globals()[name] for name in sys.argv[1:]]
+    plans = {"chosen": chosen if chosen[0] == install_earlier_chart else [install, *chosen]} if chosen else PLANS
     for thread in [kube.spawn(work, name, plan) for name, plan in plans.items()]:
         thread.join()
-    os._exit(len(results) != sum(1 + len(plan) for plan in plans.values()))
+    os._exit(len(results) != sum(len(plan) for plan in plans.values()))
 
 
 main()

@@ -5,6 +5,7 @@ from kube import GATEWAY, HANG_SECONDS, WORK, request, spawn, until
 
 STORE, STORE_SECRET = f"http://{GATEWAY}:21660", os.urandom(16).hex()
 WRITE_TIMEOUT_SECONDS = 45
+CHART, EARLIER_CHART = "new/Shop/chart", "earlier"
 
 
 def require(condition, problem):
@@ -31,14 +32,12 @@ def create_bucket():
 
 class Team:
     def __init__(self, name):
-        self.name, self.key = name, os.urandom(32).hex()
+        self.name, self.key, self.chart = name, os.urandom(32).hex(), CHART
         self.acknowledged, self.failures, self.times = {}, collections.Counter(), []
         self.values = dict(image="shop:1", backup=f"s3://backups/{name}?region=us-east-1&endpoint={STORE}", metrics=dict(podMonitor=True, alerts=True))
-        for zone in "abc":
-            self.add_worker(zone, zone)
 
-    def add_worker(self, name, zone):
-        kube.add_node(f"{self.name}-{name}", zone, {"team": self.name})
+    def add_worker(self, name, zone, cores=8):
+        kube.add_node(f"{self.name}-{name}", zone, {"team": self.name}, cores)
 
     def create_namespace(self):
         """Creates a namespace that enforces the restricted Pod Security Standard, and the chart's Secret."""
@@ -61,7 +60,7 @@ class Team:
         """Changes the team's values file, and runs the manual's command."""
         self.values |= values
         (WORK / f"{self.name}.yaml").write_text(json.dumps(self.values))
-        return self.run(f"helm upgrade --install shop new/Shop/chart -f {self.name}.yaml {options}", succeeds)
+        return self.run(f"helm upgrade --install shop {self.chart} -f {self.name}.yaml {options}", succeeds)
 
     def pods(self, label=("app", "shop")):
         def is_selected(pod):

@@ -1,25 +1,35 @@
-# docker build --build-context feed=$HOME/feed -t mosaik-service-1:1 .
+# docker build --platform linux/amd64 --build-context feed=$HOME/feed -t mosaik-service-1:1 .
+# Name the platform of the machines that will run the image: linux/amd64 or linux/arm64.
 
 # The build context "feed", a directory with the MosaikNet packages, replaces this empty stage.
 FROM scratch AS feed
 
-FROM ubuntu:24.04 AS build
-RUN apt-get update && apt-get install -y --no-install-recommends ca-certificates dotnet-sdk-10.0
+# The SDK runs on the builder's own processor, and compiles for the target.
+FROM --platform=$BUILDPLATFORM mcr.microsoft.com/dotnet/sdk:10.0 AS build
+ARG TARGETARCH
 WORKDIR /src
+# The packages and the CLI have their own layers, which an edit of the code does not rebuild.
+COPY *.csproj *.props *.targets *.[Cc]onfig global*.json packages*.json ./
+RUN --mount=from=feed,target=/feed dotnet restore "PROJECT_NAME.csproj" -a $TARGETARCH -p:PublishReadyToRun=true -p:RestoreAdditionalProjectSources=/feed
+# The CLI gets the same version as the service's packages. On Linux, "dotnet tool install" rejects -a and writes a launcher for the builder's
+# processor, so a variable selects the target's package, and a script replaces the launcher. The SDK may make the files readable only for root.
+RUN --mount=from=feed,target=/feed version=$(sed -n 's|.*"MosaikNet/\([^"]*\)".*|\1|p' obj/project.assets.json | head -n 1) \
+    && DOTNET_RUNTIME_ID=linux-$(echo $TARGETARCH | sed s/amd64/x64/) dotnet tool install MosaikNet.Cli --tool-path /tools --add-source /feed \
+        --version "${version:?the project must reference a MosaikNet package}" \
+    && for cli in $(find /tools -name Mosaik.Cli.dll); do rm /tools/mosaik && printf '#!/bin/sh\nexec dotnet %s "$@"\n' $cli >/tools/mosaik; done \
+    && find /tools -name '*.nupkg' -delete && chmod -R a+rX /tools && chmod a+x /tools/mosaik && mkdir /data
 COPY . .
-RUN --mount=from=feed,target=/feed dotnet publish "PROJECT_NAME.csproj" -o /app -p:RestoreAdditionalProjectSources=/feed
-# The CLI gets the same version as the service's packages. The SDK may make it executable only for root.
-RUN --mount=from=feed,target=/feed dotnet tool install MosaikNet.Cli --tool-path /tools --add-source /feed \
-    --version "$(sed -n 's|.*"MosaikNet/\([^"]*\)".*|\1|p' "/app/PROJECT_NAME.deps.json" | head -n 1)" \
-    && find /tools -name '*.nupkg' -delete && chmod -R a+rX /tools
+# ReadyToRun precompiles the code, so that a new replica starts warm.
+RUN --mount=from=feed,target=/feed dotnet publish "PROJECT_NAME.csproj" -a $TARGETARCH -p:PublishReadyToRun=true -p:RestoreAdditionalProjectSources=/feed -o /app
 
-FROM ubuntu:24.04
-RUN apt-get update && apt-get install -y --no-install-recommends ca-certificates aspnetcore-runtime-10.0 && rm -rf /var/lib/apt/lists/*
+# This image has the time zones. Alpine and chiseled images have them only in their "-extra" variants.
+# The stage runs no command, so that a build for another platform needs no emulator.
+FROM mcr.microsoft.com/dotnet/aspnet:10.0
 # A new Docker volume takes the owner of this directory.
-RUN install -d -o 1654 -g 1654 /data
+COPY --from=build --chown=1654:1654 /data /data
 COPY --from=build /tools /tools
 COPY --from=build /app /app
-ENV PATH=$PATH:/tools ASPNETCORE_HTTP_PORTS=8080 DOTNET_RUNNING_IN_CONTAINER=true
+ENV PATH=$PATH:/tools
 WORKDIR /app
 USER 1654:1654
 EXPOSE 8080 7001/udp
