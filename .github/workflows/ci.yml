@@ -101,8 +101,10 @@ jobs:
           dotnet-version: ${{ env.SDK_VERSION }}
       - run: sudo apt-get update && sudo apt-get install -y --no-install-recommends clang unzip zlib1g-dev
       - run: eng/${{ matrix.script }} 2>&1 | tee "$RUNNER_TEMP/output"
-      - name: Fail if anything was skipped
-        # Some released tests skip themselves, as .ci/allowed-skips explains.
+      - name: Fail at a skip that .ci/allowed-skips does not list
+        env:
+          STEP: ${{ matrix.script == 'compat' && 'released-tests' || matrix.script }} # the list uses the names of the steps of .ci/run
         run: |
           . eng/lib/common.sh
-          ! list_skips "$RUNNER_TEMP/output" | grep -vE ': (see eng/compat$|Takes 20 s\. |their fixtures use internals that have changed$)'
+          judge_skips "$STEP" "$RUNNER_TEMP/output" | tee "$RUNNER_TEMP/skips"
+          ! grep -q ^FAIL "$RUNNER_TEMP/skips"

@@ -32,6 +32,19 @@ list_skips() {
         END { if (counted + 0 > named + 0) print "skip  " counted - named " checks that the output does not name" }'
 }
 
+# judge_skips STEP FILE: prints each skip in the output of a step of .ci/run, as allowed by .ci/allowed-skips or as a failure.
+judge_skips() {
+    local line pattern allowed
+    mapfile -t allowed < <(sed -E '/^(#|$)/d; s/ +\| .*//' .ci/allowed-skips)
+    list_skips "$2" | while read -r _ line; do
+        for pattern in "${allowed[@]}"; do
+            # shellcheck disable=SC2053
+            [[ "$1: $line" != $pattern ]] || { echo "skip  $1: $line" && continue 2; }
+        done
+        echo "FAIL  skipped, and not in .ci/allowed-skips: $1: $line"
+    done
+}
+
 # count_tests FILE: prints "PASSED FAILED" from the last summary of a test assembly, and fails if the output has none.
 count_tests() {
     local total errors failed skipped not_run=0 line

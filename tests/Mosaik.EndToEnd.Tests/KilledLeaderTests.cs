@@ -29,6 +29,7 @@ public sealed class KilledLeaderTests
     [Fact]
     public async Task Nothing_is_lost_when_all_are_restarted_one_after_the_other()
     {
+        Assert.SkipWhen(OperatingSystem.IsWindows(), "Windows has no SIGTERM.");
         const int writes = 100;
         await using var group = await StartAsync("e2e-rolling");
         await group.WaitForWritesAsync(writes);
