@@ -20,6 +20,7 @@ step      released-builds    build       code    clone,restore            'nice 
 step      format             build       code    clone                    'nice dotnet format whitespace --folder --exclude artifacts tests/compat/programs --verify-no-changes'
 step      benchmark-tables   build       tree    clone                    'bench/report --check'
 step      scripts            build       tree    clone                    'nice eng/test-scripts'
+step      lock-files         build       code    clone,restore            'nice eng/platforms/sdks'
 step      counts             background  code    clone,checked-build      eng/counts
 step      simulation         background  code    clone,checked-build      eng/simulate
 step      slow-tests         clusters,mixed  tree    clone,checked-build,release  'slow_tests --filter-not-method'
@@ -43,6 +44,7 @@ long_step soak-processes     soak        code    clone,release            eng/sc
 long_step fleet              background  code    clone,checked-build      eng/fleet
 long_step large-cases        mixed       code    clone,analyzers          large_cases
 long_step native             build       code    clone,restore            'nice eng/platforms/native-aot'
+long_step oldest-sdk         build       code    clone,tools,restore      oldest_sdk
 long_step packages           build       tree    clone,release            eng/scenarios/install-packages
 long_step site               build       tree    clone,release            'nice eng/docs/site'
 long_step slowest-tests      clusters    code    clone,checked-build,release  'slow_tests --filter-method'
@@ -173,6 +175,12 @@ kubernetes() {
     provide Kubernetes once kubernetes micromamba create -y -q -p "$tools/kubernetes" -c conda-forge \
         etcd kubernetes-server=1.34 kubernetes-client=1.34 kubernetes-helm=4 docker-compose || return
     PATH=$tools/kubernetes/bin:$PATH MOSAIK_FEED=$PWD/artifacts/feed eng/scenarios/kubernetes
+}
+
+# global.json accepts every SDK from this one on.
+oldest_sdk() {
+    provide 'SDK 10.0.100' once oldest-sdk micromamba create -y -q -p "$tools/oldest-sdk" -c conda-forge dotnet-sdk=10.0.100 dotnet-aspnetcore=10.0.0 || return
+    nice eng/platforms/sdks "$tools/oldest-sdk/lib/dotnet"
 }
 
 # The cases of unit tests that need minutes: a week of backups, and a member that joins a million entries.
