@@ -1,0 +1,108 @@
+using System.Collections.Concurrent;
+using System.Net;
+using System.Net.Sockets;
+using System.Text;
+
+namespace Mosaik.EndToEnd.Tests;
+
+/// <summary>The CLI reads a backup in S3 with the credentials of an AWS SSO profile. One server on loopback stands in for all AWS services.</summary>
+[Slow]
+public sealed class SingleSignOnTests : IDisposable
+{
+    // The AWS CLI names a cached token after the SHA-1 hash of its session's name, which is "company" here.
+    private const string TokenFile = "71b21161ffa1e6516bcc072aaf5ef38cbe85b511.json";
+
+    private readonly DirectoryInfo _home = Directory.CreateTempSubdirectory();
+    private readonly TcpListener _server = new(IPAddress.Loopback, 0);
+    private readonly ConcurrentQueue<string> _requests = new();
+
+    public void Dispose()
+    {
+        _server.Dispose();
+        _home.Delete(recursive: true);
+    }
+
+    [Theory, InlineData("2999", "cached"), InlineData("2020", "refreshed")]
+    public async Task The_token_of_a_login_is_exchanged_for_the_keys_of_the_role(string expiryYear, string token)
+    {
+        var errors = await ListBackupAsync($$"""
+            { "startUrl": "https://company.invalid/start", "region": "eu-west-1", "accessToken": "cached", "expiresAt": "{{expiryYear}}-01-01T00:00:00Z",
+              "clientId": "id", "clientSecret": "secret", "refreshToken": "refresh", "registrationExpiresAt": "2999-01-01T00:00:00Z" }
+            """);
+
+        Assert.Contains("the URL holds no backup", errors, StringComparison.Ordinal);
+        Assert.Contains(_requests, request => request.Contains($"x-amz-sso_bearer_token: {token}", StringComparison.OrdinalIgnoreCase));
+        Assert.Contains(_requests, static request => request.Contains("Credential=KEYOFTHEROLE/", StringComparison.Ordinal));
+    }
+
+    [Theory, InlineData(null), InlineData("""{ "startUrl": "https://company.invalid/start", "region": "eu-west-1", "accessToken": "old", "expiresAt": "2020-01-01T00:00:00Z" }""")]
+    public async Task A_missing_or_expired_login_names_its_remedy(string? cachedToken)
+    {
+        Assert.Contains("run 'aws sso login'", await ListBackupAsync(cachedToken), StringComparison.Ordinal);
+        Assert.Empty(_requests);
+    }
+
+    private static (string Status, string Body) Answer(string request) => request.Split(' ')[1].Split('?') switch
+    {
+        ["/token"] => ("200 OK", """{ "accessToken": "refreshed", "expiresIn": 3600 }"""),
+        ["/federation/credentials", _] =>
+            ("200 OK", """{ "roleCredentials": { "accessKeyId": "KEYOFTHEROLE", "secretAccessKey": "secret", "sessionToken": "session", "expiration": 32000000000000 } }"""),
+        ["/bucket" or "/bucket/"] => ("200 OK", ""),
+        ["/bucket" or "/bucket/", _] => ("200 OK", "<ListBucketResult><IsTruncated>false</IsTruncated></ListBucketResult>"),
+        _ => ("404 Not Found", "<Error><Code>NoSuchKey</Code></Error>"),
+    };
+
+    private async Task<string> ListBackupAsync(string? cachedToken)
+    {
+        Assert.SkipWhen(OperatingSystem.IsWindows(), "On Windows, no variable moves the token cache out of the user's profile.");
+        var cache = _home.CreateSubdirectory(".aws/sso/cache");
+        if (cachedToken is not null)
+            await File.WriteAllTextAsync(Path.Combine(cache.FullName, TokenFile), cachedToken, TestContext.Current.CancellationToken);
+        var config = Path.Combine(_home.FullName, ".aws", "config");
+        await File.WriteAllTextAsync(config, """
+            [profile operator]
+            sso_session = company
+            sso_account_id = 123456789012
+            sso_role_name = BackupReader
+            [sso-session company]
+            sso_region = eu-west-1
+            sso_start_url = https://company.invalid/start
+            """, TestContext.Current.CancellationToken);
+        _server.Start();
+        var url = $"http://{_server.LocalEndpoint}";
+
+        // The server is also the proxy, so that no request can leave this machine.
+        var variables = Environment.GetEnvironmentVariables().Keys.Cast<string>().Where(static name => name.StartsWith("AWS_", StringComparison.Ordinal))
+            .ToDictionary(static name => name, static _ => "", StringComparer.Ordinal);
+        foreach (var name in new[] { "AWS_ENDPOINT_URL_SSO", "AWS_ENDPOINT_URL_SSO_OIDC", "http_proxy", "https_proxy" })
+            variables[name] = url;
+        variables["no_proxy"] = "127.0.0.1";
+        variables["AWS_EC2_METADATA_DISABLED"] = "true";
+        variables["HOME"] = _home.FullName;
+        variables["AWS_CONFIG_FILE"] = config;
+        variables["AWS_PROFILE"] = "operator";
+
+        await using var tool = ToolProcess.Mosaik(variables, "backup", "list", $"s3://bucket/shop?region=eu-west-1&endpoint={url}");
+        var exit = tool.ExitAsync();
+        while (_server.AcceptTcpClientAsync() is var connection && await Task.WhenAny(connection, exit) == connection)
+            await ServeAsync(await connection);
+        Assert.Equal(1, await exit);
+        return tool.Errors;
+    }
+
+    private async Task ServeAsync(TcpClient connection)
+    {
+        using var client = connection;
+        using var reader = new StreamReader(client.GetStream(), Encoding.ASCII);
+        List<string> lines = [];
+        while (await reader.ReadLineAsync(TestContext.Current.CancellationToken) is { Length: > 0 } line)
+            lines.Add(line);
+        _requests.Enqueue(string.Join('\n', lines));
+        var (status, body) = Answer(lines[0]);
+        await client.GetStream().WriteAsync(
+            Encoding.ASCII.GetBytes($"HTTP/1.1 {status}\r\nContent-Length: {body.Length}\r\nConnection: close\r\n\r\n{body}"), TestContext.Current.CancellationToken);
+
+        // Closing a socket with an unread request body would reset the connection before the CLI has read the response.
+        await reader.ReadToEndAsync(TestContext.Current.CancellationToken);
+    }
+}
