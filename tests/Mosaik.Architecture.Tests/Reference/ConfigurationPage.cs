@@ -19,9 +19,9 @@ internal static class ConfigurationPage
             yield return DescribeKey(typeof(ReplicationOptions), key);
     }
 
-    private static Type LoadType(string name) => Assert.IsType<Type>(Type.GetType($"Mosaik.Hosting.Settings.{name}, Mosaik.Hosting"), exactMatch: false);
+    public static Type LoadType(string name) => Assert.IsType<Type>(Type.GetType($"Mosaik.Hosting.Settings.{name}, Mosaik.Hosting"), exactMatch: false);
 
-    private static string[] ReadKeys(Type type, string field) => Assert.IsType<string[]>(type.GetField(field)?.GetValue(null));
+    public static string[] ReadKeys(Type type, string field) => Assert.IsType<string[]>(type.GetField(field)?.GetValue(null));
 
     private static string DescribeKey(Type type, string key)
     {
