@@ -93,6 +93,38 @@ public sealed class ServiceSettingsTests : IAsyncLifetime
         }
     }
 
+    [Fact]
+    public async Task An_import_into_a_map_counts_the_stored_size_of_its_values()
+    {
+        var map = _node.Collections.Map<string, string>("texts");
+        await map.When.Online();
+        var file = Path.Combine(_root.FullName, "texts.jsonl");
+        _variables["DOTNET_GCTotalPhysicalMemory"] = "0x10000000"; // 256 MiB
+
+        // Both files have 110 MB, but the first spends most of them on padding and escapes.
+        var escapes = string.Concat(Enumerable.Repeat(@"\u0416", 10_000));
+        foreach (var (value, exitCode) in ((string, int)[])[($"\"{escapes}\"".PadLeft(500_000), 0), ($"\"{new string('x', 500_000)}\"", 1)])
+        {
+            await map.ClearAsync();
+            await File.WriteAllLinesAsync(file, Enumerable.Range(0, 220).Select(i => $$"""{"key":"{{i}}","value":{{value}}}"""));
+            await using var tool = ToolProcess.Mosaik(_variables, "map", "import", "texts", file, "--wait", "300s");
+            Assert.True(await tool.ExitAsync() == exitCode, tool.Errors);
+            Assert.Equal(exitCode == 1, tool.Errors.Contains("shares its memory limit with a replica", StringComparison.Ordinal));
+        }
+    }
+
+    [Fact]
+    public async Task Piped_input_that_fits_neither_a_temporary_file_nor_the_heap_gets_a_message()
+    {
+        var file = Path.Combine(_root.FullName, "input");
+        await File.WriteAllBytesAsync(file, new byte[64 << 20]);
+        _variables["DOTNET_GCHeapHardLimit"] = "0x3000000"; // 48 MiB
+        _variables["TMPDIR"] = _variables["TMP"] = Path.Combine(_root.FullName, "missing");
+        await using var tool = ToolProcess.Mosaik(_variables, "map", "import", "texts", "-");
+        await Assert.ThrowsAsync<IOException>(() => tool.FeedAsync(file)); // the command exits before it has read its input
+        Assert.True(await tool.ExitAsync() == 1 && tool.Errors.Contains("set TMPDIR", StringComparison.Ordinal), tool.Errors);
+    }
+
     private sealed class Files(DatabaseSchema schema) : Database(schema)
     {
         public Table<int, string> Contents { get; } = schema.Table<int, string>("contents");

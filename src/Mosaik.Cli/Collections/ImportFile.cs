@@ -40,9 +40,11 @@ internal sealed class ImportFile(Stream content, string displayName) : IDisposab
                 ? new ImportFile(content, displayName)
                 : throw new ToolException($"{displayName} is larger than 1 GiB; split it at line ends and import the parts; nothing was imported");
         }
-        catch
+        catch (Exception error)
         {
             await content.DisposeAsync().ConfigureAwait(false);
+            if (error is OutOfMemoryException)
+                throw new ToolException($"{displayName} does not fit in memory, and no temporary file can be created; set TMPDIR to a writable directory; nothing was imported");
             throw;
         }
     }

@@ -83,24 +83,29 @@ internal sealed class ItemImport(ImportFile file, ParseResult parseResult)
     }
 
     /// <summary>Checks all lines, and writes their items in order. <paramref name="readItem"/> throws <see cref="FormatException"/> for an invalid item.</summary>
-    public Task RunAsync<TItem>(string[] fields, Func<JsonElement, TItem> readItem, Func<List<TItem>, ValueTask<Revision>> writeBatch, CancellationToken cancellation) =>
-        RunAsync(fields, (json, _) => readItem(json), checkBatch: null, writeBatch, cancellation);
+    /// <remarks>The items beyond the stored number count as new. <paramref name="countBytes"/> returns an item's stored size, which its line may far exceed.</remarks>
+    public Task RunAsync<TItem>(
+        string[] fields, Func<JsonElement, TItem> readItem, Func<TItem, int> countBytes, Func<List<TItem>, ValueTask<Revision>> writeBatch, CancellationToken cancellation)
+    {
+        var (count, addedBytes) = (0, 0L);
+        return RunAsync(fields, (json, _) => readItem(json), items => addedBytes += items.Where(_ => ++count > _storedCount).Sum(countBytes), writeBatch, cancellation);
+    }
 
     /// <summary>Also passes the line to <paramref name="readItem"/>, and each batch to <paramref name="checkBatch"/> before the first write.</summary>
-    /// <remarks><paramref name="checkBatch"/> returns the bytes that the batches so far add. Without it, the items beyond the stored number count as new.</remarks>
+    /// <remarks><paramref name="checkBatch"/> returns the bytes that the batches so far add.</remarks>
     public async Task RunAsync<TItem>(
-        string[] fields, Func<JsonElement, int, TItem> readItem, Func<List<TItem>, long>? checkBatch, Func<List<TItem>, ValueTask<Revision>> writeBatch, CancellationToken cancellation)
+        string[] fields, Func<JsonElement, int, TItem> readItem, Func<List<TItem>, long> checkBatch, Func<List<TItem>, ValueTask<Revision>> writeBatch, CancellationToken cancellation)
     {
         // The validation pass retains only the last batch. If the input has several batches, it is parsed a second time for writing.
-        (int Line, List<TItem> Items, int Bytes)[] lastBatch = []; // empty, or one batch
-        var (totalCount, addedBytes) = (0, 0L);
+        (int Line, List<TItem> Items)[] lastBatch = []; // empty, or one batch
+        var totalCount = 0;
         try
         {
             foreach (var batch in ReadBatches(fields, readItem, cancellation))
             {
                 lastBatch = [batch];
                 totalCount += batch.Items.Count;
-                addedBytes = checkBatch?.Invoke(batch.Items) ?? addedBytes + (totalCount > _storedCount ? batch.Bytes : 0);
+                var addedBytes = checkBatch(batch.Items);
                 _memory?.Check(addedBytes, $"up to line {_line} of {file.DisplayName}");
                 if (PassesMilestone(totalCount, batch.Items.Count))
                     await _stderr.WriteLineAsync($"checked {totalCount} items").ConfigureAwait(false);
@@ -125,7 +130,7 @@ internal sealed class ItemImport(ImportFile file, ParseResult parseResult)
         var batches = fitsInOneBatch ? lastBatch : ReadBatches(fields, readItem, cancellation);
         using var progress = new ProgressBar(_stderr, totalCount);
         _isWriting = true;
-        foreach (var (line, items, _) in batches)
+        foreach (var (line, items) in batches)
         {
             try
             {
@@ -170,7 +175,7 @@ internal sealed class ItemImport(ImportFile file, ParseResult parseResult)
         return readItem(json.RootElement, lineNumber);
     }
 
-    private IEnumerable<(int Line, List<TItem> Items, int Bytes)> ReadBatches<TItem>(string[] fields, Func<JsonElement, int, TItem> readItem, CancellationToken cancellation)
+    private IEnumerable<(int Line, List<TItem> Items)> ReadBatches<TItem>(string[] fields, Func<JsonElement, int, TItem> readItem, CancellationToken cancellation)
     {
         int batchStartLine = 0, batchBytes = 0;
         var items = new List<TItem>();
@@ -181,7 +186,7 @@ internal sealed class ItemImport(ImportFile file, ParseResult parseResult)
                 continue; // a blank line
             if (items.Count > 0 && batchBytes + line.Length > BatchBytes)
             {
-                yield return (batchStartLine, items, batchBytes);
+                yield return (batchStartLine, items);
                 (items, batchBytes) = ([], 0);
             }
 
@@ -199,7 +204,7 @@ internal sealed class ItemImport(ImportFile file, ParseResult parseResult)
         }
 
         if (items.Count > 0)
-            yield return (batchStartLine, items, batchBytes);
+            yield return (batchStartLine, items);
     }
 }
 

@@ -22,6 +22,7 @@ internal sealed class TextMap<TKey, TValue>(Map<TKey, TValue> map, TextType<TKey
     public override Task ImportAsync(ItemImport import, CancellationToken cancellation) => import.RunAsync(
         ["key", "value"],
         item => KeyValuePair.Create(keyType.Read(item, "key"), valueType.Read(item, "value")),
+        static item => TextType.CountBytes(item.Key) + TextType.CountBytes(item.Value),
         items => map.SetManyAsync(items, cancellation),
         cancellation);
 

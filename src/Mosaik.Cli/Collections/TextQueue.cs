@@ -21,6 +21,7 @@ internal sealed class TextQueue<TPriority, TKey, TValue>(
     public override Task ImportAsync(ItemImport import, CancellationToken cancellation) => import.RunAsync(
         ["priority", "key", "value"],
         item => new PriorityEntry<TPriority, TKey, TValue>(priorityType.Read(item, "priority"), keyType.Read(item, "key"), valueType.Read(item, "value")),
+        static item => TextType.CountBytes(item.Priority) + TextType.CountBytes(item.Key) + TextType.CountBytes(item.Value),
         items => queue.SetManyAsync(items, cancellation),
         cancellation);
 

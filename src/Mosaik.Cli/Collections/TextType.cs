@@ -1,6 +1,8 @@
 using System.Globalization;
 using System.Numerics;
+using System.Text;
 using System.Text.Json;
+using Mosaik.Cli.Values;
 using Mosaik.Codecs.Json;
 
 namespace Mosaik.Cli.Collections;
@@ -38,6 +40,14 @@ internal abstract class TextType(string name, string wireName)
 
     /// <summary>Returns the built-in type with this name, or null.</summary>
     public static TextType? Find(string name) => Array.Find(BuiltInTypes, type => type.Name == name);
+
+    /// <summary>Returns the size of a value as a collection stores it, without the overhead.</summary>
+    public static int CountBytes<T>(T value) => value switch
+    {
+        RawBytes raw => raw.Bytes.Length,
+        string text => Encoding.UTF8.GetByteCount(text),
+        _ => sizeof(long),
+    };
 
     /// <summary>Returns an error message, or null if the text is valid or cannot be validated until the collection is open.</summary>
     public virtual string? Validate(string text) => null;
