@@ -19,6 +19,9 @@ public sealed partial class NodeProcess : INode
         _core = core;
     }
 
+    /// <summary>The build from which the current asynchronous flow launches processes, or null for this program's build.</summary>
+    public static AsyncLocal<string?> Build { get; } = new();
+
     public Process Process => _process;
 
     /// <summary>
@@ -28,6 +31,8 @@ public sealed partial class NodeProcess : INode
     /// </summary>
     public static NodeProcess Launch(string role, int? core, params ReadOnlySpan<(string Name, string Value)> environment)
     {
+        if (Build.Value is not null)
+            return core is null ? LaunchProject("Mosaik.Bench", role, environment) : throw new NotSupportedException("Another build cannot be pinned.");
         var info = new ProcessStartInfo(Environment.ProcessPath!) { RedirectStandardInput = true, RedirectStandardOutput = true };
         if (string.Equals(Path.GetFileNameWithoutExtension(Environment.ProcessPath), "dotnet", StringComparison.Ordinal))
             info.ArgumentList.Add(Environment.GetCommandLineArgs()[0]);
@@ -53,7 +58,7 @@ public sealed partial class NodeProcess : INode
     public static ProcessStartInfo DescribeProject(string project, params string[] arguments)
     {
         var directory = new DirectoryInfo(AppContext.BaseDirectory);
-        var program = Path.Combine(directory.FullName, "..", "..", project, directory.Name, project);
+        var program = Path.Combine(directory.FullName, "..", "..", project, Build.Value ?? directory.Name, project);
         return File.Exists(program + ".dll") ? new ProcessStartInfo("dotnet", [program + ".dll", .. arguments])
             : File.Exists(program) ? new ProcessStartInfo(program, arguments)
             : throw new FileNotFoundException($"Build bench/{project} in the same configuration first.", program);

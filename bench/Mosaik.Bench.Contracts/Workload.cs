@@ -13,6 +13,9 @@ public sealed record Workload(
     /// <summary>The variants of <c>--quick</c>.</summary>
     public IReadOnlyList<string> QuickVariants { get; init; } = Variants;
 
+    /// <summary>Returns whether the benchmark can also run a variant that is not listed, such as another size.</summary>
+    public Func<string, bool> AcceptsVariant { get; init; } = static _ => false;
+
     /// <summary>Whether the benchmark measures latency at a fixed send rate.</summary>
     public bool IsOpenLoop { get; init; }
 

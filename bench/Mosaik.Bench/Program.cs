@@ -30,13 +30,14 @@ static int Usage()
         mosaik-bench list
         mosaik-bench floors [--quick] [--out file]
         mosaik-bench run <ID…|all> [--quick|--full] [--rounds n] [--placement free|pinned|both] [--processes 1|2] [--variant v]… [--peer p]…
-            [--seconds s] [--no-floors] [--no-repeats] [--keep-processes] [--out file]
+            [--seconds s] [--no-floors] [--no-repeats] [--keep-processes] [--release build] [--out file]
         unshare --net mosaik-bench lines [--megabits n] [--seconds n] [--round-trip ms] [--seed n]
         mosaik-bench soak <seconds>
         mosaik-bench capacity <heap MiB> <payload MiB> <value bytes>
         mosaik-bench ranges
         mosaik-bench hashing map|table|queue
 
+        --release compares P1 to P6 with an earlier release, whose build bench/compare prepares.
         Lines of JSON go to standard output and are appended to the file, a summary goes to standard error.
         run exits with 0 if every target was met, 2 if one was missed or not measured, 3 if a system failed.
         """);
@@ -65,6 +66,14 @@ static async Task<int> RunAsync(string[] ids, string[] arguments)
     var workloads = Catalog.All.Where(w => all || ids.Contains(w.Id, StringComparer.OrdinalIgnoreCase)).ToList();
     if (!all && workloads.Count != ids.Length)
         return Usage();
+    if (options.Release is { } release)
+    {
+        var twins = Catalog.CreateApplicationWorkloads().ToDictionary(static w => w.Id, StringComparer.Ordinal);
+        if (!workloads.TrueForAll(w => twins.ContainsKey(w.Id)))
+            return Usage();
+        workloads = workloads.ConvertAll(w => ReleaseSide.Compare(w, twins[w.Id], release));
+    }
+
     var summary = new Summary(Console.Error);
     var runner = new Runner(new ResultWriter(options.Output), summary, options);
     runner.WriteEnvironment();
@@ -121,6 +130,10 @@ static RunOptions? Parse(string[] arguments)
                 break;
             case ["--peer", var peer, ..]:
                 options = options with { Peers = [.. options.Peers, peer] };
+                rest = rest[2..];
+                break;
+            case ["--release", var build, ..]:
+                options = options with { Release = build };
                 rest = rest[2..];
                 break;
             case ["--variant", var variant, ..]:

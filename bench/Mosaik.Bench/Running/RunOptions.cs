@@ -26,6 +26,9 @@ internal sealed record RunOptions(bool IsQuick, int Rounds, IReadOnlyList<Placem
     /// <summary>The names of the compared systems to run. Empty means all.</summary>
     public IReadOnlyList<string> Peers { get; init; } = [];
 
+    /// <summary>The build of an earlier release that replaces the compared systems, or null.</summary>
+    public string? Release { get; init; }
+
     /// <summary>The variants to run. Empty means all, or the quick variants in a quick run.</summary>
     public IReadOnlyList<string> Variants { get; init; } = [];
 

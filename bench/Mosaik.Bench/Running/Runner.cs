@@ -46,7 +46,8 @@ internal sealed class Runner(ResultWriter writer, Summary summary, RunOptions op
         // Pinning to separate cores requires at least two processes.
         if (Processes(workload) == 1)
             placements = [Placement.Free];
-        var variants = options.Variants.Count > 0 ? workload.Variants.Where(options.Variants.Contains)
+        var variants = options.Variants.Count > 0
+            ? workload.Variants.Where(options.Variants.Contains).Union(options.Variants.Where(workload.AcceptsVariant), StringComparer.Ordinal)
             : options.IsQuick ? workload.QuickVariants : workload.Variants;
         foreach (var variant in variants)
         {

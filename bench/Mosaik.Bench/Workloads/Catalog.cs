@@ -30,9 +30,12 @@ internal static class Catalog
     [
         X1(), Q1(), Q2(), .. ColdStartWorkloads.All, .. StreamWorkloads.All, .. SharingWorkloads.All, .. GroupWorkloads.All, .. CollectionWorkloads.All,
         .. DiskWorkloads.All, .. TableWorkloads.All, .. WebWorkloads.All,
-        .. JobWorkloads.All, ApplicationWorkload.Create(), .. RealWorldWorkloads.Create(), TpccWorkload.Create(), TpccWorkload.CreateWithFourWarehouses(),
-        RestartWorkload.Create(), RustWorkload.Create(),
+        .. JobWorkloads.All, .. CreateApplicationWorkloads(), RustWorkload.Create(),
     ];
+
+    /// <summary>Creates the benchmarks P1 to P6. All their nodes are separate processes, which can therefore run another release.</summary>
+    public static IReadOnlyList<Workload> CreateApplicationWorkloads() =>
+        [ApplicationWorkload.Create(), .. RealWorldWorkloads.Create(), TpccWorkload.Create(), TpccWorkload.CreateWithFourWarehouses(), RestartWorkload.Create()];
 
     private static Workload X1() => new(
         "X1", "codec: write and read", "time", ["order", "order-hand", "entry", "ints", "ints-small", "ints-mixed"], 1,

@@ -1,12 +1,13 @@
+using System.Diagnostics;
 using System.Globalization;
 using Mosaik.Bench.Contracts;
 
 namespace Mosaik.Bench.Workloads.Restarts;
 
-/// <summary>One system of benchmark P6. Its data serves all rounds, and each round overwrites some random rows before it stops replicas.</summary>
+/// <summary>One system of benchmark P6. Each round measures all kinds of restart, and its value is the time of the planned restart.</summary>
 internal abstract class RestartSide : IWorkloadSide
 {
-    public const int CustomerCount = 300_000, UpdateCount = 10_000;
+    public const int CustomerCount = 300_000;
 
     public abstract string Name { get; }
 
@@ -14,28 +15,41 @@ internal abstract class RestartSide : IWorkloadSide
 
     public virtual string? UnavailableReason => null;
 
-    protected int RowCount { get; set; }
+    protected int RowCount { get; private set; }
+
+    /// <summary>The results of the current round.</summary>
+    protected Dictionary<string, double> Figures { get; private set; } = [];
 
     public async ValueTask StartAsync(RunPlan plan)
     {
-        var rowCount = int.Parse(plan.Variant.Split('=')[1], CultureInfo.InvariantCulture);
-        if (rowCount > RowCount)
-            await GrowAsync(rowCount);
+        RowCount = int.Parse(plan.Variant.Split('=', ',')[1], CultureInfo.InvariantCulture);
+        await PrepareAsync();
     }
 
     public async ValueTask<Sample> RunAsync(RunPlan plan)
     {
-        var seconds = (await UpdateAndRestartAsync(plan.Variant.Split(',')[0])).TotalSeconds;
-        return new Sample(seconds, "s", IsHigherBetter: false, RowCount, seconds);
+        Figures = new(StringComparer.Ordinal);
+        await RestartAsync(killsAll: !plan.Variant.EndsWith(",single", StringComparison.Ordinal));
+        var seconds = Figures["plannedSeconds"];
+        Figures["stopAndStartSeconds"] = Figures["stopSeconds"] + seconds;
+        return new Sample(seconds, "s", IsHigherBetter: false, RowCount, seconds) { Details = Figures };
     }
 
-    public ValueTask StopAsync() => default;
+    public virtual ValueTask StopAsync() => default;
 
     public abstract Task CloseAsync();
 
-    protected abstract Task GrowAsync(int rowCount);
+    /// <summary>Provides a table with <see cref="RowCount"/> rows. Runs before each round.</summary>
+    protected abstract Task PrepareAsync();
 
-    /// <summary>Returns the time from the start of the new processes until they are ready.</summary>
-    /// <param name="kind">Whether one replica stops gracefully (restart), also loses its data (empty), or all replicas are killed (killed).</param>
-    protected abstract Task<TimeSpan> UpdateAndRestartAsync(string kind);
+    /// <summary>Runs one round, which fills <see cref="Figures"/>.</summary>
+    /// <param name="killsAll">Whether the round also measures the start of all replicas after they were killed.</param>
+    protected abstract Task RestartAsync(bool killsAll);
+
+    protected async Task MeasureAsync(string figure, Func<Task> action)
+    {
+        var startedAt = Stopwatch.GetTimestamp();
+        await action();
+        Figures[figure] = Stopwatch.GetElapsedTime(startedAt).TotalSeconds;
+    }
 }

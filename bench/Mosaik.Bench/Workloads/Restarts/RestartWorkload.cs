@@ -1,3 +1,4 @@
+using System.Globalization;
 using Mosaik.Bench.Contracts;
 
 namespace Mosaik.Bench.Workloads.Restarts;
@@ -7,11 +8,12 @@ internal static class RestartWorkload
 {
     public static Workload Create()
     {
-        // The table grows from one variant to the next. An empty replica comes first, so that the other variants need no further copy.
-        string[] variants = ["restart,rows=300000", "empty,rows=3000000", "restart,rows=3000000", "killed,rows=3000000"];
+        string[] variants = ["rows=300000", "rows=3000000"];
         RestartSide mosaik = new MosaikRestartSide(), postgres = new PostgresRestartSide();
         return new("P6", "replicas of a table with two indexes restart, or start empty", "time", variants, 3, [Placement.Free])
         {
+            AcceptsVariant = static variant => variant.Split('=', ',') is ["rows", var rows, .. var rest] && rest is [] or ["single"]
+                && int.TryParse(rows, NumberStyles.None, CultureInfo.InvariantCulture, out var count) && count > 0,
             Ours = _ => mosaik,
             Peers = _ => [() => postgres],
             Targets = static (_, _) => null,
