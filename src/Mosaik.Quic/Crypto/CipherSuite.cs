@@ -23,29 +23,30 @@ internal static class CipherSuiteExtensions
     private const ulong AesGcmIntegrityLimit = 1UL << 52;
     private const ulong ChaCha20IntegrityLimit = 1UL << 36;
 
+    // The compiler of SDK 10.0.100 cannot use an internal extension property from another assembly, such as the tests.
     extension(CipherSuite suite)
     {
         /// <summary>Whether the value is one of the three supported suites.</summary>
-        internal bool IsKnown => suite is >= CipherSuite.Aes128GcmSha256 and <= CipherSuite.ChaCha20Poly1305Sha256;
+        public bool IsKnown => suite is >= CipherSuite.Aes128GcmSha256 and <= CipherSuite.ChaCha20Poly1305Sha256;
 
         /// <summary>Whether the OS supports the suite. Windows 10 and Server 2019 lack ChaCha20-Poly1305.</summary>
-        internal bool IsAvailable => suite != CipherSuite.ChaCha20Poly1305Sha256 || ChaCha20Poly1305.IsSupported;
+        public bool IsAvailable => suite != CipherSuite.ChaCha20Poly1305Sha256 || ChaCha20Poly1305.IsSupported;
 
         /// <summary>Length of the packet key and of the header-protection key in bytes.</summary>
-        internal int KeyLength => suite == CipherSuite.Aes128GcmSha256 ? 16 : 32;
+        public int KeyLength => suite == CipherSuite.Aes128GcmSha256 ? 16 : 32;
 
         /// <summary>The hash length in bytes, which is also the length of every secret in the key schedule.</summary>
-        internal int HashLength => suite == CipherSuite.Aes256GcmSha384 ? 48 : 32;
+        public int HashLength => suite == CipherSuite.Aes256GcmSha384 ? 48 : 32;
 
-        internal HashAlgorithmName Hash =>
+        public HashAlgorithmName Hash =>
             suite == CipherSuite.Aes256GcmSha384 ? HashAlgorithmName.SHA384 : HashAlgorithmName.SHA256;
 
         /// <summary>How many packets may be encrypted with one key.</summary>
-        internal ulong ConfidentialityLimit =>
+        public ulong ConfidentialityLimit =>
             suite == CipherSuite.ChaCha20Poly1305Sha256 ? ulong.MaxValue : AesGcmConfidentialityLimit;
 
         /// <summary>How many packets may fail authentication before the connection must close.</summary>
-        internal ulong IntegrityLimit =>
+        public ulong IntegrityLimit =>
             suite == CipherSuite.ChaCha20Poly1305Sha256 ? ChaCha20IntegrityLimit : AesGcmIntegrityLimit;
     }
 }
