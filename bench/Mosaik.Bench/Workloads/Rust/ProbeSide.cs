@@ -37,6 +37,8 @@ internal sealed class ProbeSide(bool isRust) : IWorkloadSide
 
     public async ValueTask StartAsync(RunPlan plan)
     {
+        _commands = _messages = 0; // the runner starts the same side again for each round
+
         // A Rust node does not announce itself without a relay.
         if (isRust)
             await Launch(new(RustNode, ["relay", RelayAddress]), "relay ").Ready;
@@ -60,7 +62,10 @@ internal sealed class ProbeSide(bool isRust) : IWorkloadSide
         await MeasureStreamAsync(members[0], members[1], plan.Window);
         await MeasureIdleAsync(members);
         await MeasureFailoverAsync(members);
-        return new Sample(CommandsPerBatch / firstSeconds, "1/s", IsHigherBetter: true, CommandsPerBatch, firstSeconds) { Details = _figures };
+        return new Sample(CommandsPerBatch / firstSeconds, "1/s", IsHigherBetter: true, CommandsPerBatch, firstSeconds)
+        {
+            Details = new Dictionary<string, double>(_figures, StringComparer.Ordinal),
+        };
     }
 
     public async ValueTask StopAsync()
