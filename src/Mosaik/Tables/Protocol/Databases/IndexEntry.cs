@@ -1,7 +1,6 @@
 using System.Buffers.Binary;
 using System.Runtime.CompilerServices;
 using System.Runtime.InteropServices;
-using Mosaik.Collections.Persistent;
 using Mosaik.Collections.Protocol;
 using Mosaik.Postcard;
 using Mosaik.Primitives;

@@ -1,6 +1,7 @@
 using System.Runtime.CompilerServices;
 using Mosaik.Collections.Persistent;
 using Mosaik.Postcard;
+using Mosaik.Primitives;
 
 namespace Mosaik.Tables.Protocol.Databases;
 
