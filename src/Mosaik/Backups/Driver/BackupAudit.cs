@@ -1,5 +1,9 @@
 using Mosaik.Backups.Protocol;
+using Mosaik.Groups.Driver;
 using Mosaik.Groups.Protocol.Histories;
+using Mosaik.Groups.Protocol.Raft.Durability;
+using Mosaik.Networking.Driver;
+using Mosaik.Primitives;
 
 namespace Mosaik.Backups.Driver;
 
@@ -10,10 +14,12 @@ namespace Mosaik.Backups.Driver;
 /// <remarks>
 /// <para><see cref="ScheduleCheck"/> takes one committed write as a sample, waits a minute, and polls the backup store until it appears.</para>
 /// <para><see cref="StartReadTest"/> only tests that this node can read the store at all.</para>
+/// <para><see cref="ProveAsync"/> runs on any member before an early snapshot replaces its log.</para>
 /// </remarks>
 internal sealed class BackupAudit(GroupBackup group, BackupReader reader)
 {
     private static readonly TimeSpan CheckDelay = TimeSpan.FromSeconds(60), RetryDelay = TimeSpan.FromSeconds(10);
+    private static readonly TimeSpan ProofTimeout = TimeSpan.FromSeconds(10), FirstProofDelay = TimeSpan.FromMilliseconds(100);
 
     private volatile Sample? _overdueSample;
     private Sample? _nextSample;
@@ -47,6 +53,35 @@ internal sealed class BackupAudit(GroupBackup group, BackupReader reader)
     {
         _nextSample = new Sample(history, index, group.Context.Now);
         StartNextCheck();
+    }
+
+    /// <summary>Polls the store until it has all writes up to the check's index. An error or a timeout fails the check.</summary>
+    public async Task ProveAsync(GroupHistory history, BackupCheck check)
+    {
+        var (context, isProven) = (group.Context, false);
+        using var deadline = new Deadline(context.TimeProvider, ProofTimeout, "Checking a backup", cancellationToken: group.StopToken);
+        try
+        {
+            for (var delay = FirstProofDelay; ; delay = TimeMath.Min(2 * delay, UploadCore.MinInterval / 2))
+            {
+                var endIndex = await FindEndAsync(history, check.Index.Value, deadline.Token).ConfigureAwait(false);
+                isProven = endIndex is { } end && await context.Loop.InvokeAsync(() => group.History?.Id == history.Id
+                    && UploadCore.HasNoWrites(group.Components.Log, group.Components.Machine, end + 1, check.Index.Value)).ConfigureAwait(false);
+                if (isProven)
+                    return;
+                await reader.Client.DelayAsync(delay, deadline.Token).ConfigureAwait(false);
+            }
+        }
+        catch (BackupException error)
+        {
+            group.LogFailure(error);
+        }
+        finally
+        {
+            if (!isProven && !group.StopToken.IsCancellationRequested)
+                GroupsLog.SnapshotNotBackedUp(context.Logger, context.GroupId);
+            await context.Loop.PostAsync(() => check.IsProven = isProven).ConfigureAwait(false);
+        }
     }
 
     private void StartNextCheck()
@@ -100,25 +135,31 @@ internal sealed class BackupAudit(GroupBackup group, BackupReader reader)
     {
         try
         {
-            // One request usually suffices, because a linked object states that all earlier entries were restorable.
-            if (_verifiedEpoch is { } known && known.Record.History.Id == sample.History.Id
-                && await reader.ListLogsAsync(known.Name, afterIndex: ulong.MaxValue, group.StopToken).ConfigureAwait(false) is [{ IsLinked: true } newest]
-                && newest.LastIndex >= sample.Index)
-                return true;
-
-            // The backup has one section (epoch) per Raft log. It consists of snapshots and a gapless chain of the log entries after them.
-            var contents = await reader.ReadIndexAsync(group.GroupDirectory, group.StopToken).ConfigureAwait(false);
-            if (contents.FindEpoch(sample.History) is not { } epoch)
-                return false;
-            var epochEnd = await reader.FindEpochEndAsync(contents, epoch.Name, group.StopToken).ConfigureAwait(false);
-            _verifiedEpoch = epochEnd is { } end && end.Chain.EndIndex >= sample.Index ? epoch : null;
-            return _verifiedEpoch is not null;
+            return await FindEndAsync(sample.History, sample.Index, group.StopToken).ConfigureAwait(false) >= sample.Index;
         }
         catch (BackupException error)
         {
             group.LogFailure(error);
             return false;
         }
+    }
+
+    /// <summary>Returns an index up to which the backup is complete, or null. An index below <paramref name="wantedIndex"/> is its end.</summary>
+    private async Task<ulong?> FindEndAsync(GroupHistory history, ulong wantedIndex, CancellationToken cancellationToken)
+    {
+        // One request usually suffices, because a linked object states that all earlier entries were restorable.
+        if (_verifiedEpoch is { } known && known.Record.History.Id == history.Id
+            && await reader.ListLogsAsync(known.Name, afterIndex: ulong.MaxValue, cancellationToken).ConfigureAwait(false) is [{ IsLinked: true } newest]
+            && newest.LastIndex >= wantedIndex)
+            return newest.LastIndex;
+
+        // The backup has one section (epoch) per Raft log. It consists of snapshots and a gapless chain of the log entries after them.
+        var contents = await reader.ReadIndexAsync(group.GroupDirectory, cancellationToken).ConfigureAwait(false);
+        if (contents.FindEpoch(history) is not { } epoch)
+            return null;
+        var endIndex = (await reader.FindEpochEndAsync(contents, epoch.Name, cancellationToken).ConfigureAwait(false))?.Chain.EndIndex;
+        _verifiedEpoch = endIndex >= wantedIndex ? epoch : null;
+        return endIndex;
     }
 
     private sealed record Sample(GroupHistory History, ulong Index, TimeSpan CommittedAt);

@@ -5,6 +5,7 @@ using Mosaik.Groups.Driver.Ports;
 using Mosaik.Groups.Protocol.Bootstrap;
 using Mosaik.Groups.Protocol.Histories;
 using Mosaik.Groups.Protocol.Raft;
+using Mosaik.Groups.Protocol.Raft.Durability;
 using Mosaik.Networking.Driver;
 using Mosaik.Primitives;
 
@@ -66,6 +67,8 @@ internal sealed class GroupBackup : IGroupBackup
     public bool IsStopping { get; set; }
 
     public bool IsFailing => (_uploader ?? _previousUploader)?.Error is not null || _audit?.BehindSince is not null;
+
+    public bool HasHistory => History is not null;
 
     public bool MayStartEmpty => Restore.MayStartEmpty;
 
@@ -217,6 +220,13 @@ internal sealed class GroupBackup : IGroupBackup
 
     /// <summary>Uploads the buffered writes without waiting for <c>BackupInterval</c>. Thread-safe.</summary>
     public void SkipInterval() => _uploader?.SkipInterval();
+
+    public void StartCheck(BackupCheck check)
+    {
+        if (_audit is not { } audit || History is not { } history)
+            throw new InvalidOperationException("The group has no backup to check.");
+        StartBackgroundTask(() => audit.ProveAsync(history, check));
+    }
 
     public async Task FlushAsync()
     {

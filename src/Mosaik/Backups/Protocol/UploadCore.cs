@@ -82,6 +82,18 @@ internal sealed class UploadCore(BackupLimits limits, IRaftMachine machine, ulon
     public static bool IsWrite(IRaftMachine machine, ReadOnlySpan<byte> entry) =>
         entry is [(byte)EntryKind.Command, .. var command] ? !machine.IsKeepAlive(command) : IsActivationOrSeal(entry);
 
+    /// <summary>Whether the log shows that a range has no write. An idle leader does not upload other entries, so nobody can wait for them.</summary>
+    public static bool HasNoWrites(ILogStore log, IRaftMachine machine, ulong firstIndex, ulong lastIndex)
+    {
+        for (var index = lastIndex; index >= firstIndex; index--)
+        {
+            if (!log.TryGet(new LogIndex(index), out var entry) || IsWrite(machine, entry.Bytes.Span))
+                return false;
+        }
+
+        return true;
+    }
+
     private static bool IsActivationOrSeal(ReadOnlySpan<byte> entry) =>
         ConfigEntry.ReadFeatureLevel(entry) > 1 // a cheap filter: both kinds of entries carry a level above 1
         && ConfigEntry.TryRead(entry, voterCount: 0, out var config)

@@ -227,7 +227,10 @@ internal sealed partial class GroupDriver : IBondObserver
 
         // 3. Start the disk writes. Only Persist can delay the effects.
         Journal?.RecordVoters(_core.VoterRecords);
+        Journal?.HasBackup = BackupPort is { HasHistory: true };
         Journal?.Persist(_effects.Current.Write, AllowsEarlySnapshots);
+        if (Journal?.TakeBackupCheck() is { } check)
+            BackupPort?.StartCheck(check);
         UpdateFinalSnapshot();
         UpdateQuota();
         SuspendOrRetireIfNeeded();

@@ -320,6 +320,12 @@ internal static partial class GroupsLog
 
     [LoggerMessage(9478, LogLevel.Information,
         "Group {Group:N}: this member leaves before its snapshot is complete. No data is lost, but the next start replays the log. "
-        + "For faster restarts, raise ShutdownTimeout.")]
+        + "For faster restarts, raise HostOptions.ShutdownTimeout and leave Mosaik:ShutdownTimeout unset. "
+        + "Without a host, raise NetworkOptions.ShutdownTimeout.")]
     public static partial void FinalSnapshotAbandoned(ILogger logger, GroupId group);
+
+    [LoggerMessage(9481, LogLevel.Information,
+        "Group {Group:N}: this member discards an early snapshot and keeps its log, because it has not found the latest writes in the backup. "
+        + "No data is lost, but the next start replays the log.")]
+    public static partial void SnapshotNotBackedUp(ILogger logger, GroupId group);
 }

@@ -62,6 +62,8 @@ internal sealed class JournalDriver(GroupContext context, NodeDataDirectory data
 
     public bool ShouldDelayStop => Outage is null && !context.Statistics.IsFlushStalled && Core.ShouldDelayStop;
 
+    public bool HasBackup { get => Core.HasBackup; set => Core.HasBackup = value; }
+
     /// <summary>Set if the stored log has lost a split-brain conflict. Its files are then renamed, and an empty journal is opened.</summary>
     public HistoryDiscard? DiscardedHistory { get; init; }
 
@@ -195,6 +197,7 @@ internal sealed class JournalDriver(GroupContext context, NodeDataDirectory data
     /// <inheritdoc cref="VoterRecorder.WriteIfChanged"/>
     public void RecordVoters(IReadOnlyList<VoterRecord> voters)
     {
+        Core.ObserveVoters(voters);
         if (Outage is null)
             _voterRecorder?.WriteIfChanged(voters);
     }
@@ -219,6 +222,8 @@ internal sealed class JournalDriver(GroupContext context, NodeDataDirectory data
     public void RequestSnapshot() => _coreAndWriter?.Core.RequestSnapshot();
 
     public void RequestFinalSnapshot() => Core.RequestFinalSnapshot();
+
+    public BackupCheck? TakeBackupCheck() => Core.TakeBackupCheck();
 
     public StorageException ToStorageException(IOException error) => dataDirectory.ToStorageException(Path, error);
 

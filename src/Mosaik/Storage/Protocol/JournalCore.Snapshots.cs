@@ -45,6 +45,9 @@ internal sealed partial class JournalCore
     private bool CanSaveSnapshot => !_isClosing && _lastPlannedAt >= _snapshotRetryAt && !_pendingLog.DependsOnUnsavedSnapshot
         && _appliedPosition is { IsConsistent: true, IsUnloaded: false, Cursor.Index.IsZero: false }; // there is a valid state to save
 
+    private bool IsCompactionWanted =>
+        _requestedCompaction.Checkpoints > 0 || (_usage.LogBytes >= CompactionThreshold && _appliedPosition.Cursor != _lastSnapshotCursor);
+
     /// <summary>The size of the log at which a snapshot is due.</summary>
     /// <remarks>
     /// The log must have grown by the size of the last snapshot, which bounds write amplification. If the state machine does not support
@@ -125,12 +128,12 @@ internal sealed partial class JournalCore
         // Do not start a snapshot during a write. The write may be a checkpoint, which still needs the temporary snapshot file.
         var isBusy = IsSavingSnapshot || _isWriting || _isDeleting;
         if (!isBusy && IsSnapshotDue())
-            _snapshotSaver = BeginSnapshot();
+            RequireBackupCheckIfEarly(_snapshotSaver = BeginSnapshot());
         else if (!isBusy && !_pendingLog.DependsOnUnsavedSnapshot && _incomingSnapshot is { } incoming && incoming.BacklogBytes > _limits.MinIncomingBytes)
             (_snapshotSaver, _lacksIndexKeys) = (new SnapshotSaver(incoming.Point, incoming, CreateSuffix()), true);
         if (_isClosing && !_pendingLog.DependsOnUnsavedSnapshot)
             _snapshotSaver?.Abandon();
-        if (_snapshotSaver?.TakeNextJob() is { } job)
+        if (MayWriteSnapshot && _snapshotSaver?.TakeNextJob() is { } job)
             Jobs.Enqueue(job);
     }
 
@@ -138,8 +141,7 @@ internal sealed partial class JournalCore
     {
         if (_pendingLog.DependsOnUnsavedSnapshot)
             return IsRequiredSnapshotDue;
-        var isCompactionDue = _usage.LogBytes >= CompactionThreshold && _appliedPosition.Cursor != _lastSnapshotCursor;
-        return CanSaveSnapshot && (_requestedCompaction.Checkpoints > 0 || isCompactionDue || IsEarlySnapshotDue);
+        return CanSaveSnapshot && (IsCompactionWanted || IsEarlySnapshotDue);
     }
 
     // Only Majority mode writes synchronously. In that mode, each entry also starts with a tag that gives its kind.

@@ -74,8 +74,7 @@ internal sealed partial class JournalCore
     /// Whether the owner must stop passing input to Raft (backpressure), because too many entries are buffered. They are buffered for the next
     /// batch, and also while a snapshot is being saved. A snapshot takes longer than a batch, so its limit is up to eight times as high.
     /// </summary>
-    public bool IsBacklogged => _pendingLog.Batch.EntryBytes > _limits.MaxBacklogBytes
-        || (_snapshotSaver is { } saver && saver.Suffix.EntryBytes > Math.Min(8 * _limits.MaxBacklogBytes, _limits.MaxLogBytesDuringSnapshot));
+    public bool IsBacklogged => _pendingLog.Batch.EntryBytes > _limits.MaxBacklogBytes || IsSuffixFull;
 
     /// <summary>Whether Raft's outputs must be delayed because the current term or vote is not durable yet.</summary>
     public bool MustSync => _isSynchronous && !_latestHardState.HasSameTermAndVote(_durableHardState);
@@ -85,6 +84,9 @@ internal sealed partial class JournalCore
 
     /// <summary>When <see cref="Plan"/> will start a batch, unless a job completes first; <see cref="TimeSpan.MaxValue"/> if none is due.</summary>
     public TimeSpan NextDeadline => _isWriting || _setAside is not null || (_isPreallocating && NeedsNewSegment) ? TimeSpan.MaxValue : BatchDueAt;
+
+    private bool IsSuffixFull =>
+        _snapshotSaver is { } saver && saver.Suffix.EntryBytes > Math.Min(8 * _limits.MaxBacklogBytes, _limits.MaxLogBytesDuringSnapshot);
 
     private bool HasWorkInProgress => _isWriting || _isDeleting || _isPreallocating || IsSavingSnapshot || _setAside is not null;
 
@@ -150,10 +152,11 @@ internal sealed partial class JournalCore
             return;
         }
 
+        SettleBackupCheck();
         PlanSnapshot(now);
         if (_isWriting)
             return;
-        if (_snapshotSaver is { IsComplete: true } saver && !_isPreallocating)
+        if (_snapshotSaver is { IsComplete: true } saver && !_isPreallocating && _unprovenSnapshot is null)
         {
             StartBatch(CreateCheckpointJob(saver), now);
             return;

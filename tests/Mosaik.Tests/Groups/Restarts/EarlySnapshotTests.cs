@@ -12,7 +12,7 @@ namespace Mosaik.Tests.Groups.Restarts;
 /// <summary>The snapshots that only shorten the next start: before a graceful stop, and every five minutes. The nodes run in virtual time.</summary>
 public sealed class EarlySnapshotTests : IDisposable
 {
-    private const int SavesEvent = 9477, AbandonsEvent = 9478, TimedOutEvent = 1007;
+    private const int SavesEvent = 9477, AbandonsEvent = 9478, NotBackedUpEvent = 9481, TimedOutEvent = 1007;
 
     // A snapshot of that many rows is large, and needs two write jobs.
     private const int Rows = 128;
@@ -22,11 +22,18 @@ public sealed class EarlySnapshotTests : IDisposable
 
     private readonly SimulatedWorld _world = new();
     private readonly List<Replica> _replicas = [];
+    private readonly DirectoryInfo _directory = Directory.CreateTempSubdirectory("mosaik-early-snapshot");
     private NetworkOptions _options = new();
 
     private Replica Leader => _replicas.Single(static replica => replica.IsLeader);
 
-    public void Dispose() => _world.Dispose();
+    private string Store => Path.Combine(_directory.FullName, "store");
+
+    public void Dispose()
+    {
+        _world.Dispose();
+        _directory.Delete(recursive: true);
+    }
 
     [Theory]
     [InlineData(Rows, 5, true), InlineData(Rows, 3, false), InlineData(Rows / 2, 20, false)]
@@ -99,9 +106,12 @@ public sealed class EarlySnapshotTests : IDisposable
         Assert.False(stopping.HasLogged(AbandonsEvent) || stopping.HasLogged(TimedOutEvent));
     });
 
-    [Fact]
-    public void Replicas_that_stop_together_all_save() => Run(async () =>
+    [Theory]
+    [InlineData(false), InlineData(true)]
+    public void Replicas_that_stop_together_all_save(bool hasBackup) => Run(async () =>
     {
+        if (hasBackup)
+            UseBackup();
         await FillAsync(replicas: 3);
         var snapshots = _replicas.ConvertAll(static replica => replica.NewestSnapshot);
 
@@ -110,6 +120,80 @@ public sealed class EarlySnapshotTests : IDisposable
         Assert.Empty(snapshots.Zip(_replicas).Where(static pair => pair.First == pair.Second.NewestSnapshot).ToList());
         await RestartAsync([.. _replicas]);
         Assert.All(_replicas, static replica => Assert.Equal(Rows + 10, replica.Table.Count));
+    });
+
+    [Theory]
+    [InlineData(false), InlineData(true)]
+    public void A_rolling_update_with_a_working_backup_saves_on_every_replica(bool isWriting) => Run(async () =>
+    {
+        UseBackup();
+        await FillAsync(replicas: 3);
+        foreach (var replica in _replicas.OrderBy(static replica => replica.IsLeader).ToList())
+        {
+            var (snapshot, writer) = (replica.NewestSnapshot, _replicas.First(other => other != replica));
+            if (isWriting)
+                await WriteAsync(writer, rows: 2);
+            var stop = replica.Node.DisposeAsync().AsTask();
+            for (; !stop.IsCompleted; await DelayAsync(0.05))
+            {
+                if (isWriting)
+                    await writer.Table.SetAsync(0, "");
+            }
+
+            Assert.NotEqual(snapshot, replica.NewestSnapshot);
+            await RestartAsync(replica);
+        }
+    });
+
+    [Fact]
+    public void A_follower_keeps_its_log_in_an_outage_of_the_store_that_it_has_not_noticed() => Run(async () =>
+    {
+        UseBackup();
+        await FillAsync(replicas: 3);
+        BreakStore();
+        await WriteAsync(Leader, rows: 1);
+        var follower = _replicas.First(static replica => !replica.IsLeader);
+        var files = follower.Files;
+
+        await follower.Node.DisposeAsync();
+
+        Assert.Equal(files, follower.Files);
+        Assert.True(follower.HasLogged(NotBackedUpEvent));
+    });
+
+    [Fact]
+    public void An_early_snapshot_needs_its_writes_in_the_backup() => Run(async () =>
+    {
+        UseBackup();
+        _options = _options with { BackupInterval = TimeSpan.FromMinutes(1) };
+        await FillAsync(replicas: 3, loggedRows: 7);
+        await DelayAsync(600);
+        var follower = _replicas.First(static replica => !replica.IsLeader);
+        var snapshot = follower.NewestSnapshot;
+        await Leader.Table.SetAsync(0, ""); // this upload starts an interval
+        await DelayAsync(1);
+        await WriteAsync(Leader, rows: 2);
+
+        await DelayAsync(30);
+        Assert.Equal((snapshot, true), (follower.NewestSnapshot, follower.HasLogged(NotBackedUpEvent)));
+        await DelayAsync(300);
+        Assert.NotEqual(snapshot, follower.NewestSnapshot);
+    });
+
+    [Theory]
+    [InlineData(0, true), InlineData(1, false)]
+    public void A_stop_keeps_the_entries_that_a_stopped_voter_has_missed(int missedRows, bool saves) => Run(async () =>
+    {
+        await FillAsync(replicas: 3);
+        var followers = _replicas.FindAll(static replica => !replica.IsLeader);
+        await followers[0].Node.DisposeAsync();
+        await WriteAsync(Leader, missedRows);
+        await DelayAsync(1);
+        var snapshot = followers[1].NewestSnapshot;
+
+        await followers[1].Node.DisposeAsync();
+
+        Assert.Equal(saves, followers[1].NewestSnapshot != snapshot);
     });
 
     [Theory]
@@ -191,6 +275,14 @@ public sealed class EarlySnapshotTests : IDisposable
     });
 
     private void Run(Func<Task> test) => _world.Run(test, TimeSpan.FromHours(1));
+
+    private void UseBackup() => _options = _options with { Backup = new Uri(Path.Combine(Directory.CreateDirectory(Store).FullName, "shop")).AbsoluteUri };
+
+    private void BreakStore()
+    {
+        Directory.Move(Store, $"{Store}.away");
+        File.WriteAllText(Store, "");
+    }
 
     private Task DelayAsync(double seconds) => _world.DelayAsync(TimeSpan.FromSeconds(seconds));
 

@@ -1,6 +1,7 @@
 using Mosaik.Groups.Protocol.Bootstrap;
 using Mosaik.Groups.Protocol.Histories;
 using Mosaik.Groups.Protocol.Raft;
+using Mosaik.Groups.Protocol.Raft.Durability;
 using Mosaik.Groups.Protocol.Readiness;
 using Mosaik.Primitives;
 
@@ -15,6 +16,9 @@ internal interface IGroupBackup : IAsyncDisposable
 
     /// <summary>Whether this member knows that uploads fail. The next leader then needs the log to close the gap in the backup.</summary>
     bool IsFailing { get; }
+
+    /// <summary>Whether the log is backed up, so that this member would have to continue that backup as a leader.</summary>
+    bool HasHistory { get; }
 
     /// <summary>Whether the latest lookup has found that the group may start empty.</summary>
     bool MayStartEmpty { get; }
@@ -62,6 +66,9 @@ internal interface IGroupBackup : IAsyncDisposable
 
     /// <summary>Uploads the buffered writes without waiting for the backup interval.</summary>
     void SkipInterval();
+
+    /// <summary>Reads the store in the background, and sets the check's result within a bounded time. Requires <see cref="HasHistory"/>.</summary>
+    void StartCheck(BackupCheck check);
 
     /// <summary>Waits until the store has all writes that this member committed as a leader. The member must no longer accept writes.</summary>
     Task FlushAsync();

@@ -28,6 +28,9 @@ internal interface IJournal
     /// <summary>Whether a graceful stop should wait for a snapshot, which shortens the next start.</summary>
     bool ShouldDelayStop { get; }
 
+    /// <summary>Whether an early snapshot must wait for a <see cref="BackupCheck"/>.</summary>
+    bool HasBackup { get; set; }
+
     /// <summary>The result of the first attempt after <see cref="RequestSnapshot"/>.</summary>
     SnapshotOutcome RequestedSnapshot { get; }
 
@@ -63,7 +66,7 @@ internal interface IJournal
     /// <exception cref="StorageException">The disk has failed.</exception>
     void Persist(WriteRequest? request, bool allowsEarlySnapshots);
 
-    /// <summary>Stores the voters' names and zones if they have changed.</summary>
+    /// <summary>Stores the voters' names and zones if they have changed. An absent voter also postpones early snapshots.</summary>
     void RecordVoters(IReadOnlyList<VoterRecord> voters);
 
     /// <summary>Writes pending changes during shutdown. Returns true once there is nothing more to wait for.</summary>
@@ -77,6 +80,9 @@ internal interface IJournal
 
     /// <summary>Asks for the snapshot for which <see cref="ShouldDelayStop"/> waits. <see cref="TryDrain"/> abandons it.</summary>
     void RequestFinalSnapshot();
+
+    /// <summary>Returns the check that the caller must start after <see cref="Persist"/>, if there is one.</summary>
+    BackupCheck? TakeBackupCheck();
 
     StorageException ToStorageException(IOException error);
 
