@@ -26,8 +26,7 @@ internal sealed class TreeBuilder<T>
 
     public int Count { get; private set; }
 
-    /// <summary>Serializes items of each completed leaf, whose objects are then dropped. It returns null to keep all objects.</summary>
-    public Func<ReadOnlySpan<object?>, IPackedItems?>? Pack { get; init; }
+    public int NodeLength => _nodeLength;
 
     /// <summary>Appends an item with its rank (sort key). A null item reserves a slot, which <see cref="SetPackedItems"/> fills later.</summary>
     [MethodImpl(MethodImplOptions.AggressiveOptimization)]
@@ -35,7 +34,7 @@ internal sealed class TreeBuilder<T>
     {
         if (_leaf.Length == _nodeLength)
         {
-            AddToParent(CompleteLeaf(), 0);
+            AddToParent(_leaf, 0);
             _leaf = new TreeNode(_owner);
         }
 
@@ -53,7 +52,7 @@ internal sealed class TreeBuilder<T>
     {
         if (Count == 0)
             return default;
-        var rightmostNode = CompleteLeaf();
+        var rightmostNode = _leaf;
         for (var level = 0; level < _rightEdge.Count; level++)
         {
             AddToParent(rightmostNode, level);
@@ -61,13 +60,6 @@ internal sealed class TreeBuilder<T>
         }
 
         return new Tree<T>(rightmostNode);
-    }
-
-    private TreeNode CompleteLeaf()
-    {
-        if (Pack?.Invoke(_leaf.Slots) is { } packedItems)
-            _leaf.Pack(packedItems);
-        return _leaf;
     }
 
     private void AddToParent(TreeNode node, int level)

@@ -62,8 +62,7 @@ internal sealed partial class TreeEditor<T>(Func<T, int>? getWeight = null)
     /// Returns a builder of a tree for <see cref="Reset"/>, which this editor can modify in place. By default, its nodes are three quarters
     /// full, as after random inserts, because the first inserts would split every full node on their path.
     /// </summary>
-    public TreeBuilder<T> CreateBuilder(Func<ReadOnlySpan<object?>, IPackedItems?>? pack = null, int nodeLength = TreeNode.Capacity * 3 / 4) =>
-        new(_owner, nodeLength) { Pack = pack };
+    public TreeBuilder<T> CreateBuilder(int nodeLength = TreeNode.Capacity * 3 / 4) => new(_owner, nodeLength);
 
     public void Clear() => Reset(default);
 

@@ -94,14 +94,6 @@ internal class TreeNode(object? owner)
     /// <summary>Supplies serialized items for the slots that were appended as null. Call it before the leaf is visible to readers.</summary>
     public void SetPackedItems(IPackedItems items) => (_owner, _isPacked) = (items, true);
 
-    /// <summary>Replaces items with their serialized form. Call it before the leaf is visible to readers.</summary>
-    public void Pack(IPackedItems items)
-    {
-        for (var remainingMask = items.SlotMask; remainingMask != 0; remainingMask &= remainingMask - 1)
-            _slots[int.TrailingZeroCount(remainingMask)] = null;
-        SetPackedItems(items);
-    }
-
     /// <summary>Copies the items of a leaf. A packed leaf stays packed, so its items may be temporary objects.</summary>
     public void CopyItemsTo(Span<object?> items)
     {

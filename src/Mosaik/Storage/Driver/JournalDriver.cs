@@ -192,6 +192,7 @@ internal sealed class JournalDriver(GroupContext context, NodeDataDirectory data
         // with the previous id would discard the writes that it has acknowledged since then.
         while (!IsWritingGroupFile && !HasUnsavedHistoryId && Core.Jobs.TryDequeue(out var job))
             StartJob(job);
+        Core.ReadAhead();
     }
 
     /// <inheritdoc cref="VoterRecorder.WriteIfChanged"/>

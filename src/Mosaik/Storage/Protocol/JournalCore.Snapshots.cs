@@ -137,6 +137,13 @@ internal sealed partial class JournalCore
             Jobs.Enqueue(job);
     }
 
+    /// <summary>Speeds up the snapshot that a stop waits for. The owner calls this after it has started the jobs.</summary>
+    public void ReadAhead()
+    {
+        if (_isStopping)
+            _snapshotSaver?.ReadAhead();
+    }
+
     private bool IsSnapshotDue()
     {
         if (_pendingLog.DependsOnUnsavedSnapshot)

@@ -17,10 +17,12 @@ internal sealed class SnapshotSaver(SnapshotPoint point, ISnapshotReader reader,
     private const int MaxChunksPerJob = 1024;
     private const int KeyBytesPerJob = BytesPerJob / 4; // index entries are small, and each costs the event loop as much time as a row
 
-    private readonly Stack<byte[]> _rentedBuffers = new();
+    private readonly Queue<byte[]> _rentedBuffers = new(); // those of the running job come first
     private ISnapshotReader? _reader = reader;
     private ISnapshotReader? _keyReader = indexKeys;
     private JournalJob.Snapshot? _lastJob;
+    private JournalJob.WriteChunks? _preparedJob;
+    private int _runningBufferCount;
     private bool _isJobRunning;
     private bool _isAbandoned;
 
@@ -62,14 +64,21 @@ internal sealed class SnapshotSaver(SnapshotPoint point, ISnapshotReader reader,
         DisposeReader();
     }
 
+    /// <summary>Reads the chunks of the next job while the disk writes the running one. That is faster, but leaves the event loop less idle time.</summary>
+    public void ReadAhead()
+    {
+        if (_isJobRunning && _reader is not null and not IncomingSnapshot)
+            _preparedJob ??= CreateWriteJob();
+    }
+
     /// <summary>Returns the next job, or null if a job is still running or no work remains.</summary>
     public JournalJob? TakeNextJob()
     {
         if (_isJobRunning || IsComplete || IsAbandonedAndDeleted || Incoming is { IsWaiting: true })
             return null;
-        _lastJob = _isAbandoned ? null : CreateWriteJob();
+        _lastJob = _isAbandoned ? null : _preparedJob ?? CreateWriteJob();
         _lastJob ??= new JournalJob.Discard(IsAfterError: Error is not null); // the snapshot was abandoned, either earlier or by a failure in CreateWriteJob
-        _isJobRunning = true;
+        (_isJobRunning, _preparedJob, _runningBufferCount) = (true, null, _rentedBuffers.Count);
         return _lastJob;
     }
 
@@ -77,8 +86,8 @@ internal sealed class SnapshotSaver(SnapshotPoint point, ISnapshotReader reader,
     public void OnCompleted(Exception? error)
     {
         _isJobRunning = false;
-        while (_rentedBuffers.TryPop(out var buffer))
-            ArrayPool<byte>.Shared.Return(buffer);
+        for (; _runningBufferCount > 0; _runningBufferCount--)
+            ArrayPool<byte>.Shared.Return(_rentedBuffers.Dequeue());
         if (error is not null && !_isAbandoned)
             Fail(error);
     }
@@ -130,7 +139,7 @@ internal sealed class SnapshotSaver(SnapshotPoint point, ISnapshotReader reader,
         if (chunk.Length > BytesPerJob)
             return chunk.ToArray(); // the pool would keep a huge buffer alive
         var buffer = ArrayPool<byte>.Shared.Rent(chunk.Length);
-        _rentedBuffers.Push(buffer);
+        _rentedBuffers.Enqueue(buffer);
         chunk.CopyTo(buffer);
         return new(buffer, 0, chunk.Length);
     }

@@ -11,7 +11,7 @@ internal class ArrayRow(byte[] data, ulong revision) : TableItem(revision)
 
     public sealed override ReadOnlySpan<byte> KeyBytes => data.AsSpan(sizeof(ushort), SortKeyLength);
 
-    public sealed override ReadOnlySpan<byte> StoredContent => data.AsSpan(sizeof(ushort) + SortKeyLength);
+    protected sealed override ReadOnlySpan<byte> StoredContent => data.AsSpan(sizeof(ushort) + SortKeyLength);
 
     private int SortKeyLength => BinaryPrimitives.ReadUInt16LittleEndian(data);
 
@@ -35,7 +35,7 @@ internal class ArrayRow(byte[] data, ulong revision) : TableItem(revision)
 
     private sealed class CompressedRow(byte[] data, ulong revision, CompressionDictionary? dictionary) : ArrayRow(data, revision)
     {
-        public override CompressionDictionary? Dictionary => dictionary;
+        protected override CompressionDictionary? Dictionary => dictionary;
     }
 
     private class RowWithMetadata(byte[] data, ulong revision, long expiresAt, ulong owner, TableChangeKind kind) : ArrayRow(data, revision)
@@ -50,6 +50,6 @@ internal class ArrayRow(byte[] data, ulong revision) : TableItem(revision)
     private sealed class CompressedRowWithMetadata(byte[] data, ulong revision, long expiresAt, ulong owner, TableChangeKind kind, CompressionDictionary? dictionary)
         : RowWithMetadata(data, revision, expiresAt, owner, kind)
     {
-        public override CompressionDictionary? Dictionary => dictionary;
+        protected override CompressionDictionary? Dictionary => dictionary;
     }
 }

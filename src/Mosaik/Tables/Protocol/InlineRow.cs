@@ -20,9 +20,9 @@ internal abstract class InlineRow(ulong revision, CompressionDictionary? diction
         }
     }
 
-    public sealed override CompressionDictionary? Dictionary => dictionary;
+    protected sealed override CompressionDictionary? Dictionary => dictionary;
 
-    public sealed override ReadOnlySpan<byte> StoredContent
+    protected sealed override ReadOnlySpan<byte> StoredContent
     {
         get
         {

@@ -35,7 +35,7 @@ internal sealed class RowIndex(Func<TableItem, ulong?> getRank, Func<StoredItem,
     public void Load(SortedRuns runs)
     {
         var builder = Tree.CreateBuilder();
-        runs.Merge(builder.Add);
+        runs.Merge(run => builder.Add(run.Rank, run.Row));
         Tree.Reset(builder.Build());
     }
 

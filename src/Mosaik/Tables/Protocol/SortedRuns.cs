@@ -6,58 +6,48 @@ using Mosaik.Tables.Protocol.Databases;
 
 namespace Mosaik.Tables.Protocol;
 
-/// <summary>An item with its rank. Items of equal rank are ordered by their keys, as in a <see cref="RowIndex"/>.</summary>
-[StructLayout(LayoutKind.Auto)]
-internal readonly record struct RankedItem(ulong Rank, StoredItem Item);
-
-/// <summary>The merge sort of a bulk load. Each job sorts its own items into a run, and the runs are merged while the tree is built.</summary>
+/// <summary>
+/// The merge sort of a bulk load, by rank and then by key, as in a <see cref="RowIndex"/>. Each job sorts its own rows or index entries into a run,
+/// and the runs are merged while the tree is built.
+/// </summary>
 /// <remarks>
-/// A run consists of blocks. A block of rows needs 16 bytes per row, and a block of index entries holds their encodings, so that their objects die
-/// young. The merge releases each block as it reaches the next one, so the runs and the growing tree together need at most one block per run more
-/// than the complete tree.
+/// A run needs 16 bytes per row, or the encoding of each entry, which is less than the tree needs. The merge releases each block of a run as it
+/// reaches the next one, so the runs and the growing tree together need at most one block per run more than the complete tree.
 /// </remarks>
 internal sealed class SortedRuns
 {
-    private const int BlockLength = 32;
+    private const int BlockLength = 256;
 
-    private static readonly RowFinder NoRows = new(); // the merged entries are only packed again
-
-    private readonly List<Queue<Block>> _runs = [];
+    private readonly List<Run> _runs = [];
 
     public int Count { get; private set; }
 
-    public void Add(Queue<Block> run)
+    public void Add(Run run)
     {
-        Count += run.Sum(static block => block.Length);
-        if (run.Count > 0)
+        Count += run.Count;
+        if (run.MoveNext())
             _runs.Add(run);
     }
 
-    /// <summary>Passes all items to an action, in order. The runs are empty afterwards.</summary>
+    /// <summary>Calls an action for each item in order, with the run whose current item it is. The runs are empty afterwards.</summary>
     [MethodImpl(MethodImplOptions.AggressiveOptimization)]
-    public void Merge(Action<ulong, StoredItem> add)
+    public void Merge(Action<Run> add)
     {
-        var (blocks, positions) = (_runs.ConvertAll(static run => run.Dequeue().Read()).ToArray(), new int[_runs.Count]);
-        var heads = Array.ConvertAll(blocks, static block => block[0]);
-
-        // A binary heap of the runs, ordered by their next items. A sorted array is a valid heap.
-        var heap = Enumerable.Range(0, heads.Length).ToArray();
-        Array.Sort(heap, (left, right) => Compare(heads[left], heads[right]));
+        // A binary heap of the runs, ordered by their current items. A sorted array is a valid heap.
+        var runs = _runs.ToArray();
+        Array.Sort(runs, Compare);
+        var heap = Enumerable.Range(0, runs.Length).ToArray();
         for (var count = heap.Length; count > 0;)
         {
             var run = heap[0];
-            add(heads[run].Rank, heads[run].Item);
-            if (++positions[run] == blocks[run].Length)
-                (blocks[run], positions[run]) = (_runs[run].TryDequeue(out var block) ? block.Read() : [], 0);
-            if (blocks[run].Length == 0)
+            add(runs[run]);
+            if (!runs[run].MoveNext())
                 run = heap[--count];
-            else
-                heads[run] = blocks[run][positions[run]];
             var slot = 0;
             for (int child; (child = (2 * slot) + 1) < count; slot = child)
             {
-                child += child + 1 < count && Compare(heads[heap[child + 1]], heads[heap[child]]) < 0 ? 1 : 0;
-                if (Compare(heads[run], heads[heap[child]]) <= 0)
+                child += child + 1 < count && Compare(runs[heap[child + 1]], runs[heap[child]]) < 0 ? 1 : 0;
+                if (Compare(runs[run], runs[heap[child]]) <= 0)
                     break;
                 heap[slot] = heap[child];
             }
@@ -67,24 +57,43 @@ internal sealed class SortedRuns
     }
 
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
-    private static int Compare(in RankedItem left, in RankedItem right) =>
-        left.Rank == right.Rank ? StoredItem.CompareKeys(left.Item, right.Item) : left.Rank < right.Rank ? -1 : 1;
+    private static int Compare(Run left, Run right) => left.Rank == right.Rank ? left.Key.SequenceCompareTo(right.Key) : left.Rank < right.Rank ? -1 : 1;
 
-    /// <summary>Consecutive items of a run.</summary>
-    internal sealed class Block(int length, RankedItem[]? rows, byte[]? encodedEntries)
+    /// <summary>A cursor over sorted items. Each block is an array of rows with their ranks, or an array of encoded entries.</summary>
+    internal sealed class Run(Queue<Array> blocks, int count)
     {
-        public int Length => length;
+        private Array _block = Array.Empty<byte>();
+        private int _start, _end, _keyLength;
+
+        public int Count => count;
+
+        public ulong Rank { get; private set; }
+
+        /// <summary>The current item, if the run has rows.</summary>
+        public StoredItem? Row { get; private set; }
+
+        /// <summary>The current item, if the run has index entries.</summary>
+        public ReadOnlySpan<byte> EncodedEntry => ((byte[])_block).AsSpan(_start.._end);
+
+        public ReadOnlySpan<byte> Key => Row is null ? EncodedEntry[^_keyLength..] : Row.KeyBytes;
 
         [MethodImpl(MethodImplOptions.AggressiveOptimization)]
-        public RankedItem[] Read()
+        public bool MoveNext()
         {
-            if (rows is not null)
-                return rows;
-            var items = new RankedItem[length];
-            var reader = new PostcardReader(encodedEntries);
-            for (var i = 0; i < items.Length && IndexEntry.Read(ref reader, NoRows) is { } entry; i++)
-                items[i] = new(RowProbe.FromSortKey(entry.KeyBytes).Rank, entry);
-            return items;
+            if (_end == _block.Length && blocks.Count == 0)
+                return false;
+            if (_end == _block.Length)
+                (_block, _end) = (blocks.Dequeue(), 0);
+            if (_block is not byte[] entries)
+            {
+                (Rank, Row) = (((ulong, StoredItem)[])_block)[_end++];
+                return true;
+            }
+
+            var reader = new PostcardReader(entries.AsSpan(_end));
+            var key = new EncodedEntry(ref reader).KeyBytes;
+            (Rank, _keyLength, _start, _end) = (RowProbe.FromSortKey(key).Rank, key.Length, _end, _end + reader.Position);
+            return true;
         }
     }
 
@@ -101,7 +110,7 @@ internal sealed class SortedRuns
         }
 
         [MethodImpl(MethodImplOptions.AggressiveOptimization)]
-        public Queue<Block> Sort()
+        public Run Sort()
         {
             // Sorting numbers is several times faster than sorting references, and touches no item.
             var ranks = CollectionsMarshal.AsSpan(_ranks);
@@ -116,24 +125,24 @@ internal sealed class SortedRuns
                     order.AsSpan(start..end).Sort(compareKeys);
             }
 
-            var run = new Queue<Block>();
-            var entries = new object?[BlockLength];
+            var blocks = new Queue<Array>();
             for (var start = 0; start < order.Length; start += BlockLength)
             {
                 var length = Math.Min(BlockLength, order.Length - start);
-                var rows = _items[0] is IndexEntry ? null : new RankedItem[length];
+                var rows = _items[0] is IndexEntry ? null : new (ulong, StoredItem)[length];
+                var entries = new PostcardWriter([]);
                 for (var i = 0; i < length; i++)
                 {
                     if (rows is null)
-                        entries[i] = _items[order[start + i]];
+                        ((IndexEntry)_items[order[start + i]]).Write(ref entries);
                     else
-                        rows[i] = new(ranks[start + i], _items[order[start + i]]);
+                        rows[i] = (ranks[start + i], _items[order[start + i]]);
                 }
 
-                run.Enqueue(new(length, rows, rows is null ? PackedEntries.Encode(entries.AsSpan(0, length)) : null));
+                blocks.Enqueue(rows ?? (Array)entries.ToArrayAndDispose());
             }
 
-            return run;
+            return new(blocks, order.Length);
         }
     }
 }

@@ -35,10 +35,10 @@ internal abstract class TableItem(ulong revision) : StoredItem, IByteSource
     public abstract override ReadOnlySpan<byte> KeyBytes { get; }
 
     /// <summary>The dictionary with which the value is compressed, or null.</summary>
-    public virtual CompressionDictionary? Dictionary => null;
+    protected virtual CompressionDictionary? Dictionary => null;
 
     /// <summary>The content, in which the value may be compressed. The value's prefix is always its uncompressed length.</summary>
-    public abstract ReadOnlySpan<byte> StoredContent { get; }
+    protected abstract ReadOnlySpan<byte> StoredContent { get; }
 
     public static TableItem Create(SavedRow row) =>
         Create(row.SortKey, row.Content, row.Revision, (row.ExpiresAt, row.Owner, row.Kind), dictionary: null, maxCodes: 0);
@@ -55,15 +55,22 @@ internal abstract class TableItem(ulong revision) : StoredItem, IByteSource
         if (dictionary is not null && content.Length <= SharedValue.BufferBytes)
         {
             Span<byte> stored = stackalloc byte[content.Length];
-            var (start, end) = LocateValue(content);
-            if (dictionary.Compress(content[start..], stored[start..], maxCodes) is { } length && start + length + MinSavedBytes <= end)
-            {
-                content[..start].CopyTo(stored);
-                return CreateFromStored(sortKey, stored[..(start + length)], dictionary, revision, metadata);
-            }
+            if (Compress(content, stored, dictionary, maxCodes) is { } length)
+                return CreateFromStored(sortKey, stored[..length], dictionary, revision, metadata);
         }
 
         return CreateFromStored(sortKey, content, dictionary: null, revision, metadata);
+    }
+
+    /// <summary>Writes the content with a compressed value, and returns its length. Returns null if that would save no memory.</summary>
+    [MethodImpl(MethodImplOptions.AggressiveInlining)]
+    public static int? Compress(ReadOnlySpan<byte> content, Span<byte> stored, CompressionDictionary? dictionary, int maxCodes)
+    {
+        var (start, end) = LocateValue(content);
+        if (dictionary?.Compress(content[start..], stored[start..], maxCodes) is not { } length || start + length + MinSavedBytes > end)
+            return null;
+        content[..start].CopyTo(stored);
+        return start + length;
     }
 
     public static byte[] EncodeContent(ReadOnlySpan<byte> key, ReadOnlySpan<byte> value)

@@ -10,8 +10,8 @@ namespace Mosaik.Tables.Protocol;
 
 /// <summary>
 /// Bulk-loads an empty table from the chunks of a snapshot, which lists the rows in key order. Jobs decode batches of chunks, and sort the
-/// entries of each index. The rows are appended as the batches finish, and the indexes are built from the bottom at the end. Both
-/// trees pack their leaves, so the objects of most rows and entries die young.
+/// entries of each index. The rows are appended as the batches finish, and the indexes are built from the bottom at the end. The leaves
+/// of both trees are packed, so most rows and entries get no object.
 /// </summary>
 /// <remarks>
 /// <para>The table's indexes must not change during the load. After an exception, the table must be discarded.</para>
@@ -22,12 +22,14 @@ internal sealed class TableLoader(TableRows table, ulong maxRevision, LoadPipeli
     private const int MinItemsForHelper = 1000;
     private const int MaxBatchItems = 7000; // keeps the arrays of a job off the large object heap
 
+    private static readonly RowFinder NoRows = new(); // a job's entries are only sorted and encoded
+
     private readonly SecondaryIndex[] _indexes = Array.FindAll(table.Indexes, NeedsScan);
     private readonly SortedRuns[] _runs = [.. Enumerable.Range(0, table.Indexes.Count(NeedsScan) + table.RankedIndexes.Length).Select(static _ => new SortedRuns())];
     private readonly TreeBuilder<StoredItem> _rows = table.CreateBuilder();
     private readonly List<TableItem> _tombstones = [];
     private List<ReadOnlyMemory<byte>> _chunks = [];
-    private TableItem? _lastRow;
+    private byte[]? _lastKey;
     private int _batchBytes, _batchItemCount;
     private long _totalSize;
     private ulong _lastWriteRevision, _maxRowRevision;
@@ -52,10 +54,10 @@ internal sealed class TableLoader(TableRows table, ulong maxRevision, LoadPipeli
             return;
 
         // A dictionary is not thread-safe, so each further batch gets its own.
-        var (chunks, count) = (_chunks, _batchItemCount);
+        var (chunks, count, position) = (_chunks, _batchItemCount, ItemCount - _batchItemCount);
         var dictionary = count < TableRows.RowsPerCode ? null : count == ItemCount ? table.Dictionary : new CompressionDictionary();
         (_chunks, _batchBytes, _batchItemCount) = ([], 0, 0);
-        pipeline.Add(() => DecodeBatch(chunks, count, dictionary), Append, isWorthHelper: count >= MinItemsForHelper || chunks.Count > 1);
+        pipeline.Add(() => DecodeBatch(chunks, count, position, dictionary), Append, isWorthHelper: count >= MinItemsForHelper || chunks.Count > 1);
     }
 
     /// <summary>Gives the table its rows, and starts a job for each index. All batches must have finished.</summary>
@@ -90,12 +92,15 @@ internal sealed class TableLoader(TableRows table, ulong maxRevision, LoadPipeli
 
     // Reads the format of SavedRows directly, because a SavedRow would copy each row once more.
     [MethodImpl(MethodImplOptions.AggressiveOptimization)]
-    private Batch DecodeBatch(List<ReadOnlyMemory<byte>> chunks, int itemCount, CompressionDictionary? dictionary)
+    private Batch DecodeBatch(List<ReadOnlyMemory<byte>> chunks, int itemCount, long position, CompressionDictionary? dictionary)
     {
         var (indexes, rankedIndexes) = (_indexes, table.RankedIndexes);
         var scanner = new RowScanner(Array.ConvertAll(indexes, static index => index.Definition));
         var entries = Array.ConvertAll(_runs, static _ => new SortedRuns.RunBuilder());
-        var items = new List<TableItem>();
+        var (batch, maxCodes) = (new Batch(), itemCount / TableRows.RowsPerCode);
+        var packer = new PackedRows.Builder(dictionary, maxCodes);
+        var mayPack = position % TreeNode.Capacity == 0; // a leaf has one array, which the previous batch may have supplied
+        ReadOnlySpan<byte> lastKey = default;
         foreach (var chunk in chunks)
         {
             var reader = new PostcardReader(chunk.Span, PostcardForm.Canonical);
@@ -108,10 +113,29 @@ internal sealed class TableLoader(TableRows table, ulong maxRevision, LoadPipeli
                 var (owner, kind) = (reader.ReadUInt64(), (TableChangeKind)reader.ReadUInt32((uint)TableChangeKind.Expired));
                 if (!reader.Require(kind != TableChangeKind.Reset && revision > 0 && revision <= maxRevision && write.IsValid())) // a write's limits apply
                     break;
-                var row = TableItem.Create(sortKey, content, revision, (expiresAt, owner, kind), dictionary, maxCodes: itemCount / TableRows.RowsPerCode);
-                items.Add(row);
-                if (kind == TableChangeKind.Set)
-                    AddEntries(row, write.Value);
+
+                // The indexes by expiration time and by owner refer to their rows, so those rows need objects.
+                var isPacked = mayPack && (expiresAt, owner, kind) is (0, 0, TableChangeKind.Set) && sortKey.Length + content.Length <= PackedRows.Builder.MaxRowBytes;
+                var row = isPacked ? null : TableItem.Create(sortKey, content, revision, (expiresAt, owner, kind), dictionary, maxCodes);
+                if (row is { Kind: not TableChangeKind.Set })
+                {
+                    batch.Tombstones.Add(row);
+                    continue;
+                }
+
+                TableCore.Require(batch.Tombstones.Count == 0 && (batch.FirstKey is null || lastKey.SequenceCompareTo(sortKey) < 0));
+                lastKey = sortKey;
+                batch.Add(sortKey, content.Length, revision, owner, row);
+                if (isPacked)
+                    packer.Add((int)(position % TreeNode.Capacity), sortKey, content, revision);
+                if (++position % TreeNode.Capacity == 0)
+                {
+                    batch.Leaves.Enqueue(packer.CompleteLeaf());
+                    mayPack = true;
+                }
+
+                if (indexes.Length > 0 || row is not null)
+                    AddEntries(sortKey, write.Value, row);
             }
 
             if (reader.IsValid() && reader.IsAtEnd)
@@ -120,19 +144,21 @@ internal sealed class TableLoader(TableRows table, ulong maxRevision, LoadPipeli
             TableCore.Require(isValid: false);
         }
 
-        return new(items, Array.ConvertAll(entries, static run => run.Sort()));
+        batch.Leaves.Enqueue(packer.CompleteLeaf());
+        (batch.LastKey, batch.Runs) = (lastKey.ToArray(), Array.ConvertAll(entries, static run => run.Sort()));
+        return batch;
 
         [MethodImpl(MethodImplOptions.AggressiveOptimization)]
-        void AddEntries(TableItem row, ReadOnlySpan<byte> json)
+        void AddEntries(ReadOnlySpan<byte> sortKey, ReadOnlySpan<byte> json, TableItem? row)
         {
             scanner.Scan(json);
             for (var i = 0; i < indexes.Length; i++)
             {
-                if (indexes[i].Covers(row) && IndexEntry.Create(indexes[i].Definition, row, json, scanner.GetLocations(i)) is var entry)
+                if (indexes[i].Covers(sortKey) && IndexEntry.Create(indexes[i].Definition, sortKey, json, scanner.GetLocations(i), NoRows) is var entry)
                     entries[i].Add(RowProbe.FromSortKey(entry.KeyBytes).Rank, entry);
             }
 
-            for (var i = 0; i < rankedIndexes.Length; i++)
+            for (var i = 0; row is not null && i < rankedIndexes.Length; i++)
             {
                 if (rankedIndexes[i].GetRank(row) is { } rank)
                     entries[indexes.Length + i].Add(rank, row);
@@ -143,24 +169,58 @@ internal sealed class TableLoader(TableRows table, ulong maxRevision, LoadPipeli
     [MethodImpl(MethodImplOptions.AggressiveOptimization)]
     private void Append(Batch batch)
     {
-        foreach (var item in batch.Items)
+        if (batch.FirstKey is { } firstKey)
         {
-            if (item.Kind != TableChangeKind.Set)
-            {
-                _tombstones.Add(item);
-                continue;
-            }
-
-            TableCore.Require(_lastRow is null || _lastRow.KeyBytes.SequenceCompareTo(item.KeyBytes) < 0);
-            _rows.Add(RowProbe.FromSortKey(item.KeyBytes).Rank, _lastRow = item);
-            _totalSize += item.Size;
-            _lastWriteRevision = Math.Max(_lastWriteRevision, item.Owner == 0 ? item.Revision : 0);
-            _maxRowRevision = Math.Max(_maxRowRevision, item.Revision);
+            // A job assumes that only rows precede its batch, as in every valid snapshot.
+            TableCore.Require(_tombstones.Count == 0 && (_lastKey is null || _lastKey.AsSpan().SequenceCompareTo(firstKey) < 0));
+            _lastKey = batch.LastKey;
         }
 
+        for (var i = 0; i < batch.Rows.Count; i++)
+        {
+            _rows.Add(batch.Ranks[i], batch.Rows[i]);
+            if ((_rows.Count % TreeNode.Capacity == 0 || i == batch.Rows.Count - 1) && batch.Leaves.Dequeue() is { } packedRows)
+                _rows.SetPackedItems(packedRows);
+        }
+
+        _tombstones.AddRange(batch.Tombstones);
+        _totalSize += batch.TotalSize;
+        (_lastWriteRevision, _maxRowRevision) = (Math.Max(_lastWriteRevision, batch.LastWriteRevision), Math.Max(_maxRowRevision, batch.MaxRowRevision));
         foreach (var (runs, run) in _runs.Zip(batch.Runs))
             runs.Add(run);
     }
 
-    private sealed record Batch(List<TableItem> Items, Queue<SortedRuns.Block>[] Runs);
+    /// <summary>The result of a job. A packed row is null in <see cref="Rows"/>, and <see cref="Leaves"/> has an item for each leaf that the rows reach.</summary>
+    private sealed class Batch
+    {
+        public List<ulong> Ranks { get; } = [];
+
+        public List<TableItem?> Rows { get; } = [];
+
+        public Queue<PackedRows?> Leaves { get; } = [];
+
+        public List<TableItem> Tombstones { get; } = [];
+
+        public SortedRuns.Run[] Runs { get; set; } = [];
+
+        public byte[]? FirstKey { get; private set; }
+
+        public byte[]? LastKey { get; set; }
+
+        public long TotalSize { get; private set; }
+
+        public ulong LastWriteRevision { get; private set; }
+
+        public ulong MaxRowRevision { get; private set; }
+
+        [MethodImpl(MethodImplOptions.AggressiveInlining)]
+        public void Add(ReadOnlySpan<byte> sortKey, int contentLength, ulong revision, ulong owner, TableItem? row)
+        {
+            FirstKey ??= sortKey.ToArray();
+            Ranks.Add(RowProbe.FromSortKey(sortKey).Rank);
+            Rows.Add(row);
+            TotalSize += sortKey.Length + contentLength;
+            (LastWriteRevision, MaxRowRevision) = (Math.Max(LastWriteRevision, owner == 0 ? revision : 0), Math.Max(MaxRowRevision, revision));
+        }
+    }
 }

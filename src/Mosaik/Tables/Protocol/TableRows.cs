@@ -140,8 +140,8 @@ internal sealed partial class TableRows(TableLimits limits)
         OnChanged?.Invoke();
     }
 
-    /// <summary>Returns a builder of the rows for <see cref="Load"/>, which packs them into full leaves.</summary>
-    public TreeBuilder<StoredItem> CreateBuilder() => _rows.Tree.CreateBuilder(PackedRows.Pack, TreeNode.Capacity);
+    /// <summary>Returns a builder of the rows for <see cref="Load"/>, with full leaves.</summary>
+    public TreeBuilder<StoredItem> CreateBuilder() => _rows.Tree.CreateBuilder(TreeNode.Capacity);
 
     /// <summary>Fills the empty table, without indexing the rows. The <see cref="TableLoader"/> then fills the indexes.</summary>
     public void Load(Tree<StoredItem> rows, long totalSize, ulong lastWriteRevision, ulong maxRowRevision)

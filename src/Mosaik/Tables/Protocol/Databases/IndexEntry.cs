@@ -48,29 +48,21 @@ internal abstract class IndexEntry(object rowOrFinder) : StoredItem
         var json = row.GetPart(1, stackalloc byte[BufferBytes]);
         Span<JsonLocation> locations = stackalloc JsonLocation[IndexDefinition.MaxMembers];
         JsonPathScanner.Locate(json, definition.Members, locations);
-        return Create(definition, row, json, locations);
+        return Create(definition, row.KeyBytes, json, locations, row);
     }
 
     /// <summary>Creates the entry of a row in whose value the index's members have been located.</summary>
     [SkipLocalsInit, MethodImpl(MethodImplOptions.AggressiveOptimization)]
-    public static IndexEntry Create(IndexDefinition definition, TableItem row, ReadOnlySpan<byte> json, ReadOnlySpan<JsonLocation> locations)
+    public static IndexEntry Create(IndexDefinition definition, ReadOnlySpan<byte> sortKey, ReadOnlySpan<byte> json, ReadOnlySpan<JsonLocation> locations, object rowOrFinder)
     {
         var writer = new PostcardWriter(stackalloc byte[128]);
-        var kind = definition.WriteKey(row.KeyBytes, json, locations, ref writer, out _);
-        var entry = Create(writer.Written, row.KeyBytes, kind, row);
+        var kind = definition.WriteKey(sortKey, json, locations, ref writer, out _);
+        var entry = Create(writer.Written, sortKey, kind, rowOrFinder);
         writer.Dispose();
         return entry;
     }
 
-    /// <summary>Reads the format of <see cref="Write"/>. Returns null if it is malformed.</summary>
-    [MethodImpl(MethodImplOptions.AggressiveOptimization)]
-    public static IndexEntry? Read(ref PostcardReader reader, RowFinder rows)
-    {
-        var kind = (IndexKeyKind)reader.ReadUInt32((uint)IndexKeyKind.Invalid);
-        var key = reader.ReadBytes(ushort.MaxValue);
-        var rowKey = reader.ReadBytes(TableLimits.MaxSortKeyBytes);
-        return reader.IsValid() ? Create(key, rowKey, kind, rows) : null;
-    }
+    public static IndexEntry Create(EncodedEntry entry, RowFinder rows) => Create(entry.IndexKey, entry.KeyBytes[entry.IndexKey.Length..], entry.Kind, rows);
 
     [MethodImpl(MethodImplOptions.AggressiveOptimization)]
     private static IndexEntry Create(ReadOnlySpan<byte> key, ReadOnlySpan<byte> rowKey, IndexKeyKind kind, object row)
@@ -99,22 +91,25 @@ internal abstract class IndexEntry(object rowOrFinder) : StoredItem
     {
         var writer = new PostcardWriter(stackalloc byte[128]);
         definition.WriteKey(row.KeyBytes, row.GetPart(1, stackalloc byte[BufferBytes]), ref writer, out isExplicit);
-        var length = HeaderBytes + writer.Position + row.KeyBytes.Length;
+        var keyLength = writer.Position + row.KeyBytes.Length;
         writer.Dispose();
-        return Overhead + length switch { <= 16 => 16, <= 24 => 24, <= 32 => 32, <= 48 => 48, <= MaxInlineBytes => MaxInlineBytes, _ => ArrayOverhead + length };
+        return GetHeapBytes(keyLength);
     }
+
+    /// <summary>Returns the memory of an entry whose <see cref="KeyBytes"/> have a length.</summary>
+    public static int GetHeapBytes(int keyLength) => Overhead
+        + (HeaderBytes + keyLength) switch { <= 16 => 16, <= 24 => 24, <= 32 => 32, <= 48 => 48, <= MaxInlineBytes => MaxInlineBytes, var length => ArrayOverhead + length };
 
     public sealed override ReadOnlySpan<byte> GetPart(int index, Span<byte> buffer = default) => Row.GetPart(index, buffer);
 
-    /// <summary>Writes the key's kind, the index key and the row's sort key.</summary>
+    /// <summary>Writes the index key's kind and length, and the <see cref="KeyBytes"/>.</summary>
     [MethodImpl(MethodImplOptions.AggressiveOptimization)]
     public void Write(ref PostcardWriter writer)
     {
         var data = Data;
-        var keyEnd = HeaderBytes + BinaryPrimitives.ReadUInt16LittleEndian(data);
         writer.WriteByte((byte)(data[2] >> KindShift));
-        writer.WriteBytes(data[HeaderBytes..keyEnd]);
-        writer.WriteBytes(data[keyEnd..^(data[2] & PaddingMask)]);
+        writer.WriteUInt16(BinaryPrimitives.ReadUInt16LittleEndian(data));
+        writer.WriteBytes(data[HeaderBytes..^(data[2] & PaddingMask)]);
     }
 
     /// <summary>Gives the entry its row, or another finder that has the row, unless it has its row already.</summary>

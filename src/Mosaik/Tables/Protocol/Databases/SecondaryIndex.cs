@@ -1,7 +1,6 @@
-using System.Runtime.CompilerServices;
 using Mosaik.Collections.Persistent;
 using Mosaik.Collections.Protocol;
-using Mosaik.Postcard;
+using Mosaik.Waiting;
 
 namespace Mosaik.Tables.Protocol.Databases;
 
@@ -57,44 +56,27 @@ internal sealed class SecondaryIndex(IndexDefinition definition, TableRows table
     public TableItem? FindHolder(ReadOnlySpan<byte> key) => FindEntry(_entries.FindPosition(RowProbe.FromSortKey(key)), key)?.Row;
 
     /// <summary>Whether the build has reached a row.</summary>
-    public bool Covers(TableItem row) => !(Cursor is not null && row.KeyBytes.SequenceCompareTo(Cursor) >= 0);
+    public bool Covers(ReadOnlySpan<byte> sortKey) => !(Cursor is not null && sortKey.SequenceCompareTo(Cursor) >= 0);
 
     /// <summary>Fills the empty index with the entries of a snapshot's rows. <see cref="CompleteLoad"/> must follow.</summary>
     public void Load(SortedRuns runs)
     {
-        var builder = CreateBuilder(new RowFinder());
-        IndexEntry? previous = null;
-        runs.Merge((rank, item) =>
-        {
-            builder.Add(rank, item);
-            CountAppended((IndexEntry)item, ref previous);
-        });
-        _entries.Reset(builder.Build());
+        var builder = new PackedEntries.Builder(_entries.CreateBuilder());
+        runs.Merge(run => Invariant.Always(builder.TryAdd(run.EncodedEntry), "the merged entries ascend"));
+        Load(builder);
     }
 
     /// <summary>Fills the empty index with saved entries, unless they are malformed or out of order. <see cref="CompleteLoad"/> must follow.</summary>
-    [MethodImpl(MethodImplOptions.AggressiveOptimization)]
     public bool TryLoad(Queue<ReadOnlyMemory<byte>> chunks)
     {
-        var finder = new RowFinder();
-        var builder = CreateBuilder(finder);
-        IndexEntry? previous = null;
+        var builder = new PackedEntries.Builder(_entries.CreateBuilder());
         while (chunks.TryDequeue(out var chunk))
         {
-            for (var reader = new PostcardReader(chunk.Span); !reader.IsAtEnd;)
-            {
-                if (IndexEntry.Read(ref reader, finder) is not { } entry || (previous is not null && StoredItem.CompareKeys(previous, entry) >= 0))
-                {
-                    Clear();
-                    return false;
-                }
-
-                builder.Add(RowProbe.FromSortKey(entry.KeyBytes).Rank, entry);
-                CountAppended(entry, ref previous);
-            }
+            if (!builder.TryAdd(chunk.Span))
+                return false;
         }
 
-        _entries.Reset(builder.Build());
+        Load(builder);
         return true;
     }
 
@@ -116,7 +98,7 @@ internal sealed class SecondaryIndex(IndexDefinition definition, TableRows table
     /// <summary>Follows the change of a row. Null means that the row does not exist.</summary>
     public void Update(TableItem? oldRow, TableItem? newRow)
     {
-        if ((oldRow ?? newRow) is not { } row || !Covers(row))
+        if ((oldRow ?? newRow) is not { } row || !Covers(row.KeyBytes))
             return;
         _frozen = null;
         var hasSameKey = newRow is not null && !Add(newRow, oldRow);
@@ -193,10 +175,10 @@ internal sealed class SecondaryIndex(IndexDefinition definition, TableRows table
         (_entryBytes, _invalidCount, _duplicateCount, _frozen, _finder) = (0, 0, 0, null, null);
     }
 
-    private TreeBuilder<StoredItem> CreateBuilder(RowFinder finder)
+    private void Load(PackedEntries.Builder builder)
     {
-        _finder = finder;
-        return _entries.CreateBuilder(leaf => new PackedEntries(PackedEntries.Encode(leaf), leaf.Length, finder));
+        _entries.Reset(builder.Build());
+        (_finder, _entryBytes, _invalidCount, _duplicateCount) = (builder.Rows, builder.HeapBytes, builder.InvalidCount, AwaitsEnforcement ? builder.DuplicateCount : 0);
     }
 
     /// <summary>Returns false if the row's entry has replaced an entry with the same key.</summary>
