@@ -90,6 +90,19 @@ public sealed class PackedRowTests
         Assert.All(versions, version => Check(version.State, version.Numbers, random, samples: RowCount));
     }
 
+    // A replay changes the leaves in place, which it must not do once a state has them.
+    [Theory, InlineData(5, false), InlineData(5, true), InlineData(RowCount, true)]
+    public void A_write_does_not_change_the_packed_leaves_of_a_state(int rowCount, bool replays)
+    {
+        Apply(_source, new RowWrite(WriteKind.RemoveRange, SortKey(rowCount), SortKey(RowCount + 1)));
+        var (core, numbers, random) = (Load(_source.SaveIndexKeys()), _numbers.RemoveRange(Enumerable.Range(rowCount, RowCount)), new Random(1));
+        numbers = replays ? Change(core, numbers, random) : numbers;
+        var state = (DatabaseState)core.Freeze();
+        var newNumbers = Change(core, numbers, random);
+        Check(state, numbers, random, samples: RowCount);
+        Check((DatabaseState)core.Freeze(), newNumbers, random, samples: RowCount);
+    }
+
     [Fact]
     public async Task Concurrent_readers_of_packed_rows_and_old_states_get_right_results()
     {

@@ -28,6 +28,9 @@ internal sealed class TreeBuilder<T>
 
     public int NodeLength => _nodeLength;
 
+    /// <inheritdoc cref="TreeNode.Owner"/>
+    public object Owner => _owner;
+
     /// <summary>Appends an item with its rank (sort key). A null item reserves a slot, which <see cref="SetPackedItems"/> fills later.</summary>
     [MethodImpl(MethodImplOptions.AggressiveOptimization)]
     public void Add(ulong rank, T? item)

@@ -45,7 +45,7 @@ internal sealed partial class TreeEditor<T>(Func<T, int>? getWeight = null)
     {
         var root = FlushCounts();
         _lastLeaf = null;
-        if (ReferenceEquals(root.Owner, _owner))
+        if (root.PackedItems is not null || ReferenceEquals(root.Owner, _owner)) // a packed leaf gets its owner later
             _owner = new object();
         return new Tree<T>(root);
     }

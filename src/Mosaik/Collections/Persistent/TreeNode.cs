@@ -32,7 +32,7 @@ internal class TreeNode(object? owner)
     public object? Owner => _owner;
 
     /// <summary>The serialized items of a leaf that has not been unpacked, or null.</summary>
-    public IPackedItems? PackedItems => _isPacked ? (IPackedItems?)Owner : null;
+    public IPackedItems? PackedItems => _isPacked ? Owner as IPackedItems : null;
 
     public int Length { get; private set; }
 
@@ -69,11 +69,11 @@ internal class TreeNode(object? owner)
     /// <summary>Returns this node if <paramref name="owner"/> owns it; otherwise, a copy for that owner.</summary>
     public TreeNode GetOrCreateMutable(object owner)
     {
-        if (ReferenceEquals(Owner, owner))
+        if (ReferenceEquals(EnsureUnpacked().Owner, owner))
             return this;
         var copy = CreateCopy(owner); // MemberwiseClone would call into the runtime
         copy._ranks = _ranks;
-        copy._slots = EnsureUnpacked()._slots; // both versions must share the same items
+        copy._slots = _slots; // unpacked first, because both versions must share the same items
         copy.Length = Length;
         return copy;
     }
@@ -173,9 +173,11 @@ internal class TreeNode(object? owner)
     // after the slots are filled.
     private void Unpack()
     {
-        ((IPackedItems?)_owner)?.Unpack(_slots);
+        if (_owner is not IPackedItems items)
+            return;
+        items.Unpack(_slots);
         _isPacked = false;
-        _owner = null;
+        _owner = items.Owner;
     }
 }
 
@@ -193,6 +195,9 @@ internal interface IPackedItems
 {
     /// <summary>A bit mask of the leaf's slots that hold packed items.</summary>
     int SlotMask { get; }
+
+    /// <summary>The <see cref="TreeNode.Owner"/> of the unpacked leaf. An editor that has not frozen its tree since the load then need not copy the leaf.</summary>
+    object? Owner => null;
 
     /// <summary>Stores the item objects in their slots. Concurrent calls for one leaf must leave each slot with one instance forever.</summary>
     void Unpack(Span<object?> slots);

@@ -8,8 +8,10 @@ using Mosaik.Primitives;
 namespace Mosaik.Tables.Protocol.Databases;
 
 /// <summary>The entries of one leaf of an index in a single array, until their first use. They have no references to their rows.</summary>
-internal sealed class PackedEntries(byte[] bytes, int count, RowFinder rows) : IPackedItems
+internal sealed class PackedEntries(byte[] bytes, int count, RowFinder rows, object owner) : IPackedItems
 {
+    public object Owner => owner;
+
     public int SlotMask => (1 << count) - 1;
 
     [MethodImpl(MethodImplOptions.AggressiveOptimization)]
@@ -70,7 +72,7 @@ internal sealed class PackedEntries(byte[] bytes, int count, RowFinder rows) : I
 
         private void CompleteLeaf()
         {
-            tree.SetPackedItems(new PackedEntries(_leaf.WrittenSpan.ToArray(), _leafCount, Rows));
+            tree.SetPackedItems(new PackedEntries(_leaf.WrittenSpan.ToArray(), _leafCount, Rows, tree.Owner));
             _leaf.ResetWrittenCount();
             _leafCount = 0;
         }
