@@ -164,6 +164,16 @@ public sealed class CsvTests
         Assert.StartsWith("line 3 of 'f': the row repeats the header", message, StringComparison.Ordinal);
     }
 
+    [Theory, InlineData("value,key"), InlineData("Key,VALUE"), InlineData("\"key\",\"value\""), InlineData("\"value\",key,")]
+    public void A_line_with_the_names_of_the_header_is_refused_after_a_byte_order_mark_and_otherwise_warns(string line)
+    {
+        var message = Assert.Throws<ToolException>(() => Import<string, string>($"key,value\na,x\n\ufeff{line}\ny,b")).Message;
+        Assert.Matches("^line 3 of 'f': the row repeats the header.*one by one", message);
+        using var warnings = new StringWriter();
+        Assert.Equal(3, Import<string, string>($"key,value\nvalue2,value\n{line}\ny,b", stderr: warnings).Length);
+        Assert.StartsWith("warning: line 3 of 'f' resembles the header", warnings.ToString(), StringComparison.Ordinal);
+    }
+
     [Fact]
     public void Text_that_resembles_a_header_or_a_blank_row_is_imported_from_its_export()
     {
@@ -231,11 +241,11 @@ public sealed class CsvTests
     }
 
     /// <summary>Returns the lines that an export of the imported rows would have.</summary>
-    private static string[] Import<TKey, TValue>(string text, CsvOptions? options = null)
+    private static string[] Import<TKey, TValue>(string text, CsvOptions? options = null, TextWriter? stderr = null)
     {
         var (shape, layout) = Describe<TKey, TValue>();
         using var file = new ImportFile(new MemoryStream(Encoding.UTF8.GetBytes(text)), "'f'");
-        return [.. new CsvImport(file, new(shape, layout), options ?? new(), TextWriter.Null).ReadItems().Select(line => Normalize(JsonElement.Parse(line.Json.Span)))];
+        return [.. new CsvImport(file, new(shape, layout), options ?? new(), stderr ?? TextWriter.Null).ReadItems().Select(line => Normalize(JsonElement.Parse(line.Json.Span)))];
 
         string Normalize(JsonElement item) => ItemExport.FormatJson(new(
         [

@@ -46,6 +46,9 @@ internal sealed partial class CsvCells(CsvOptions options, char delimiter, Actio
     public static bool AreSimilar(string left, string right) =>
         left.Where(IsSignificant).Select(char.ToUpperInvariant).SequenceEqual(right.Where(IsSignificant).Select(char.ToUpperInvariant));
 
+    /// <summary>Returns the form that all similar names share.</summary>
+    public static string Simplify(string name) => string.Concat(name.Where(IsSignificant).Select(char.ToUpperInvariant));
+
     public static WrittenCell WriteHeader(string name, bool hasMarkers) =>
         new(name, IsText: !name.All(static c => char.IsLetterOrDigit(c) || c is '.' or '_'), hasMarkers || ConvertedTextPattern.IsMatch(name));
 

@@ -22,12 +22,16 @@ internal sealed class CsvImport
     private readonly CsvCells _cells;
     private readonly CsvRecord _header;
     private readonly CsvColumn[][] _targets; // for each cell of the header; an id can fill both the key and a member of the value
+    private readonly HashSet<string> _headerNames;
+    private readonly TextWriter _stderr;
+    private bool _hasWarnedAboutHeader;
 
     /// <exception cref="ToolException">The file has no header that fits the table.</exception>
     public CsvImport(ImportFile file, CsvTable table, CsvOptions options, TextWriter stderr)
     {
-        (_file, _table, _options) = (file, table, options);
+        (_file, _table, _options, _stderr) = (file, table, options, stderr);
         (_delimiter, _header) = FindHeader();
+        _headerNames = ListNames(_header).ToHashSet(StringComparer.Ordinal);
         _targets = Array.ConvertAll(_header.Cells, cell => FindTargets(GetName(cell)));
         if (FindHeaderProblem() is { } problem)
             throw new ToolException($"line {_header.Line} of {file.DisplayName}: {problem}; nothing was imported");
@@ -84,6 +88,9 @@ internal sealed class CsvImport
     private static (string Name, bool IsQuoted) ReadAsHeader(Cell cell) => cell is { IsQuoted: false, Text: ['\ufeff', .. var text] }
         ? ReadAsHeader(text is ['"', .. var quoted, '"'] ? new(quoted, IsQuoted: true) : new(text, IsQuoted: false))
         : (GetName(cell), cell.IsQuoted);
+
+    private static IEnumerable<string> ListNames(CsvRecord record) =>
+        record.Cells.Select(static cell => cell.Text.Length <= MaxCells ? Simplify(ReadAsHeader(cell).Name) : cell.Text).Where(static name => name is not "");
 
     // An export has the exact names of the columns, and quotes all text. A verbatim export has no byte order mark.
     private bool HasFormOfExport()
@@ -160,14 +167,31 @@ internal sealed class CsvImport
 
     private string ListMissing(Func<CsvColumn, bool> filter) => FormatNames(_table.Columns.Except(_targets.SelectMany(static columns => columns)).Where(filter));
 
+    // The header's names in another order, case or quoting may be data, unless a byte order mark shows that another file starts there.
+    private void CheckRepeatedHeader(CsvRecord record)
+    {
+        if (record.Cells.Select(ReadAsHeader).SequenceEqual(_header.Cells.Select(ReadAsHeader)))
+            throw new FormatException("the row repeats the header; remove that line, or import joined files one by one");
+        if (!ListNames(record).All(_headerNames.Contains) || !_headerNames.SetEquals(ListNames(record)))
+            return;
+        if (record.Cells[0] is { IsQuoted: false, Text: ['\ufeff', ..] })
+            throw new FormatException("the row repeats the header's names after a byte order mark, so another file starts there; import joined files one by one");
+        if (!_hasWarnedAboutHeader)
+        {
+            _stderr.WriteLine(UntrustedText.SanitizeLine(
+                $"warning: line {record.Line} of {_file.DisplayName} resembles the header, but is read as a row; if it is a header, import joined files one by one"));
+        }
+
+        _hasWarnedAboutHeader = true;
+    }
+
     private JsonObject ReadItem(CsvRecord record)
     {
         if (record.Cells.Length > MaxCells)
             throw new FormatException($"the row has more than {MaxCells} cells");
         if (record.IsMalformed)
             throw new FormatException("a quotation mark is misplaced or not closed; enclose the whole cell in quotation marks, and double those inside it");
-        if (record.Cells.Select(ReadAsHeader).SequenceEqual(_header.Cells.Select(ReadAsHeader)))
-            throw new FormatException("the row repeats the header; remove that line, or import joined files one by one");
+        CheckRepeatedHeader(record);
         var hasUnnamedCell = record.Cells.Where((cell, i) => cell.Text is not "" && (i >= _targets.Length || GetName(_header.Cells[i]) is "")).Any();
         if (hasUnnamedCell || record.Cells.Length <= Array.FindLastIndex(_header.Cells, static cell => GetName(cell) is not ""))
             throw new FormatException($"the row has {record.Cells.Length} cells, which do not match the header's named columns; quote each cell that contains the separator");
