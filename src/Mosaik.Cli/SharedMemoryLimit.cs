@@ -68,7 +68,7 @@ internal sealed record SharedMemoryLimit(bool IsStrict)
     {
         var job = $"{GetServiceName()}-cli";
         return $"this command {need}, but shares its memory limit with a replica, and {Usage.FormatBytes(freeBytes)} are free; "
-            + $"run it in a separate pod ('kubectl create job {job} --from=cronjob/{job}', then 'kubectl exec job/{job} -- ...') "
+            + $"run it in a separate pod ('kubectl create job {job} --from=cronjob/{job}', then 'kubectl exec -i job/{job} -- ...') "
             + "or container ('docker compose run --rm cli ...')";
     }
 
@@ -79,7 +79,7 @@ internal sealed record SharedMemoryLimit(bool IsStrict)
     /// <summary>Compares the data that an import adds with the free memory, while the import checks its file.</summary>
     internal sealed class ImportCheck(long freeBytes, bool refuses, TextWriter stderr)
     {
-        // The command and the replica each keep a copy, with its overhead. Their garbage is only an estimate, so it causes only a warning.
+        // The command and the replica each keep a copy, with its overhead. Their garbage and the uncompressed size are only estimates, so they cause only a warning.
         private const double MinFactor = 2.25;
 
         // The measurement of the free memory is less exact than this.
@@ -88,9 +88,11 @@ internal sealed record SharedMemoryLimit(bool IsStrict)
         private bool _hasWarned;
 
         /// <exception cref="ToolException">The data does not fit.</exception>
-        public void Check(long addedBytes, string position)
+        public void Check(long compressedBytes, long uncompressedBytes, string position)
         {
-            var (neededBytes, isRefused) = (addedBytes * PeakFactor, refuses && addedBytes * MinFactor > freeBytes);
+            var isRefused = refuses && compressedBytes >= MinCheckedBytes && compressedBytes * MinFactor > freeBytes;
+            var addedBytes = isRefused ? compressedBytes : Math.Max(compressedBytes, uncompressedBytes);
+            var neededBytes = addedBytes * PeakFactor;
             if (addedBytes < MinCheckedBytes || neededBytes <= freeBytes || (_hasWarned && !isRefused))
                 return;
             var message = DescribeShortage($"adds {Usage.FormatBytes(addedBytes)} {position}, which may need {Usage.FormatBytes(neededBytes)} of memory", freeBytes);

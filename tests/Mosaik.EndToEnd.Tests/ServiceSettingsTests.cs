@@ -113,6 +113,33 @@ public sealed class ServiceSettingsTests : IAsyncLifetime
         }
     }
 
+    [Theory]
+    [InlineData("map", """{"key":"TEXT","value":"PADDING"}""")]
+    [InlineData("queue", """{"priority":1,"key":"TEXT","value":"PADDING"}""")]
+    [InlineData("set", """{"element":"TEXTPADDING"}""")]
+    public async Task An_import_counts_each_key_once(string kind, string line)
+    {
+        CollectionReader collection = kind switch
+        {
+            "map" => _node.Collections.Map<string, string>("texts"),
+            "queue" => _node.Collections.PriorityQueue<long, string, string>("texts"),
+            _ => _node.Collections.Set<string>("texts"),
+        };
+        await collection.When.Online();
+        var file = Path.Combine(_root.FullName, "texts.jsonl");
+        _variables["DOTNET_GCTotalPhysicalMemory"] = "0x10000000"; // 256 MiB
+
+        // The second file is as large as the first, but repeats its keys.
+        var padded = line.Replace("PADDING", new string('x', 500_000), StringComparison.Ordinal);
+        foreach (var (keyCount, exitCode) in ((int, int)[])[(220, 1), (2, 0)])
+        {
+            await File.WriteAllLinesAsync(file, Enumerable.Range(0, 220).Select(i => padded.Replace("TEXT", $"{i % keyCount}", StringComparison.Ordinal)));
+            await using var tool = ToolProcess.Mosaik(_variables, kind, "import", "texts", file, "--wait", "300s");
+            Assert.True(await tool.ExitAsync() == exitCode, tool.Errors);
+            Assert.Equal(exitCode == 1, tool.Errors.Contains("shares its memory limit with a replica", StringComparison.Ordinal));
+        }
+    }
+
     [Fact]
     public async Task Piped_input_that_fits_neither_a_temporary_file_nor_the_heap_gets_a_message()
     {

@@ -33,7 +33,7 @@ internal sealed class ItemImport(ImportFile file, ParseResult parseResult)
     private readonly TextWriter _stderr = parseResult.InvocationConfiguration.Error;
     private CsvImport? _csv;
     private SharedMemoryLimit.ImportCheck? _memory;
-    private int _processedCount, _line, _storedCount;
+    private int _processedCount, _line;
     private bool _isWriting;
 
     public bool IsDryRun { get; } = parseResult.GetValue(DryRunOption);
@@ -45,6 +45,9 @@ internal sealed class ItemImport(ImportFile file, ParseResult parseResult)
     /// <summary>The columns whose null in the current row needs a check.</summary>
     public CsvColumn[] NullColumns => _csv is { NullColumns: [_, ..] columns } && !parseResult.GetValue(UncheckedOption) ? columns : [];
 
+    /// <summary>Counts what the checked items add. Null outside a replica, and after the check.</summary>
+    public ImportGrowth? Growth { get; private set; }
+
     /// <summary>The number of rows with each <see cref="RowEffect"/>, or null unless the collection is a table.</summary>
     public int[]? Effects { get; set; }
 
@@ -54,7 +57,8 @@ internal sealed class ItemImport(ImportFile file, ParseResult parseResult)
     public async Task RunAsync(TextCollection collection, CollectionShape shape, Layout? layout, CancellationToken cancellation)
     {
         (shape.Types[^1] as RawType)?.KeepsUnfitJson = parseResult.GetValue(UncheckedOption);
-        (_memory, _storedCount) = (SharedMemoryLimit.BeginImport(parseResult, IsDryRun), collection.Reader.State.Items.Count);
+        _memory = SharedMemoryLimit.BeginImport(parseResult, IsDryRun);
+        Growth = _memory is null ? null : new();
         try
         {
             _csv = CsvOptions.Read(parseResult) is { } options ? new CsvImport(file, new(shape, layout), options, _stderr) : null;
@@ -83,18 +87,23 @@ internal sealed class ItemImport(ImportFile file, ParseResult parseResult)
     }
 
     /// <summary>Checks all lines, and writes their items in order. <paramref name="readItem"/> throws <see cref="FormatException"/> for an invalid item.</summary>
-    /// <remarks>The items beyond the stored number count as new. <paramref name="countBytes"/> returns an item's stored size, which its line may far exceed.</remarks>
+    /// <remarks><paramref name="countItem"/> counts an item's stored size, which its line may far exceed.</remarks>
     public Task RunAsync<TItem>(
-        string[] fields, Func<JsonElement, TItem> readItem, Func<TItem, int> countBytes, Func<List<TItem>, ValueTask<Revision>> writeBatch, CancellationToken cancellation)
+        string[] fields, Func<JsonElement, TItem> readItem, Action<ImportGrowth, TItem> countItem, Func<List<TItem>, ValueTask<Revision>> writeBatch, CancellationToken cancellation)
     {
-        var (count, addedBytes) = (0, 0L);
-        return RunAsync(fields, (json, _) => readItem(json), items => addedBytes += items.Where(_ => ++count > _storedCount).Sum(countBytes), writeBatch, cancellation);
+        return RunAsync(fields, (json, _) => readItem(json), CountBatch, writeBatch, cancellation);
+
+        void CountBatch(List<TItem> items)
+        {
+            if (Growth is { } growth)
+                items.ForEach(item => countItem(growth, item));
+        }
     }
 
     /// <summary>Also passes the line to <paramref name="readItem"/>, and each batch to <paramref name="checkBatch"/> before the first write.</summary>
-    /// <remarks><paramref name="checkBatch"/> returns the bytes that the batches so far add.</remarks>
+    /// <remarks><paramref name="checkBatch"/> adds its items to <see cref="Growth"/>.</remarks>
     public async Task RunAsync<TItem>(
-        string[] fields, Func<JsonElement, int, TItem> readItem, Func<List<TItem>, long> checkBatch, Func<List<TItem>, ValueTask<Revision>> writeBatch, CancellationToken cancellation)
+        string[] fields, Func<JsonElement, int, TItem> readItem, Action<List<TItem>> checkBatch, Func<List<TItem>, ValueTask<Revision>> writeBatch, CancellationToken cancellation)
     {
         // The validation pass retains only the last batch. If the input has several batches, it is parsed a second time for writing.
         (int Line, List<TItem> Items)[] lastBatch = []; // empty, or one batch
@@ -105,8 +114,9 @@ internal sealed class ItemImport(ImportFile file, ParseResult parseResult)
             {
                 lastBatch = [batch];
                 totalCount += batch.Items.Count;
-                var addedBytes = checkBatch(batch.Items);
-                _memory?.Check(addedBytes, $"up to line {_line} of {file.DisplayName}");
+                checkBatch(batch.Items);
+                if (Growth is not null)
+                    _memory?.Check(Growth.CompressedBytes, Growth.UncompressedBytes, $"up to line {_line} of {file.DisplayName}");
                 if (PassesMilestone(totalCount, batch.Items.Count))
                     await _stderr.WriteLineAsync($"checked {totalCount} items").ConfigureAwait(false);
             }
@@ -129,7 +139,7 @@ internal sealed class ItemImport(ImportFile file, ParseResult parseResult)
         var fitsInOneBatch = lastBatch.Sum(static batch => batch.Items.Count) == totalCount;
         var batches = fitsInOneBatch ? lastBatch : ReadBatches(fields, readItem, cancellation);
         using var progress = new ProgressBar(_stderr, totalCount);
-        _isWriting = true;
+        (_isWriting, Growth) = (true, null); // releases the memory of the check
         foreach (var (line, items) in batches)
         {
             try

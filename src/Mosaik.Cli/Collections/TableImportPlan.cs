@@ -21,8 +21,8 @@ internal sealed class TableImportPlan(
     private readonly Dictionary<(ulong, ulong), int> _indexKeyLines = []; // the last line that takes each key of a unique index
     private readonly HashSet<int> _replacedLines = []; // JSON Lines may repeat a row's key
 
-    /// <summary>The bytes by which the selected rows make the table's keys and values grow.</summary>
-    public long AddedBytes { get; private set; }
+    /// <summary>Counts the selected rows, or is null if their memory is not checked.</summary>
+    public ImportGrowth? Growth { get; init; }
 
     /// <summary>Hashes bytes to 128 bits, which stand for the bytes. A tuple needs less padding than <see cref="UInt128"/>.</summary>
     public static (ulong, ulong) Hash(ReadOnlySpan<byte> bytes, ulong seed = 0)
@@ -76,7 +76,7 @@ internal sealed class TableImportPlan(
         if (isRepeated)
             _replacedLines.Add(earlierLine);
         else
-            AddedBytes += row.Write.CountBytes() - (stored?.Bytes.Length ?? 0);
+            Growth?.AddRow(row.ToItem(), stored);
         _rowLines[key] = row.Line;
         return exists ? RowEffect.Changed : RowEffect.Added;
     }

@@ -15,7 +15,11 @@ internal sealed class TextSet<T>(Set<T> set, TextType<T> elementType) : TextColl
         : set.RemoveAsync(elementType.Parse(arguments[0]), cancellation);
 
     public override Task ImportAsync(ItemImport import, CancellationToken cancellation) => import.RunAsync(
-        ["element"], item => elementType.Read(item, "element"), TextType.CountBytes, items => set.AddManyAsync(items, cancellation), cancellation);
+        ["element"],
+        item => elementType.Read(item, "element"),
+        (growth, item) => growth.Add(item, TextType.CountBytes(item), set.Contains(item) ? TextType.CountBytes(item) : 0),
+        items => set.AddManyAsync(items, cancellation),
+        cancellation);
 
     public override IAsyncEnumerable<TextChange> WatchAsync(CancellationToken cancellation) =>
         set.WatchAsync(cancellation).SelectMany(static update => update.Changes)

@@ -91,11 +91,10 @@ internal sealed class TextTableAdapter<TKey, TValue>(Table<TKey, TValue> table, 
 
         ImportedRow Read(JsonElement item, int line) => ReadRow(item, line) with { NullColumns = import.NullColumns };
 
-        long Check(List<ImportedRow> batch)
+        void Check(List<ImportedRow> batch)
         {
             foreach (var effect in batch.Chunk(TableLimits.MaxTransactionRows).SelectMany(rows => AddToPlan(plan, rows)))
                 effects[(int)effect] += import.IsDryRun ? 1 : 0;
-            return plan.AddedBytes;
         }
 
         async ValueTask<Revision> WriteAsync(List<ImportedRow> batch)
@@ -191,7 +190,10 @@ internal sealed class TextTableAdapter<TKey, TValue>(Table<TKey, TValue> table, 
     }
 
     private TableImportPlan CreatePlan(ItemImport import) =>
-        new(import.AddsOnlyMissing, HaveEqualValues, (row, stored) => CheckNulls(row, stored, import.IsCsvExport), item => keyType.ToField("key", ToRow(item).Key).Json);
+        new(import.AddsOnlyMissing, HaveEqualValues, (row, stored) => CheckNulls(row, stored, import.IsCsvExport), item => keyType.ToField("key", ToRow(item).Key).Json)
+        {
+            Growth = import.Growth,
+        };
 
     private TableRow<TKey, TValue> ToRow(TableItem item) => new(item, table.Codec.ValueCodec, bypassesDecodeCache: true);
 

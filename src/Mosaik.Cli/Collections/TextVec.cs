@@ -18,7 +18,11 @@ internal sealed class TextVec<T>(Vec<T> vec, TextType<T> elementType) : TextColl
     public override Task ImportAsync(ItemImport import, CancellationToken cancellation) => vec.Count > 0
         ? throw new ToolException("the list is not empty, so an import could duplicate its elements; nothing was imported")
         : import.RunAsync(
-            ["element"], item => elementType.Read(item, "element"), TextType.CountBytes, items => vec.PushBackManyAsync(items, cancellation), cancellation);
+            ["element"],
+            item => elementType.Read(item, "element"),
+            static (growth, item) => growth.Add(TextType.CountBytes(item)),
+            items => vec.PushBackManyAsync(items, cancellation),
+            cancellation);
 
     /// <summary>For each update of the list, yields a change for every element from the first changed index onward.</summary>
     public override async IAsyncEnumerable<TextChange> WatchAsync([EnumeratorCancellation] CancellationToken cancellation)
