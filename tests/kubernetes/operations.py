@@ -241,6 +241,7 @@ def pod_values(team):
     for pod in team.pods() + separate:
         for wanted, found in (labels, pod.metadata["labels"]), (annotations, pod.metadata["annotations"]), (selector, pod.spec["nodeSelector"]):
             require(wanted.items() <= found.items(), f"{pod.name} lacks {wanted}")
+        require(dict(operator="Exists", effect="PreferNoSchedule") in pod.spec["tolerations"], f"the value replaced the chart's toleration in {pod.name}")
     team.run("kubectl delete job shop-cli")
     sockets = team.pod(0).exec(["cat", "/proc/net/udp6", "/proc/net/tcp6"])[1]
     require(all(f"{0:032}:{port:04X}" in sockets for port in (7001, 9464)), f"the replica does not listen on IPv6: {sockets}")
@@ -268,14 +269,17 @@ def refused_start(team):
 
 
 def placement(team):
-    """Pods spread over workers and zones, although the scheduler prefers large workers. Other teams place these pods, whose image does not exist."""
+    """Pods spread over workers and zones, although the scheduler prefers large and untainted workers. Other teams place these pods, whose image does not exist."""
     layouts = {  # the zones of the workers, of which the first two are large, and the expected pods per zone
-        "no-zones": ([None] * 3, {None: 3}), "one-zone": ("aaa", {"a": 3}), "two-zones": ("aab", {"a": 2, "b": 1}), "three-zones": ("aabc", dict.fromkeys("abc", 1))}
+        "no-zones": ([None] * 3, {None: 3}), "one-zone": ("aaa", {"a": 3}), "two-zones": ("aab", {"a": 2, "b": 1}), "three-zones": ("aabc", dict.fromkeys("abc", 1)),
+        "tainted": ("aaa", {"a": 3})}
     for name, (zones, expected) in layouts.items():
         other = Team(f"{team.name}-{name}")
         for number, zone in enumerate(zones):
             other.add_worker(number, zone, cores=64 if number < 2 else 1)
         other.create_namespace()
+        if name == "tainted":
+            other.run(f"kubectl taint node {other.name}-2 DeletionCandidateOfClusterAutoscaler=1:PreferNoSchedule")
         other.deploy("", image="shop:missing")
         require(until(lambda: len(other.pods()) == 3), f"{name}: the pods got no workers")
         workers = [int(pod.node[-1]) for pod in other.pods()]

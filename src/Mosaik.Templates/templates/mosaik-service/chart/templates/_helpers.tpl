@@ -10,9 +10,8 @@ imagePullSecrets: {{ toJson .Values.imagePullSecrets }}
 {{- with .Values.nodeSelector }}
 nodeSelector: {{ toJson . }}
 {{- end }}
-{{- with .Values.tolerations }}
-tolerations: {{ toJson . }}
-{{- end }}
+# The scheduler ranks a PreferNoSchedule taint, which the autoscaler puts on idle workers, above the rule that separates the replicas.
+tolerations: {{ append (.Values.tolerations | default list) (dict "operator" "Exists" "effect" "PreferNoSchedule") | toJson }}
 shareProcessNamespace: true # Linux ignores the abort signal of PID 1, so a crashed .NET process could keep running
 volumes: [ { name: tmp, emptyDir: {} } ]
 {{- end }}
