@@ -1,4 +1,5 @@
 # Three replicas on one machine, at localhost:8081, 8082 and 8083.
+#   git check-ignore -q .env || printf '\n.env\n' >>.gitignore
 #   echo "MOSAIK_KEY=$(openssl rand -hex 32)" >.env
 #   docker compose up --build --detach
 #   docker compose exec replica-1 mosaik status
