@@ -6,7 +6,6 @@ using Mosaik.Storage.Protocol;
 using Mosaik.Tables.Protocol;
 using Mosaik.Tables.Protocol.Databases;
 using Mosaik.Tests.Groups.Restarts;
-using Mosaik.Tests.Networking;
 
 namespace Mosaik.Tests.Tables;
 

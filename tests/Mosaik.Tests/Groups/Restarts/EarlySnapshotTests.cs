@@ -1,5 +1,4 @@
 using Mosaik.Collections;
-using Mosaik.Groups;
 using Mosaik.Primitives;
 using Mosaik.Simulation.Disks;
 using Mosaik.Storage.Driver;
