@@ -61,7 +61,11 @@ internal sealed partial class ReadBarrier(CollectionInstance instance, GroupsCon
         using var deadline = new Deadline(context.TimeProvider, TimeMath.Max(timeout, queryTimeout), "The read", cancellationToken: cancellationToken);
         try
         {
-            await ApplyAsync(JoinNextRound(startedAt), deadline.Token).ConfigureAwait(false);
+            // These are the steps of ApplyAsync. Calling it would give every current read a second state machine and continuation.
+            var (index, number) = await JoinNextRound(startedAt).WaitAsync(deadline.Token).ConfigureAwait(false);
+            if (!HasApplied(Status.Current, index))
+                await Status.WaitAsync(status => HasApplied(status, index), deadline.Token).ConfigureAwait(false);
+            RecordApplied(number);
         }
         catch (OperationCanceledException) when (deadline.IsExpired && group.TimeoutsStartAt > startedAt)
         {
