@@ -42,17 +42,62 @@ public sealed class SingleSignOnTests : IDisposable
         Assert.Empty(_requests);
     }
 
+    // 0.2.0 skipped an SSO profile, so such a job worked with the role.
+    [Theory]
+    [InlineData("AWS_CONTAINER_CREDENTIALS_FULL_URI", "/container", "operator")]
+    [InlineData("AWS_CONTAINER_CREDENTIALS_FULL_URI", "/container", "assumed")]
+    [InlineData("AWS_EC2_METADATA_SERVICE_ENDPOINT", "", "operator")]
+    public async Task The_machines_role_stands_in_for_a_missing_login(string variable, string path, string profile)
+    {
+        var errors = await ListBackupAsync(cachedToken: null, (variables, url) =>
+        {
+            variables[variable] = url + path;
+            variables["AWS_EC2_METADATA_DISABLED"] = "false";
+            variables["AWS_PROFILE"] = profile;
+        });
+
+        Assert.Contains("the command uses the machine's role", errors, StringComparison.Ordinal);
+        Assert.Contains("the URL holds no backup", errors, StringComparison.Ordinal);
+        Assert.Contains(_requests, static request => request.Contains("Credential=KEYOFTHEMACHINE/", StringComparison.Ordinal));
+    }
+
+    [Fact]
+    public async Task A_corrupted_configuration_file_is_an_error_of_the_store()
+    {
+        var errors = await ListBackupAsync(cachedToken: null, static (variables, _) => File.AppendAllText(variables["AWS_CONFIG_FILE"], "\nthis line is no setting"));
+
+        Assert.StartsWith("mosaik: the backup store fails", errors, StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public async Task Keys_in_the_environment_precede_the_profile()
+    {
+        var errors = await ListBackupAsync(cachedToken: null, static (variables, _) =>
+        {
+            variables["AWS_ACCESS_KEY_ID"] = "KEYOFTHEVARIABLE";
+            variables["AWS_SECRET_ACCESS_KEY"] = "secret";
+        });
+
+        Assert.DoesNotContain("SSO", errors, StringComparison.Ordinal);
+        Assert.Contains(_requests, static request => request.Contains("Credential=KEYOFTHEVARIABLE/", StringComparison.Ordinal));
+    }
+
     private static (string Status, string Body) Answer(string request) => request.Split(' ')[1].Split('?') switch
     {
         ["/token"] => ("200 OK", """{ "accessToken": "refreshed", "expiresIn": 3600 }"""),
         ["/federation/credentials", _] =>
             ("200 OK", """{ "roleCredentials": { "accessKeyId": "KEYOFTHEROLE", "secretAccessKey": "secret", "sessionToken": "session", "expiration": 32000000000000 } }"""),
+        ["/latest/meta-data/iam/info"] => ("200 OK", """{ "Code": "Success" }"""),
+        ["/latest/api/token"] => ("200 OK", "token"),
+        ["/latest/meta-data/iam/security-credentials" or "/latest/meta-data/iam/security-credentials/"] => ("200 OK", "machine"),
+        ["/container" or "/latest/meta-data/iam/security-credentials/machine"] =>
+            ("200 OK", """{ "Code": "Success", "AccessKeyId": "KEYOFTHEMACHINE", "SecretAccessKey": "secret", "Token": "session", "Expiration": "2999-01-01T00:00:00Z" }"""),
         ["/bucket" or "/bucket/"] => ("200 OK", ""),
         ["/bucket" or "/bucket/", _] => ("200 OK", "<ListBucketResult><IsTruncated>false</IsTruncated></ListBucketResult>"),
         _ => ("404 Not Found", "<Error><Code>NoSuchKey</Code></Error>"),
     };
 
-    private async Task<string> ListBackupAsync(string? cachedToken)
+    private async Task<string> ListBackupAsync(string? cachedToken, Action<Dictionary<string, string>, string>? configure = null)
     {
         Assert.SkipWhen(OperatingSystem.IsWindows(), "On Windows, no variable moves the token cache out of the user's profile.");
         var cache = _home.CreateSubdirectory(".aws/sso/cache");
@@ -64,6 +109,9 @@ public sealed class SingleSignOnTests : IDisposable
             sso_session = company
             sso_account_id = 123456789012
             sso_role_name = BackupReader
+            [profile assumed]
+            role_arn = arn:aws:iam::123456789012:role/Backup
+            source_profile = operator
             [sso-session company]
             sso_region = eu-west-1
             sso_start_url = https://company.invalid/start
@@ -74,13 +122,14 @@ public sealed class SingleSignOnTests : IDisposable
         // The server is also the proxy, so that no request can leave this machine.
         var variables = Environment.GetEnvironmentVariables().Keys.Cast<string>().Where(static name => name.StartsWith("AWS_", StringComparison.Ordinal))
             .ToDictionary(static name => name, static _ => "", StringComparer.Ordinal);
-        foreach (var name in new[] { "AWS_ENDPOINT_URL_SSO", "AWS_ENDPOINT_URL_SSO_OIDC", "http_proxy", "https_proxy" })
+        foreach (var name in new[] { "AWS_ENDPOINT_URL_SSO", "AWS_ENDPOINT_URL_SSO_OIDC", "AWS_EC2_METADATA_SERVICE_ENDPOINT", "http_proxy", "https_proxy" })
             variables[name] = url;
         variables["no_proxy"] = "127.0.0.1";
         variables["AWS_EC2_METADATA_DISABLED"] = "true";
         variables["HOME"] = _home.FullName;
         variables["AWS_CONFIG_FILE"] = config;
         variables["AWS_PROFILE"] = "operator";
+        configure?.Invoke(variables, url);
 
         await using var tool = ToolProcess.Mosaik(variables, "backup", "list", $"s3://bucket/shop?region=eu-west-1&endpoint={url}");
         var exit = tool.ExitAsync();

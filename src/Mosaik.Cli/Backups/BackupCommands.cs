@@ -79,6 +79,8 @@ internal static class BackupCommands
             var location = BackupLocation.Parse(parseResult.GetRequiredValue(Url));
             if (location.Time is not null)
                 throw new UsageException("the URL must not have a time");
+            if (location.Url.Scheme == "s3")
+                SingleSignOn.AddRoleFallback(parseResult.InvocationConfiguration.Error);
             using var client = BackupClient.Open(location, Key.ReadValue(parseResult), PreviousKey.ReadValue(parseResult));
             await read(new BackupReader(client));
         }
