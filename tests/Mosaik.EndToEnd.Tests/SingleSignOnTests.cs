@@ -44,12 +44,14 @@ public sealed class SingleSignOnTests : IDisposable
 
     // 0.2.0 skipped an SSO profile, so such a job worked with the role.
     [Theory]
-    [InlineData("AWS_CONTAINER_CREDENTIALS_FULL_URI", "/container", "operator")]
-    [InlineData("AWS_CONTAINER_CREDENTIALS_FULL_URI", "/container", "assumed")]
-    [InlineData("AWS_EC2_METADATA_SERVICE_ENDPOINT", "", "operator")]
-    public async Task The_machines_role_stands_in_for_a_missing_login(string variable, string path, string profile)
+    [InlineData("AWS_CONTAINER_CREDENTIALS_FULL_URI", "/container", "operator", "2020", "run 'aws sso login'")]
+    [InlineData("AWS_CONTAINER_CREDENTIALS_FULL_URI", "/container", "assumed", "2020", "run 'aws sso login'")]
+    [InlineData("AWS_CONTAINER_CREDENTIALS_FULL_URI", "/container", "forbidden", "2999", "No access")]
+    [InlineData("AWS_EC2_METADATA_SERVICE_ENDPOINT", "", "operator", "2020", "run 'aws sso login'")]
+    public async Task The_machines_role_stands_in_for_a_profile_without_credentials(string variable, string path, string profile, string expiryYear, string cause)
     {
-        var errors = await ListBackupAsync(cachedToken: null, (variables, url) =>
+        var token = $$"""{ "startUrl": "https://company.invalid/start", "region": "eu-west-1", "accessToken": "cached", "expiresAt": "{{expiryYear}}-01-01T00:00:00Z" }""";
+        var errors = await ListBackupAsync(token, (variables, url) =>
         {
             variables[variable] = url + path;
             variables["AWS_EC2_METADATA_DISABLED"] = "false";
@@ -57,6 +59,7 @@ public sealed class SingleSignOnTests : IDisposable
         });
 
         Assert.Contains("the command uses the machine's role", errors, StringComparison.Ordinal);
+        Assert.Contains(cause, errors, StringComparison.Ordinal);
         Assert.Contains("the URL holds no backup", errors, StringComparison.Ordinal);
         Assert.Contains(_requests, static request => request.Contains("Credential=KEYOFTHEMACHINE/", StringComparison.Ordinal));
     }
@@ -69,11 +72,13 @@ public sealed class SingleSignOnTests : IDisposable
         Assert.StartsWith("mosaik: the backup store fails", errors, StringComparison.Ordinal);
     }
 
-    [Fact]
-    public async Task Keys_in_the_environment_precede_the_profile()
+    // The SDK throws when it creates the credentials of the last two profiles.
+    [Theory, InlineData("operator"), InlineData("console"), InlineData("relative")]
+    public async Task Keys_in_the_environment_precede_the_profile(string profile)
     {
-        var errors = await ListBackupAsync(cachedToken: null, static (variables, _) =>
+        var errors = await ListBackupAsync(cachedToken: null, (variables, _) =>
         {
+            variables["AWS_PROFILE"] = profile;
             variables["AWS_ACCESS_KEY_ID"] = "KEYOFTHEVARIABLE";
             variables["AWS_SECRET_ACCESS_KEY"] = "secret";
         });
@@ -85,6 +90,8 @@ public sealed class SingleSignOnTests : IDisposable
     private static (string Status, string Body) Answer(string request) => request.Split(' ')[1].Split('?') switch
     {
         ["/token"] => ("200 OK", """{ "accessToken": "refreshed", "expiresIn": 3600 }"""),
+        ["/federation/credentials", var query] when query.Contains("Forbidden", StringComparison.Ordinal) =>
+            ("403 Forbidden", """{ "__type": "ForbiddenException", "message": "No access" }"""),
         ["/federation/credentials", _] =>
             ("200 OK", """{ "roleCredentials": { "accessKeyId": "KEYOFTHEROLE", "secretAccessKey": "secret", "sessionToken": "session", "expiration": 32000000000000 } }"""),
         ["/latest/meta-data/iam/info"] => ("200 OK", """{ "Code": "Success" }"""),
@@ -112,6 +119,15 @@ public sealed class SingleSignOnTests : IDisposable
             [profile assumed]
             role_arn = arn:aws:iam::123456789012:role/Backup
             source_profile = operator
+            [profile forbidden]
+            sso_session = company
+            sso_account_id = 123456789012
+            sso_role_name = Forbidden
+            [profile console]
+            login_session = arn:aws:iam::123456789012:user/operator
+            [profile relative]
+            role_arn = arn:aws:iam::123456789012:role/Backup
+            web_identity_token_file = token
             [sso-session company]
             sso_region = eu-west-1
             sso_start_url = https://company.invalid/start

@@ -88,10 +88,9 @@ internal static class BackupCommands
         {
             throw new UsageException(error.Message);
         }
-        catch (BackupException error) when (error.InnerException is Amazon.SSO.Model.UnauthorizedException
-            || error.InnerException?.Message.Contains("SSO ", StringComparison.Ordinal) == true) // the SDK has no type for a missing or expired token
+        catch (BackupException error) when (error.InnerException is { } cause && SingleSignOn.IsLoginError(cause))
         {
-            throw new ToolException("the session of the AWS SSO profile is missing or has expired; run 'aws sso login', and repeat the command");
+            throw new ToolException(SingleSignOn.LoginRemedy);
         }
         catch (BackupException error) when (error.InnerException is { } cause)
         {
