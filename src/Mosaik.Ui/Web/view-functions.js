@@ -44,7 +44,7 @@ function renderFunction(row) {
     { title: 'Last error', cell: ({ error, errorAt }) => error ? [h('span.name', error), h('small', renderTime(Math.min(errorAt, cluster.at), cluster.at))] : UNKNOWN },
   ];
   const renderSide = (title, id, rows) => renderCard(title, RECENT, renderTable({
-    id, columns, empty: 'None.', rows: rows.sort((a, b) => !a.avoided - !b.avoided || !a.isSlow - !b.isSlow || compareNames(a.node.name, b.node.name)),
+    id, columns, empty: 'None.', rows: rows.sort((a, b) => !a.avoided - !b.avoided || (a.avoided ? !a.failed - !b.failed : !a.isSlow - !b.isSlow) || compareNames(a.node.name, b.node.name)),
   }));
   return [
     h('div.columns',
