@@ -47,6 +47,7 @@ public sealed class SingleSignOnTests : IDisposable
     [InlineData("AWS_CONTAINER_CREDENTIALS_FULL_URI", "/container", "operator", "2020", "run 'aws sso login'")]
     [InlineData("AWS_CONTAINER_CREDENTIALS_FULL_URI", "/container", "assumed", "2020", "run 'aws sso login'")]
     [InlineData("AWS_CONTAINER_CREDENTIALS_FULL_URI", "/container", "forbidden", "2999", "No access")]
+    [InlineData("AWS_CONTAINER_CREDENTIALS_FULL_URI", "/container", "developer", "2999", "the store refuses the AWS SSO profile")]
     [InlineData("AWS_EC2_METADATA_SERVICE_ENDPOINT", "", "operator", "2020", "run 'aws sso login'")]
     public async Task The_machines_role_stands_in_for_a_profile_without_credentials(string variable, string path, string profile, string expiryYear, string cause)
     {
@@ -62,6 +63,17 @@ public sealed class SingleSignOnTests : IDisposable
         Assert.Contains(cause, errors, StringComparison.Ordinal);
         Assert.Contains("the URL holds no backup", errors, StringComparison.Ordinal);
         Assert.Contains(_requests, static request => request.Contains("Credential=KEYOFTHEMACHINE/", StringComparison.Ordinal));
+    }
+
+    [Fact]
+    public async Task A_refused_profile_without_a_role_is_an_error_of_the_store()
+    {
+        var errors = await ListBackupAsync(
+            """{ "startUrl": "https://company.invalid/start", "region": "eu-west-1", "accessToken": "cached", "expiresAt": "2999-01-01T00:00:00Z" }""",
+            static (variables, _) => variables["AWS_PROFILE"] = "developer");
+
+        Assert.StartsWith("mosaik: the backup store fails", errors, StringComparison.Ordinal);
+        Assert.Contains("403", errors, StringComparison.Ordinal);
     }
 
     [Fact]
@@ -89,9 +101,12 @@ public sealed class SingleSignOnTests : IDisposable
 
     private static (string Status, string Body) Answer(string request) => request.Split(' ')[1].Split('?') switch
     {
+        _ when request.Contains("Credential=KEYWITHOUTACCESS/", StringComparison.Ordinal) => ("403 Forbidden", "<Error><Code>AccessDenied</Code></Error>"),
         ["/token"] => ("200 OK", """{ "accessToken": "refreshed", "expiresIn": 3600 }"""),
         ["/federation/credentials", var query] when query.Contains("Forbidden", StringComparison.Ordinal) =>
             ("403 Forbidden", """{ "__type": "ForbiddenException", "message": "No access" }"""),
+        ["/federation/credentials", var query] when query.Contains("Developer", StringComparison.Ordinal) =>
+            ("200 OK", """{ "roleCredentials": { "accessKeyId": "KEYWITHOUTACCESS", "secretAccessKey": "secret", "sessionToken": "session", "expiration": 32000000000000 } }"""),
         ["/federation/credentials", _] =>
             ("200 OK", """{ "roleCredentials": { "accessKeyId": "KEYOFTHEROLE", "secretAccessKey": "secret", "sessionToken": "session", "expiration": 32000000000000 } }"""),
         ["/latest/meta-data/iam/info"] => ("200 OK", """{ "Code": "Success" }"""),
@@ -123,6 +138,10 @@ public sealed class SingleSignOnTests : IDisposable
             sso_session = company
             sso_account_id = 123456789012
             sso_role_name = Forbidden
+            [profile developer]
+            sso_session = company
+            sso_account_id = 123456789012
+            sso_role_name = Developer
             [profile console]
             login_session = arn:aws:iam::123456789012:user/operator
             [profile relative]
@@ -162,8 +181,9 @@ public sealed class SingleSignOnTests : IDisposable
         List<string> lines = [];
         while (await reader.ReadLineAsync(TestContext.Current.CancellationToken) is { Length: > 0 } line)
             lines.Add(line);
-        _requests.Enqueue(string.Join('\n', lines));
-        var (status, body) = Answer(lines[0]);
+        var request = string.Join('\n', lines);
+        _requests.Enqueue(request);
+        var (status, body) = Answer(request);
         await client.GetStream().WriteAsync(
             Encoding.ASCII.GetBytes($"HTTP/1.1 {status}\r\nContent-Length: {body.Length}\r\nConnection: close\r\n\r\n{body}"), TestContext.Current.CancellationToken);
 

@@ -56,7 +56,7 @@ internal static class BackupCommands
         {
             DateTimeOffset? since = parseResult.GetValue(Since) is { } text ? BackupLocation.ParseTime(text) : null;
             groups = await reader.DescribeAllAsync(new BackupQuery(verifiesData, parseResult.GetValue(Group), since), cancellation);
-        });
+        }, cancellation);
         if (groups.Count == 0 && parseResult.GetValue(Group) is not null)
             throw new ToolException("the URL holds no backup of that group; omit --group to list the names");
         if (groups.Count == 0)
@@ -72,16 +72,17 @@ internal static class BackupCommands
             await stderr.WriteLineAsync($"the backup of {Phrases.FormatCount(groups.Count, "group")} is intact");
     }
 
-    public static async Task ReadAsync(ParseResult parseResult, Func<BackupReader, Task> read)
+    public static async Task ReadAsync(ParseResult parseResult, Func<BackupReader, Task> read, CancellationToken cancellation)
     {
         try
         {
             var location = BackupLocation.Parse(parseResult.GetRequiredValue(Url));
             if (location.Time is not null)
                 throw new UsageException("the URL must not have a time");
-            if (location.Url.Scheme == "s3")
-                SingleSignOn.AddRoleFallback(parseResult.InvocationConfiguration.Error);
+            var singleSignOn = location.Url.Scheme == "s3" ? SingleSignOn.AddRoleFallback(parseResult.InvocationConfiguration.Error) : null;
             using var client = BackupClient.Open(location, Key.ReadValue(parseResult), PreviousKey.ReadValue(parseResult));
+            if (singleSignOn is not null)
+                await singleSignOn.CheckAccessAsync(client, cancellation);
             await read(new BackupReader(client));
         }
         catch (FormatException error)

@@ -30,7 +30,7 @@ internal static class BackupExportCommand
         BackupCommands.Key.AddTo(command);
         BackupCommands.PreviousKey.AddTo(command);
         command.SetAction(static (parseResult, cancellation) => GroupCommands.RunAsync(
-            "the export was written", () => BackupCommands.ReadAsync(parseResult, reader => RunAsync(parseResult, reader, cancellation))));
+            "the export was written", () => BackupCommands.ReadAsync(parseResult, reader => RunAsync(parseResult, reader, cancellation), cancellation)));
         return command;
     }
 
