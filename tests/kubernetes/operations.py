@@ -241,7 +241,8 @@ def pod_values(team):
     for pod in team.pods() + separate:
         for wanted, found in (labels, pod.metadata["labels"]), (annotations, pod.metadata["annotations"]), (selector, pod.spec["nodeSelector"]):
             require(wanted.items() <= found.items(), f"{pod.name} lacks {wanted}")
-        require(dict(operator="Exists", effect="PreferNoSchedule") in pod.spec["tolerations"], f"the value replaced the chart's toleration in {pod.name}")
+        tolerated = [toleration.get("key") for toleration in pod.spec["tolerations"] if toleration.get("effect") == "PreferNoSchedule"]
+        require(tolerated == ["DeletionCandidateOfClusterAutoscaler"], f"{pod.name} tolerates the PreferNoSchedule taints {tolerated}")
     team.run("kubectl delete job shop-cli")
     sockets = team.pod(0).exec(["cat", "/proc/net/udp6", "/proc/net/tcp6"])[1]
     require(all(f"{0:032}:{port:04X}" in sockets for port in (7001, 9464)), f"the replica does not listen on IPv6: {sockets}")

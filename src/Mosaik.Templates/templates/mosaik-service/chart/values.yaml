@@ -31,7 +31,7 @@ serviceAccountName: ""
 podLabels: {} # such as { azure.workload.identity/use: "true" }
 podAnnotations: {}
 nodeSelector: {}
-tolerations: [] # the chart adds a toleration for all PreferNoSchedule taints
+tolerations: [] # the chart adds a toleration for the taint that the cluster autoscaler puts on idle workers
 
 # The address on which Mosaik and its metrics listen: "0.0.0.0", or "::" if the pods have IPv6 addresses instead.
 listenAddress: "0.0.0.0"

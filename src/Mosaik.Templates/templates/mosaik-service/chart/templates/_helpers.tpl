@@ -10,8 +10,8 @@ imagePullSecrets: {{ toJson .Values.imagePullSecrets }}
 {{- with .Values.nodeSelector }}
 nodeSelector: {{ toJson . }}
 {{- end }}
-# The scheduler ranks a PreferNoSchedule taint, which the autoscaler puts on idle workers, above the rule that separates the replicas.
-tolerations: {{ append (.Values.tolerations | default list) (dict "operator" "Exists" "effect" "PreferNoSchedule") | toJson }}
+# The scheduler ranks the taint that the cluster autoscaler puts on idle workers above the rule that separates the replicas.
+tolerations: {{ append (.Values.tolerations | default list) (dict "key" "DeletionCandidateOfClusterAutoscaler" "operator" "Exists" "effect" "PreferNoSchedule") | toJson }}
 shareProcessNamespace: true # Linux ignores the abort signal of PID 1, so a crashed .NET process could keep running
 volumes: [ { name: tmp, emptyDir: {} } ]
 {{- end }}
