@@ -86,6 +86,8 @@ internal sealed class SnapshotProvider(ISyncHost host, Replica replica, Snapshot
     {
         base.OnCommitted(committed);
         replica.MergeHistory?.OnCommitted(host, _logTail.MaxPrunableIndex);
+        if (_retainedSnapshots.Count > 0)
+            _retainedSnapshots.RemoveAll(IsTooCostly);
         foreach (var (requester, lastIncluded, items, causalHistory) in replica.DrainSnapshots())
         {
             var voters = host.CommittedConfigEntry;
@@ -226,7 +228,13 @@ internal sealed class SnapshotProvider(ISyncHost host, Replica replica, Snapshot
         return snapshot;
     }
 
-    private void ExtendExpiry(RetainedSnapshot snapshot) => snapshot.ExpiresAt = host.Now + options.SnapshotTtl;
+    private void ExtendExpiry(RetainedSnapshot snapshot) =>
+        (snapshot.ExpiresAt, snapshot.CommittedBytesAtLastUse) = (host.Now + options.SnapshotTtl, _logTail.CommittedBytes);
+
+    // No message ends a transfer, so a snapshot outlives it, and keeps the items alive that later writes remove. The quota counts those
+    // items as free. A Rust member cannot request another snapshot.
+    private bool IsTooCostly(RetainedSnapshot snapshot) =>
+        !snapshot.WasOfferedToRust && _logTail.CommittedBytes - snapshot.CommittedBytesAtLastUse > host.Settings.Heap.MaxRetainedBytes;
 
     private void ServeFetch(BondView sender, SnapshotMessage.Fetch fetch)
     {

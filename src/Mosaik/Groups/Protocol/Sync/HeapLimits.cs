@@ -11,6 +11,7 @@ internal sealed record HeapLimits
 
     /// <summary>
     /// The maximum size in bytes of the entries that a leader retains for members that are catching up. It is derived from the heap limit.
+    /// It also limits the writes that a collection's unused snapshot outlasts.
     /// </summary>
     public long MaxRetainedBytes { get; init; } = long.MaxValue;
 

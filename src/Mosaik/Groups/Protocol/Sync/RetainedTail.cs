@@ -38,6 +38,9 @@ internal sealed class RetainedTail(ISyncHost host, int maxEntries, long maxBytes
 
     public long FixedTailBytes { get; private set; }
 
+    /// <summary>The size of all entries that have ever joined the tail. It never decreases.</summary>
+    public long CommittedBytes { get; private set; }
+
     /// <summary>An additional byte limit for the fixed tail, derived from the node's memory limit.</summary>
     public long MemoryLimitBytes { get; set; } = long.MaxValue;
 
@@ -57,8 +60,10 @@ internal sealed class RetainedTail(ISyncHost host, int maxEntries, long maxBytes
         }
 
         // Extend the tail to the commit index, and move what no longer fits into the held range.
+        var earlierBytes = FixedTailBytes;
         while (_tailEnd < commitIndex.Value)
             FixedTailBytes += GetEntrySize(++_tailEnd);
+        CommittedBytes += FixedTailBytes - earlierBytes;
         while (_tailStart <= _tailEnd && (_tailEnd - _tailStart >= (ulong)maxEntries || FixedTailBytes > Math.Min(maxBytes, MemoryLimitBytes)))
         {
             var size = GetEntrySize(_tailStart++);
