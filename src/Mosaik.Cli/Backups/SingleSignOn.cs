@@ -43,11 +43,12 @@ internal sealed class SingleSignOn(TextWriter stderr) : AWSCredentials
 
     public override ImmutableCredentials GetCredentials() => (_selected ?? throw new InvalidOperationException("No credentials are selected.")).GetCredentials();
 
-    /// <summary>Reads one object before the command writes any output, and changes to the role if the store refuses the profile.</summary>
+    /// <summary>Lists and reads objects before the command writes any output, and changes to the role if the store refuses the profile.</summary>
     public async Task CheckAccessAsync(BackupClient client, CancellationToken cancellation)
     {
         try
         {
+            await client.ListAsync(BackupNames.ClustersPrefix, cancellation);
             await client.ReadAsync(BackupNames.OwnerObject, cancellation);
         }
         catch (BackupException error) when (error.InnerException is AmazonServiceException { StatusCode: HttpStatusCode.Forbidden })
