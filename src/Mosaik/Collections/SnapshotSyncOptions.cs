@@ -15,7 +15,7 @@ public sealed record SnapshotSyncOptions
     public int FetchBatchSize { get; init; } = 2000;
 
     /// <summary>
-    /// How long a member keeps a snapshot after it was last fetched. The default is 10 s. The value must be a multiple of 1 ms.
+    /// How long a member keeps a snapshot after it was last fetched, unless memory is short. The default is 10 s. The value must be a multiple of 1 ms.
     /// </summary>
     [AffectsGroupId]
     public TimeSpan SnapshotTtl { get; init; } = TimeSpan.FromSeconds(10);

@@ -494,6 +494,7 @@ public sealed partial class NetworkGroups
             {
                 MaxBufferBytes = context.NodeContext.Memory.MaxCatchUpBufferBytes,
                 MaxRetainedBytes = context.NodeContext.Memory.MaxRetainedLogBytes,
+                MaxBytesWithSnapshot = context.NodeContext.Memory.MaxBytesWithSnapshot,
                 IsTooFullForSnapshot = context.NodeContext.Memory.IsTooFullForSnapshot,
             },
             ElectionTimeout = consensus.ElectionTimeout,

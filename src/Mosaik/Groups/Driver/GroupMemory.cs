@@ -31,6 +31,9 @@ internal sealed class GroupMemory
     /// <summary>The maximum size of the log entries that a leader retains for members that are catching up.</summary>
     public long MaxRetainedLogBytes => HeapLimit / 8;
 
+    /// <summary>The maximum size of a collection together with the replaced items that an unused snapshot may keep alive.</summary>
+    public long MaxBytesWithSnapshot => HeapLimit / 4 * 3;
+
     /// <summary>The maximum size of a snapshot's copy in memory. The disk, the backup and each lagging member have their own copy.</summary>
     public long MaxSnapshotCopyBytes => HeapLimit / 32;
 

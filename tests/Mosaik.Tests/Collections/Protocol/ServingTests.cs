@@ -2,6 +2,7 @@ using Mosaik.Collections;
 using Mosaik.Collections.Protocol;
 using Mosaik.Collections.Protocol.Sync;
 using Mosaik.Groups;
+using Mosaik.Groups.Protocol.Sync;
 using Mosaik.Primitives;
 using Mosaik.Simulation.Raft.Cluster;
 
@@ -16,11 +17,12 @@ public sealed class ServingTests
     private static readonly LogCursor Anchor = new(Term.One, new LogIndex(2));
 
     private readonly RaftCluster _cluster = new() { ChecksState = false };
+    private readonly Replica _replica = ReplicaOf();
 
     [Fact]
     public void Many_requests_at_once_are_served_one_per_turn()
     {
-        var (leader, late) = StartWithSnapshot();
+        var (leader, late) = StartWithSnapshot(new());
 
         _cluster.Turn(leader, [.. Enumerable.Range(0, Pieces).Select(i => FetchEvent(late, i * PieceItems))]);
         Assert.Equal([0], Served());
@@ -28,27 +30,28 @@ public sealed class ServingTests
         Assert.Equal(Enumerable.Range(1, Pieces - 1).Select(i => i * PieceItems), Served());
     }
 
-    [Fact]
-    public void A_snapshot_is_dropped_if_too_much_is_written_since_its_last_fetch()
+    [Theory, InlineData(1, true), InlineData(Pieces * PieceItems / 2, false)]
+    public void An_unused_snapshot_is_dropped_if_it_keeps_too_many_removed_items(int removedCount, bool isKept)
     {
-        var (leader, late) = StartWithSnapshot();
-        for (var start = 0; start < 3 * PieceItems; start += PieceItems)
+        var (leader, late) = StartWithSnapshot(new() { MaxRetainedBytes = MaxRetainedBytes });
+        _replica.Apply([VecCommands<ulong>.EncodeTruncate((Pieces * PieceItems) - removedCount)], new LogCursor(Term.One, Anchor.Index.Next), new bool[1]);
+        Write(bytes: 1);
+
+        Assert.IsType(isKept ? typeof(SnapshotMessage.Chunk) : typeof(SnapshotMessage.Unavailable), Fetch(leader, late));
+    }
+
+    [Theory, InlineData(long.MaxValue, true), InlineData(2 * MaxRetainedBytes, false)]
+    public void Writes_drop_a_snapshot_only_if_it_is_unused_and_the_heap_could_fill_up(long maxBytesWithSnapshot, bool isKept)
+    {
+        var (leader, late) = StartWithSnapshot(new() { MaxRetainedBytes = MaxRetainedBytes, MaxBytesWithSnapshot = maxBytesWithSnapshot });
+        for (var i = 0; i < 3; i++)
         {
-            WriteHalfOfTheLimit();
-            _cluster.Turn(leader, [FetchEvent(late, start)]);
-            Assert.Equal([start], Served());
+            Write(MaxRetainedBytes / 2);
+            Assert.IsType<SnapshotMessage.Chunk>(Fetch(leader, late));
         }
 
-        WriteHalfOfTheLimit();
-        WriteHalfOfTheLimit();
-        _cluster.Turn(leader, [FetchEvent(late, 3 * PieceItems)]);
-        Assert.IsType<SnapshotMessage.Unavailable>(SnapshotMessage.Read(Assert.Single(_cluster.Take("A", "B")), supportsExtensions: true));
-
-        void WriteHalfOfTheLimit()
-        {
-            _cluster.Execute("A", new string('x', MaxRetainedBytes / 2));
-            _cluster.Settle();
-        }
+        Write(MaxRetainedBytes);
+        Assert.IsType(isKept ? typeof(SnapshotMessage.Chunk) : typeof(SnapshotMessage.Unavailable), Fetch(leader, late));
     }
 
     private static ClusterEvent FetchEvent(ClusterNode from, int start)
@@ -62,18 +65,17 @@ public sealed class ServingTests
     private static Replica ReplicaOf() =>
         new(CollectionVectors.CoreOf("Vec<ulong>"), default, static () => DateTimeOffset.UnixEpoch, TimeSpan.FromMinutes(1));
 
-    private (ClusterNode Leader, ClusterNode Late) StartWithSnapshot()
+    private (ClusterNode Leader, ClusterNode Late) StartWithSnapshot(HeapLimits heap)
     {
-        var replica = ReplicaOf();
-        var (leader, late) = (Start("A", replica), Start("B", ReplicaOf()));
+        var (leader, late) = (Start("A", _replica, heap), Start("B", ReplicaOf(), heap));
         _cluster.Mesh();
         _cluster.TimeOut("A");
         _cluster.Settle();
         Assert.True(leader.IsLeader);
-        replica.Apply(
+        _replica.Apply(
             [
                 VecCommands<ulong>.EncodePushBackMany([.. Enumerable.Range(0, Pieces * PieceItems).Select(i => (ulong)i)]),
-                replica.Core.Encode(new SnapshotRequest(SecretKey.FromText("late").PeerId, DateTimeOffset.UnixEpoch)),
+                _replica.Core.Encode(new SnapshotRequest(SecretKey.FromText("late").PeerId, DateTimeOffset.UnixEpoch)),
             ],
             new LogCursor(Term.One, LogIndex.One),
             new bool[2]);
@@ -82,8 +84,20 @@ public sealed class ServingTests
         return (leader, late);
     }
 
-    private ClusterNode Start(string name, Replica replica) => _cluster.Start(
-        name, static settings => settings with { Heap = new() { MaxRetainedBytes = MaxRetainedBytes } }, sync: new SnapshotScheme(replica, new SnapshotSyncOptions()));
+    private ClusterNode Start(string name, Replica replica, HeapLimits heap) =>
+        _cluster.Start(name, settings => settings with { Heap = heap }, sync: new SnapshotScheme(replica, new SnapshotSyncOptions()));
+
+    private void Write(int bytes)
+    {
+        _cluster.Execute("A", new string('x', bytes));
+        _cluster.Settle();
+    }
+
+    private SnapshotMessage? Fetch(ClusterNode leader, ClusterNode late)
+    {
+        _cluster.Turn(leader, [FetchEvent(late, start: 0)]);
+        return SnapshotMessage.Read(Assert.Single(_cluster.Take("A", "B")), supportsExtensions: true);
+    }
 
     private List<int> Served() =>
         [.. _cluster.Take("A", "B").Select(m => SnapshotMessage.Read(m, supportsExtensions: true)).OfType<SnapshotMessage.Chunk>().Select(c => (int)c.Offset)];

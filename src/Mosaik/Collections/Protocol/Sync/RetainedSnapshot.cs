@@ -22,8 +22,8 @@ internal sealed class RetainedSnapshot(LogCursor lastIncluded, Tree<StoredItem> 
     /// <summary>The time at which the snapshot is discarded. Each fetch extends it.</summary>
     public TimeSpan ExpiresAt { get; set; }
 
-    /// <summary>The group's committed bytes when the snapshot was last offered or fetched.</summary>
-    public long CommittedBytesAtLastUse { get; set; }
+    /// <summary>The sizes of the group's committed entries and of the collection when the snapshot was last offered or fetched.</summary>
+    public (long CommittedBytes, long StateBytes) LastUse { get; set; }
 
     /// <summary>Whether the snapshot was offered to a Rust member, which never requests a second snapshot.</summary>
     public bool WasOfferedToRust { get; set; }

@@ -228,13 +228,24 @@ internal sealed class SnapshotProvider(ISyncHost host, Replica replica, Snapshot
         return snapshot;
     }
 
-    private void ExtendExpiry(RetainedSnapshot snapshot) =>
-        (snapshot.ExpiresAt, snapshot.CommittedBytesAtLastUse) = (host.Now + options.SnapshotTtl, _logTail.CommittedBytes);
+    private void ExtendExpiry(RetainedSnapshot snapshot)
+    {
+        snapshot.ExpiresAt = host.Now + options.SnapshotTtl;
+        snapshot.LastUse = (_logTail.CommittedBytes, replica.Core.HeapBytes);
+    }
 
-    // No message ends a transfer, so a snapshot outlives it, and keeps the items alive that later writes remove. The quota counts those
-    // items as free. A Rust member cannot request another snapshot.
-    private bool IsTooCostly(RetainedSnapshot snapshot) =>
-        !snapshot.WasOfferedToRust && _logTail.CommittedBytes - snapshot.CommittedBytesAtLastUse > host.Settings.Heap.MaxRetainedBytes;
+    // No message ends a transfer, so a snapshot outlives it, and keeps the items alive that later writes remove or replace. The quota counts
+    // those items as free. A write need not replace anything, so writes end a paused transfer only if the heap could otherwise fill up.
+    private bool IsTooCostly(RetainedSnapshot snapshot)
+    {
+        if (snapshot.WasOfferedToRust)
+            return false; // a Rust member cannot request another snapshot
+        var (heap, stateBytes) = (host.Settings.Heap, replica.Core.HeapBytes);
+        var removedBytes = snapshot.LastUse.StateBytes - stateBytes;
+        var maxReplacedBytes = Math.Min(_logTail.CommittedBytes - snapshot.LastUse.CommittedBytes, snapshot.LastUse.StateBytes);
+        return removedBytes > heap.MaxRetainedBytes
+            || (maxReplacedBytes > heap.MaxRetainedBytes && stateBytes + maxReplacedBytes > heap.MaxBytesWithSnapshot);
+    }
 
     private void ServeFetch(BondView sender, SnapshotMessage.Fetch fetch)
     {

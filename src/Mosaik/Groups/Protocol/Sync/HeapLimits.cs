@@ -11,9 +11,12 @@ internal sealed record HeapLimits
 
     /// <summary>
     /// The maximum size in bytes of the entries that a leader retains for members that are catching up. It is derived from the heap limit.
-    /// It also limits the writes that a collection's unused snapshot outlasts.
+    /// It also limits the removed items that a collection's unused snapshot keeps alive.
     /// </summary>
     public long MaxRetainedBytes { get; init; } = long.MaxValue;
+
+    /// <summary>The maximum size in bytes of a collection together with the replaced items that an unused snapshot may keep alive.</summary>
+    public long MaxBytesWithSnapshot { get; init; } = long.MaxValue;
 
     /// <summary>
     /// Given the memory used so far by an incoming snapshot, returns whether the old state must be discarded to free memory. If null, the
