@@ -40,7 +40,6 @@ long_step all-workloads      mixed       code    clone,analyzers,released-builds
 long_step workload-noise     mixed       code    clone,released-builds    'eng/compat workloads --all --candidate latest latest'
 long_step mutants            background  code    clone,mutant-build       eng/mutation/run
 long_step soak               background  code    clone,checked-build      eng/soak
-long_step soak-processes     soak        code    clone,release            eng/scenarios/soak
 long_step fleet              background  code    clone,checked-build      eng/fleet
 long_step large-cases        mixed       code    clone,analyzers          large_cases
 long_step native             build       code    clone,restore            'nice eng/platforms/native-aot'
@@ -71,6 +70,7 @@ long_step runtime-tests      mixed       tree    clone,checked-build,release  'e
 long_step arm64              mixed       code    clone,release            eng/platforms/arm64
 long_step dashboard-hosts    alone       code    clone,release            eng/scenarios/dashboard
 long_step throttle-cpu       alone       code    clone,release            'eng/scenarios/throttle-cpu 120'
+long_step soak-processes     alone       code    clone,release            eng/scenarios/soak
 step      unchanged          alone       none    clone                    check_unchanged
 
 # The README's commands run in an unprivileged user's clone. All other steps run in a second clone, which has the Release build.
