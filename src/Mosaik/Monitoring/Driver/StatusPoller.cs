@@ -2,6 +2,7 @@ using Mosaik.Diagnostics;
 using Mosaik.Monitoring.Protocol.Details;
 using Mosaik.Monitoring.Protocol.Watching;
 using Mosaik.Networking;
+using Mosaik.Networking.Driver.Peers;
 using Mosaik.Networking.Transport;
 using Mosaik.Primitives;
 using Mosaik.Waiting;
@@ -30,6 +31,7 @@ internal sealed class StatusPoller(
     private readonly CancellationTokenSource _stopSource = CancellationTokenSource.CreateLinkedTokenSource(node.Termination);
     private readonly Signal _retrySignal = new(node.Links.Scheduler, node.Links.TimeProvider);
     private PollReachability _reachability = new(timing.Timeout) { Patience = timing.Patience };
+    private volatile IPeerWatch? _watch;
     private TransportAddress? _path;
     private TimeSpan? _rtt;
     private bool _isOutageRecorded;
@@ -46,6 +48,9 @@ internal sealed class StatusPoller(
                 return (_path, _rtt);
         }
     }
+
+    /// <summary>Whether the peer's host has reported a closed port to the connection of the current poll.</summary>
+    public bool IsPortReportedClosed => _watch?.IsPortReportedClosed == true;
 
     public void Start()
     {
@@ -124,6 +129,7 @@ internal sealed class StatusPoller(
             var link = await _client.OpenAsync(peer, token).ConfigureAwait(false);
             await using (link.ConfigureAwait(false))
             {
+                _watch = node.Links.Peers.Watch(link.Connection);
                 while (true)
                 {
                     var report = await _client.RequestAsync(link, createRequest(), HealthExchange?.Offer, token).ConfigureAwait(false);
@@ -151,6 +157,10 @@ internal sealed class StatusPoller(
                 node.RecordEvent(new NodeEvent(NodeEventKind.Left, peer));
             RecordFailure(GetOutageReason(error));
             return !node.IsSilent(peer) && node.Now - GetReachability().PendingSince > BackoffThreshold ? LongRetryDelay : ShortRetryDelay;
+        }
+        finally
+        {
+            _watch = null; // the peer can no longer refute a report on this connection
         }
     }
 

@@ -232,6 +232,14 @@ internal sealed class Watcher : IAsyncDisposable
         if (_node.Now - outageStartedAt < PortProbeDelay || polledPeer.ProbedOutageStartedAt == outageStartedAt)
             return;
         polledPeer.ProbedOutageStartedAt = outageStartedAt;
+
+        // The peer's host rate-limits its reports, so the connections may have used up those that the probe needs.
+        if (polledPeer.Poller.IsPortReportedClosed)
+        {
+            polledPeer.Poller.RecordFailure(OutageReason.PortClosed);
+            return;
+        }
+
         IPEndPoint[] endPoints = _node.PathTo(polledPeer.Entry.Id) switch
         {
             TransportAddress.Ip direct => [direct.ToEndPoint()],
