@@ -77,13 +77,13 @@ internal sealed class GroupsSubsystem : ISubsystem
 
     public async ValueTask DisposeAsync()
     {
-        var clusterFileTask = _context.Cluster.File?.StopAsync() ?? Task.CompletedTask;
+        var storageTask = _context.Storage?.StopAsync() ?? Task.CompletedTask;
         await Groups.StopAsync(isGraceful: false).ConfigureAwait(false);
         _cancellation.Cancel();
         foreach (var task in _backgroundTasks)
             await task.ConfigureAwait(false);
         _context.BackupPort?.Dispose();
-        await clusterFileTask.ConfigureAwait(false);
+        await storageTask.ConfigureAwait(false);
         if (_context.Traces is { } traces)
             await traces.DisposeAsync().ConfigureAwait(false);
         _cancellation.Dispose();

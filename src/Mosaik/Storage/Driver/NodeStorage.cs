@@ -22,4 +22,6 @@ internal sealed class NodeStorage(GroupsContext context, NodeDataDirectory dataD
     public Task AnnounceClosedGroupsAsync(CancellationToken cancellationToken) => _announcer.AnnounceAfterGracePeriodAsync(cancellationToken);
 
     public IMemberStorage CreateMemberStorage(GroupContext group, Func<bool> isLeaving) => new MemberStorage(group, dataDirectory, isLeaving);
+
+    public Task StopAsync() => RegisteredNames is null ? ClusterIds.StopAsync() : Task.WhenAll(ClusterIds.StopAsync(), RegisteredNames.StopAsync());
 }

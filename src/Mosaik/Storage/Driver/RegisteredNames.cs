@@ -17,11 +17,14 @@ internal sealed class RegisteredNames(GroupsContext context, NodeDataDirectory d
 
     private const int MaxReplacements = 256;
 
-    private static readonly TimeSpan PollInterval = TimeSpan.FromMilliseconds(100);
+    private static readonly TimeSpan PollInterval = TimeSpan.FromMilliseconds(100), ShutdownTimeout = TimeSpan.FromSeconds(2);
 
     private readonly Lazy<HashSet<string>> _previousLines = new(() => [.. ReadLines(dataDirectory, FileName)], LazyThreadSafetyMode.PublicationOnly);
     private readonly Lazy<string[]> _previousReplacements = new(() => ReadLines(dataDirectory, ReplacementsFileName), LazyThreadSafetyMode.PublicationOnly);
     private readonly ConcurrentDictionary<string, bool> _tableLines = new(StringComparer.Ordinal), _replacements = new(StringComparer.Ordinal);
+    private readonly Lock _lock = new();
+    private Task _write = Task.CompletedTask;
+    private bool _isStopping;
 
     public bool HasReplacements => _previousReplacements.Value.Length > 0;
 
@@ -62,9 +65,16 @@ internal sealed class RegisteredNames(GroupsContext context, NodeDataDirectory d
         }
         while (!isReady());
 
+        lock (_lock)
+        {
+            if (_isStopping)
+                return;
+            _write = dataDirectory.Workers.RunAsync(Store).AsTask();
+        }
+
         try
         {
-            await dataDirectory.Workers.RunAsync(Store).AsTask().WaitAsync(stopToken).ConfigureAwait(false);
+            await _write.WaitAsync(stopToken).ConfigureAwait(false);
         }
         catch (Exception error) when (error is IOException or UnauthorizedAccessException)
         {
@@ -81,6 +91,16 @@ internal sealed class RegisteredNames(GroupsContext context, NodeDataDirectory d
         }
 
         void WriteLines(string file, IEnumerable<string> lines) => TextFile.WriteText(dataDirectory.Root, file, string.Concat(lines.Select(static line => line + "\n")));
+    }
+
+    /// <summary>Prevents a later write, and waits for a running one. A hung disk does not block the shutdown.</summary>
+    public async Task StopAsync()
+    {
+        lock (_lock)
+            _isStopping = true;
+
+        // A failure loses nothing, because the next start stores the names again.
+        await _write.WaitAsync(ShutdownTimeout, context.TimeProvider).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
     }
 
     private static string[] ReadLines(NodeDataDirectory directory, string file) => (TextFile.ReadText(directory.Root, file) ?? "").Split('\n', StringSplitOptions.RemoveEmptyEntries);

@@ -18,4 +18,7 @@ internal interface INodeStorage
 
     /// <summary>Gives a starting member access to the disk. Once <paramref name="isLeaving"/> returns true, waits for the disk time out.</summary>
     IMemberStorage CreateMemberStorage(GroupContext group, Func<bool> isLeaving);
+
+    /// <summary>Waits briefly for the writes to the files that belong to no group, so that they end before the directory is unlocked.</summary>
+    Task StopAsync();
 }
